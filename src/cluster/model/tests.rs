@@ -1,7 +1,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use stateright::{Checker, HasDiscoveries};
+use stateright::{Checker, HasDiscoveries, Path};
 
 use super::protocol::{Act, happen};
 use super::world::Weak;
@@ -27,7 +27,15 @@ fn broken_among(worlds: usize, begin: World, rules: Rules) -> Vec<String> {
 
 fn failures(checker: &impl Checker<Protocol>) -> Vec<String> {
     let failures = checker.discoveries().into_iter().filter(|(name, _)| *name != A_PRIMARY_COMES);
-    failures.map(|(name, path)| format!("{name}: {:?}", path.into_actions())).collect()
+    let told = |(name, path): (&str, Path<World, Act>)| {
+        let (rules, end) = (&checker.model().rules, path.last_state().clone());
+        let decided =
+            || end.members().map(|i| (end.nodes[i].server, rules.decide(&end, i).0, rules.without_primary(&end, i).0));
+        let waits =
+            if name == WAITS { format!(", and then {:#?}", decided().collect::<Vec<_>>()) } else { String::new() };
+        format!("{name}: {:?}{waits}", path.into_actions())
+    };
+    failures.map(told).collect()
 }
 
 /// The first property that so many random ways break, with the way.
@@ -106,6 +114,16 @@ fn late_order() -> Vec<Act> {
     acts
 }
 
+/// Two bring the cluster back. One of them has begun it on mysql/0, and died; the other one asked before that.
+fn two_lead_and_one_has_begun() -> World {
+    let mut acts = [powered_on(), vec![Act::Errand(2), Act::Decide(0)]].concat();
+    // Three are held, looked at twice, two are told, and one begins.
+    acts.extend((0..8).map(|_| Act::Lead(1)));
+    acts.push(Act::LeaderDies(1));
+    acts.extend((0..3).map(Act::HoldEnds));
+    after(World::healthy(3, 0, 0).with_errands(1).one_by_one().answering_late(), &acts)
+}
+
 const POWER_LOSS: Act = Act::PowerLoss { loses: false };
 
 #[test]
@@ -140,7 +158,8 @@ fn r3_nor_does_a_galera_that_notices_late_who_is_lost() {
 #[test]
 // H14: whatever a decision reads was observed after all were held: what was seen before tells of no hold.
 fn h14_nor_does_an_answer_from_before_the_holds() {
-    assert_eq!(broken(World::healthy(3, 1, 1).with_errands(1).answering_late(), Rules::PRODUCTION), [""; 0]);
+    assert_eq!(broken(World::healthy(3, 1, 0).with_errands(1).answering_late(), Rules::PRODUCTION), [""; 0]);
+    assert_eq!(broken(World { faults: 1, ..two_lead_and_one_has_begun() }, Rules::PRODUCTION), [""; 0]);
 }
 
 #[test]
@@ -319,8 +338,8 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
         (
             "what is weighed was observed after all were held",
             Rules { sees: as_if_held, ..rules.clone() },
-            after(whole(), &powered_on()).with_errands(1).answering_late(),
-            &[TWO, BEHIND][..],
+            two_lead_and_one_has_begun(),
+            &[TWO][..],
         ),
         (
             "an order is of the hold, and good for once",

@@ -1,6 +1,6 @@
 //! What is a supervisor at? It is published as the sentence that it is in `words`.
 
-use super::ascent::Climb;
+use super::life::ascent::Climb;
 use super::machine::ending::StopReason;
 use super::observation::StartMode;
 
@@ -50,14 +50,14 @@ pub enum Running {
 }
 
 /// What of that which follows Synced is not done yet.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ToDo {
     /// How its component came about is not written down, nor is anything after that done.
     Everything,
-    /// Databases and users.
+    /// Databases and users are being made.
     DatabasesAndUsers,
-    /// The same, and they are being made.
-    DatabasesAndUsersUnderWay,
     /// The system tables are not of the server's version.
     SystemTables,
+    /// One of these failed, and is tried again; why.
+    Failed(String),
 }

@@ -313,7 +313,7 @@ mod tests {
         let lost_power: Memory =
             Remembered { last_position: Position::new(H, 50), ..remembered(2, &[(1, 0), (2, 34)]) }.into();
         let (from, incarnation) = (Position::new(H, 30), Some(Uuid::from_u128(2)));
-        let joining = Some(Joining { from, incarnation, print: None, overwritten: false, boot: None });
+        let joining = Some(Joining { from, incarnation, ..Joining::default() });
         let failed_join: Memory = Remembered { joining, ..known() }.into();
         let damaged = Memory::torn("torn".into());
         let passed: Memory = Remembered { superseded: true, passed_at: Position::new(H, 40), ..known() }.into();

@@ -15,7 +15,7 @@
 //! | may this member leave? | [`leave`] |
 //! | has it come up, so that a deployment may go on? | [`started`] |
 //! | what does a member do then, in which order, and what does it remember? | [`machine`] |
-//! | does a start of `mariadbd` still lead anywhere? | [`ascent`] |
+//! | when is what done about a running `mariadbd`, and when is it given up? | [`life`] |
 //! | how long does a member wait before it tries again? | [`again`] |
 //! | what is a supervisor at? | [`doing`] |
 //! | what must not happen automatically while an operator works on the cluster? | [`maintenance`] |
@@ -29,7 +29,6 @@
 
 pub mod again;
 pub mod arbitration;
-pub mod ascent;
 pub mod backup;
 pub mod bootstrap;
 pub mod diagnosis;
@@ -41,6 +40,7 @@ pub mod join;
 pub mod last_resort;
 pub mod leading;
 pub mod leave;
+pub mod life;
 pub mod lineage;
 pub mod machine;
 pub mod maintenance;

@@ -273,6 +273,7 @@ fn a5_scale_in_leaves_the_only_copy_in_a_split_brain_and_in_maintenance() {
 // A1: where a join broke off and the data is not there any more, there is none: that is no unknown position.
 fn a1_no_data_after_a_join_that_broke_off_is_no_data() {
     let joining = Joining {
+        incremental: false,
         from: Some(at(30)),
         incarnation: Some(Uuid::from_u128(1)),
         print: None,
@@ -415,6 +416,7 @@ fn a12_a_joiner_that_lost_its_component_has_not_caught_up() {
     let lost = |joining: bool| {
         non_primary(1, 50, 1).saved(view(1, 9, &[0, 1])).with(|o| {
             o.memory.joining = joining.then(|| Joining {
+                incremental: false,
                 from: Some(at(30)),
                 incarnation: None,
                 print: None,

@@ -238,6 +238,8 @@ pub struct Trace {
     pub joined_from_here: bool,
     /// It says that the state came as an incremental transfer, which the server applies like any other commit.
     pub incremental: bool,
+    /// The log tells of a life after the one that was started from here: somebody else started that, and nobody watched it.
+    pub ran_since: bool,
     /// It says that the storage engine was shut down in order.
     pub ended: bool,
     /// The data as it is now, where that was looked at.
@@ -349,7 +351,7 @@ pub fn at_rest(disk: &Disk, memory: &Memory, trace: &Trace) -> AtRest {
 impl Joining {
     /// Whether nothing but an incremental transfer, if anything, has touched the data since it began.
     fn untouched(&self, trace: &Trace) -> bool {
-        trace.print.is_some() && self.print == trace.print || trace.incremental
+        trace.print.is_some() && self.print == trace.print || trace.incremental || self.incremental && !trace.ran_since
     }
 }
 
@@ -531,7 +533,7 @@ mod tests {
     }
 
     fn joins(from: Option<u64>) -> Remembered {
-        let joining = Joining { from: from.map(at), incarnation: None, print: PRINT, overwritten: false, boot: None };
+        let joining = Joining { from: from.map(at), incarnation: None, print: PRINT, ..Joining::default() };
         Remembered { joining: Some(joining), ..Remembered::default() }
     }
 

@@ -95,7 +95,7 @@ pub fn transfer_kind(log: &str, written: u64) -> Option<TransferKind> {
     const MORE_THAN_ITS_OWN: u64 = 1024 * 1024;
     let of = |line: &str| {
         let says = |words: &[&str]| words.iter().any(|w| line.contains(w));
-        if says(&["received from donor: Running IST", "IST completed on joiner", "Receiving IST:"]) {
+        if script_copied_nothing(line) || says(&["Receiving IST:"]) {
             return Some(TransferKind::Incremental);
         }
         says(&["Proceeding with SST", "SST completed on joiner", "Waiting for SST streaming"])
@@ -107,6 +107,17 @@ pub fn transfer_kind(log: &str, written: u64) -> Option<TransferKind> {
 /// Whether a full copy came in. What follows it as an incremental one is told later, and changes nothing about that.
 pub fn full_copy_came(log: &str) -> bool {
     ["Proceeding with SST", "SST completed on joiner"].iter().any(|words| log.contains(words))
+}
+
+/// Whether the script of a transfer says that it is an incremental one. It has ended then, and has touched no data.
+pub fn script_copied_nothing(log: &str) -> bool {
+    ["received from donor: Running IST", "IST completed on joiner"].iter().any(|words| log.contains(words))
+}
+
+/// Whether the life of this process is in the log, and another one after it.
+pub fn ran_after(log: &str, process: i32) -> bool {
+    let mut lives = log.lines().rev().filter_map(process_that_starts);
+    lives.next() != Some(process) && lives.any(|earlier| earlier == process)
 }
 
 /// A number that changes when an incremental transfer goes on.
@@ -296,7 +307,7 @@ fn kind_of(line: &str) -> Option<LogKind> {
         () if any(&["inconsistent with group. Leaving", "Inconsistent by consensus", "Inconsistency detected"]) => {
             LogKind::Inconsistent
         }
-        () if any(&["received from donor: Running IST", "IST completed on joiner"]) => LogKind::Incremental,
+        () if script_copied_nothing(line) => LogKind::Incremental,
         () if any(&["Shifting JOINER -> JOINED", "Shifting JOINED -> SYNCED"]) => LogKind::StateComplete,
         () if has("handshake failed, my group") => LogKind::WrongGroup,
         () if tls_failed(line) => LogKind::TlsFailed,

@@ -1,45 +1,35 @@
-//! Looks at a start of `mariadbd`; whether that still leads anywhere is judged in [`crate::cluster::ascent`].
+//! Looks at a start of `mariadbd`; whether that still leads anywhere is judged in [`crate::cluster::life::ascent`].
 
 use std::time::Instant;
 
 use super::{Stage, Supervising};
-use crate::cluster::ascent::{Glimpse, Patience};
+use crate::cluster::life::ascent::Glimpse;
+use crate::cluster::machine::Arrival;
+use crate::cluster::observation::StartMode;
 use crate::galera::log_lines::{
-    asks_for_state, donor_found, full_copy_came, in_primary_component, ist_progress, queues_for_donor, transfer_kind,
+    asks_for_state, donor_found, full_copy_came, in_primary_component, ist_progress, queues_for_donor,
+    script_copied_nothing, transfer_kind,
 };
 use crate::galera::wsrep::LocalState;
 use crate::host::clock::boot;
-use crate::host::{mariadbd, processes};
+use crate::host::{mariadbd, ports, processes};
 
 impl Supervising {
-    pub(super) fn patience(&self) -> Patience {
-        Patience { restore: self.config.timeouts.restore, stall: self.config.timeouts.join_stall }
-    }
-
-    /// Whether this life of `mariadbd` is still on its way up: before SQL is open, or while its state comes in.
-    pub(super) fn ascends(&self) -> bool {
-        let Stage::Running(running) = &self.stage else { return false };
-        let joining = running.last.as_ref().is_some_and(|w| w.local_state == LocalState::Joining);
-        !running.sql_was_open || joining
-    }
-
-    /// Another look at a start. A full copy that is seen to write is remembered before anything else is done, and so is
-    /// that the component which is joined took this member in.
+    /// Another look at a start.
     pub(super) fn look_at_start(&mut self) -> anyhow::Result<()> {
-        let ascends = self.ascends();
         let Stage::Running(running) = &mut self.stage else { return Ok(()) };
-        let catches_up = running.last.as_ref().is_some_and(|w| w.local_state == LocalState::Joined);
-        if !ascends && !catches_up {
+        let life = &mut running.life;
+        if !life.ascends() && !life.is(LocalState::Joined) {
             return Ok(());
         }
         let pid = running.child.pid();
-        let applied = running.last.as_ref().and_then(|w| w.last_committed).unwrap_or_default();
+        let applied = life.last().and_then(|w| w.last_committed).unwrap_or_default();
         // What the server writes into its log is no work. The kernel counts that by the page, so little is nothing.
         const LITTLE: u64 = 256 * 1024;
         let stored = processes::stored(pid).saturating_sub(mariadbd::error_log_length(&self.config)) / LITTLE;
-        if !ascends {
+        if !life.ascends() {
             // One statement may take hours, and write all the while.
-            running.ascent.catches_up(applied.wrapping_add(stored));
+            life.ascent.catches_up(applied.wrapping_add(stored));
             return Ok(());
         }
         let log = mariadbd::error_log_since(&self.config, running.log_since);
@@ -50,30 +40,26 @@ impl Supervising {
             donor: arrived.is_some() && donor_found(&log),
             kind: transfer_kind(&log, arrived.unwrap_or_default()),
             queues: queues_for_donor(&log),
-            joins: running.last.as_ref().is_some_and(|w| w.local_state == LocalState::Joining),
-            closed: running.sql_closed,
+            joins: life.is(LocalState::Joining),
+            // Only of one that ran already is that asked; the kernel goes through all of its connections for it.
+            closed: life.mode == StartMode::Adopted
+                && running.socket_closed
+                && !ports::listening().contains(&self.config.mariadb.port),
             done: stored.wrapping_add(applied).wrapping_add(ist_progress(&log)),
         };
-        running.ascent.look(glimpse, Instant::now());
-        let asks = running.restores.filter(|_| asks_for_state(&log));
-        if let Some((from, print)) = asks {
+        life.ascent.look(glimpse, Instant::now());
+        let overwrites = life.ascent.overwrites() || full_copy_came(&log);
+        let asks = running.restored.filter(|_| asks_for_state(&log));
+        if asks.is_some() {
             self.copies_anew();
-            self.carry_out(self.machine().asks_for_state(from, print, boot()))?;
         }
-        let Stage::Running(running) = &mut self.stage else { return Ok(()) };
+        let disk = self.datadir.look();
+        let (copied, incremental) = (overwrites.then(|| self.copied_in()), script_copied_nothing(&log));
+        let seen = Arrival { asks, boot: boot(), copied, incremental, saved: disk.saved_view.present() };
+        self.carry_out(self.machine().ascends(&seen))?;
         // Only once it is on disk: where that takes no write, it is tried again.
-        running.restores = running.restores.filter(|_| asks.is_none());
-        let overwrites = running.ascent.overwrites() || full_copy_came(&log);
-        // Also where one was seen before: it may have been in another boot.
-        if overwrites && self.memory.joining.is_some() {
-            self.copy_writes()?;
-        }
-        if self.memory.joining.is_some()
-            && let Some(view) = self.datadir.look().saved_view.present()
-            && view.members.len() > 1
-            && self.memory.explained_as != Some(view.my_uuid)
-        {
-            self.keep(|memory| memory.taken_in(view))?;
+        if let (Stage::Running(running), Some(_)) = (&mut self.stage, asks) {
+            running.restored = None;
         }
         Ok(())
     }

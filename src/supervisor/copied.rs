@@ -50,14 +50,8 @@ impl Supervising {
         self.copies = Copies { number: self.copies.number + 1, failed, ..Copies::default() };
     }
 
-    /// A full copy writes.
-    pub(super) fn copy_writes(&mut self) -> Result<()> {
-        let boot = self.copied_in();
-        self.keep(|memory| memory.overwritten(Some(boot)))
-    }
-
     /// The boot in which a copy that is seen now wrote; nil, which no boot is, where the disk failed to take it.
-    fn copied_in(&self) -> Uuid {
+    pub(super) fn copied_in(&self) -> Uuid {
         let failed = self.copies.failed.load(Ordering::Relaxed);
         boot().filter(|_| !failed).unwrap_or(Uuid::NIL)
     }

@@ -2,12 +2,14 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Instant;
 
 use anyhow::Result;
 use serde_json::json;
 
 use super::{Event, Stage, Supervising};
 use crate::cluster::join::GIVE_UP;
+use crate::cluster::life::pending::Pending;
 use crate::cluster::memory::Memory;
 use crate::cluster::observation::KEPT;
 use crate::host::datadir::DataDir;
@@ -38,10 +40,10 @@ impl Supervising {
             Err(e) => {
                 let why = format!("{e:#}");
                 self.wait(&format!("refuse to join: {why}"));
-                if let Stage::Waiting { refused, next, .. } = &mut self.stage {
+                if let Stage::Waiting { refused, asking, .. } = &mut self.stage {
                     *refused = Some(why.clone());
                     // A person makes room; nothing else changes it.
-                    *next += super::RECOVER_EVERY;
+                    *asking = Pending::from(Instant::now() + super::RECOVER_EVERY);
                 }
                 log::warn("data.not_kept", &[("why", &why)]);
             }

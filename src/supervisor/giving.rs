@@ -67,7 +67,7 @@ impl Supervising {
     pub(super) fn look_at_giving(&mut self) {
         let limit = self.giving_limit();
         let Stage::Running(running) = &mut self.stage else { return };
-        let donor = running.last.as_ref().is_some_and(|w| w.local_state == LocalState::Donor);
+        let donor = running.life.is(LocalState::Donor);
         let pid = running.child.pid();
         let gave = running.giving.since.is_some();
         running.giving.look(if donor { processes::given(pid) } else { None }, Instant::now());

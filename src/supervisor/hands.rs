@@ -7,7 +7,8 @@ use super::running::Running;
 use super::{ChildHandle, Stage, Supervising};
 use crate::cluster::donors::Donors;
 use crate::cluster::hold::Hold;
-use crate::cluster::machine::{Effect, Fresh, Glance, Ground, Launch, Machine, News};
+use crate::cluster::life;
+use crate::cluster::machine::{Effect, Fresh, Glance, Ground, Launch, Machine, News, Restored};
 use crate::cluster::member::listed;
 use crate::cluster::memory::Memory;
 use crate::cluster::observation::Disk;
@@ -80,10 +81,7 @@ impl Supervising {
             }
             Effect::Start(launch) => self.start(&launch),
             Effect::Stop(why) => self.stop_unless_leaving(why),
-            Effect::Promote(order) => {
-                self.promote(order);
-                Ok(())
-            }
+            Effect::Promote(order) => self.live(life::Event::ToBePromoted(order)),
             Effect::DecideAnew => {
                 self.wait("ordered to join; asking the peers");
                 Ok(())
@@ -110,15 +108,9 @@ impl Supervising {
         self.carry_out(effects)
     }
 
-    /// Changes what this member remembers, on disk before it goes on. What cannot be read is not written over: it says
-    /// that something was lost.
-    pub(super) fn keep(&mut self, change: impl FnOnce(&mut Memory)) -> Result<()> {
-        let mut after = self.memory.clone();
-        change(&mut after);
-        if after != self.memory && after.damaged.is_none() {
-            self.remember_all(after)?;
-        }
-        Ok(())
+    /// Remembers what has happened, on disk before it goes on.
+    pub(super) fn keep(&mut self, verb: impl FnOnce(&mut Memory)) -> Result<()> {
+        self.carry_out(self.machine().notes(verb))
     }
 
     fn remember_all(&mut self, memory: Memory) -> Result<()> {
@@ -141,7 +133,7 @@ impl Supervising {
         let child = ChildHandle::owned(child, self.events.clone()).inspect_err(|_| mariadbd::kill(pid))?;
         let mark = child.process().mark();
         let mut running = Running::new(child, launch.mode, log_since);
-        running.restores = self.memory.restores().then_some((launch.position, launch.print));
+        running.restored = self.memory.restores().then_some(Restored { from: launch.position, print: launch.print });
         self.enter(Stage::Running(Box::new(running)));
         self.keep(|memory| memory.runs(mark)).unwrap_or_else(not_kept);
         Ok(())

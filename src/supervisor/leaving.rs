@@ -17,7 +17,6 @@ use crate::cluster::observation::Sql;
 use crate::exit::Exit;
 use crate::galera::log_lines::{LogKind, evidence};
 use crate::galera::wsrep::Wsrep;
-use crate::host::sql::Looks;
 use crate::host::{mariadbd, processes};
 use crate::log;
 use crate::peers::api::{self, DepartedBody};
@@ -28,10 +27,6 @@ const CLIENTS_EVERY: Duration = Duration::from_millis(200);
 
 /// How long the last look before a stop is waited for; a server that hangs is stopped all the same.
 const LAST_LOOK: Duration = Duration::from_secs(3);
-/// How long one that serves nobody may take to end.
-const UNSERVED: Duration = Duration::from_secs(5);
-/// A stop that moves nothing for so long is given up. That costs a crash recovery, and nothing that was committed.
-const STANDS_STILL: Duration = Duration::from_secs(60);
 
 /// A stop that waits for the last look.
 #[derive(Debug, Clone)]
@@ -67,12 +62,13 @@ impl Supervising {
         log::info("leave", &[("why", &reason)]);
         self.journal.record("leave", json!({ "why": reason, "phase": self.phase() }));
         match &mut self.stage {
-            Stage::Running(running) if running.serves() && running.leaving.is_none() => {
+            Stage::Running(running)
+                if running.life.last().is_some_and(Wsrep::is_primary) && running.leaving.is_none() =>
+            {
                 let reason = reason.to_owned();
                 running.leaving = Some(Leaving { limit, reason });
                 self.since = Instant::now();
-                let looks = Arc::clone(&running.looks);
-                self.let_clients_go(looks);
+                self.let_clients_go();
                 Ok(false)
             }
             // Nobody is served, or whoever asks a second time means now.
@@ -82,7 +78,7 @@ impl Supervising {
             }
             Stage::Stopping(stopping) => {
                 stopping.why = StopReason::Leave(reason.to_owned());
-                stopping.deadline = stopping.deadline.min(Instant::now() + limit);
+                stopping.descent.deadline = stopping.descent.deadline.min(Instant::now() + limit);
                 Ok(false)
             }
             Stage::Waiting { .. } => {
@@ -95,9 +91,8 @@ impl Supervising {
     }
 
     /// From now on health says that this member leaves; proxies move their clients meanwhile.
-    fn let_clients_go(&self, looks: Arc<Looks>) {
-        let (config, events) = (Arc::clone(&self.config), self.events.clone());
-        std::thread::spawn(move || {
+    fn let_clients_go(&self) {
+        self.beside(|config, looks| {
             let until = Instant::now() + config.timeouts.leave_grace;
             let left = loop {
                 match looks.clients(&config.mariadb.socket, &config.mariadb.admin_user) {
@@ -108,7 +103,7 @@ impl Supervising {
                     Ok(_) => std::thread::sleep(CLIENTS_EVERY),
                 }
             };
-            let _ = events.send(Event::ClientsGone { left });
+            Event::ClientsGone { left }
         });
     }
 
@@ -172,11 +167,6 @@ impl Supervising {
         let before = running.stop.as_ref().map(|stop| (stop.since, Arc::clone(&stop.farewell)));
         let asks = before.is_none();
         let (since, farewell) = before.unwrap_or_else(|| (Instant::now(), Arc::default()));
-        // Who has served nobody in this life often hears no SIGTERM after a transfer that failed, nor who is in no group any
-        // more: it is asked to leave, which the others notice at once, and not waited for.
-        let serves_nobody = !running.served || running.disconnected.is_some();
-        let given_up = matches!(why, StopReason::GivenUp(_));
-        let limit = if given_up && serves_nobody { limit.min(UNSERVED) } else { limit };
         let ask = self.config.timeouts.ask;
         running.stop = Some(Stop { why, limit, since, ask, farewell: Arc::clone(&farewell) });
         if asks {
@@ -184,24 +174,20 @@ impl Supervising {
             let (config, looks) = (Arc::clone(&self.config), Arc::clone(&running.looks));
             let last_look = LastLook { config, looks, process, log_since: running.log_since, farewell };
             self.since = Instant::now();
-            let events = self.events.clone();
-            std::thread::spawn(move || {
+            self.beside(move |_, _| {
                 let (met, seen) = last_look.take();
-                let _ = events.send(Event::LastLook { pid: process.pid, met, wsrep: seen.map(Box::new) });
+                Event::LastLook(met, seen.map(Box::new))
             });
         }
         Ok(())
     }
 
-    /// What the last look before a stop met; of an earlier life it says nothing.
-    pub(super) fn last_looked(&mut self, pid: i32, met: &Sql, fresh: Option<Wsrep>) -> Result<()> {
+    /// What the last look before a stop met.
+    pub(super) fn last_looked(&mut self, met: &Sql, fresh: Option<Wsrep>) -> Result<()> {
         let Stage::Running(running) = &mut self.stage else {
             return Ok(());
         };
-        if running.child.pid() != pid {
-            return Ok(());
-        }
-        let opened = met.is_open() && !running.sql_was_open;
+        let opened = met.is_open() && !running.life.sql_was_open;
         // One that has left the others for it must end, wherever it got.
         let taken_back = |stop: &Stop| matches!(stop.why, StopReason::GivenUp(_)) && !stop.farewell.has_left();
         if opened && running.stop.as_ref().is_some_and(taken_back) {
@@ -209,7 +195,7 @@ impl Supervising {
             running.stop = None;
             return Ok(());
         }
-        running.sql_was_open |= opened;
+        running.life.sql_was_open |= opened;
         self.stop_after(fresh)
     }
 
@@ -234,9 +220,10 @@ impl Supervising {
             log::info("stop.taken_back", &[("why", &"it has found those with which it was to begin")]);
             return Ok(());
         }
-        let (child, mode, log_since) = (running.child.clone(), running.mode, running.log_since);
-        let heard = running.sql_was_open;
-        let component = fresh.as_ref().or(running.last.as_ref()).map(|w| (w.cluster_status, w.cluster_size));
+        let (child, mode, log_since) = (running.child.clone(), running.life.mode, running.log_since);
+        let heard = running.life.sql_was_open;
+        let component = fresh.as_ref().or(running.life.last()).map(|w| (w.cluster_status, w.cluster_size));
+        let life = running.life.clone();
         let disk = self.datadir.look();
         let glance = fresh.as_ref().map(|wsrep| self.glance(wsrep, &disk, log_since));
         let last = LastSeen { why: &why, heard, component, glance, saved: disk.saved_view.present() };
@@ -256,46 +243,17 @@ impl Supervising {
             // It is gone, and that is told next; or SIGKILL follows.
             log::warn("signal.not_sent", &[("why", &format!("{e:#}"))]);
         }
-        // Whoever waits for the end of this counts from its beginning.
-        let limit = limit.saturating_sub(since.elapsed()).max(limit.min(UNSERVED));
-        let (deadline, moved) = (Instant::now() + limit, (0, Instant::now()));
-        self.enter(Stage::Stopping(Box::new(Stopping {
-            child,
-            mode,
-            log_since,
-            why,
-            deadline,
-            killed: !heard,
-            moved,
-            view,
-            left,
-        })));
+        let descent = life.descends(&why, limit, since, Instant::now());
+        self.enter(Stage::Stopping(Box::new(Stopping { child, mode, log_since, why, descent, view, left })));
         Ok(())
     }
 
-    /// Looks after a stop under way: SIGKILL at its deadline, and where it stands still. What a server still has to do then
-    /// it does on its disk; but Galera waits for whoever it gives an incremental transfer, also for a joiner whose VM is gone
-    /// without a word, as long as TCP does: a quarter of an hour (T8).
+    /// Looks after a stop under way.
     pub(super) fn press_stop(&mut self) -> Result<()> {
         let Stage::Stopping(stopping) = &mut self.stage else {
             return Ok(());
         };
-        let moved = processes::moved(stopping.child.process().pid);
-        if moved != stopping.moved.0 {
-            stopping.moved = (moved, Instant::now());
-        }
-        let still = stopping.moved.1.elapsed();
-        let why = if Instant::now() >= stopping.deadline {
-            "it did not end in time after SIGTERM".to_owned()
-        } else if moved > 0 && still >= STANDS_STILL {
-            // What cannot be read (a server that somebody started as root) is 0, and says nothing.
-            format!("after SIGTERM it has read and written nothing for {} s", still.as_secs())
-        } else {
-            return Ok(());
-        };
-        if !stopping.killed {
-            stopping.killed = true;
-            let why = format!("{why}; committed data is recovered at the next start");
+        if let Some(why) = stopping.descent.step(processes::moved(stopping.child.pid()), Instant::now()) {
             log::warn("mariadbd.killed", &[("why", &why)]);
             stopping.child.process().signal_group(Signal::SIGKILL)?;
         }
@@ -308,17 +266,19 @@ impl Supervising {
             Stage::Stopping(stopping) => self.stopped(&stopping, ended),
             Stage::Running(running) => {
                 let errors = mariadbd::last_errors(&self.config, running.log_since).join(" | ");
-                let mode = format!("{:?}", running.mode);
+                let mode = format!("{:?}", running.life.mode);
                 log::error("mariadbd.died", &[("status", &ended.text), ("mode", &mode), ("errors", &errors)]);
-                self.journal
-                    .record("mariadbd.died", json!({ "status": ended.text, "mode": running.mode, "errors": errors }));
+                self.journal.record(
+                    "mariadbd.died",
+                    json!({ "status": ended.text, "mode": running.life.mode, "errors": errors }),
+                );
                 self.end_orphaned_transfers();
                 // Galera zeroes grastate.dat where it was ahead, as an interrupted transfer does; the next start must not take
                 // it for one.
                 let log = evidence(&mariadbd::error_log_since(&self.config, running.log_since));
                 let refused = log.iter().any(|line| line.kind == LogKind::ReversingHistory);
                 let copied = self.copy_came_since(running.log_since);
-                let end = Ended { why: None, mode: running.mode, copied, refused, stop: None, saved: None };
+                let end = Ended { why: None, mode: running.life.mode, copied, refused, stop: None, saved: None };
                 self.carry_out(self.machine().ended(&end)).unwrap_or_else(not_kept);
                 // Not started again from here: monit decides, and `monit unmonitor` keeps it down (Q19).
                 Ok(Some(Exit::Status(ended.code)))
@@ -339,7 +299,7 @@ impl Supervising {
         let position = clean.map_or_else(|| "not clean".to_owned(), |p| p.to_string());
         log::info("mariadbd.stopped", &[("status", &ended.text), ("grastate", &position)]);
         self.journal.record("mariadbd.stopped", json!({ "status": ended.text, "grastate": position }));
-        let in_order = ended.code == 0 && !stopping.killed;
+        let in_order = ended.code == 0 && !stopping.descent.killed;
         let stop = clean.map(|position| CleanStop { position, alone: stopping.left == Left::Nobody, in_order });
         let disk = self.datadir.look();
         let end = Ended {
@@ -357,7 +317,7 @@ impl Supervising {
                 if clean.is_some() && stopping.left == Left::Others {
                     self.say_goodbye();
                 }
-                self.bring_to_disk_at_the_end(stopping.deadline);
+                self.bring_to_disk_at_the_end(stopping.descent.deadline);
                 return Ok(Some(Exit::Done));
             }
             StopReason::GivenUp(why) => {

@@ -25,8 +25,6 @@ mod leading;
 mod leaving;
 mod maintained;
 mod orders;
-mod pending;
-mod promoting;
 mod running;
 mod settling;
 mod waiting;
@@ -34,6 +32,7 @@ mod withdrawing;
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
@@ -46,14 +45,16 @@ use self::copied::Copies;
 use self::leading::Leading;
 use self::maintained::Maintained;
 pub use self::maintained::started_by_bosh;
-use self::pending::Pending;
 use self::running::Running;
 use crate::cluster::again::{back_off, position_again};
 use crate::cluster::doing::Doing;
 use crate::cluster::hold::Hold;
+use crate::cluster::life;
+use crate::cluster::life::descent::Descent;
+use crate::cluster::life::pending::Pending;
 use crate::cluster::machine::ending::{Left, StopReason};
 use crate::cluster::member::Member;
-use crate::cluster::memory::Memory;
+use crate::cluster::memory::{DataPrint, Memory};
 use crate::cluster::observation::{
     Child, FellBack, File, MemberView, Observation, Phase, Sql, StartMode, Supervisor, SupervisorSight,
 };
@@ -74,14 +75,12 @@ use crate::host::store::Store;
 use crate::log;
 use crate::recovery::Verdict;
 
-/// How often the loop looks at its deadlines.
+/// How often the loop looks at its deadlines, where no life of `mariadbd` tells when.
 const TICK: Duration = Duration::from_millis(100);
 /// How long a request may wait for its answer; whoever asked waits a little longer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(4);
 /// Longest pause before a position that could not be found is looked for once more.
 const RECOVER_EVERY: Duration = Duration::from_secs(30);
-/// Pause between two rounds of asking the peers.
-const ASK_EVERY: Duration = Duration::from_secs(1);
 /// A leave that is asked for may take a day at most: whatever is added to a moment is still one.
 const LONGEST_LEAVE: Duration = Duration::from_secs(24 * 3600);
 
@@ -103,16 +102,14 @@ enum Event {
     Probed(Sql, Option<Box<Wsrep>>),
     /// The work that follows the first Synced of this life ended.
     Settled(Box<settling::Inquiry>),
-    /// Databases and users were made in this process, and which of them changed.
-    Seeded(i32, Result<Vec<String>>),
-    /// What Galera answered when it was asked to make this member's component primary.
-    PromotionAsked(Result<()>),
+    /// What came of work for this process of `mariadbd`.
+    Of(i32, Box<Event>),
+    /// What its life is told as it is.
+    Life(life::Event),
     /// The last look before a stop: quorum may have been lost since the one before.
-    LastLook { pid: i32, met: Sql, wsrep: Option<Box<Wsrep>> },
+    LastLook(Sql, Option<Box<Wsrep>>),
     /// The clients of a leaving member are gone, or so many are left at the end of their time.
     ClientsGone { left: Option<u64> },
-    /// The system tables are of the server's version now.
-    Upgraded(i32, Result<()>),
     /// What this copy brought is on disk, after so long.
     OnDisk { copy: u64, synced: Result<Duration> },
     /// `mariadbd` is gone.
@@ -128,7 +125,8 @@ enum Stage {
     /// Asks the peers and decides; `asking` while a round is under way.
     Waiting {
         asking: Pending,
-        next: Instant,
+        /// The data as it was after the last round, where that took long to find.
+        printed: Option<DataPrint>,
         detail: String,
         refused: Option<String>,
     },
@@ -142,11 +140,7 @@ struct Stopping {
     /// Where the error log's lines of this life begin.
     log_since: u64,
     why: StopReason,
-    /// SIGKILL then.
-    deadline: Instant,
-    killed: bool,
-    /// What it had read and written when it was last seen to go on, and when that was.
-    moved: (u64, Instant),
+    descent: Descent,
     /// A saved view that Galera removes on its way out, and that is put back.
     view: Option<String>,
     left: Left,
@@ -265,7 +259,9 @@ impl Supervising {
             None => self.prepare(),
         }
         loop {
-            let exit = match inbox.recv_timeout(TICK) {
+            let lives = self.running().filter(|running| running.stop.is_none() && self.hold.is_none());
+            let rest = lives.map_or(TICK, |running| running.life.due().saturating_duration_since(Instant::now()));
+            let exit = match inbox.recv_timeout(rest) {
                 Ok(event) => self.take(event).unwrap_or_else(|e| self.stumble(&e)),
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => Some(Exit::Failed),
@@ -294,8 +290,8 @@ impl Supervising {
                     self.stands(Standing::unknown(Unknown::Failed, &why));
                 }
                 self.wait(&format!("{why}; it is tried again every {} s", RECOVER_EVERY.as_secs()));
-                if let Stage::Waiting { next, .. } = &mut self.stage {
-                    *next += RECOVER_EVERY;
+                if let Stage::Waiting { asking, .. } = &mut self.stage {
+                    *asking = Pending::from(Instant::now() + RECOVER_EVERY);
                 }
                 None
             }
@@ -319,30 +315,17 @@ impl Supervising {
             Event::SetAside(_) if self.stop_asked() => Ok(Some(Exit::Done)),
             Event::SetAside(aside) => self.data_set_aside(aside).map(|()| None),
             Event::Peers(views) => self.peers_answered(&views).map(|()| None),
-            Event::Probed(sql, wsrep) => {
-                self.probed(sql, wsrep.map(|w| *w));
-                Ok(None)
+            Event::Of(pid, event) if self.running().is_some_and(|running| running.child.pid() == pid) => {
+                self.take(*event)
             }
-            Event::Settled(inquiry) => {
-                self.settled(*inquiry);
-                Ok(None)
-            }
-            Event::Seeded(pid, result) => {
-                self.seeded(pid, result);
-                Ok(None)
-            }
-            Event::PromotionAsked(asked) => {
-                self.promotion_asked(asked);
-                Ok(None)
-            }
-            Event::LastLook { pid, met, wsrep } => self.last_looked(pid, &met, wsrep.map(|w| *w)).map(|()| None),
+            Event::Of(..) => Ok(None),
+            Event::Life(event) => self.live(event).map(|()| None),
+            Event::Probed(met, wsrep) => self.probed(&met, wsrep).map(|()| None),
+            Event::Settled(inquiry) => self.settled(*inquiry).map(|()| None),
+            Event::LastLook(met, wsrep) => self.last_looked(&met, wsrep.map(|w| *w)).map(|()| None),
             Event::ClientsGone { left } => self.clients_gone(left).map(|()| None),
             Event::OnDisk { copy, synced } => {
                 self.brought_to_disk(copy, &synced);
-                Ok(None)
-            }
-            Event::Upgraded(pid, result) => {
-                self.upgraded(pid, result);
                 Ok(None)
             }
             Event::Ended(ended) => self.ended(&ended),
@@ -399,9 +382,9 @@ impl Supervising {
             Stage::Waiting { .. } if self.memory.beginning.is_some() && self.since.elapsed() > position_again(1) => {
                 self.recover();
             }
-            Stage::Waiting { asking, next, .. } if asking.may_begin() && Instant::now() >= *next => self.ask_peers()?,
+            Stage::Waiting { asking, .. } if Instant::now() >= asking.due() => self.ask_peers()?,
             Stage::Running(running) if running.stop.is_some() => self.press_last_look()?,
-            Stage::Running(_) => self.watch()?,
+            Stage::Running(_) => self.live(life::Event::Time)?,
             Stage::Stopping(_) => self.press_stop()?,
             _ => {}
         }
@@ -429,7 +412,7 @@ impl Supervising {
             Stage::Waiting { .. } if self.holding() => Phase::Held,
             Stage::Waiting { .. } => Phase::Waiting,
             Stage::Running(running) if running.leaving.is_some() || running.stop.is_some() => Phase::Stopping,
-            Stage::Running(running) if running.sql_was_open => Phase::Serving,
+            Stage::Running(running) if running.life.sql_was_open => Phase::Serving,
             Stage::Running(_) => Phase::Starting,
             Stage::Stopping(_) => Phase::Stopping,
         }
@@ -452,7 +435,7 @@ impl Supervising {
     /// What the supervisor publishes.
     fn published(&self) -> Supervisor {
         let child = match &self.stage {
-            Stage::Running(running) => Some((&running.child, running.mode)),
+            Stage::Running(running) => Some((&running.child, running.life.mode)),
             Stage::Stopping(stopping) => Some((&stopping.child, stopping.mode)),
             _ => None,
         };
@@ -475,19 +458,13 @@ impl Supervising {
                     work: self.steps(),
                     giving: running.giving.standstill(self.giving_limit(), now),
                     gives: running.giving.size(),
-                    standstill: running.ascent.standstill(self.patience(), now),
-                    copying: running.ascent.copying(now),
+                    standstill: running.life.ascent.standstill(self.patience(), now),
+                    copying: running.life.ascent.copying(now),
                     ..new
                 }
             }),
-            view_seconds: match &self.stage {
-                Stage::Running(running) => running.view_seconds(),
-                _ => None,
-            },
-            unsettled: match &self.stage {
-                Stage::Running(running) => running.unsettled(),
-                _ => None,
-            },
+            view_seconds: self.running().and_then(|running| running.life.view_seconds(Instant::now())),
+            unsettled: self.running().and_then(|running| running.life.settling.to_do()).map(|it| it.to_string()),
             stance: self.maintained.stance(),
             fell_back: self.fell_back,
             lacks_tables: self.lacks_tables.clone(),
@@ -499,7 +476,7 @@ impl Supervising {
     /// How often the running start came further.
     fn steps(&self) -> u64 {
         match &self.stage {
-            Stage::Running(running) => running.ascent.steps + running.upgrade.steps(),
+            Stage::Running(running) => running.life.ascent.steps + running.upgrade_steps.load(Ordering::Relaxed),
             _ => 0,
         }
     }

@@ -16,7 +16,6 @@ use crate::cluster::standing::Standing;
 use crate::galera::log_lines::LogKind;
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
-use crate::galera::wsrep::ClusterStatus;
 use crate::host::clock::Uptime;
 use crate::host::mariadbd;
 use crate::host::socket::{Reply, Request};
@@ -58,16 +57,12 @@ impl Supervising {
 
     /// What this member is at, for an order.
     fn ordered<'a>(&self, order: Uuid, stands: &'a Standing) -> Ordered<'a> {
-        let running = match &self.stage {
-            Stage::Running(running) => Some(running),
-            _ => None,
-        };
-        let last = running.and_then(|running| running.last.as_ref());
+        let running = self.running();
         Ordered {
             order,
             phase: self.phase(),
             runs: running.is_some(),
-            without_quorum: last.is_some_and(|w| w.cluster_status == ClusterStatus::NonPrimary),
+            without_quorum: running.is_some_and(|running| running.life.without_quorum().is_some()),
             stands,
             offered: self.datadir.offers_view(),
             kept: self.kept_from_obeying(),
@@ -110,6 +105,10 @@ impl Supervising {
     }
 
     pub(super) fn keep_hold(&mut self, hold: Hold) -> Result<()> {
+        // What an order has taken back stays so, also where the disk does not take that.
+        if let Some((held, _)) = &mut self.hold {
+            held.started &= hold.started;
+        }
         self.store.keep_hold(&hold, Uptime::now())?;
         self.hold = Some((hold, Instant::now()));
         Ok(())

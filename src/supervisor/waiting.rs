@@ -7,13 +7,14 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::hands::fresh;
-use super::pending::Pending;
 use super::running::Running;
 use super::withdrawing::has_withdrawn;
-use super::{ASK_EVERY, ChildHandle, Event, Stage, Supervising};
+use super::{ChildHandle, Event, Stage, Supervising};
 use crate::cluster::join::MayNotJoin;
 use crate::cluster::last_resort::{LastResort, last_resort};
-use crate::cluster::machine::Ground;
+use crate::cluster::life::LOOK_EVERY;
+use crate::cluster::life::pending::Pending;
+use crate::cluster::machine::{Ground, Restored};
 use crate::cluster::maintenance::KeptFrom;
 use crate::cluster::observation::{FellBack, MemberView, Observation, Process, StartMode};
 use crate::cluster::standing::{Found, fell_back};
@@ -34,9 +35,9 @@ impl Supervising {
         let log_since = mariadbd::life_begins(&self.config, process.pid);
         let child = ChildHandle::adopted(process, self.events.clone())?;
         let mut running = Running::new(child, StartMode::Adopted, log_since);
-        running.withdrawn = has_withdrawn(&self.config.paths.run_dir, process.mark());
+        running.life.withdrawn = has_withdrawn(&self.config.paths.run_dir, process.mark());
         // It may restore its view, and be behind: how its data was nobody remembers.
-        running.restores = self.memory.restores().then_some((seen.start_position, None));
+        running.restored = self.memory.restores().then_some(Restored { from: seen.start_position, print: None });
         self.enter(Stage::Running(Box::new(running)));
         Ok(())
     }
@@ -103,8 +104,8 @@ impl Supervising {
 
     pub(super) fn wait(&mut self, detail: &str) {
         self.enter(Stage::Waiting {
-            asking: Pending::default(),
-            next: Instant::now(),
+            asking: Pending::from(Instant::now()),
+            printed: None,
             detail: detail.into(),
             refused: None,
         });
@@ -113,13 +114,10 @@ impl Supervising {
     /// Another round of a member that waits.
     pub(super) fn ask_peers(&mut self) -> Result<()> {
         if !self.overtaken()?
-            && let Stage::Waiting { asking, next, .. } = &mut self.stage
+            && let Stage::Waiting { asking, .. } = &mut self.stage
+            && asking.begin(Instant::now(), LOOK_EVERY)
         {
-            // From now, not from the answer: a peer that is off takes a second of its own each time.
-            *next = Instant::now() + ASK_EVERY;
-            if asking.begin() {
-                self.ask_others();
-            }
+            self.ask_others();
         }
         Ok(())
     }
@@ -136,11 +134,12 @@ impl Supervising {
         if let Stage::Running(_) = &self.stage {
             return self.peers_answered_while_running(views);
         }
-        let Stage::Waiting { asking, .. } = &mut self.stage else {
+        let Stage::Waiting { asking, printed, .. } = &mut self.stage else {
             // The answer came late; whatever goes on now was decided without it.
             return Ok(());
         };
         asking.end();
+        let printed = printed.take();
         self.attend(views);
         if self.holding() || self.stop_asked() {
             return Ok(());
@@ -172,9 +171,17 @@ impl Supervising {
                 _ => None,
             };
         }
+        let decided = Instant::now();
+        let print = decision.is_start().then(|| printed.or_else(|| self.datadir.print().ok())).flatten();
+        // With many files that takes long, and nothing is started on an old look: the others are asked once more.
+        if let Stage::Waiting { printed, .. } = &mut self.stage
+            && print.is_some()
+            && decided.elapsed() > LOOK_EVERY
+        {
+            *printed = print;
+            return Ok(());
+        }
         let disk = self.datadir.look();
-        // It may be many files.
-        let print = if decision.is_start() { self.datadir.print().ok() } else { None };
         let ground = Ground { print, boot: boot(), ..self.ground(&disk) };
         self.begin(self.machine().starts(&decision, &ground, views))
     }

@@ -2,10 +2,12 @@
 
 use std::fmt;
 
-use crate::cluster::ascent::{Climb, Hopeless};
 use crate::cluster::doing::{Doing, Running, ToDo};
+use crate::cluster::life::ascent::{Climb, Hopeless};
+use crate::cluster::life::descent::Overdue;
 use crate::cluster::machine::ending::StopReason;
 use crate::cluster::machine::ordered::Disobeys;
+use crate::cluster::maintenance::KeptFrom;
 use crate::cluster::observation::StartMode;
 
 impl fmt::Display for Doing {
@@ -71,8 +73,8 @@ impl fmt::Display for ToDo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             ToDo::Everything => "lineage, databases and users",
-            ToDo::DatabasesAndUsers => "databases and users",
-            ToDo::DatabasesAndUsersUnderWay => "databases and users, which may wait for a DDL that is under way",
+            ToDo::Failed(why) => why,
+            ToDo::DatabasesAndUsers => "databases and users, which may wait for a DDL that is under way",
             ToDo::SystemTables => "the system tables of the server's version",
         })
     }
@@ -110,6 +112,25 @@ impl fmt::Display for Hopeless {
             Hopeless::InVain(why) => why.fmt(f),
             Hopeless::WentOn(others) => others.fmt(f),
         }
+    }
+}
+
+impl Hopeless {
+    /// The same of one that maintenance keeps.
+    pub fn kept_by(&self, kept: &KeptFrom) -> String {
+        format!("{self}; {kept}, and it is not ended either")
+    }
+}
+
+impl fmt::Display for Overdue {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Overdue::Late => f.write_str("it did not end in time after SIGTERM")?,
+            Overdue::StandsStill(still) => {
+                write!(f, "after SIGTERM it has read and written nothing for {} s", still.as_secs())?;
+            }
+        }
+        f.write_str("; committed data is recovered at the next start")
     }
 }
 

@@ -2,10 +2,10 @@
 
 use super::ending::StopReason;
 use super::{Effect, Ground, Launch, Machine, News};
-use crate::cluster::ascent::Hopeless;
 use crate::cluster::bootstrap::Proof;
 use crate::cluster::donors::{Donors, donors};
 use crate::cluster::join::{MayJoin, MayNotJoin};
+use crate::cluster::life::ascent::Hopeless;
 use crate::cluster::lineage::Lineage;
 use crate::cluster::memory::{Announced, Memory};
 use crate::cluster::observation::{MemberView, StartMode};
@@ -81,9 +81,7 @@ impl Machine<'_> {
             MayNotJoin::OtherHistory { .. } => None,
             _ => return Vec::new(),
         };
-        let mut steps = self.steps();
-        steps.remember(|memory| memory.supersede(passed_at));
-        steps.effects
+        self.notes(|memory| memory.supersede(passed_at))
     }
 
     /// It starts with its saved view, together with all members of that; `renamed`: under new names, as
@@ -149,7 +147,7 @@ impl Memory {
     /// Whether its server was started with the view that this member had been in: the others may turn out to be ahead, and then it
     /// asks for their state.
     pub fn restores(&self) -> bool {
-        self.begun && self.beginning.is_none() && self.joining.is_none() && !self.founding
+        self.begun && self.beginning.is_none() && !self.founding
     }
 }
 

@@ -1,8 +1,8 @@
 //! How a running `mariadbd` is ended, and what follows from its end.
 
 use super::{Effect, Glance, Ground, Machine};
-use crate::cluster::ascent::Hopeless;
 use crate::cluster::hold::Hold;
+use crate::cluster::life::ascent::Hopeless;
 use crate::cluster::memory::CleanStop;
 use crate::cluster::observation::StartMode;
 use crate::galera::gvwstate::SavedView;
@@ -112,6 +112,10 @@ impl Machine<'_> {
     /// Its `mariadbd` has ended, asked for or not.
     pub fn ended(&self, end: &Ended) -> Vec<Effect> {
         let mut steps = self.steps();
+        // First: whatever the disk takes of the rest, the order lets it start no second time.
+        if let (Some(StopReason::Part), Some(hold)) = (end.why, &self.hold) {
+            steps.then(Effect::KeepHold(hold.as_before(false)));
+        }
         steps.remember(|memory| {
             memory.copy_came(end.copied);
             if end.refused {
@@ -121,15 +125,12 @@ impl Machine<'_> {
                 memory.stopped(stop);
             }
         });
-        match (end.why, &self.hold) {
-            // It was tried with the view, and led nowhere. A process that was adopted may have had company that did not fit; with
-            // the view it is tried once more. One that was only offered stays: it tells that nothing came of it.
-            (Some(StopReason::GivenUp(_)), _) if end.mode == StartMode::RestoreView && end.saved.is_some() => {
-                steps.remember(|memory| Ground { saved: end.saved, ..Ground::default() }.is_left(memory));
-                steps.then(Effect::SetViewAside);
-            }
-            (Some(StopReason::Part), Some(hold)) => steps.then(Effect::KeepHold(hold.as_before(false))),
-            _ => {}
+        // It was tried with the view, and led nowhere. A process that was adopted may have had company that did not fit; with
+        // the view it is tried once more. One that was only offered stays: it tells that nothing came of it.
+        if matches!(end.why, Some(StopReason::GivenUp(_))) && end.mode == StartMode::RestoreView && end.saved.is_some()
+        {
+            steps.remember(|memory| Ground { saved: end.saved, ..Ground::default() }.is_left(memory));
+            steps.then(Effect::SetViewAside);
         }
         steps.effects
     }

@@ -12,7 +12,8 @@
 //! The supervisor carries the effects out on its VM. The model of the protocol carries out the same ones in its small world,
 //! where the power goes between any two of them: that none of them can be left out is checked there, and that their order holds.
 //!
-//! No time passes in here. When a member tries again, or gives up, is told by [`super::again`] and [`super::ascent`]. What follows is the same whenever it comes, and in the model it comes at any moment.
+//! No time passes in here. When a member looks, tries again or gives up is told by [`super::life`] and [`super::again`]. What follows
+//! is the same whenever it comes, and in the model it comes at any moment.
 
 pub mod deciding;
 pub mod ending;
@@ -162,6 +163,30 @@ pub struct Glance<'a> {
     pub copied: Option<Uuid>,
 }
 
+/// How the data of a member was that was started with its saved view.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Restored {
+    /// Where it stood.
+    pub from: Option<Position>,
+    /// Its files, where that is known.
+    pub print: Option<DataPrint>,
+}
+
+/// What a look at a `mariadbd` shows that is on its way up.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct Arrival<'a> {
+    /// It restored its view with others that are ahead, and asks them for its state: from here on that is a join like any other.
+    pub asks: Option<Restored>,
+    /// The boot of the VM.
+    pub boot: Option<Uuid>,
+    /// The boot in which a full copy writes its data, where one does.
+    pub copied: Option<Uuid>,
+    /// The script of the transfer has said that it is an incremental one.
+    pub incremental: bool,
+    /// Galera's saved view.
+    pub saved: Option<&'a SavedView>,
+}
+
 /// A member, and what it remembers.
 #[derive(Debug, Clone)]
 pub struct Machine<'a> {
@@ -178,13 +203,39 @@ pub struct Machine<'a> {
 }
 
 impl Machine<'_> {
-    /// It restored its view with others that are ahead, and asks them for its state: from here on that is a join like any other,
-    /// in which its data may be written over.
-    pub fn asks_for_state(&self, from: Option<Position>, print: Option<DataPrint>, boot: Option<Uuid>) -> Vec<Effect> {
+    /// Its `mariadbd` is on its way up. What becomes of its data is remembered, since the log that tells of it goes with the VM.
+    pub fn ascends(&self, seen: &Arrival) -> Vec<Effect> {
+        self.notes(|memory| {
+            if let Some(Restored { from, print }) = seen.asks {
+                memory.begin_join(from, &self.memory.lineage, print, seen.boot);
+            }
+            // Also where one was seen before: it may have been in another boot.
+            memory.copy_came(seen.copied);
+            if seen.incremental {
+                memory.catches_up();
+            }
+            let taken_in = |view: &&SavedView| view.members.len() > 1 && memory.explained_as != Some(view.my_uuid);
+            if let Some(view) = seen.saved.filter(taken_in).filter(|_| memory.joining.is_some()) {
+                memory.taken_in(view);
+            }
+        })
+    }
+
+    /// Nobody asks Galera any more to make it primary. It may have been so for a moment.
+    pub fn is_promoted_no_more(&self, saved: Option<&SavedView>) -> Vec<Effect> {
+        self.notes(|memory| memory.rested(saved))
+    }
+
+    /// Something has happened of which nothing follows but that it is remembered.
+    pub fn notes(&self, verb: impl FnOnce(&mut Memory)) -> Vec<Effect> {
         let mut steps = self.steps();
-        let past = self.memory.lineage.clone();
-        steps.remember(|memory| memory.begin_join(from, &past, print, boot));
+        steps.remember(verb);
         steps.effects
+    }
+
+    /// It is Synced: what it remembers is written anew if it cannot be read, whether or not it can settle yet.
+    pub fn mends(&self) -> Vec<Effect> {
+        self.steps_with_memory().effects
     }
 
     /// Its `mariadbd` is down, and this was found of its data. Where nothing came of a beginning together, whoever ordered that may
@@ -230,9 +281,7 @@ impl Machine<'_> {
 
     /// Its `mariadbd` runs, and was looked at.
     pub fn sees(&self, glance: &Glance) -> Vec<Effect> {
-        let mut steps = self.steps();
-        steps.remember(|memory| glance.is_kept(memory));
-        steps.effects
+        self.notes(|memory| glance.is_kept(memory))
     }
 
     fn steps(&self) -> Steps {

@@ -175,7 +175,7 @@ impl Machine<'_> {
         more: impl FnOnce(&mut Memory),
     ) -> Steps {
         let mut steps = self.steps_with_memory();
-        steps.effects.insert(0, Effect::KeepHold(hold));
+        steps.then(Effect::KeepHold(hold));
         let (next, past) = begin.incarnation(self.member, &steps.memory.lineage, self.cluster);
         let incarnation = Incarnation { at, ..next };
         steps.then(Effect::Tell(News::Begins(incarnation.clone())));

@@ -43,7 +43,7 @@ pub enum Unsettled {
 }
 
 impl Machine<'_> {
-    /// It is Synced, and this is how its component came about.
+    /// It is Synced, its memory is [mended](Machine::mends), and this is how its component came about.
     pub fn settles(
         &self,
         origin: &Origin,
@@ -52,7 +52,7 @@ impl Machine<'_> {
         settled: Settled,
         fresh: Fresh,
     ) -> Result<Vec<Effect>, Unsettled> {
-        let mut steps = self.steps_with_memory();
+        let mut steps = self.steps();
         let lineage = self.past_of(origin, by_hand, size, settled.position, fresh, &mut steps)?;
         steps.remember(|memory| memory.settle(lineage, settled));
         Ok(steps.effects)

@@ -175,9 +175,8 @@ fn h4_what_is_under_way_is_listed() {
             }
         })
     };
-    let broken = down(1, 9).with(|o| {
-        o.memory.joining = Some(Joining { from: None, incarnation: None, print: None, overwritten: false, boot: None })
-    });
+    let broken =
+        down(1, 9).with(|o| o.memory.joining = Some(Joining { from: None, incarnation: None, ..Joining::default() }));
     let donor = primary(1, 9, &[0, 1])
         .state(crate::galera::wsrep::ClusterStatus::Primary, crate::galera::wsrep::LocalState::Donor);
     let transfer = running(1, 9).with(|o| o.process.as_mut().unwrap().state_transfer = true);

@@ -24,6 +24,7 @@ impl Memory {
         // Galera marks a restored view like one that somebody made primary by hand; this one is ours.
         self.0.begun = begins;
         self.0.started = None;
+        self.0.joining.iter_mut().for_each(|joining| joining.incremental = false);
         // With another process it is promoted by none of these orders any more: a view that is restored has the same members.
         self.0.announced.iter_mut().for_each(|known| (known.known_as, known.together) = (None, None));
     }
@@ -142,7 +143,8 @@ impl Memory {
         // Where it is known where the data stands, an earlier copy was complete, and what broke off came after it.
         let overwritten = from.is_none() && earlier.as_ref().is_some_and(|joining| joining.overwritten);
         let from = from.or(earlier.and_then(|joining| joining.from));
-        memory.joining = Some(Joining { from, incarnation: lineage.newest().map(|i| i.id), print, overwritten, boot });
+        let incarnation = lineage.newest().map(|i| i.id);
+        memory.joining = Some(Joining { from, incarnation, print, overwritten, incremental: false, boot });
         if !lineage.is_empty() {
             // The join was judged: what this member has is of the past that both lineages have in common.
             let own = memory.incarnation.filter(|id| lineage.has(*id));
@@ -168,6 +170,11 @@ impl Memory {
         if boot.is_some() {
             self.overwritten(boot);
         }
+    }
+
+    /// Its state comes as an incremental transfer, which the server applies like any other commit.
+    pub fn catches_up(&mut self) {
+        self.0.joining.iter_mut().for_each(|joining| joining.incremental = true);
     }
 
     /// Galera found this member to be ahead of the component that it joined, and zeroed what told its position: that is

@@ -174,7 +174,7 @@ pub struct CaughtUp {
 }
 
 /// A join under way: what was allowed when it began.
-#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Joining {
     /// The position that the member had; none if it had no data.
     pub from: Option<Position>,
@@ -186,6 +186,9 @@ pub struct Joining {
     /// Whether a full copy was seen to write into the data directory: what was there before is gone.
     #[serde(default)]
     pub overwritten: bool,
+    /// Whether the process that was started last was seen to get an incremental transfer: no script has touched the data.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub incremental: bool,
     /// The boot of the VM in which it began.
     #[serde(default)]
     pub boot: Option<Uuid>,

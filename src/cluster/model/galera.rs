@@ -182,7 +182,7 @@ impl World {
         if node.server != Server::Down {
             (node.state.seqno, node.state.safe) = (None, false);
         }
-        (node.server, node.flushed, node.late) = (Server::Down, true, None);
+        (node.server, node.flushed, node.late, node.restored) = (Server::Down, true, None, None);
         if let Some(group) = group {
             self.shrink(group, group & !(1 << i), false);
         }

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use super::world::{Cut, Leader, Members, Node, Server, State, Vm, World, in_set, uuid};
 use super::{Rules, sight};
-use crate::cluster::ascent::Hopeless;
 use crate::cluster::bootstrap::{Evidence, Fence, Force, Way, proof};
 use crate::cluster::hold::{Hold, OrderedStart, Refusal, grant, renew};
 use crate::cluster::leading::{self, Came, Circumstances, Deed, Leading, Message, Patience, RENEWED_EVERY};
+use crate::cluster::life::ascent::Hopeless;
 use crate::cluster::machine::ending::StopReason;
 use crate::cluster::machine::ordered::Ordered;
 use crate::cluster::machine::{Effect, Launch, Machine};
@@ -727,8 +727,7 @@ fn obey(rules: &Rules, world: &mut World, leader: &Leader, i: usize, message: &M
 fn promote(world: &mut World, i: usize) {
     let Server::Live { group, primary: false, .. } = world.nodes[i].server else { return };
     if world.nodes[i].hold.is_none() {
-        let saved = world.nodes[i].saved.clone();
-        world.keep(i, |memory| memory.rested(saved.as_ref()));
+        world.carry_out(i, world.machine(i).is_promoted_no_more(world.nodes[i].saved.as_ref()));
         return;
     }
     world.form(group);

@@ -8,7 +8,7 @@ use super::world::{Node, Server, State, Vm, Weak, World, companion, in_set, mark
 use crate::cluster::leave::leaves_only_joiners;
 use crate::cluster::machine::ending::{Ended, Farewell, LastSeen, Left, StopReason};
 use crate::cluster::machine::settling::ByHand;
-use crate::cluster::machine::{Effect, Fresh, Glance, Ground, Machine};
+use crate::cluster::machine::{Arrival, Effect, Fresh, Glance, Ground, Machine, Restored};
 use crate::cluster::memory::{CaughtUp, CleanStop, Memory, Settled};
 use crate::cluster::observation::{File, MemberView, Observation, StartMode};
 use crate::cluster::origin::{company, origin};
@@ -116,6 +116,8 @@ impl World {
                     }
                 }
                 Effect::Start(launch) => {
+                    node.restored =
+                        node.memory.restores().then_some(Restored { from: launch.position, print: launch.print });
                     self.start(i, &launch);
                     let process = self.nodes[i].life.process;
                     if !self.keep(i, |memory| memory.runs(mark(process))) {
@@ -142,11 +144,7 @@ impl World {
 
     /// Changes what this member remembers.
     pub fn keep(&mut self, i: usize, change: impl FnOnce(&mut Memory)) -> bool {
-        if self.breaks_off(i) {
-            return false;
-        }
-        change(&mut self.nodes[i].memory);
-        true
+        self.carry_out(i, self.machine(i).notes(change))
     }
 
     /// What its supervisor finds of a member that is down.
@@ -167,23 +165,19 @@ impl World {
         match node.server {
             Server::Down | Server::Restoring => {}
             Server::Joining { .. } => {
-                let (view, copied) = (node.saved.clone(), node.life.copied);
-                if node.memory.joining.is_none() {
-                    let effects = self.machine(i).asks_for_state(node.stands.position(), Some(print(node)), None);
-                    self.carry_out(i, effects);
-                }
-                let memory = &mut self.nodes[i].memory;
-                view.iter().for_each(|view| memory.taken_in(view));
-                if copied {
-                    memory.overwritten(None);
-                    // What is written is on disk here.
-                    memory.on_disk();
-                }
+                let (copied, incremental) = (node.life.copied.then_some(Uuid::NIL), node.life.incremental);
+                let seen = Arrival { asks: node.restored, boot: None, copied, incremental, saved: node.saved.as_ref() };
+                self.carry_out(i, self.machine(i).ascends(&seen));
+                // What is written is on disk here.
+                self.keep(i, Memory::on_disk);
             }
             Server::Live { .. } => {
                 let effects = self.machine(i).sees(&self.glance(i));
                 self.carry_out(i, effects);
             }
+        }
+        if self.nodes[i].server != Server::Restoring && self.nodes[i].restored.is_some() {
+            self.nodes[i].restored = None;
         }
     }
 
@@ -261,6 +255,9 @@ impl World {
         let heard = in_set(group).filter(|j| self.heard(i, *j));
         let inside: Vec<Arc<Observation>> = heard.map(|j| observation(self, j)).collect();
         let seen: Vec<&Observation> = inside.iter().map(|seen| &**seen).collect();
+        if !self.carry_out(i, self.machine(i).mends()) {
+            return;
+        }
         let node = &self.nodes[i];
         let Some(position) = node.length() else { return };
         let at = |seqno| Position::new(World::history(), seqno);

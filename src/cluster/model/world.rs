@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use crate::cluster::hold::Hold;
 use crate::cluster::leading::Leading;
+use crate::cluster::machine::Restored;
 use crate::cluster::memory::{Companion, Memory, Remembered};
 use crate::cluster::observation::ProcessMark;
 use crate::cluster::situation::{H, group_uuid, lineage, member};
@@ -96,6 +97,8 @@ pub struct Node {
     /// Where it stood when its supervisor found it down.
     pub stands: Standing,
     pub server: Server,
+    /// How its data was, while it restores its view.
+    pub restored: Option<Restored>,
     /// Others are lost to it, and it has not noticed: all that it tells is from before.
     pub late: Option<Late>,
     /// The name of its server's group, where that is not the cluster's own.
@@ -324,6 +327,7 @@ impl World {
             earlier: None,
             stands: Standing::Empty,
             server: Server::Down,
+            restored: None,
             late: None,
             group: None,
             hold: None,

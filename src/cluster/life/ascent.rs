@@ -3,14 +3,16 @@
 
 use std::time::{Duration, Instant};
 
-use super::observation::{Copying, Standstill, StartMode};
-use super::restore::NotRestored;
-use super::start::WentOn;
+use crate::cluster::observation::{Copying, Standstill, StartMode};
+use crate::cluster::restore::NotRestored;
+use crate::cluster::start::WentOn;
 use crate::galera::log_lines::TransferKind;
 
 /// No primary component is seen for so long, and a member that was started to join one decides anew. Galera itself
 /// would let it wait for 30 s, and a component that is about to fall is not joined in the first place.
 const NOTHING_TO_JOIN: Duration = Duration::from_secs(5);
+/// The same where the others say that it has fallen: as long as it takes to hear that twice.
+const FALLEN: Duration = Duration::from_millis(1500);
 
 /// A joiner that asks for its state, while no member is seen that is primary and could give it: it may be the last one of the
 /// component that it came into, which waits for it then. Longer than agents take to be back.
@@ -39,6 +41,17 @@ pub enum Hopeless {
     InVain(NotRestored),
     /// Others went on without it.
     WentOn(WentOn),
+}
+
+/// What the others say of the component that a member was started to join.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Elsewhere {
+    /// It is primary.
+    Primary,
+    /// Nobody who answers is in it: agents may be away.
+    NotSeen,
+    /// Nobody is primary, and somebody has lost its quorum, or all are down.
+    Fallen,
 }
 
 /// What a start is at, as its state transfer tells.
@@ -95,6 +108,8 @@ pub struct Ascent {
     pub copy_has: Option<u64>,
     /// Since when no primary component is reachable elsewhere.
     alone_since: Option<Instant>,
+    /// Whether the others said last that it has fallen.
+    fallen: bool,
     /// Whether another member gives its state to somebody, and something of it is sent.
     pub others_give: bool,
     /// Whether a DDL is applied in the component. A donor gives nothing before it has applied all that was ordered before the request:
@@ -124,6 +139,7 @@ impl Ascent {
             copied_since: None,
             copy_has: None,
             alone_since: None,
+            fallen: false,
             others_give: false,
             others_alter: false,
             steps: 0,
@@ -157,9 +173,15 @@ impl Ascent {
         Some(Copying { bytes: self.last.arrived?, of: self.copy_has, seconds })
     }
 
-    /// Whether a primary component is seen elsewhere.
-    pub fn hear(&mut self, primary_elsewhere: bool, now: Instant) {
-        self.alone_since = if primary_elsewhere { None } else { self.alone_since.or(Some(now)) };
+    /// After another look at the others.
+    pub fn hear(&mut self, elsewhere: Elsewhere, now: Instant) {
+        self.alone_since = if elsewhere == Elsewhere::Primary { None } else { self.alone_since.or(Some(now)) };
+        self.fallen = elsewhere == Elsewhere::Fallen;
+    }
+
+    /// Whether the script of a transfer runs, and is yet to say of which kind that is. Right after that the data is written to.
+    pub fn awaits_its_kind(&self) -> bool {
+        self.last.arrived.is_some() && self.last.kind.is_none()
     }
 
     /// It has its state, and applies what was committed meanwhile: up to here.
@@ -189,7 +211,9 @@ impl Ascent {
             return None;
         }
         let alone = self.alone_since.map(since);
-        if mode == StartMode::Join && self.last.primary != Some(true) && alone.is_some_and(|a| a > NOTHING_TO_JOIN) {
+        // A full copy may have taken hours so far.
+        let limit = if self.fallen && !self.overwrites() { FALLEN } else { NOTHING_TO_JOIN };
+        if mode == StartMode::Join && self.last.primary != Some(true) && alone.is_some_and(|a| a > limit) {
             return Some(Hopeless::NothingToJoin);
         }
         if mode == StartMode::Join && self.last.queues && alone.is_some_and(|a| a > NOBODY_TO_GIVE) {
@@ -248,7 +272,7 @@ mod tests {
         for (second, glimpse, elsewhere) in looks {
             let now = begun + Duration::from_secs(*second);
             ascent.look(*glimpse, now);
-            ascent.hear(*elsewhere, now);
+            ascent.hear(if *elsewhere { Elsewhere::Primary } else { Elsewhere::NotSeen }, now);
         }
         (ascent, begun)
     }

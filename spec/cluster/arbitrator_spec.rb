@@ -103,6 +103,11 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect_nothing_lost(lab.members)
   end
 
+  it 'the same, and it has ended its garbd by then: the members begin together, in one view' do
+    begin_in_one_view { wait('garbd to be ended') { garbd.nil? } }
+    voting?
+  end
+
   it 'power loss of all three: back by itself, nothing lost (S19)' do
     write(0, 'before the power loss')
     lab.power_off(*lab.instances)

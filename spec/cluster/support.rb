@@ -253,6 +253,7 @@ module ClusterSpec
       expect(seen.size).to be < 2, seen.inspect
       all_down
       forget_views
+      yield if block_given?
       seen << modes_of_starts do
         start_all
         wait_healthy

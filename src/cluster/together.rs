@@ -14,6 +14,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::member::Cluster;
+use super::observation::MemberView;
 use crate::galera::gvwstate::SavedView;
 use crate::galera::uuid::Uuid;
 
@@ -49,4 +51,13 @@ impl Together {
     pub fn uuid_of(&self, member: &str) -> Option<Uuid> {
         Some(self.seats.iter().find(|seat| seat.member == member)?.uuid)
     }
+}
+
+/// Whether each arbitrator says that its garbd does not run: one that waits would be one too many in the view. It ends its garbd
+/// some seconds after the last member is gone, and starts none before there is a primary component.
+pub fn no_garbd_runs(cluster: &Cluster, views: &[MemberView]) -> bool {
+    let words = || views.iter().filter_map(MemberView::seen).flat_map(|o| &o.arbitrators);
+    let answers = || words().filter_map(|word| word.seen.as_ref());
+    cluster.arbitrators.iter().all(|it| answers().any(|seen| seen.name == it.name))
+        && answers().all(|seen| seen.group.is_none())
 }

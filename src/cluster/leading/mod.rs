@@ -40,6 +40,7 @@ use super::memory::Announced;
 use super::observation::MemberView;
 use super::primary::{Primaries, primaries};
 use super::standing::Standing;
+use super::together::no_garbd_runs;
 use crate::galera::uuid::Uuid;
 
 /// A leader. Members are named by their places in the configuration.
@@ -540,8 +541,7 @@ impl Leading {
     }
 
     fn begins(&self, proof: Proof, views: &[MemberView], of: &Circumstances) -> Step {
-        // An arbitrator that waits would be one too many in the view that they restore.
-        let together = (self.together && of.cluster.arbitrators.is_empty()).then_some((self.order, of.uuids));
+        let together = (self.together && no_garbd_runs(of.cluster, views)).then_some((self.order, of.uuids));
         match Beginning::by(&proof, &self.held, views, of.cluster, of.fresh.clone(), together) {
             Some(beginning) => {
                 let begun = self.begun(proof, &beginning, views, of);

@@ -1,5 +1,5 @@
 //! All programs of this release are one executable, which does what the name says that it was started with: `galera-start`,
-//! `galera-ctl` and so on are links to it. So it is optimised and packed once and not nine times, and a VM that runs
+//! `galera-ctl` and so on are links to it. So it is optimised and packed once and not for each, and a VM that runs
 //! several has its code in memory once.
 
 use std::os::unix::process::CommandExt;
@@ -20,12 +20,13 @@ mod programs {
     pub mod proxy;
     pub mod smoke;
     pub mod start;
+    pub mod stream;
 }
-use programs::{agent, arbitrator, backup, bootstrap, ctl, drain, hook, proxy, smoke, start};
+use programs::{agent, arbitrator, backup, bootstrap, ctl, drain, hook, proxy, smoke, start, stream};
 
 type Program = fn() -> ExitCode;
 
-const PROGRAMS: [(&str, Program); 10] = [
+const PROGRAMS: [(&str, Program); 11] = [
     ("galera-agent", agent::main),
     ("galera-arbitrator", arbitrator::main),
     ("galera-backup", backup::main),
@@ -36,6 +37,7 @@ const PROGRAMS: [(&str, Program); 10] = [
     ("galera-proxy", proxy::main),
     ("galera-smoke", smoke::main),
     ("galera-start", start::main),
+    ("galera-stream", stream::main),
 ];
 
 fn main() -> ExitCode {

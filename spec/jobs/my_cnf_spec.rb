@@ -11,6 +11,8 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
 
   pem = '/var/vcap/jobs/mariadb/config/tls'
   tls = { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }, 'server' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } }
+  stream = '/var/vcap/packages/mariadb-galera/bin/galera-stream'
+  of_mariabackup = { 'sst-initial-timeout' => '0', 'decompressor' => "#{stream} unpack" }
   sst_files = { 'ssl-mode' => 'VERIFY_CA', 'tca' => "#{pem}/replication-ca.pem", 'tcert' => "#{pem}/replication.pem", 'tkey' => "#{pem}/replication.key" }
 
   it 'is as reviewed for a single node, with TLS, and with TLS and rsync' do
@@ -89,12 +91,18 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       expect(my_cnf({ 'tls' => tls })[/^\[sst\].*/m]).to include('ssl-mode = VERIFY_CA')
       expect(provider({ 'tls' => tls })).to include('socket.ssl' => 'yes', 'socket.ssl_ca' => "#{pem}/replication-ca.pem", 'socket.ssl_cert' => "#{pem}/replication.pem",
                                                     'socket.ssl_key' => "#{pem}/replication.key")
-      expect(read_by_mariadb(my_cnf({ 'tls' => tls }), 'sst')).to eq(sst_files.merge('encrypt' => '3', 'sst-initial-timeout' => '0'))
+      expect(read_by_mariadb(my_cnf({ 'tls' => tls }), 'sst')).to eq(sst_files.merge(of_mariabackup, 'encrypt' => '3'))
       expect(read_by_mariadb(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'sst')).to eq(sst_files)
     end
 
+    it 'sst_compression and sst_threads reach the script of a transfer, or are refused' do
+      expect(read_by_mariadb(my_cnf({ 'sst_compression' => true, 'sst_threads' => 4 }), 'sst')).to include('compressor' => "#{stream} pack", 'backup-threads' => '4')
+      refuse({ 'sst_compression' => true, 'sst_method' => 'rsync' }, 'sst_compression needs sst_method mariabackup')
+      [0, 2.0, '4; id'].each { |wrong| refuse({ 'sst_threads' => wrong }, 'sst_threads: expected 1 to 64') }
+    end
+
     it 'TLS for clients alone leaves state transfers as replication is' do
-      expect(read_by_mariadb(my_cnf({ 'tls' => tls.slice('server') }), 'sst')).to eq('ssl-mode' => 'DISABLED', 'sst-initial-timeout' => '0')
+      expect(read_by_mariadb(my_cnf({ 'tls' => tls.slice('server') }), 'sst')).to eq('ssl-mode' => 'DISABLED', **of_mariabackup)
     end
 
     it 'the files of TLS hold what the properties do, and nothing where there are none' do

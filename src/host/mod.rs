@@ -26,5 +26,6 @@ pub mod signals;
 pub mod socket;
 pub mod sql;
 pub mod store;
+pub mod stream;
 pub mod upgrade;
 pub mod write_stalls;

@@ -19,6 +19,8 @@ module LabParts
   # One VM: namespaces for network, mounts, processes and host name, and a /var/vcap of its own.
   class Vm
     PATH = '/usr/sbin:/usr/bin:/sbin:/bin'
+    # As on a stemcell. monit closes each number up to the limit, whenever it starts anything.
+    ALONE = { unsetenv_others: true, rlimit_nofile: [1024, Process.getrlimit(:NOFILE).last] }.freeze
 
     attr_reader :instance, :root
 
@@ -38,7 +40,7 @@ module LabParts
       @network.carrier(instance['number'], true)
       command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount', '--uts',
                  '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-')]
-      outer = Process.spawn({ 'PATH' => PATH }, *command, in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'], pgroup: true, unsetenv_others: true)
+      outer = Process.spawn({ 'PATH' => PATH }, *command, in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'], pgroup: true, **ALONE)
       Process.detach(outer)
       pid = LabParts.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
       File.write(File.join(root, 'init.pid'), "#{pid} #{started(pid)}")
@@ -65,7 +67,7 @@ module LabParts
     def exec(*command, env: {}, limit: 120, chdir: '/var/vcap/bosh', stdin: '')
       # setsid: a signal for the group of the caller is not meant for the VM's processes.
       entered = entering('timeout', '-k', '5', (limit * PATIENCE).to_s, *command, chdir: chdir)
-      out, err, status = Open3.capture3({ 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env), *entered, stdin_data: stdin, unsetenv_others: true)
+      out, err, status = Open3.capture3({ 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env), *entered, stdin_data: stdin, **ALONE)
       Result.new(out, err, status.exitstatus || (128 + status.termsig))
     end
 
@@ -78,7 +80,7 @@ module LabParts
 
     # Replaces this process by the command, with its terminal.
     def become(*command)
-      Kernel.exec({ 'PATH' => PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *entering(*command), unsetenv_others: true)
+      Kernel.exec({ 'PATH' => PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *entering(*command), **ALONE)
     end
 
     # The command by which this machine runs that one in the VM.

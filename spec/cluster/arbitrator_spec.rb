@@ -104,6 +104,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   end
 
   it 'the same, and it has ended its garbd by then: the members begin together, in one view' do
+    write(0, 'before they begin together')
     begin_in_one_view { wait('garbd to be ended') { garbd.nil? } }
     voting?
   end

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative 'incremental'
 require_relative 'support'
 
 RSpec.describe 'a cluster that comes back by itself', type: :cluster do
@@ -22,6 +23,8 @@ RSpec.describe 'a cluster that comes back by itself', type: :cluster do
     expect(client.value).to eq([200, 'join cluster successful'])
     expect_nothing_lost
   end
+
+  it_behaves_like 'an IST that is interrupted'
 
   describe 'from its saved view, without a new incarnation' do
     it 'all killed at once' do

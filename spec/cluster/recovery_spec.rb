@@ -175,6 +175,18 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
       end
     end
 
+    # Between the moment in which it is written and the one in which Galera reads it.
+    { 'finds its view torn half-way' => 'truncate -s $(($(stat -c %s gvwstate.dat) / 2)) gvwstate.dat',
+      'dies with its supervisor before it has read its view' => 'kill -9 $PPID $$' }.to_a.product([0, 1]).each do |(what, command), member|
+      it "goes on where mysql/#{member}, of those that begin together, #{what}" do
+        whole_again
+        write(0, "before #{member} #{what}")
+        total_outage
+        before_program(member, '/usr/sbin/mariadbd', "[[ $* != *recover* && -e gvwstate.dat ]] && mkdir /tmp/once 2>/dev/null && #{command}") { runs_again }
+        expect(lab.exec(member, 'rmdir', '/tmp/once')).to be_ok
+      end
+    end
+
     # So that step 3 has something to stop.
     def one_lives_and_is_behind
       whole_again

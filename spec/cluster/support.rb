@@ -172,6 +172,20 @@ module ClusterSpec
     open_group_port(1)
   end
 
+  # On this VM these commands are run before this program, whenever that is started in the block.
+  def before_program(instance, program, commands)
+    folder = "/tmp/#{SecureRandom.hex(4)}"
+    itself = "#{folder}/#{File.basename(program)}"
+    script = "#!/bin/bash\n#{commands}\nexec -a \"$0\" #{itself} \"$@\"\n"
+    # The scripts of transfers look for what they share beside themselves.
+    mounts = "mkdir #{folder}; cd #{folder}; ln -s /usr/bin/wsrep_sst_common; cat >before; chmod 755 . before; touch #{itself}; " \
+             "mount --bind #{program} #{itself}; mount --bind before #{program}"
+    expect(lab.exec(instance, 'sh', '-ec', mounts, stdin: script)).to be_ok
+    yield
+  ensure
+    lab.exec(instance, 'umount', '--lazy', program)
+  end
+
   # The others go on without it, and it lives.
   def cut_off(instance)
     lab.cut(instance)

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative 'incremental'
 require_relative 'support'
 
 # mariabackup's donor sleeps ten seconds before it sends, so that there is time to break things.
@@ -29,6 +30,8 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     wait('mysql/2 to receive its state', 60) { receiving?(2) && donor }
   end
 
+  it_behaves_like 'an IST that is interrupted'
+
   it 'by kill -9 of the joiner: it begins again, and no script is left behind' do
     lose_disk_of_two
     lab.kill(2)
@@ -55,6 +58,14 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     start_all
     wait_healthy(limit: 120)
     expect(log(2, 'mariadb/mariadb.err.log')).not_to include('Previous SST is not completed')
+  end
+
+  it 'not by a deployment that switches compression on, in which donors and joiners differ' do
+    lab.deploy(properties: lab.properties.merge('mariadb.sst_compression' => true, 'mariadb.sst_threads' => 2))
+    lose_disk_of_two
+    from = donor
+    wait_healthy
+    expect(log(from, 'mariadb/mariadb.err.log')).to match(/--parallel=2 .*galera-stream pack \| socat/)
   end
 
   it 'by kill -9 of the donor: both come back' do
@@ -183,21 +194,18 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
 
   # mysql/1 joins, and asks for its state late; mysql/2 is cut off, and misses what mysql/0 commits.
   def join_late_beside_one_that_misses_something
-    script = lab.exec(1, 'readlink', '-f', '/usr/bin/wsrep_sst_mariabackup').out.strip
     lab.stop(1)
     write(0, "mysql/1 does not have this #{SecureRandom.hex(4)}")
-    File.write(lab.vm(1).path('/tmp/late'), "#!/bin/sh\nsleep 33\nexec /tmp/script \"$@\"\n")
-    lab.exec(1, 'sh', '-c', "cp #{script} /tmp/script; chmod 755 /tmp/script /tmp/late; mount --bind /tmp/late #{script}")
-    lab.start(1, await: false)
-    wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' }
+    before_program(1, '/usr/bin/wsrep_sst_mariabackup', 'touch /tmp/asks; sleep 33') do
+      lab.start(1, await: false)
+      wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && lab.exec(1, 'rm', '/tmp/asks').ok? }
+    end
     lab.cut(2)
     wait('mysql/2 to be out of it') { synced?(0, cluster_size: '2') }
     write(0, "only mysql/0 has this #{SecureRandom.hex(4)}")
     yield
     lab.heal
     wait('mysql/2 to reach mysql/1, or to find nobody') { lab.mariadbd(1).nil? || wsrep(2, 'cluster_size') == '2' }
-  ensure
-    lab.exec(1, 'umount', script)
   end
 
   # Galera goes on with whoever is left, and takes the state of the first older member that comes.

@@ -20,6 +20,11 @@ pub fn in_primary_component(log: &str) -> Option<bool> {
     Some(view.starts_with("yes") && without_any_state(log).is_none())
 }
 
+/// Whether the log tells of a primary component at any time.
+pub fn was_primary(log: &str) -> bool {
+    log.split(COMPONENT).skip(1).any(|view| view.starts_with("yes"))
+}
+
 /// Whether this member alone has the state of a primary component with others in it: they had none when the view came about,
 /// and nobody has told since that it has its state. None where the log does not reach back to that view.
 pub fn has_the_only_state(log: &str) -> Option<bool> {

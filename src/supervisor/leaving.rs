@@ -209,6 +209,7 @@ impl Supervising {
 
     /// Sends the signal, knowing as much as can be known.
     pub(super) fn stop_after(&mut self, fresh: Option<Wsrep>) -> Result<()> {
+        let found_nobody = self.has_found_nobody();
         let Stage::Running(running) = &mut self.stage else {
             return Ok(());
         };
@@ -216,7 +217,7 @@ impl Supervising {
             return Ok(());
         };
         farewell.is_over();
-        if why == StopReason::Part && !self.datadir.offers_view() {
+        if why == StopReason::Part && !found_nobody {
             log::info("stop.taken_back", &[("why", &"it has found those with which it was to begin")]);
             return Ok(());
         }

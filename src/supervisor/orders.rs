@@ -6,6 +6,7 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::hands::not_kept;
+use super::running::Running;
 use super::{Stage, Supervising};
 use crate::cluster::hold::{self, Begin, Hold, OrderedStart, Outcome, Refusal};
 use crate::cluster::machine::ending::StopReason;
@@ -13,7 +14,7 @@ use crate::cluster::machine::ordered::{Disobeys, Ordered};
 use crate::cluster::memory::{Announced, Memory};
 use crate::cluster::observation::ABANDONED;
 use crate::cluster::standing::Standing;
-use crate::galera::log_lines::LogKind;
+use crate::galera::log_lines::{LogKind, was_primary};
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::host::clock::Uptime;
@@ -64,9 +65,18 @@ impl Supervising {
             runs: running.is_some(),
             without_quorum: running.is_some_and(|running| running.life.without_quorum().is_some()),
             stands,
-            offered: self.datadir.offers_view(),
+            offered: self.has_found_nobody(),
             kept: self.kept_from_obeying(),
         }
+    }
+
+    /// Whether nothing has come of a view that it was offered. A file that is torn or gone tells nothing; then its life does.
+    pub(super) fn has_found_nobody(&self) -> bool {
+        let waits = |it: &Running| {
+            !it.life.sql_was_open && !was_primary(&mariadbd::error_log_since(&self.config, it.log_since))
+        };
+        self.datadir.offers_view()
+            || self.datadir.look().saved_view.present().is_none() && self.running().is_some_and(waits)
     }
 
     fn disobeys(&self, why: &Disobeys) -> Reply {

@@ -24,7 +24,7 @@ pub struct Ordered<'a> {
     pub without_quorum: bool,
     /// Where it stands at this moment.
     pub stands: &'a Standing,
-    /// Whether Galera finds a view in which nobody was yet.
+    /// Whether it waits with a view in which nobody was yet.
     pub offered: bool,
     /// The maintenance that keeps it from obeying.
     pub kept: Option<InForce>,

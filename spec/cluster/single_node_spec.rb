@@ -39,6 +39,25 @@ RSpec.describe 'a cluster of one', type: :cluster do
     expect_nothing_lost
   end
 
+  it 'refuses data of a later series before the server touches it, also where no pre-start runs' do
+    lab.stop(0)
+    lab.exec(0, 'sh', '-c', "echo 99.1.2-MariaDB >#{data(0, 'mariadb_upgrade_info')}")
+    files = -> { lab.exec(0, 'find', data(0), '-type', 'f', '-printf', '%p %C@\n').out }
+    before = files.call
+    expect { lab.start(0) }.to raise_error(/pre-start.*written by MariaDB 99.1/m)
+    lab.exec(0, '/var/vcap/jobs/mariadb/bin/start')
+    wait_saying('mysql/0', /written by MariaDB 99.1/)
+    expect(files.call).to eq(before)
+    remove(0, 'mariadb_upgrade_info')
+    wait_healthy
+  end
+
+  it "has a buffer pool by the VM's memory" do
+    lab.deploy(properties: lab.properties.merge('mariadb.innodb_buffer_pool_size_percent' => 2))
+    memory = File.read('/proc/meminfo')[/\d+/].to_i << 10
+    expect(value(0, 'SELECT @@innodb_buffer_pool_size').to_i).to be_within(16 << 20).of(memory / 50)
+  end
+
   it 'is recreated on its disk' do
     lab.recreate(0)
     wait_healthy

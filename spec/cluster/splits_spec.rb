@@ -5,7 +5,17 @@ require_relative 'support'
 # Exactly half is no majority: nothing may be done while the network is cut, and nothing needs to be after.
 { 'quad' => [4, [0, 1], [2, 3]], 'pair' => [2, [0], [1]] }.each do |name, (nodes, left, right)|
   RSpec.describe "a cluster of #{nodes}, cut in halves", type: :cluster do
-    ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
+    ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC, properties: { 'mariadb.segment_by_az' => true })
+
+    it 'has a segment for each AZ, and replicates over a slow link to one of them' do
+      segments = lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/gmcast.segment = (\d+)/, 1] }
+      expect(segments).to eq(%w[0 1 2 0].take(nodes))
+      expect(lab.exec(1, *%w[tc qdisc add dev eth0 root tbf rate 256kbit burst 16kb latency 1s])).to be_ok
+      under_load(1) { write(0, 'beside a slow link') }
+      expect_nothing_lost
+    ensure
+      lab.exec(1, *%w[tc qdisc del dev eth0 root])
+    end
 
     # Longer than any member waits before it acts by itself.
     def stand_still(seconds: 30)

@@ -243,6 +243,9 @@ pub struct MariaDb {
     /// What an empty data directory grows to before anything is written, in bytes: redo log and gcache.
     #[serde(default)]
     pub initial_bytes: u64,
+    /// InnoDB's buffer pool, where it goes by the VM's memory and not by `my.cnf`.
+    #[serde(default)]
+    pub buffer_pool: Option<Share>,
     /// The server's Unix socket.
     pub socket: PathBuf,
     /// The server's error log.
@@ -253,6 +256,16 @@ pub struct MariaDb {
     pub galera_port: u16,
     /// The local administrator, authenticated by the socket.
     pub admin_user: String,
+}
+
+/// A part of the VM's memory.
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Share {
+    /// So many hundredths.
+    pub percent: u8,
+    /// Never less than this.
+    pub at_least_bytes: u64,
 }
 
 /// Our own directories and files.

@@ -243,6 +243,7 @@ impl SmallConfig {
                 install_program: PathBuf::new(),
                 upgrade_program: PathBuf::new(),
                 initial_bytes: 0,
+                buffer_pool: None,
                 program: server.program,
                 defaults_file: server.defaults_file,
                 data_dir: server.data_dir,

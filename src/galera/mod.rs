@@ -10,5 +10,6 @@ pub mod log_lines;
 pub mod moment;
 pub mod position;
 pub mod recovery;
+pub mod series;
 pub mod uuid;
 pub mod wsrep;

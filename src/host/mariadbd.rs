@@ -28,6 +28,12 @@ use crate::log;
 pub fn start(config: &MemberConfig, launch: &Launch) -> Result<Child> {
     let Launch { mode, position, group, donors, print: _ } = launch;
     let mut command = command(config)?;
+    if let Some(share) = config.mariadb.buffer_pool {
+        // Only the VM knows its memory: templates are rendered by the director.
+        let memory = nix::sys::sysinfo::sysinfo().context("ask for the size of the memory")?.ram_total();
+        let bytes = (memory / 100 * u64::from(share.percent)).max(share.at_least_bytes);
+        command.arg(format!("--innodb-buffer-pool-size={}M", bytes >> 20));
+    }
     if !donors.is_empty() {
         // Without a comma at the end Galera takes no other one.
         command.arg(format!("--wsrep-sst-donor={}", donors.join(",")));

@@ -4,9 +4,10 @@
 use super::clock::boot;
 use super::datadir::DataDir;
 use super::mariadbd::{self, Work};
+use super::upgrade::is_no_downgrade;
 use crate::cluster::memory::Memory;
 use crate::cluster::observation::Disk;
-use crate::cluster::standing::{Doubt, Found, Trace, begun_unseen, stands_at_rest, unentered};
+use crate::cluster::standing::{Doubt, Found, Standing, Trace, Unknown, begun_unseen, stands_at_rest, unentered};
 use crate::config::MemberConfig;
 use crate::galera::log_lines::{begun_at, ran_after};
 
@@ -28,7 +29,11 @@ pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) ->
         ..Trace::said_by(&mariadbd::last_life(config), memory)
     };
     let recover = || mariadbd::recover(config, work).map_err(|e| format!("{e:#}"));
-    let (standing, doubt) = stands_at_rest(disk, memory, &trace, recover);
+    let (standing, doubt) = match is_no_downgrade(config) {
+        Ok(()) => stands_at_rest(disk, memory, &trace, recover),
+        // After a reboot no pre-start has said so.
+        Err(e) => (Standing::unknown(Unknown::Failed, format!("{e:#}")), Doubt::None),
+    };
     // Recovery has written to the data that it looked at; from here on it is to stay the same again.
     let print = (doubt == Doubt::JoinBroke).then(|| datadir.print().ok()).flatten();
     let begun_unseen = begun_unseen(disk, memory, &trace).then(|| begun_at(&mariadbd::error_log_since(config, 0)));

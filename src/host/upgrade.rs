@@ -1,6 +1,6 @@
 //! The upgrade step: after a new version of the server, its system tables are changed to what it expects.
 
-use std::fs::{File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
@@ -16,6 +16,7 @@ use super::processes;
 use super::sql::{self, Logs, Looks};
 use super::write_stalls::{Session, client_moves, held_up_applier};
 use crate::config::MemberConfig;
+use crate::galera::series::{NOTED_IN, Series};
 use crate::log;
 
 /// Pause between two looks at whether it has ended.
@@ -40,6 +41,22 @@ enum Ended {
     Failed(String),
     /// What the group applies waited for a lock meanwhile; in words.
     MadeWay(String),
+}
+
+/// Fails where the data was written by a later series than the server's, which would begin to change it before it finds out.
+pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
+    let noted = |name: &&str| Series::named_in(&fs::read_to_string(config.mariadb.data_dir.join(name)).ok()?);
+    let Some(data) = NOTED_IN.iter().filter_map(noted).max() else { return Ok(()) };
+    let program = &config.mariadb.program;
+    let said = Command::new(program).args(["--no-defaults", "--version"]).output();
+    let said = said.with_context(|| format!("run {} --version", program.display()))?.stdout;
+    match Series::named_in(&String::from_utf8_lossy(&said)) {
+        Some(server) if server < data => bail!(
+            "the data was written by MariaDB {data}, and this server is MariaDB {server}. A downgrade would damage it. \
+             The data was not touched: deploy MariaDB {data} again"
+        ),
+        _ => Ok(()),
+    }
 }
 
 /// Runs `mariadb-upgrade`, which ends at once where its mark in the data directory is of this version. Each member does

@@ -11,7 +11,7 @@ use mariadb_galera::exit::Exit;
 use mariadb_galera::hooks::{gate, post_deploy, post_start, post_stop};
 use mariadb_galera::host::mariadbd::Work;
 use mariadb_galera::host::next_state::NextState;
-use mariadb_galera::host::prepare;
+use mariadb_galera::host::{prepare, upgrade};
 use mariadb_galera::say;
 use mariadb_galera::supervisor;
 
@@ -60,6 +60,7 @@ fn run(arguments: &Arguments) -> Result<Exit> {
     match arguments.hook {
         Hook::PreStart => {
             prepare::transfer_programs(&config)?;
+            upgrade::is_no_downgrade(&config)?;
             prepare::room(&config)?;
             prepare::data_directory(&config, &Work::default())?;
             supervisor::started_by_bosh(&config.paths.run_dir)?;

@@ -49,6 +49,7 @@ RSpec.describe 'a cluster of one', type: :cluster do
     wait_saying('mysql/0', /written by MariaDB 99.1/)
     expect(files.call).to eq(before)
     remove(0, 'mariadb_upgrade_info')
+    lab.restart(0)
     wait_healthy
   end
 

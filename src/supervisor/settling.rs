@@ -43,8 +43,10 @@ impl Supervising {
         let (me, own) = (self.me.clone(), self.observation_with((Sql::Open { milliseconds: 0 }, Some(wsrep.clone()))));
         let (conf_id, view) = (wsrep.cluster_conf_id, own.disk.saved_view.present().map(SavedView::id));
         self.beside(move |config, _| {
-            let views: Vec<MemberView> =
-                Client::ask_others(config, false).into_iter().chain([MemberView::own(&me, own)]).collect();
+            // Its own agent too, which looks anew for that: so proxies hear that it is Synced before a deployment goes on.
+            let asked = Client::of(config).observe(&config.cluster.members.iter().collect::<Vec<_>>());
+            let others = asked.into_iter().filter(|view| view.member.name != me.name);
+            let views: Vec<MemberView> = others.chain([MemberView::own(&me, own)]).collect();
             let seen: Vec<&Observation> = views.iter().filter_map(MemberView::seen).collect();
             let origin = origin(&me.name, &seen);
             let inquiry = Inquiry {

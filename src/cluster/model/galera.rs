@@ -22,6 +22,16 @@ impl World {
             Some(told) => has != Some(told),
             None => has.is_some() && launch.position.is_some(),
         };
+        let finds_a_view = node.offered.is_some() || node.saved.is_some();
+        self.started_in_vain |= match launch.mode {
+            StartMode::Bootstrap => !allowed,
+            StartMode::Join => finds_a_view,
+            // Beside one that is promoted it waits without any.
+            StartMode::RestoreView => {
+                finds_a_view == node.memory.announced.iter().flat_map(|it| &it.together).any(|all| all.seats.is_empty())
+            }
+            StartMode::Adopted => false,
+        };
         node.life = Life { process, ..Life::default() };
         node.state = State { seqno: None, safe: false, ..node.state };
         node.group.clone_from(&launch.group);

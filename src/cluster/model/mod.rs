@@ -9,6 +9,7 @@
 //! whose every message is a step of its own; members keep their UUID in the group, but for one that they are offered.
 
 mod galera;
+mod orders;
 mod protocol;
 mod sight;
 mod supervisor;
@@ -110,6 +111,8 @@ const WIPED: &str = "nobody's own commits are wiped";
 const NAMED: &str = "what a person gives up was named";
 const WAITS: &str = "nobody waits for ever";
 const MISLED: &str = "Galera is told where the data stands";
+const IN_VAIN: &str = "Galera finds the files that its start needs";
+const FENCED: &str = "what a decision reads was observed after the fence";
 const LEFT_ALONE: &str = "in maintenance nothing is begun by itself";
 const A_PRIMARY_COMES: &str = "a primary after a power loss";
 
@@ -152,6 +155,10 @@ impl Model for Protocol {
             Property::always(WIPED, |_: &Protocol, world: &World| !world.wiped),
             // G6: from another position it would take, or give, other commits under the same numbers.
             Property::always(MISLED, |_: &Protocol, world: &World| !world.misled),
+            // Whoever tries again and again, in vain each time, does not wait, and gets nowhere all the same.
+            Property::always(IN_VAIN, |_: &Protocol, world: &World| !world.started_in_vain),
+            // H14: before its hold a member may still have done anything.
+            Property::always(FENCED, |_: &Protocol, world: &World| !world.read_before_fence),
             // G8, G16: whoever is up, connected and not damaged gets somewhere.
             Property::always(WAITS, |model: &Protocol, world: &World| protocol::goes_on(&model.rules, world)),
             // H1: whatever fails meanwhile.

@@ -147,6 +147,9 @@ pub fn possible(world: &World, acts: &mut Vec<Act>) {
     if world.faults == 0 {
         return;
     }
+    if world.only_breaks {
+        return or_break_off(world, acts);
+    }
     if world.members().any(up) {
         acts.extend([Act::PowerLoss { loses: false }, Act::PowerLoss { loses: true }]);
     }
@@ -189,9 +192,7 @@ pub fn possible(world: &World, acts: &mut Vec<Act>) {
         }
     }
     if world.breaks_off {
-        let breaks: Vec<Act> =
-            acts.iter().filter_map(|act| Some((act, who_acts(world, act)?))).flat_map(breaks).collect();
-        acts.extend(breaks);
+        or_break_off(world, acts);
     }
     if world.at_once && world.faults > 1 {
         let ends = |act: &Act| matches!(act, Act::Off { .. } | Act::PowerLoss { .. });
@@ -207,12 +208,18 @@ pub fn possible(world: &World, acts: &mut Vec<Act>) {
     }
 }
 
+/// Each of these may also break off, anywhere.
+fn or_break_off(world: &World, acts: &mut Vec<Act>) {
+    let breaks: Vec<Act> = acts.iter().filter_map(|act| Some((act, who_acts(world, act)?))).flat_map(breaks).collect();
+    acts.extend(breaks);
+}
+
 /// The member whose disk is written to by an act, and how many effects that has at most.
 fn who_acts(world: &World, act: &Act) -> Option<(usize, u8)> {
     match act {
-        Act::Decide(i) => Some((*i, 5)),
+        Act::Decide(i) => Some((*i, 6)),
         Act::Lead(at) => match world.leaders[*at].leading.next() {
-            Ok(Deed::Tell(i, Message::Begin(..))) => Some((i, 7)),
+            Ok(Deed::Tell(i, Message::Begin(..))) => Some((i, 8)),
             Ok(Deed::Tell(i, Message::Stop | Message::Part)) => Some((i, 3)),
             _ => None,
         },
@@ -430,6 +437,10 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
             let leader = world.leaders[at].clone();
             let before = World { nodes: leader.before.clone(), ..world.clone() };
             goes_on_leading(rules, world, &leader, Came::Seen(rules.seen_by(&before, &leader)));
+            let order = leader.leading.order();
+            let begins = world.leaders.iter().any(|it| it.leading.order() == order && it.leading.beginning().is_some());
+            let was_held = |i: &usize| before.nodes[*i].hold.as_ref().is_some_and(|hold| hold.order == order);
+            world.read_before_fence |= begins && !leader.leading.held().iter().all(was_held);
         }
         Act::Tear(i, copy) => {
             price(world);
@@ -568,9 +579,6 @@ fn reaches(world: &World, home: usize, i: usize) -> bool {
 fn step(rules: &Rules, world: &mut World, at: usize) {
     let leader = world.leaders[at].clone();
     let Ok(deed) = leader.leading.next() else { return };
-    if world.answers_late && matches!(deed, Deed::Look(_)) {
-        world.leaders[at].before = world.nodes.clone();
-    }
     let came = carry_out(rules, world, &leader, &deed);
     goes_on_leading(rules, world, &leader, came);
 }

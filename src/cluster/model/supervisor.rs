@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::orders::swapped;
 use super::sight::{self, file, found, observation, print};
 use super::world::{Node, Server, State, Vm, Weak, World, companion, in_set, mark};
 use crate::cluster::leave::leaves_only_joiners;
@@ -76,6 +77,10 @@ impl World {
 
     /// Carries it out; whether all of it was done.
     pub fn carry_out(&mut self, i: usize, effects: Vec<Effect>) -> bool {
+        let effects = match self.weak {
+            Some(Weak::Swaps(first, second)) => swapped(effects, first, second),
+            _ => effects,
+        };
         for effect in effects {
             match (&effect, self.weak) {
                 (Effect::Tell(_), _)

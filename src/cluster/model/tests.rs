@@ -1,5 +1,5 @@
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use stateright::{Checker, HasDiscoveries, Path};
 
@@ -12,7 +12,7 @@ use crate::cluster::situation::*;
 use crate::cluster::standing::{Standing, Unknown};
 
 /// Every property that some way through the model breaks, with that way: all ways are tried.
-fn broken(begin: World, rules: Rules) -> Vec<String> {
+pub fn broken(begin: World, rules: Rules) -> Vec<String> {
     broken_among(usize::MAX, begin, rules)
 }
 
@@ -21,7 +21,12 @@ fn broken_among(worlds: usize, begin: World, rules: Rules) -> Vec<String> {
     let (model, since) = (Protocol { rules, begin }, Instant::now());
     let checker = model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures);
     let checker = checker.target_state_count(worlds).spawn_bfs().join();
-    eprintln!("{} worlds, {:.1} s", checker.unique_state_count(), since.elapsed().as_secs_f64());
+    eprintln!(
+        "{} worlds, depth {}, {:.1} s",
+        checker.unique_state_count(),
+        checker.max_depth(),
+        since.elapsed().as_secs_f64()
+    );
     failures(&checker)
 }
 
@@ -64,7 +69,7 @@ fn walked(begin: &World, ways: u64) -> Option<String> {
 }
 
 /// A world in which this has happened, at no price.
-fn after(mut world: World, acts: &[Act]) -> World {
+pub fn after(mut world: World, acts: &[Act]) -> World {
     let faults = world.faults;
     for act in acts {
         world.faults += 1;
@@ -78,7 +83,7 @@ fn off(member: usize) -> Act {
     Act::Off { member, loses: false }
 }
 
-fn powered_on() -> Vec<Act> {
+pub fn powered_on() -> Vec<Act> {
     let mut acts = vec![POWER_LOSS];
     acts.extend((0..3).flat_map(|i| [Act::ForgetView(i), Act::Boot(i)]));
     acts
@@ -112,16 +117,6 @@ fn late_order() -> Vec<Act> {
     acts.push(Act::Decide(0));
     acts.extend((0..8).map(|_| Act::Lead(1)));
     acts
-}
-
-/// Two bring the cluster back. One of them has begun it on mysql/0, and died; the other one asked before that.
-fn two_lead_and_one_has_begun() -> World {
-    let mut acts = [powered_on(), vec![Act::Errand(2), Act::Decide(0)]].concat();
-    // Three are held, looked at twice, two are told, and one begins.
-    acts.extend((0..8).map(|_| Act::Lead(1)));
-    acts.push(Act::LeaderDies(1));
-    acts.extend((0..3).map(Act::HoldEnds));
-    after(World::healthy(3, 0, 0).with_errands(1).one_by_one().answering_late(), &acts)
 }
 
 const POWER_LOSS: Act = Act::PowerLoss { loses: false };
@@ -159,7 +154,6 @@ fn r3_nor_does_a_galera_that_notices_late_who_is_lost() {
 // H14: whatever a decision reads was observed after all were held: what was seen before tells of no hold.
 fn h14_nor_does_an_answer_from_before_the_holds() {
     assert_eq!(broken(World::healthy(3, 1, 0).with_errands(1).answering_late(), Rules::PRODUCTION), [""; 0]);
-    assert_eq!(broken(World { faults: 1, ..two_lead_and_one_has_begun() }, Rules::PRODUCTION), [""; 0]);
 }
 
 #[test]
@@ -198,7 +192,7 @@ fn a1_a3_a4_nor_does_one_with_agents_that_fail() {
 }
 
 /// mysql/0 left last, and is off; the other two are up, and a person goes on from one of them.
-fn forced_without_the_last_to_leave(begin: World) -> World {
+pub fn forced_without_the_last_to_leave(begin: World) -> World {
     let stopped = [Act::Stop(2), Act::Stop(1), Act::Write, Act::Stop(0), Act::Boot(1), Act::Boot(2), Act::Force(1)];
     after(begin.with_force(), &stopped)
 }
@@ -260,19 +254,24 @@ fn g9_h12_h13_more_faults_break_nothing() {
         ("4 members, 2 faults", World::healthy(4, 2, 1)),
         ("3 members, forced, agents that fail, 2 faults", World::healthy(3, 2, 1).with_force().with_mute_agents()),
     ];
+    let limit = Duration::from_secs(std::env::var("MODEL_SECONDS").map_or(3600, |seconds| seconds.parse().unwrap()));
     for (name, begin) in worlds {
         let since = Instant::now();
         let model = Protocol { rules: Rules::PRODUCTION, begin };
         // Depth first: breadth first would keep millions of worlds at a time, and 10 GiB do not hold them.
-        let checker = model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures).spawn_dfs().join();
-        println!("{name}: {} states, {} s", checker.unique_state_count(), since.elapsed().as_secs());
+        let checker =
+            model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures).timeout(limit).spawn_dfs().join();
+        let (states, depth, took) = (checker.unique_state_count(), checker.max_depth(), since.elapsed());
+        let all = if took < limit { "all" } else { "not all" };
+        println!("| {name} | {states}, {all} | {depth} | {} s |", took.as_secs());
         assert_eq!(failures(&checker), [""; 0], "{name}");
     }
+    let ways = 100 * limit.as_secs();
     for members in [3, 4, 5] {
         let since = Instant::now();
-        assert_eq!(walked(&World::healthy(members, 6, 3).with_errands(2).with_force(), 200_000), None);
+        assert_eq!(walked(&World::healthy(members, 6, 3).with_errands(2).with_force(), ways), None);
         println!(
-            "{members} members, 6 faults, errands, forced: 200000 ways at random, {} s",
+            "{members} members, 6 faults, errands, forced: {ways} ways at random, {} s",
             since.elapsed().as_secs()
         );
     }
@@ -338,8 +337,8 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
         (
             "what is weighed was observed after all were held",
             Rules { sees: as_if_held, ..rules.clone() },
-            two_lead_and_one_has_begun(),
-            &[TWO][..],
+            after(World::healthy(3, 0, 0), &powered_on()).answering_late(),
+            &[FENCED][..],
         ),
         (
             "an order is of the hold, and good for once",
@@ -401,8 +400,7 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
     assert!(not_missed.is_empty(), "nobody misses these rules: {not_missed:#?}");
 }
 
-/// The same for what a member does with its disk and its server. In which order it writes is not among them: nothing breaks
-/// where any kind of write comes first, or last.
+/// The same for what a member does with its disk and its server. In which order it does that is tried in `orders.rs`.
 #[test]
 fn h12_t2_each_effect_that_is_taken_away_is_missed() {
     for (weak, begin, breaks) in [

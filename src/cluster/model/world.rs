@@ -4,6 +4,7 @@ use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
 use std::time::Duration;
 
+use super::orders::Kind;
 use crate::cluster::hold::Hold;
 use crate::cluster::leading::Leading;
 use crate::cluster::machine::Restored;
@@ -121,7 +122,7 @@ pub struct Leader {
     pub leading: Leading,
     /// Its time passes while it waits for members of whom none gets any further.
     pub now: Duration,
-    /// The members as they were when it looked last, where answers may be late.
+    /// The members as they were before it held any, where answers may be late.
     pub before: Vec<Shared<Node>>,
 }
 
@@ -144,6 +145,8 @@ pub enum Weak {
     KeepsNames,
     /// Whoever alone has the state leaves the others behind in its component.
     LeavesJoiners,
+    /// It does the second before the first.
+    Swaps(Kind, Kind),
 }
 
 /// Shared by all worlds in which it is the same, and copied where one of them changes it.
@@ -194,6 +197,8 @@ pub struct World {
     pub agents_fail: bool,
     /// What a member does may break off anywhere.
     pub breaks_off: bool,
+    /// Nothing else goes wrong.
+    pub only_breaks: bool,
     /// A state transfer takes its time, and whatever happens may happen meanwhile.
     pub transfers: bool,
     /// Galera may hear a member that was cut off before any agent does.
@@ -222,6 +227,10 @@ pub struct World {
     pub wiped: bool,
     /// Galera was told another position than that of the data.
     pub misled: bool,
+    /// A beginning was decided by what a member had said before it was held.
+    pub read_before_fence: bool,
+    /// Galera was started with files that did not let it do what was meant.
+    pub started_in_vain: bool,
     /// A disk was lost.
     pub lost_disk: bool,
     pub power_lost: bool,
@@ -350,6 +359,7 @@ impl World {
             network_fails: true,
             agents_fail: false,
             breaks_off: false,
+            only_breaks: false,
             transfers: false,
             heals_in_parts: false,
             at_once: false,
@@ -364,6 +374,8 @@ impl World {
             unnamed: false,
             wiped: false,
             misled: false,
+            read_before_fence: false,
+            started_in_vain: false,
             lost_disk: false,
             power_lost: false,
             maintained: false,

@@ -238,7 +238,7 @@ pub struct Trace {
     pub joined_from_here: bool,
     /// It says that the state came as an incremental transfer, which the server applies like any other commit.
     pub incremental: bool,
-    /// The log tells of a life after the one that was started from here: somebody else started that, and nobody watched it.
+    /// Its last life is another one than was started from here: somebody else may have started that, and nobody watched it.
     pub ran_since: bool,
     /// It says that the storage engine was shut down in order.
     pub ended: bool,
@@ -273,6 +273,7 @@ impl Trace {
             began: says(LogKind::BegunAlone) && process.is_some_and(|process| !memory.accounts_for(process)),
             joined_from_here: memory.joining.is_some() && of_this_join && !says(LogKind::BegunAlone),
             incremental: says(LogKind::Incremental) && of_this_join,
+            ran_since: process.is_some() && !of_this_join,
             ended: says(LogKind::Ended) && of_this_join,
             ..Trace::default()
         }

@@ -119,12 +119,6 @@ pub fn script_copied_nothing(log: &str) -> bool {
     ["received from donor: Running IST", "IST completed on joiner"].iter().any(|words| log.contains(words))
 }
 
-/// Whether the life of this process is in the log, and another one after it.
-pub fn ran_after(log: &str, process: i32) -> bool {
-    let mut lives = log.lines().rev().filter_map(process_that_starts);
-    lives.next() != Some(process) && lives.any(|earlier| earlier == process)
-}
-
 /// A number that changes when an incremental transfer goes on.
 pub fn ist_progress(log: &str) -> u64 {
     let last = log.lines().rev().find(|line| line.contains("Receiving IST"));

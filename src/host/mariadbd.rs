@@ -256,6 +256,11 @@ pub fn passed_on(status: ExitStatus) -> u8 {
     u8::try_from(code).ok().filter(|c| *c != 0).unwrap_or(1)
 }
 
+/// Has what the error log says outlast a power loss.
+pub fn sync_error_log(config: &MemberConfig) -> Result<()> {
+    append_to_error_log(config)?.sync_data().context("write MariaDB's error log to disk")
+}
+
 /// How long the error log is now: where the lines of the next life begin.
 pub fn error_log_length(config: &MemberConfig) -> u64 {
     fs::metadata(&config.mariadb.error_log).map(|m| m.len()).unwrap_or_default()

@@ -9,7 +9,7 @@ use crate::cluster::memory::Memory;
 use crate::cluster::observation::Disk;
 use crate::cluster::standing::{Doubt, Found, Standing, Trace, Unknown, begun_unseen, stands_at_rest, unentered};
 use crate::config::MemberConfig;
-use crate::galera::log_lines::{begun_at, ran_after};
+use crate::galera::log_lines::begun_at;
 
 /// Looks; this may take as long as the storage engine's recovery. Ends early once `work` is given up.
 pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) -> Found {
@@ -20,8 +20,6 @@ pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) ->
         print: if joins { datadir.print().ok() } else { None },
         half_copied: joins && datadir.half_copied(),
         copied: joins && memory.started.is_some_and(|mark| mariadbd::copied_in_life_of(config, mark.pid)),
-        ran_since: joins
-            && memory.started.is_none_or(|mark| ran_after(&mariadbd::error_log_since(config, 0), mark.pid)),
         boot: boot(),
         put_there: memory
             .lies

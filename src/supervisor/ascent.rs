@@ -2,6 +2,7 @@
 
 use std::time::Instant;
 
+use super::hands::not_kept;
 use super::{Stage, Supervising};
 use crate::cluster::life::ascent::Glimpse;
 use crate::cluster::machine::Arrival;
@@ -55,6 +56,10 @@ impl Supervising {
         }
         let disk = self.datadir.look();
         let (copied, incremental) = (overwrites.then(|| self.copied_in()), script_copied_nothing(&log));
+        // Otherwise the last life in it may be an earlier one, which looks like one that somebody started since.
+        if incremental && (asks.is_some() || self.memory.joining.as_ref().is_some_and(|joining| !joining.incremental)) {
+            mariadbd::sync_error_log(&self.config).unwrap_or_else(not_kept);
+        }
         let seen = Arrival { asks, boot: boot(), copied, incremental, saved: disk.saved_view.present() };
         self.carry_out(self.machine().ascends(&seen))?;
         // Only once it is on disk: where that takes no write, it is tried again.

@@ -18,8 +18,8 @@ use crate::galera::log_lines::{LogKind, was_primary};
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::host::clock::Uptime;
-use crate::host::mariadbd;
 use crate::host::socket::{Reply, Request};
+use crate::host::{mariadbd, upgrade};
 use crate::log;
 
 /// What comes of asking for a hold, given the one there is.
@@ -222,6 +222,10 @@ impl Supervising {
             Ok(effects) => effects,
             Err(why) => return Ok(self.disobeys(&why)),
         };
+        // A person may go on from data of which nothing is known, but not with a server that would damage it.
+        if begin.is_some_and(|begin| begin.expect.is_none()) {
+            upgrade::is_no_downgrade(&self.config)?;
+        }
         let owner = self.current_hold().map(|hold| hold.owner).unwrap_or_default();
         log::info("order.start", &[("order", &order), ("mode", &format!("{mode:?}")), ("owner", &owner)]);
         self.begin(effects)?;

@@ -19,6 +19,7 @@ use crate::cluster::maintenance::KeptFrom;
 use crate::cluster::observation::{FellBack, MemberView, Observation, Process, StartMode};
 use crate::cluster::standing::{Found, fell_back};
 use crate::cluster::start::{Start, Wait, decide};
+use crate::galera::log_lines::asks_for_state;
 use crate::host::clock::boot;
 use crate::host::processes::{Handle, end_orphaned_transfers, find_mariadbd};
 use crate::host::{mariadbd, prepare, resting};
@@ -36,8 +37,11 @@ impl Supervising {
         let child = ChildHandle::adopted(process, self.events.clone())?;
         let mut running = Running::new(child, StartMode::Adopted, log_since);
         running.life.withdrawn = has_withdrawn(&self.config.paths.run_dir, process.mark());
-        // It may restore its view, and be behind: how its data was nobody remembers.
-        running.restored = self.memory.restores().then_some(Restored { from: seen.start_position, print: None });
+        // It may restore its view, and be behind: how its data was nobody remembers. That a copy writes over it stays known.
+        let copied = self.memory.joining.as_ref().is_some_and(|joining| joining.overwritten)
+            && asks_for_state(&mariadbd::error_log_since(&self.config, log_since));
+        running.restored =
+            (self.memory.restores() && !copied).then_some(Restored { from: seen.start_position, print: None });
         self.enter(Stage::Running(Box::new(running)));
         Ok(())
     }

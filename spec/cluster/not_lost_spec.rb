@@ -74,6 +74,17 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     expect_nothing_lost
   end
 
+  # Whoever has more would take itself for ahead of the cluster, for good. The model relies on this.
+  it 'A2: a member that is cut off, and still calls itself primary, does not say that it has applied all' do
+    applied_all = -> { JSON.parse(http(2, '/v1/observation?applied').last).fetch('applied_all', false) }
+    wait('it to say so while it is connected', &applied_all)
+    %w[inactive_timeout=PT120S suspect_timeout=PT100S].each { |longer| rows(2, "SET GLOBAL wsrep_provider_options='evs.#{longer}'") }
+    cut_off(2)
+    write(0, 'mysql/2 has not noticed')
+    expect([applied_all.call, wsrep(2, 'cluster_status')]).to eq([false, 'Primary'])
+    lab.kill(2)
+  end
+
   it 'A3: members that know nothing are no witnesses: the left-out one does not begin beside a cluster that a person made' do
     [1, 2].each { |i| lab.stop(i) }
     write(0, 'left out with mysql/0')

@@ -151,8 +151,8 @@ fn observed(world: &World, i: usize) -> Observation {
     if let Some(process) = &mut seen.process {
         (process.pid, process.started) = (node.life.process, 1);
     }
-    // Whoever asks for it waits until it is so.
-    seen.applied_all = node.flushed && seen.wsrep.is_some();
+    // Whoever asks for it waits until it is so. A causal read needs the whole group (`spec/cluster/not_lost_spec.rb`, A2).
+    seen.applied_all = node.flushed && seen.wsrep.is_some() && node.late.is_none();
     seen.disk = disk(node);
     seen.memory = node.memory.clone();
     seen = seen.of(u32::try_from(world.nodes.len()).unwrap());

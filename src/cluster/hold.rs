@@ -175,6 +175,9 @@ pub fn consume(current: Option<&Hold>, order: Uuid, start: OrderedStart) -> Resu
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::cluster::bootstrap::{Evidence, Fence, Force, forced};
+    use crate::cluster::situation::{cluster, down, seen, silent};
+    use crate::rows::every;
 
     fn hold(order: u128) -> Hold {
         Hold {
@@ -217,5 +220,33 @@ mod tests {
         for seconds in [0, LONGEST_HOLD + 1] {
             assert!(grant(None, Hold { seconds, ..hold(1) }).is_err());
         }
+    }
+
+    #[test]
+    fn what_an_order_has_done_is_known_by_the_member_and_not_by_who_asks() {
+        let claims = Hold { bootstrapped: true, started: true, ..hold(1) };
+        assert_eq!(grant(None, claims), Ok(hold(1)));
+        let rows = [(OrderedStart::Join, false), (OrderedStart::Bootstrap, true), (OrderedStart::Promote, true)];
+        every(rows, |(start, bootstrapped)| {
+            let used = consume(Some(&hold(1)), hold(1).order, start).unwrap();
+            assert_eq!(renew(Some(&used), hold(1)), Ok(Hold { bootstrapped, started: true, ..hold(1) }), "{start:?}");
+        });
+    }
+
+    #[test]
+    // Under the old name Galera would merge what was left out, and overwrite it.
+    fn what_leaves_somebody_out_records_that_and_is_a_group_of_its_own() {
+        let force = Force { node: "mysql/0".into(), accept_missing: vec!["mysql/2".into()], ..Force::default() };
+        every(
+            [(silent(2), true, "one is left out"), (seen(down(2, 9)), false, "it is proven")],
+            |(third, apart, why)| {
+                let views = [seen(down(0, 9)), seen(down(1, 9)), third];
+                let proof = forced(&Evidence::of(&cluster(3), &views, Fence::IfHeld), &force).unwrap();
+                let begin = Begin::by(&proof, Uuid::from_u128(2)).unwrap();
+                let (begun, _) = begin.incarnation("mysql/0", proof.past(), "galera");
+                assert_eq!([begin.forced, begun.leaves_out("mysql/2"), begun.group.is_some()], [apart; 3], "{why}");
+                assert_eq!(begun.proof, proof.to_string(), "{why}");
+            },
+        );
     }
 }

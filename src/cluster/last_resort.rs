@@ -173,4 +173,14 @@ mod tests {
             assert!(found.contains(words), "{words}: {found}");
         }
     }
+
+    #[test]
+    fn nobody_is_advised_to_force_a_first_deploy() {
+        let emptied = empty(0).remembers(remembering(&[(1, 0)])).unknown(Unknown::DataGone);
+        let rows = [(empty(0), false, "the designated one begins"), (emptied, true, "there was a cluster")];
+        every(rows, |(first, advised, why)| {
+            let views = [first, empty(1), empty(2)].map(seen);
+            assert_eq!(last_resort(&cluster(3), &views, &NoProof::NoData).is_some(), advised, "{why}");
+        });
+    }
 }

@@ -294,4 +294,13 @@ mod tests {
         let own = past.with(Incarnation { group: None, ..past.next(Uuid::from_u128(4), H, 9, "mysql/0") });
         assert_eq!(own.group(), None, "only the newest counts");
     }
+
+    #[test]
+    fn who_was_left_out_is_read_as_it_was_written() {
+        every([("", "mysql/2"), ("a: b", "mysql/2: a: b")], |(stake, written)| {
+            let left = LeftOut { member: "mysql/2".into(), stake: stake.into() };
+            assert_eq!(LeftOut::from(written.to_owned()), left);
+            assert_eq!(String::from(left), written);
+        });
+    }
 }

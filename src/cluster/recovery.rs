@@ -202,6 +202,7 @@ mod tests {
                 "begin mysql/0 (Promote)",
                 "whoever dies at each start does not come back",
             ),
+            ([0, 1, 2].map(|n| seen(primary(n, 9, &[0, 1, 2, 3]))).to_vec(), "primary, out", "a stranger is in it"),
             (vec![seen(three(0)), seen(three(1)), seen(three(2))], "healthy", "all well"),
             (vec![seen(pair(0)), seen(pair(1)), seen(down(2, 9))], "primary, out: mysql/2", "one is out"),
             (
@@ -287,5 +288,15 @@ mod tests {
         assert_eq!(coming(down(2, 9)), ["mysql/2"]);
         assert!(coming(down(2, 9).held()).is_empty());
         assert!(joiners(&cluster(3), &[seen(pair(0)), seen(pair(1)), silent(2)]).is_empty());
+    }
+
+    #[test]
+    fn a_view_is_given_up_only_once_each_of_its_members_has_waited() {
+        let of = |n| non_primary(n, 9, 3).saved(view(n, 6, &[0, 1, 2])).phase(Phase::Serving);
+        every(0..3, |late| {
+            let views = [0, 1, 2].map(|n| seen(of(n).view_for(if n == late { 5 } else { SETTLED_VIEW })));
+            let found = recovery(&cluster(3), &views);
+            assert!(matches!(found, Recovery::UnderWay(UnderWay::Restore(_))), "{late}: {found:?}");
+        });
     }
 }

@@ -473,6 +473,11 @@ mod tests {
         let rows = [
             (vec![seen(pair(1)), silent(2)], false, "the other one waits, too"),
             (vec![seen(down(1, 9).saved(view(1, 7, &[0, 1]))), seen(down(2, 8))], false, "it is about to start"),
+            (
+                vec![seen(down(1, 9).saved(view(1, 7, &[0, 1])).with(|o| o.deaths.in_a_row = 3)), seen(down(2, 8))],
+                true,
+                "it dies at each start",
+            ),
             (vec![seen(pair(1)), seen(lives(8))], true, "one lives that is behind"),
             (
                 vec![seen(pair(1)), seen(lives(8).with(|o| o.wsrep = None))],
@@ -489,6 +494,15 @@ mod tests {
         every(rows, |(others, expected, why)| {
             let found = restores_in_vain(&pair(0), &others);
             assert_eq!(found.is_some(), expected, "{why}: {found:?}");
+        });
+    }
+
+    #[test]
+    fn another_view_is_newer_only_by_a_higher_number() {
+        every([(6, false), (7, false), (8, true)], |(seq, newer)| {
+            let others = [seen(down(1, 9).saved(view(1, seq, &[1, 2]))), silent(2)];
+            let found = may_restore(&down(0, 9).saved(view(0, 7, &[0, 1])), &others);
+            assert_eq!(found, Restore::NotYet(NotRestored::AnotherView("mysql/1".into(), newer)), "{seq}");
         });
     }
 }

@@ -484,6 +484,8 @@ pub fn standing(
 
 #[cfg(test)]
 mod tests {
+    mod witnesses;
+
     use super::*;
     use crate::cluster::memory::Remembered;
     use crate::cluster::observation::ProcessMark;
@@ -683,6 +685,7 @@ mod tests {
             (disk(grastate(H, -1), Some(H)), &same, true, true, "all agree"),
             (disk(grastate(H, -1), None), &fresh, true, true, "grastate agrees"),
             (disk(grastate(H, -1), Some(H)), &another, false, false, "we remember another history"),
+            (disk(grastate(H, 20), Some(H)), &another, true, true, "file and engine agree: we remember other data"),
             (disk(grastate(OTHER, -1), Some(H)), &fresh, false, false, "grastate says otherwise"),
             (
                 disk(grastate(Uuid::NIL, -1), Some(H)),

@@ -337,6 +337,8 @@ fn others_stand(others: &[MemberView]) -> Vec<(String, Standing)> {
 
 #[cfg(test)]
 mod tests {
+    mod without_primary;
+
     use super::*;
     use crate::cluster::situation::*;
     use crate::galera::wsrep::{ClusterStatus, LocalState};

@@ -61,3 +61,41 @@ pub fn no_garbd_runs(cluster: &Cluster, views: &[MemberView]) -> bool {
     cluster.arbitrators.iter().all(|it| answers().any(|seen| seen.name == it.name))
         && answers().all(|seen| seen.group.is_none())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::arbitration::{ArbitratorSeen, ArbitratorWord};
+    use crate::cluster::member::Arbitrator;
+    use crate::cluster::situation::*;
+    use crate::rows::every;
+
+    #[test]
+    fn each_finds_the_same_view_with_its_own_seat() {
+        let seats = [0, 1].map(|n| Seat { member: member(n).name, uuid: group_uuid(n) }).to_vec();
+        let together = Together { order: ORDER, at: String::new(), seats };
+        let offered = |n| Some(SavedView::offered(group_uuid(n), vec![group_uuid(0), group_uuid(1)]));
+        assert_eq!([0, 1, 2].map(|n| together.seen_by(&member(n).name)), [offered(0), offered(1), None]);
+    }
+
+    #[test]
+    fn a_garbd_that_may_run_would_be_one_too_many() {
+        let expected = Arbitrator { name: "arbitrator/0".into(), id: String::new(), address: String::new() };
+        let cluster = Cluster { arbitrators: vec![expected], ..cluster(2) };
+        let says = |name: &str, group: Option<&str>| {
+            let (name, group) = (name.to_owned(), group.map(str::to_owned));
+            Some(ArbitratorSeen { name, id: String::new(), component: None, group, detail: String::new() })
+        };
+        let rows = [
+            (says("arbitrator/0", None), true, "it has ended its garbd"),
+            (says("arbitrator/0", Some("galera")), false, "it waits in the group"),
+            (None, false, "it does not answer"),
+            (says("arbitrator/1", None), false, "another one answers"),
+        ];
+        every(rows, |(answer, expected, why)| {
+            let word = ArbitratorWord { name: "arbitrator/0".into(), seen: answer, why_unseen: None };
+            let views = [seen(down(0, 9).with(|o| o.arbitrators.push(word))), silent(1)];
+            assert_eq!(no_garbd_runs(&cluster, &views), expected, "{why}");
+        });
+    }
+}

@@ -1,3 +1,5 @@
+mod named;
+
 use super::*;
 use crate::cluster::memory::{Companion, Memory, Remembered};
 use crate::cluster::observation::{File, MemberView, Observation, Phase, PortAnswer, Sight, Sql, SupervisorSight};
@@ -101,6 +103,8 @@ fn g2_g10_g12_g13_h11_a5_a9_d3_t9_every_member_seen() {
     };
     let in_view = |n, members: &[u32]| down(n, 9).saved(view(n, 6, members)).caught_up().held();
     let lost = |members: &[u32]| vec![seen(empty(0).held()), seen(in_view(1, members)), seen(in_view(2, members))];
+    let put_there = Standing::Unknown { why: Unknown::PutThere, detail: String::new(), at_most: Some(at(5)) };
+    let disconnected = alive(1, 9, &[0, 1]).state(ClusterStatus::Disconnected, LocalState::Initialized);
     let torn = Memory::torn("torn".into());
     let had = |seqno| {
         let mut memory = remembering(&[(1, 0)]);
@@ -110,6 +114,7 @@ fn g2_g10_g12_g13_h11_a5_a9_d3_t9_every_member_seen() {
     let rows = [
         (held([9, 10, 8]), "EveryMemberSeen mysql/1", "numbers are compared, not texts: 10 is more than 9"),
         (same.clone(), "EveryMemberSeen mysql/0", "a tie: the lowest index"),
+        (with(same.clone(), 1, seen(down(1, 9).stopped().held())), "EveryMemberSeen mysql/1", "a tie: a clean stop"),
         (with(same.clone(), 2, seen(down(2, 9).safe().held())), "EveryMemberSeen mysql/2", "a tie: safe_to_bootstrap"),
         (
             with(held([9, 10, 9]), 2, seen(down(2, 9).safe().with(|o| o.memory.left_alone = None).held())),
@@ -176,6 +181,20 @@ fn g2_g10_g12_g13_h11_a5_a9_d3_t9_every_member_seen() {
         ),
         (lost(&[1, 2]), "EveryMemberSeen mysql/1", "an empty one that was not in the last view"),
         (lost(&[0, 1, 2]), "MayHaveLostData", "an empty one that was in the last view"),
+        (
+            vec![
+                seen(down(0, 9).with(|o| o.memory.company = company(&["mysql/1"])).held()),
+                seen(down(1, 9).remembers(Memory::default()).held()),
+                seen(empty(2).held()),
+            ],
+            "MayHaveLostData",
+            "an empty one may have been together with one that has forgotten it",
+        ),
+        (
+            with(same.clone(), 1, seen(down(1, 9).with(|o| o.position = put_there).held())),
+            "MayHaveLostData",
+            "an old copy was put in the place of what one had",
+        ),
         (with(same.clone(), 0, seen(empty(0).held())), "MayHaveLostData", "an empty one, and no view tells"),
         (
             with(same.clone(), 0, seen(empty(0).unknown(Unknown::TransferInterrupted).held())),
@@ -202,6 +221,11 @@ fn g2_g10_g12_g13_h11_a5_a9_d3_t9_every_member_seen() {
         (with(same.clone(), 1, refused(1)), "NotSeen", "one has no agent"),
         (with(same.clone(), 1, seen(down(1, 9))), "NotHeld", "one is not held"),
         (with(same.clone(), 1, seen(running(1, 9).held())), "Running", "one runs"),
+        (
+            vec![seen(alive(0, 9, &[0, 1]).held_running()), seen(disconnected.held_running()), seen(down(2, 9).held())],
+            "Running",
+            "nobody is promoted beside one that runs and does not wait for a quorum",
+        ),
         (with(same.clone(), 1, seen(primary(1, 9, &[1]).held())), "PrimaryExists", "one is primary"),
         (with(same.clone(), 1, seen(down(1, 9).of_history(5).held())), "DifferentHistories", "one has another history"),
         (
@@ -377,6 +401,11 @@ fn g10_a3_d3_the_last_to_leave_comes_back_by_itself() {
             "LastToLeave mysql/2",
             "it was the whole cluster, which grows: nobody else has ever had what it has",
         ),
+        (
+            vec![refused(0), seen(down(1, 7).remembers(Memory::default())), seen(sole())],
+            "NotSeen",
+            "one has data, so it is not new",
+        ),
         (vec![refused(0), silent(1), seen(sole())], "NotSeen", "one does not answer, and may serve by a person's word"),
         (
             vec![seen(alive(0, 7, &[0])), silent(1), seen(down(2, 9).safe())],
@@ -431,6 +460,11 @@ fn k12_a3_a4_the_last_view_is_complete_without_those_that_were_not_in_it() {
             vec![seen(of(0, 9)), seen(left(1, 10)), silent(2)],
             "NotSeen",
             "one left gracefully: the other went on alone, maybe with the third",
+        ),
+        (
+            vec![seen(of(0, 9).with(|o| o.memory.superseded = true)), seen(of(1, 10)), silent(2)],
+            "NotSeen",
+            "one of the view saw a cluster that went on without it",
         ),
         (vec![seen(of(0, 9)), seen(down(1, 10)), silent(2)], "NotSeen", "one knows no view"),
         (
@@ -575,6 +609,18 @@ fn q11_g14_a1_a4_a5_a10_b4_d3_t1_t4_t10_what_a_person_decides_is_named_and_nothi
             force(0, &[0, 1, 2]),
             "CannotForce",
             "neither one nor the other",
+        ),
+        (
+            vec![seen(alive(0, 9, &[0, 1])), seen(alive(1, 9, &[0, 1])), seen(down(2, 9))],
+            force(1, &[]),
+            "Forced mysql/1, promoted",
+            "it lives, and nobody is left out",
+        ),
+        (
+            vec![seen(alive(0, 9, &[0, 1])), seen(alive(1, 9, &[0, 1])), silent(2)],
+            force(1, &[2]),
+            "Forced mysql/1",
+            "promoted in place, it would merge the one that is left out",
         ),
         (vec![seen(down(0, 9)), silent(1), silent(2)], force(7, &[]), "CannotForce", "no such member"),
         (
@@ -807,6 +853,12 @@ fn q12_q13_exactly_half_is_no_majority() {
         let two = [seen(down_of(2, 0, 9).safe()), other];
         assert_eq!(word(&proof(&Evidence::of(&pair, &two, Fence::IfHeld))), expected, "{why}");
     });
+    let grows = [seen(down_of(2, 0, 9).safe().with(|o| o.memory.sole = true)), refused(1)];
+    assert_eq!(
+        word(&proof(&Evidence::of(&pair, &grows, Fence::IfHeld))),
+        "LastToLeave mysql/0",
+        "it was all there was"
+    );
     let single = cluster(1);
     let one = [seen(down_of(1, 0, 9).saved(File::Absent))];
     assert_eq!(word(&proof(&Evidence::of(&single, &one, Fence::IfHeld))), "EveryMemberSeen mysql/0");
@@ -830,5 +882,21 @@ fn t14_of_two_at_one_position_the_one_that_misses_a_table_does_not_begin() {
     every(rows, |(views, expected, why)| {
         let chosen = unfenced(&views.map(seen)).map(|proof| proof.member().to_owned());
         assert_eq!(chosen.as_deref().ok(), Some(expected), "{why}: {chosen:?}");
+    });
+}
+
+#[test]
+fn a_view_speaks_only_for_its_own_members() {
+    let of = |n, place| down_of(5, n, 9).saved(view(place, 7, &[0, 1])).caught_up();
+    let knows_more = down_of(5, 2, 9).remembers(remembering(&[(1, 0), (2, 9)]));
+    let rows = [
+        (down_of(5, 2, 8), "LastViewComplete mysql/0", "the third had left before"),
+        (down_of(5, 2, 12), "NotSeen", "the third is further, and so may those be that are not seen"),
+        (of(2, 1), "NotSeen", "a copied disk: nobody knows which of the two was in the view"),
+        (knows_more, "NotSeen", "the third knows an incarnation that came after the view"),
+    ];
+    every(rows, |(third, expected, why)| {
+        let views = [seen(of(0, 0)), seen(of(1, 1)), seen(third), silent(3), silent(4)];
+        assert_eq!(word(&proof(&Evidence::of(&cluster(5), &views, Fence::IfHeld))), expected, "{why}");
     });
 }

@@ -291,7 +291,9 @@ mod tests {
             (80, 10, Some((10, 9)), 60, "what it does then is not counted any more"),
         ] {
             climb = climb.after(looked, child, at(second));
-            assert_eq!(climb.since, at(since), "{why}");
+            assert_eq!(climb.since(), at(since), "{why}");
+            let too_often = climb.stalled(at(999), at(30)).and_then(|stalled| stalled.starts);
+            assert_eq!(too_often.is_some(), second >= 70, "{why}");
         }
         assert_eq!(climb.stalled(at(91), at(30)), Some(Stalled { time: at(30), starts: Some(4) }));
     }

@@ -1,3 +1,5 @@
+mod steps;
+
 use super::*;
 use crate::cluster::observation::{Child, File, Observation, StartMode, SupervisorSight};
 use crate::cluster::situation::{cluster, down, primary, running, seen, silent};
@@ -112,6 +114,7 @@ fn a_recovery_by_proof_step_by_step() {
     assert_eq!(scene.goes_on([synced(&[1, 2])]), ["write [1, 2]"]);
     scene.goes_on([Came::Done]);
     let Err(Ending::Recovered(begun)) = scene.leading.next() else { panic!("{}", scene.does()) };
+    assert_eq!(begun.inside, [1, 2]);
     assert_eq!(begun.unjoined, [(0, NotJoined::Refused("its disk is full".into()))]);
 }
 
@@ -157,6 +160,8 @@ fn where_they_do_not_find_each_other_one_begins_alone() {
     assert_eq!(scene.goes_on([waits(), Came::Done]), ["renew", "look [0, 1, 2]"]);
     assert_eq!(refused.does(), "look [0, 1, 2]");
     for mut scene in [scene, refused] {
+        assert!(scene.leading.parted().is_some());
+        assert_eq!(scene.leading.waits_for(), [0, 1, 2]);
         let mut parts = scene.goes_on([waits(), Came::Done, said(), Came::Done, waits()]);
         parts.retain(|deed| deed.starts_with("part"));
         parts.dedup();

@@ -16,6 +16,8 @@ pub mod descent;
 pub mod doubting;
 pub mod pending;
 pub mod settling;
+#[cfg(test)]
+mod tests;
 
 use std::time::{Duration, Instant};
 

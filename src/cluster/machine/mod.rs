@@ -19,6 +19,8 @@ pub mod deciding;
 pub mod ending;
 pub mod ordered;
 pub mod settling;
+#[cfg(test)]
+mod tests;
 
 use self::ending::StopReason;
 use self::settling::{WithoutProof, began_at_most};

@@ -4,6 +4,8 @@
 //! supervisor and the model of the protocol call the same ones.
 
 mod happens;
+#[cfg(test)]
+mod tests;
 
 use std::ops::Deref;
 
@@ -380,124 +382,5 @@ impl From<Remembered> for Memory {
 impl std::ops::DerefMut for Memory {
     fn deref_mut(&mut self) -> &mut Remembered {
         &mut self.0
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::cluster::situation::{at, lineage, view};
-    use crate::rows::every;
-
-    #[test]
-    fn a_member_that_remembers_anything_knows_a_cluster() {
-        let known = |change: fn(&mut Remembered)| {
-            let mut remembered = Remembered::default();
-            change(&mut remembered);
-            remembered.knows_a_cluster()
-        };
-        assert!(!known(|_| {}), "a new disk");
-        assert!(known(|r| r.damaged = Some("torn".into())), "what it was cannot be told");
-        assert!(known(|r| r.lineage = lineage(&[(1, 0)])));
-        assert!(known(|r| r.last_position = Some(at(7))));
-    }
-
-    #[test]
-    fn h13_what_a_join_brought_stays_part_of_what_was_joined() {
-        let id = |n| Some(Uuid::from_u128(n));
-        let mut memory =
-            Memory::from(Remembered { lineage: lineage(&[(1, 0)]), incarnation: id(1), ..Remembered::default() });
-        memory.begin_join(Some(at(7)), &lineage(&[(1, 0), (2, 7)]), None, None);
-        assert_eq!(memory.incarnation_at(at(7)), id(1), "nothing came yet");
-        assert_eq!(memory.incarnation_at(at(11)), id(2), "it caught up by IST, and was killed");
-        assert_eq!(memory.lineage.incarnations().len(), 2);
-        memory.begin_join(Some(at(11)), &lineage(&[(1, 0), (2, 7)]), None, None);
-        assert_eq!(memory.incarnation_at(at(11)), id(2), "and once more");
-        memory.begin_join(None, &lineage(&[(1, 0), (2, 7), (3, 20)]), None, None);
-        assert_eq!(memory.joining.as_ref().unwrap().from, Some(at(11)), "a transfer was interrupted");
-        assert_eq!(memory.incarnation_at(at(30)), id(3));
-    }
-
-    #[test]
-    fn only_a_person_who_was_told_goes_on_from_what_a_copy_may_have_torn() {
-        let torn = || -> Memory { Remembered { copied: Some(Uuid::NIL), ..Remembered::default() }.into() };
-        let next = || lineage(&[(1, 0)]).newest().cloned().unwrap();
-        every(
-            [(true, None, "a person"), (false, Some(Uuid::NIL), "a proof, or a promotion")],
-            |(as_it_is, copied, why)| {
-                let mut memory = torn();
-                memory.intend(next(), Lineage::default(), as_it_is);
-                assert_eq!(memory.copied, Some(Uuid::NIL), "{why}: it has not begun");
-                memory.began_in(None, None);
-                assert_eq!(memory.copied, copied, "{why}");
-            },
-        );
-    }
-
-    #[test]
-    fn a_copy_that_is_begun_again_is_of_the_boot_in_which_it_writes() {
-        let (one, other) = (Some(Uuid::from_u128(1)), Some(Uuid::from_u128(2)));
-        let mut memory = Memory::default();
-        memory.begin_join(None, &lineage(&[(1, 0)]), None, one);
-        memory.overwritten(one);
-        memory.begin_join(None, &lineage(&[(1, 0)]), None, other);
-        assert!(memory.joining.as_ref().unwrap().overwritten, "what it had is gone");
-        memory.overwritten(other);
-        memory.begin_join(Some(at(9)), &lineage(&[(1, 0)]), None, other);
-        assert!(!memory.joining.as_ref().unwrap().overwritten, "the copy was complete, and what followed it broke off");
-        memory.joined();
-        assert_eq!(memory.copied, other);
-        memory.overwritten(one);
-        assert_eq!(memory.copied, other, "no join, no copy");
-        memory.on_disk();
-        assert_eq!(memory.copied, None);
-    }
-
-    #[test]
-    // A12: what was applied before one view says nothing of the next one, whatever its size.
-    fn a12_only_the_view_that_was_asked_of_is_caught_up_with() {
-        let (asked, next) = (view(0, 7, &[0, 1, 2]), view(0, 9, &[0, 1, 3]));
-        let (asked, next) = (asked.present().unwrap(), next.present().unwrap());
-        for (now, caught_up) in [(asked, true), (next, false)] {
-            let mut memory = Memory::default();
-            let settled = Settled {
-                position: at(9),
-                copied: None,
-                view: Some(now.clone()),
-                known_as: None,
-                process: None,
-                applied_before: Some(CaughtUp { view: asked.id(), position: at(7) }),
-                members: Vec::new(),
-                expected: Vec::new(),
-                lies: None,
-            };
-            memory.settle(lineage(&[(1, 0)]), settled);
-            // Where it stood after it was asked, not where it was last looked at.
-            let claims = memory.caught_up.map(|c| (c.view, c.position)) == Some((now.id(), at(7)));
-            assert_eq!(claims, caught_up);
-        }
-    }
-
-    #[test]
-    // What Galera's file claimed outlives the file, and nothing takes it back but a component that the member settles in.
-    fn what_a_member_had_is_remembered_beyond_what_its_disk_has() {
-        let mut memory: Memory = Remembered { last_position: Some(at(30)), ..Remembered::default() }.into();
-        assert_eq!(memory.beyond(at(35)), None);
-        memory.had(at(39));
-        memory.had(at(20));
-        assert_eq!((memory.beyond(at(35)), memory.beyond(at(39))), (Some(at(39)), None));
-    }
-
-    #[test]
-    fn q11_who_joins_another_branch_forgets_its_own() {
-        let id = |n| Some(Uuid::from_u128(n));
-        for component in [vec![(1, 0), (3, 7)], vec![(1, 0)], vec![(1, 0), (3, 7), (4, 9)]] {
-            let own = lineage(&[(1, 0), (2, 7)]);
-            let mut memory = Memory::from(Remembered { lineage: own, incarnation: id(2), ..Remembered::default() });
-            let component = lineage(&component);
-            memory.begin_join(Some(at(7)), &component, None, None);
-            assert_eq!((memory.incarnation_at(at(7)), &memory.lineage), (id(1), &component));
-            assert_eq!(memory.incarnation_at(at(8)), component.newest().map(|i| i.id));
-        }
     }
 }

@@ -353,8 +353,10 @@ mod tests {
             (stalled(Some("session 9 (ALTER TABLE)")), lenient, "synced"),
             (full(29), lenient, "synced"),
             (full(30), lenient, "disk-fault"),
+            (hangs.clone().with(|o| o.host.write_fault_seconds = 29), lenient, "synced"),
             (hangs, lenient, "disk-fault"),
             (logs_full, lenient, "synced"),
+            (running(0, 9).with(|o| o.process.as_mut().unwrap().recovering = true), lenient, "recovering"),
             (running(0, 9), lenient, "starting"),
             (met(Sql::TimedOut), lenient, "hung"),
             (met(Sql::TooManyConnections), lenient, "too-many-connections"),
@@ -371,6 +373,20 @@ mod tests {
         // What only begins leaves a member fit, and yet no better place for the clients of another one.
         let begins = full(29);
         assert!(health(&begins, lenient).fit && !unhindered(&begins, lenient));
+        assert!(!unhindered(&stalled(Some("session 9 (ALTER TABLE)")), lenient));
         assert!(unhindered(&live(Primary, Synced), lenient));
+    }
+
+    #[test]
+    fn clients_of_mysql_status_get_the_words_of_monit() {
+        let rows = [
+            (non_primary(0, 9, 1), "running"),
+            (down(0, 9), "initializing"),
+            (down(0, 9).held(), "stopped"),
+            (running(0, 9).phase(Phase::Stopping), "pending"),
+            (down(0, 9).without_supervisor(), "stopped"),
+            (running(0, 9).without_supervisor(), "failing"),
+        ];
+        crate::rows::every(rows, |(of, word)| assert_eq!(monit_word(&of), word));
     }
 }

@@ -288,6 +288,7 @@ fn unready(wsrep: &Wsrep) -> Unfit {
 mod tests {
     use super::*;
     use crate::cluster::memory::Companion;
+    use crate::cluster::observation::PortAnswer;
     use crate::cluster::situation::*;
     use crate::cluster::standing::Unknown;
     use crate::galera::wsrep::ClusterStatus::{NonPrimary, Primary};
@@ -319,6 +320,8 @@ mod tests {
         for (others, expected) in [
             (vec![joins(), silent(2)], true),
             (vec![receives(), silent(2)], true),
+            (vec![receives()], true),
+            (vec![cut_off()], false),
             (vec![joins(), cut_off()], true),
             (vec![joins(), serves(2)], false),
             (vec![joins(), seen(primary(2, 9, &[0, 1, 2]).phase(Phase::Stopping))], false),
@@ -523,6 +526,7 @@ mod tests {
             (down(0, 9).unknown(Unknown::TransferInterrupted), stays(), true, "half of a copy"),
             (down(0, 9), vec![goes(1), goes(2)], false, "nobody stays who has it"),
             (down(0, 9), vec![silent(1), silent(2)], false, "nobody is seen"),
+            (empty(0), vec![silent(1), silent(2)], true, "nobody need be seen where nothing is lost"),
             (down(0, 9), apart, false, "which side stays is not known"),
         ];
         every(rows, |(own, others, allowed, why)| {
@@ -551,5 +555,30 @@ mod tests {
         let joining = seen(primary(1, 9, &[0, 1, 2]).state(Primary, Joining));
         assert!(may_leave(&own, &[joining.clone(), serves(2)], KEEP).unwrap_err().passes());
         assert!(!may_leave(&own, &[joining, silent(2)], KEEP).unwrap_err().passes());
+    }
+
+    #[test]
+    fn a_server_that_does_not_answer_may_serve_or_not() {
+        let rows = [
+            (serves(1), true, "Galera tells"),
+            (seen(down(1, 9)), true, "nothing runs"),
+            (seen(running(1, 9)), true, "SQL is not open yet"),
+            (seen(running(1, 9).with(|o| o.sql = Sql::TimedOut)), false, "it hangs"),
+            (silent(1), false, "it is not seen"),
+        ];
+        every(rows, |(view, tells, why)| assert_eq!(tells_whether_it_serves(&view), tells, "{why}"));
+    }
+
+    #[test]
+    fn a_new_instance_counts_from_the_first_sign_of_its_server() {
+        let itself = Companion { name: member(0).name, id: member(0).id };
+        let own = primary(0, 9, &[0]).with(|o| o.memory.company = [itself].into());
+        let listens = MemberView { galera_port: Some(PortAnswer::Open), ..silent(1) };
+        let rows = [
+            (silent(1), false, "it never came up"),
+            (seen(running(1, 9)), true, "it may be joining"),
+            (listens, true, "its group port answers"),
+        ];
+        every(rows, |(new, counts, why)| assert_eq!(Others::seen_by(&own, &[new]).left.is_empty(), counts, "{why}"));
     }
 }

@@ -85,3 +85,26 @@ impl Cluster {
 pub fn listed<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::situation::{cluster, member};
+    use crate::rows::every;
+
+    #[test]
+    fn members_can_be_told_apart_and_at_most_one_begins() {
+        let rows = [
+            (vec![member(0), member(1)], None, "as BOSH lists them"),
+            (vec![member(1), member(2)], None, "nobody is designated"),
+            (vec![], Some("cluster.members"), "nobody at all"),
+            (vec![member(0), Member { name: member(0).name, ..member(1) }], Some("cluster.members[1].name"), "twice"),
+            (vec![member(0), Member { id: member(0).id, ..member(1) }], Some("cluster.members[1].id"), "twice"),
+            (vec![member(0), Member { bootstrap: true, ..member(1) }], Some("cluster.members"), "two would begin"),
+        ];
+        every(rows, |(members, key, why)| {
+            let fault = Cluster { members, ..cluster(0) }.fault();
+            assert_eq!(fault.as_deref().and_then(|fault| fault.split(':').next()), key, "{why}");
+        });
+    }
+}

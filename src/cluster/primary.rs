@@ -200,3 +200,34 @@ fn primary(mut members: Vec<&Observation>) -> Primary {
         members: members.iter().map(name).collect(),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use crate::cluster::situation::*;
+    use crate::rows::every;
+
+    #[test]
+    fn a_component_falls_unless_most_of_its_votes_may_be_alive() {
+        let started = |seconds| running(1, 9).with(|o| o.process_seconds = Some(seconds));
+        let rows = [
+            (down(1, 9), 0, true, "one of three"),
+            (down(1, 9), 1, true, "two of four, with an arbitrator"),
+            (down(1, 9).of(4), 0, false, "a member that only others know of yet may be in it"),
+            (started(5), 0, true, "Galera still counts the life before this one"),
+            (started(6), 0, false, "it has counted anew"),
+        ];
+        every(rows, |(second, arbitrators, falls, why)| {
+            let first = primary(0, 9, &[0, 1, 2]);
+            let component = super::Primary { arbitrators, ..super::primary(vec![&first]) };
+            let views = [first, second, down(2, 9)].map(seen);
+            let found = component.about_to_fall(&views, |name| cluster(3).member(name).is_some());
+            assert_eq!(found.is_some(), falls, "{why}");
+        });
+    }
+
+    #[test]
+    fn who_was_put_there_by_hand_does_not_tell_the_past_of_a_component() {
+        let of = |n, incarnation| primary(n, 9, &[0, 1]).remembers(remembering(&[(1, 0), (incarnation, 5)]));
+        assert_eq!(super::primary(vec![&of(0, 2), &of(1, 3).unexplained()]).lineage, lineage(&[(1, 0), (2, 5)]));
+    }
+}

@@ -175,6 +175,7 @@ mod tests {
             ),
             (waits(30), vec![serves(), silent(2)], 30, "Wait", "there is a cluster to join"),
             (waits(30), vec![unusable.clone(), unusable], 30, "Wait", "a wrong password is no cold start"),
+            (waits(30).phase(Phase::Recovering), vec![refused(1)], 30, "Wait", "its own recovery may yet fail"),
             (refuses, vec![serves()], 0, "Cannot", "a person must decide"),
             (dies, vec![serves()], 0, "Cannot", "it dies again and again"),
             (down(0, 9).without_supervisor(), vec![serves()], 59, "Wait", "monit starts it again"),

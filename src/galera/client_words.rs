@@ -160,6 +160,8 @@ mod tests {
             (cut(&ignored("x", &long)) + OWN, vec![DdlDiffers, NonPrimaryComponent], "in a long one, which is cut"),
             (applied(FORGED) + &ignored("x", FORGED) + OWN, vec![DdlDiffers, NonPrimaryComponent], "told twice"),
             (format!("{conflict}{FORGED}'\n"), vec![], "in a conflict"),
+            (format!("{conflict}Error_code: 12 x\n{FORGED}'\n"), vec![], "no message ends in the middle of a line"),
+            (format!("{conflict}Error_code: \n{FORGED}'\n"), vec![], "nor without its number"),
             (format!("{event}{FORGED}"), vec![], "in an event's message"),
             (
                 format!("{crash}{FORGED}'\nConnection ID (thread ID): 7\n{OWN}"),
@@ -170,6 +172,16 @@ mod tests {
                 ignored("x", &hides) + OWN,
                 vec![DdlDiffers, NonPrimaryComponent],
                 "what looks like a crash hides nothing",
+            ),
+            (
+                format!("{crash}{FORGED:y<65490}{AFTER_CRASH}\n{OWN}"),
+                vec![LogKind::Crashed, NonPrimaryComponent],
+                "in nearly the longest statement that a crash prints",
+            ),
+            (
+                format!("{crash}{OWN}{}{AFTER_CRASH}", "y".repeat(LONGEST_STATEMENT)),
+                vec![LogKind::Crashed, NonPrimaryComponent],
+                "a report that broke off does not go on to the end of a much later one",
             ),
             (OWN.to_owned(), vec![NonPrimaryComponent], "the server's own"),
         ];

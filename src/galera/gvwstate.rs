@@ -161,6 +161,8 @@ mod tests {
     #[test]
     fn a_saved_view() {
         let view = SavedView::parse(VIEW).unwrap();
+        assert!(!view.is_offered() && !view.bootstrap);
+        assert!(SavedView::parse(&VIEW.replace("bootstrap: 0", "bootstrap: 1")).unwrap().bootstrap, "it was promoted");
         assert_eq!((view.seq, view.members.len()), (107, 2));
         assert!(view.has("11247975-b7c4-11e7-8003-a220eabab4ba".parse().unwrap()), "incarnations do not count");
     }

@@ -335,12 +335,18 @@ mod tests {
                 Happening::Transfer,
             ),
             ("[Warning] WSREP: Member 1.0 (x) initiates vote on 7:8,deadbeef:  x;", Happening::Trouble),
+            (
+                "[Note] WSREP: New cluster view: global state: 746e46f3-8f76:9, view# 3: Primary, number of nodes: 3",
+                Happening::Connected("746e46f3-8f76:9".into()),
+            ),
             ("[ERROR] whatever else", Happening::Trouble),
         ] {
             let (events, _) = log_events(&format!("2026-11-21  8:39:16 0 {line}"));
             assert_eq!(events.first().map(|e| &e.what), Some(&what), "{line}");
         }
-        assert_eq!(log_events("2026-11-21  8:39:16 0 [Note] WSREP: Service thread queue flushed.").0, []);
+        for line in ["Service thread queue flushed.", "a script runs as process 7", "Recovered position: 746e46f3-8f"] {
+            assert_eq!(log_events(&format!("2026-11-21  8:39:16 0 [Note] WSREP: {line}")).0, [], "{line}");
+        }
     }
 
     proptest! {

@@ -396,6 +396,10 @@ mod tests {
                 Some("2088869b-e590-11f1-a003-dfbcc1687dda:375"),
             ),
             (promotion("17") + &promotion("375") + later, Some("2088869b-e590-11f1-a003-dfbcc1687dda:375")),
+            (
+                promotion("375").replace("Last  seqno  : 375", "act_id = 3,"),
+                Some("2088869b-e590-11f1-a003-dfbcc1687dda:375"),
+            ),
             (later.to_owned(), None),
             (promotion("-1"), None),
             (promotion("375").replace("act_id", "other") + later, None),
@@ -419,6 +423,7 @@ mod tests {
         for (log, expected) in [
             (alone.clone(), true),
             (alone.clone() + &synced("1.0 (mysql/1)"), true),
+            (alone.clone() + &transferred.replace("complete.", "failed: -32 (Broken pipe)"), true),
             (alone.clone() + transferred, false),
             (alone.clone() + &synced("0.0 (mysql/0)"), false),
             (alone.clone() + transferred + &view("yes", "1/3"), true),
@@ -449,6 +454,7 @@ mod tests {
             (view("yes", 3) + &without(2) + &without(1), true, "also where one more has gone since"),
             (view("yes", 2) + &without(1) + &view("yes", 2), false, "a new view, of which nothing is said yet"),
             (view("yes", 2) + &view("no", 1), false, "it has no quorum"),
+            (view("yes", 2) + "[ERROR] Disk full", false, "another error"),
             (String::new(), false, "nothing is said"),
         ];
         every(rows, |(log, expected, why)| {
@@ -461,6 +467,7 @@ mod tests {
         let failed = "2026-11-21  0:39:29 2 [ERROR] WSREP: Receiving IST failed, node restart required: IST receiver reported failure: 'IST didn't contain all write sets, expected last: 12 last received: 11' (71)";
         assert_eq!(must_restart(&format!("x\n{failed}\ny")), Some(failed));
         assert_eq!(must_restart("2026-11-21  0:39:29 2 [Note] WSREP: IST received: 746e46f3:12"), None);
+        assert_eq!(must_restart("[ERROR] Disk full"), None, "not each error ends a life");
         let left = "2026-11-30 22:32:32 0 [ERROR] WSREP: exception from gcomm, backend must be restarted: evs::proto(b85ead87-a9e1, GATHER, view_id(REG,b816152c-af72,10)) failed to form singleton view after exceeding max_install_timeouts 3, giving up (FATAL)";
         assert_eq!([left_for_good(&format!("{failed}\n{left}\ny")), left_for_good(failed)], [Some(left), None]);
     }
@@ -491,6 +498,8 @@ mod tests {
             "{log}2026-11-29 13:30:00 0 [Note] Starting MariaDB 10.11.19-MariaDB source revision x as process 7\n"
         );
         assert!(missing_tables(&anew).is_empty(), "another life");
+        let many: String = (0..30).map(|n| log.replace("entries", &format!("t{n}"))).collect();
+        assert_eq!(missing_tables(&many).len(), 20, "each observation carries them");
         assert!(missing_tables("").is_empty());
     }
 
@@ -549,13 +558,19 @@ mod tests {
                 "[ERROR] mariadbd: Disk full (/tmp); waiting for someone to free some space... (errno: 28 \"No space left on device\")",
                 DiskFull,
             ),
+            ("[Note] WSREP: Shifting JOINER -> JOINED (TO: 12)", StateComplete),
+            ("WSREP_SST: [INFO] rsync IST completed on joiner", Incremental),
+            ("[Note] InnoDB: Shutdown completed; log sequence number 47139; transaction id 14", Ended),
             ("261121  0:39:29 [ERROR] mysqld got signal 11 ;", Crashed),
         ] {
             assert_eq!(kind_of(line), Some(kind), "{line}");
         }
-        for line in
-            ["[Note] WSREP: SSL handshake successful, remote endpoint ssl://10.0.0.1", "[Note] WSREP: protonet", ""]
-        {
+        for line in [
+            "[Note] WSREP: SSL handshake successful, remote endpoint ssl://10.0.0.1",
+            "[Note] WSREP: protonet",
+            "a script runs as process 7",
+            "",
+        ] {
             assert_eq!(kind_of(line), None, "{line}");
         }
     }
@@ -600,5 +615,63 @@ mod tests {
     fn a_kind_of_a_newer_agent_does_not_spoil_the_rest() {
         let newer: LogFinding = serde_json::from_str(r#"{"kind": "brand_new", "text": "x", "times": 1}"#).unwrap();
         assert_eq!(newer.kind, LogKind::Unfamiliar);
+    }
+
+    #[test]
+    fn a_joiner_queues_only_while_galera_goes_on_asking() {
+        let lacks = "WSREP: State transfer required:\n";
+        let busy = "WSREP: Requesting state transfer failed: -11. Will keep retrying every 1 second(s)\n";
+        let rows = [
+            (String::new(), false, false, "it lacks nothing"),
+            (lacks.to_owned(), true, false, "it is about to ask"),
+            (format!("{lacks}{busy}"), true, true, "all donors are busy"),
+            (
+                format!("{lacks}{busy}Requesting state transfer: success after 3 tries"),
+                true,
+                false,
+                "its turn has come",
+            ),
+            (format!("{lacks}{busy}Requesting state transfer failed: -113"), true, false, "Galera gave up"),
+        ];
+        every(rows, |(log, asks, queues, why)| {
+            assert_eq!((asks_for_state(&log), queues_for_donor(&log)), (asks, queues), "{why}");
+        });
+    }
+
+    #[test]
+    fn what_comes_in_is_told_by_the_last_word_or_else_by_its_size() {
+        use TransferKind::{Full, Incremental};
+        let rows = [
+            ("", 1 << 20, None, "the script writes a little for either kind"),
+            ("", (1 << 20) + 1, Some(Full), "more is data"),
+            ("Proceeding with SST", 0, Some(Full), "the script says so"),
+            ("rsync IST completed on joiner", 1 << 30, Some(Incremental), "its word counts before the size"),
+            ("Proceeding with SST\nReceiving IST: 3 writesets", 1 << 30, Some(Incremental), "what follows a full copy"),
+        ];
+        every(rows, |(log, written, kind, why)| assert_eq!(transfer_kind(log, written), kind, "{why}"));
+    }
+
+    #[test]
+    fn an_incremental_transfer_goes_on_when_its_numbers_do() {
+        let line = |clock, done| format!("{clock} WSREP: Receiving IST... {done}.0% ({done}/100 events) complete.\n");
+        let before = line("9:00:00", 40);
+        let went_on = |next: String| ist_progress(&format!("{before}{next}")) != ist_progress(&before);
+        assert!(went_on(line("9:00:10", 41)));
+        assert!(!went_on(line("9:00:10", 40)), "the clock is no progress");
+    }
+
+    #[test]
+    fn whether_another_life_came_after_this_one() {
+        let rows: [(&[i32], _, _); 5] = [
+            (&[7, 8], true, "another one followed"),
+            (&[6, 7], false, "it is the last"),
+            (&[7, 8, 7], false, "an earlier one had the same number"),
+            (&[8, 9], false, "it is not in the log"),
+            (&[], false, "none is"),
+        ];
+        every(rows, |(lives, expected, why)| {
+            let log: String = lives.iter().map(|pid| format!("Starting MariaDB 10.11 as process {pid}\n")).collect();
+            assert_eq!(ran_after(&log, 7), expected, "{why}");
+        });
     }
 }

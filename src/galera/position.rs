@@ -219,4 +219,10 @@ mod tests {
             let _ = text.parse::<Position>();
         }
     }
+
+    #[test]
+    fn a_position_travels_as_galera_writes_it() {
+        let text = format!("{A}:9");
+        assert_eq!(serde_json::to_value(at(&text)).unwrap(), text);
+    }
 }

@@ -85,6 +85,7 @@ mod tests {
     fn the_history_in_the_cache_preamble() {
         let preamble = format!("Version: 2\nGID: {UUID}\nseqno_min: 3\nseqno_max: 9\noffset: 1280\nsynced: 1\n\n\0\0");
         assert_eq!(cache_history(preamble.as_bytes()), UUID.parse().ok());
+        assert_eq!(cache_history(format!("Version: 2\n\0\nGID: {UUID}\n").as_bytes()), None, "behind its end");
         assert_eq!(cache_history(b""), None);
         assert_eq!(cache_history(format!("GID: {}\n", Uuid::NIL).as_bytes()), None);
     }

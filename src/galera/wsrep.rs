@@ -259,6 +259,7 @@ fn options_on(options: &str, names: &[&str]) -> Vec<String> {
 #[cfg(test)]
 pub(crate) mod tests {
     use super::*;
+    use crate::rows::every;
 
     /// A healthy member of a component of three.
     pub(crate) fn synced(history: &str, seqno: u64) -> Wsrep {
@@ -284,7 +285,7 @@ pub(crate) mod tests {
     #[test]
     fn a_synced_member() {
         let wsrep = synced("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42);
-        assert!(wsrep.is_synced());
+        assert!(wsrep.is_synced() && wsrep.connected);
         assert_eq!(wsrep.position().unwrap().seqno(), 42);
     }
 
@@ -362,5 +363,34 @@ pub(crate) mod tests {
             assert!(fields.remove(newer).is_some(), "{newer}");
         }
         assert!(serde_json::from_value::<Wsrep>(answer).unwrap().on);
+    }
+
+    fn read(status: &str, more: &[(&str, &str)]) -> Wsrep {
+        let rows = [&[("wsrep_cluster_status", status)], more].concat();
+        Wsrep::from_rows(&rows.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect(), false).unwrap()
+    }
+
+    #[test]
+    fn each_state_is_read_and_told_again_by_its_number() {
+        use ClusterStatus::*;
+        use LocalState::*;
+        let rows = [
+            ("non-Primary", "0", "Initialized", (NonPrimary, Initialized, 0)),
+            ("Primary", "1", "Joining: receiving State Transfer", (Primary, Joining, 1)),
+            ("Primary", "2", "Donor/Desynced", (Primary, Donor, 2)),
+            ("Primary", "3", "Joined", (Primary, Joined, 3)),
+            ("Primary", "4", "Synced", (Primary, Synced, 4)),
+            ("Disconnected", "5", "Inconsistent", (Disconnected, Inconsistent, 0)),
+        ];
+        every(rows, |(status, number, comment, expected)| {
+            let found = read(status, &[("wsrep_local_state", number), ("wsrep_local_state_comment", comment)]);
+            assert_eq!((found.cluster_status, found.local_state, found.local_state_number()), expected);
+        });
+    }
+
+    #[test]
+    fn an_empty_cache_reaches_back_to_nothing() {
+        let oldest = |said| read("Primary", &[("wsrep_local_cached_downto", said)]).local_cached_downto;
+        assert_eq!(["0", "18446744073709551615", "1"].map(oldest), [None, None, Some(1)]);
     }
 }

@@ -270,6 +270,9 @@ mod tests {
             Notice { says: Says::On { owner, reason, since, until }, ..maintained(Scope::Cluster, 1) }.fault(since)
         };
         assert_eq!(fault(|_, _, _| {}), None);
+        assert_eq!(fault(|_, reason, _| *reason = "x".repeat(1000)), None, "the longest reason");
+        assert_eq!(fault(|_, _, until| *until = 1000 + LONGEST), None, "the longest time");
+        assert_eq!([maintained(Scope::Cluster, 1).owner(), maintenance_over(Scope::Cluster, 2).owner()], ["alice"; 2]);
         assert!(fault(|owner, _, _| owner.clear()).is_some_and(|f| f.contains("owner: expected some words")));
         assert!(fault(|_, reason, _| *reason = " ".into()).is_some_and(|f| f.contains("reason")));
         assert!(fault(|_, reason, _| reason.push('\n')).is_some_and(|f| f.contains("one line")));
@@ -297,5 +300,13 @@ mod tests {
         let mut more = json;
         more[1]["untill"] = 5.into();
         assert!(serde_json::from_value::<Notices>(more).is_err(), "a misspelt key changes nothing silently");
+    }
+
+    #[test]
+    fn only_the_notice_of_a_member_that_is_gone_is_dropped() {
+        let on = |scopes: &[&str]| {
+            Notices::from(scopes.iter().map(|s| maintained((*s).to_owned().into(), 1)).collect::<Vec<_>>())
+        };
+        assert_eq!(on(&["cluster", "mysql/1", "mysql/7"]).only(|name| name == "mysql/1"), on(&["cluster", "mysql/1"]));
     }
 }

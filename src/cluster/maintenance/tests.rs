@@ -6,6 +6,7 @@ use crate::cluster::memory::Joining;
 use crate::cluster::observation::{Phase, StartMode};
 use crate::cluster::situation::*;
 use crate::cluster::start::{AutoRecovery, ByItself, Start, decide, without_primary};
+use crate::galera::wsrep::{ClusterStatus, LocalState};
 use crate::rows::every;
 
 fn mysql(n: u32) -> Scope {
@@ -177,8 +178,7 @@ fn h4_what_is_under_way_is_listed() {
     };
     let broken =
         down(1, 9).with(|o| o.memory.joining = Some(Joining { from: None, incarnation: None, ..Joining::default() }));
-    let donor = primary(1, 9, &[0, 1])
-        .state(crate::galera::wsrep::ClusterStatus::Primary, crate::galera::wsrep::LocalState::Donor);
+    let donor = primary(1, 9, &[0, 1]).state(ClusterStatus::Primary, LocalState::Donor);
     let transfer = running(1, 9).with(|o| o.process.as_mut().unwrap().state_transfer = true);
     for (o, expected) in [
         (primary(1, 9, &[1]), None),
@@ -278,4 +278,29 @@ fn a_time_that_is_over_ends_maintenance_only_where_all_is_well() {
         assert_eq!(notice.map(|n| (n.is_on(), n.undone.len())), expected, "{why}");
         assert!(notice.is_none_or(|n| n.epoch == 2), "{why}: the newer word");
     });
+}
+
+#[test]
+fn h1_what_a_member_keeps_counts_where_nobody_else_is_asked() {
+    let mode = Mode::kept_by("mysql/0", &down(0, 9).maintained().maintenance);
+    assert!(may(Act::Start, By::Itself, "mysql/0", &mode).is_err());
+}
+
+#[test]
+fn h4_a_transfer_is_under_way_only_in_a_primary_component() {
+    let is = |status, state| three(1).state(status, state);
+    let rows = [
+        (is(ClusterStatus::Primary, LocalState::Joined), 1, "it catches up"),
+        (is(ClusterStatus::Primary, LocalState::Donor).wsrep(|w| w.desync = true), 0, "desynced by hand"),
+        (is(ClusterStatus::NonPrimary, LocalState::Donor), 0, "it is cut off"),
+    ];
+    every(rows, |(of, listed, why)| assert_eq!(under_way(&[seen(of)], &Scope::Cluster).len(), listed, "{why}"));
+}
+
+#[test]
+fn h9_that_a_survivor_would_be_promoted_is_told_beforehand() {
+    let survivor = non_primary(2, 10, 1).phase(Phase::Serving).view_for(60).maintained();
+    let views = [down(0, 9), down(1, 9), survivor].map(seen);
+    let plan = plan(&cluster(3), AutoRecovery::Provable, &views, &Scope::Cluster);
+    assert!(matches!(&plan[..], [Planned { member, what: Would::Recover(_) }] if member == "mysql/2"), "{plan:?}");
 }

@@ -2,6 +2,8 @@
 //!
 //! The agent's `GET /v1/observation` sends exactly this, and every decision reads exactly this.
 
+#[cfg(test)]
+mod tests;
 mod view;
 
 use std::cmp::Ordering;

@@ -1,10 +1,13 @@
 //! One line a case: what was seen, and what it is called.
 
 mod besides;
+mod findings;
 mod golden;
 mod maintained;
 mod members;
 mod seed_000;
+mod steps;
+mod warned;
 
 use super::*;
 use crate::cluster::memory::Memory;

@@ -48,7 +48,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     status, out, = diagnosed('Healthy')
     expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
     expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
-    expect(out).to include('What is wrong', 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
+    expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
     results = lab.run_errand('diagnose')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)

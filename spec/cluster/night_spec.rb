@@ -306,7 +306,7 @@ RSpec.describe 'a situation at night', type: :cluster do
     expect(ctl(1, 'rejoin', '--abandon-data')).to be_ok
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstReceiving' })
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstStuck' },
-                     words: [/nothing of its state has arrived for \d+ s; galera-start gives the transfer up after 30 s, and starts it anew/])
+                     words: [/nothing of its state has arrived for \d+ s; galera-start gives the transfer up after 30 s, and restarts it/])
     wait('it to be given up') { log(1).match?(/nothing of its state transfer has arrived for 3\d s/) }
     lab.exec(1, 'nft', 'delete table inet sst')
     wait_healthy

@@ -228,7 +228,7 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     lab.power_on(0)
     lab.start(0, await: false)
     # mysql/0 was the last to leave, as far as it knows, and most members are seen.
-    told = /mysql\/1 \(it was ordered to begin the cluster anew, and may have committed since\)/
+    told = /mysql\/1 \(it was ordered to bootstrap the cluster, and may have committed since\)/
     [0, 2].each { |i| wait_saying("mysql/#{i}", told, 90) }
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)

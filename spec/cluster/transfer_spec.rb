@@ -36,7 +36,7 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lose_disk_of_two
     lab.kill(2)
     wait_healthy(limit: 240)
-    expect(log(2)).to include('its full copy (SST) was interrupted, and starts anew')
+    expect(log(2)).to include('its full copy (SST) was interrupted, and starts again')
     wait('no script of a transfer to be left') { lab.instances.all? { |i| scripts(i).empty? } }
   end
 
@@ -166,7 +166,7 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lab.kill(2)
     since = -> { log(2).rpartition('mode=RestoreView errors').last }
     wait('its next start to be decided') { since.call.include?('start.decided') }
-    expect(since.call).to match(/and starts anew|a full copy \(SST\) follows/)
+    expect(since.call).to match(/and starts again|a full copy \(SST\) follows/)
   end
 
   it 'by power loss of all in the middle of it: the two that have data come back, and it begins again' do

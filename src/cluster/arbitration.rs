@@ -279,13 +279,13 @@ mod tests {
                 "its vote may bring that one back",
             ),
             (vec![pair(0), pair(1)], Some(run(false, 1, 5)), "on its way", "Galera takes it in by itself"),
-            (vec![pair(0), pair(1)], Some(run(false, 1, 30)), "starts anew", "and if not, it starts anew"),
+            (vec![pair(0), pair(1)], Some(run(false, 1, 30)), "restarts", "and if not, it starts anew"),
             (falling(), Some(run(false, 1, 30)), "on its way", "into what is gone already: no hurry"),
             (vec![apart(0), apart(1)], Some(run(false, 1, 0)), "leave: its group is galera", "the group has changed"),
             (
                 vec![pair(0), pair(1)],
                 Some(Running { component: None, ..run(false, 0, 40) }),
-                "starts anew",
+                "restarts",
                 "it never found anybody",
             ),
             (

@@ -149,7 +149,7 @@ mod tests {
         let rows = [
             (
                 vec![seen(down(0, 8)), seen(down(1, 9)), silent(2)],
-                "Given up then: mysql/2: whatever it committed",
+                "The cluster loses from mysql/2: whatever it committed",
                 "not seen",
             ),
             (vec![seen(torn), silent(0), silent(2)], "Note: a full copy may have left torn files", "torn"),

@@ -13,7 +13,7 @@ use crate::config::small::Whom;
 use crate::exit::Exit;
 use crate::peers::client::Client;
 use crate::words::page::{Document, Page, Paint};
-use crate::words::table;
+use crate::words::short;
 
 /// Two looks lie so far apart: longer than `evs.suspect_timeout`, and than an agent's round.
 const APART: Duration = Duration::from_secs(5);
@@ -94,6 +94,7 @@ fn tell(whom: &Whom, how: &How, detail: Detail, looked: &Looked) -> Result<()> {
     let Looked { at, views, found, .. } = looked;
     let page = Page { cluster: &whom.cluster.name, from: &whom.from, at: *at, diagnosis: found, views };
     let terminal = stdout().is_terminal();
+    let rows = rustix::termios::tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_row));
     let text = if how.json {
         match how.watch {
             // One line a look, so that a reader knows where one ends.
@@ -102,14 +103,13 @@ fn tell(whom: &Whom, how: &How, detail: Detail, looked: &Looked) -> Result<()> {
         }
         .context("write JSON")?
     } else if detail == Detail::Short {
-        format!("{}\n{found}{}", table::of(views), hint(found))
+        short::status(views, found, (terminal && rows > 0).then_some(rows))
     } else {
         page.text(if terminal { paint() } else { Paint::Plain })
     };
     let shown = match how.watch {
         // In place: home, each line cleared to its end, and what is left below cleared.
         Some(_) if terminal && !how.json => {
-            let rows = rustix::termios::tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_row));
             format!("\x1b[H{}\x1b[K\n\x1b[J", cut(&text, rows).replace('\n', "\x1b[K\n"))
         }
         Some(_) if !how.json => format!("{text}\n\n"),
@@ -128,10 +128,6 @@ fn cut(text: &str, rows: usize) -> String {
     }
     let shown: Vec<&str> = text.lines().take(room - 1).collect();
     format!("{}\n({} lines more: look without --watch)", shown.join("\n"), all + 1 - room)
-}
-
-fn hint(found: &Diagnosis) -> &'static str {
-    if found.needs_second_look { "\nOne look is not enough for this: galera-ctl diagnose takes two." } else { "" }
 }
 
 fn paint() -> Paint {

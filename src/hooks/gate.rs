@@ -50,7 +50,7 @@ pub fn refusal(instance: &str, no: &NotNow) -> String {
         );
     }
     format!(
-        "{instance} does not leave: {no}. Mend that first (bosh run-errand diagnose). To stop it all the same: --skip-drain, \
+        "{instance} does not leave: {no}. Fix that first (bosh run-errand diagnose). To stop it all the same: --skip-drain, \
          which still stops mariadbd gracefully"
     )
 }

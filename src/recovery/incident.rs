@@ -124,7 +124,7 @@ impl Errand {
         });
         match (ran.iter().find(|r| !r.succeeded()), lost) {
             (Some(ran), _) => Came::Refused(format!(
-                "Refused by a pre-bootstrap hook: {}. Nothing was changed; mend what it complains of, or take it away.",
+                "Refused by a pre-bootstrap hook: {}. Nothing was changed. Fix what the hook reports, or remove the hook.",
                 ran.sentence()
             )),
             (None, Some(e)) => Came::HoldLost(format!("{e:#}")),

@@ -367,7 +367,7 @@ impl Errand {
             self.progress.line(&format!("waiting: in the primary component as a donor: {}", coming.join(", ")));
             return Waited::Gives;
         }
-        self.progress.line(&format!("a primary component exists; {} join it by themselves", coming.join(", ")));
+        self.progress.line(&format!("a primary component exists; {} join it automatically", coming.join(", ")));
         let place = |name: &String| self.cluster.members.iter().position(|m| m.name == *name);
         let coming: Vec<usize> = coming.iter().filter_map(place).collect();
         let in_it: Vec<usize> = primary.members.iter().filter_map(place).filter(|i| !coming.contains(i)).collect();

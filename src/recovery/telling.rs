@@ -91,7 +91,7 @@ impl Errand {
             Ending::Failed(failure) => {
                 // A member that leads by itself tries again without being asked.
                 let again =
-                    if self.journal.is_none() { " Mend that, and run the errand again: that is safe." } else { "" };
+                    if self.journal.is_none() { " Fix that, and run the errand again: that is safe." } else { "" };
                 Verdict::failed(format!("Failed: {}.{again}", self.failure(failure)))
             }
             // These are told elsewhere.
@@ -151,12 +151,15 @@ impl Errand {
             NotJoined::Unseen => self.doing(member),
             NotJoined::Refused(why) => format!("{}: {why}", self.name(member)),
             NotJoined::LeftOut => {
-                format!("{}: a person left it out; it decides by itself ({})", self.name(member), self.doing(member))
+                format!(
+                    "{}: an operator left it out; its galera-start decides ({})",
+                    self.name(member),
+                    self.doing(member)
+                )
             }
-            NotJoined::Dies(times) => format!(
-                "{}: its mariadbd died at each of its last {times} starts; it goes on trying by itself",
-                self.name(member)
-            ),
+            NotJoined::Dies(times) => {
+                format!("{}: its mariadbd died at each of its last {times} starts; it keeps trying", self.name(member))
+            }
             NotJoined::Stalled(why) => format!("{}: {}: {}", self.name(member), stalled(*why), self.doing(member)),
         }
     }

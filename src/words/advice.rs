@@ -3,12 +3,14 @@
 
 use std::fmt;
 
-use super::{capital, names};
+use super::{alike, capital, names};
 use crate::cluster::bootstrap::{NoProof, Reason};
 use crate::cluster::diagnosis::advice::{Automatic, Awaited, Command, Never, Prevented, Step};
 use crate::cluster::diagnosis::{Advice, ClusterCode, MemberCode};
 use crate::cluster::last_resort::LastResort;
-use crate::cluster::lineage::listed_out;
+use crate::cluster::lineage::{LeftOut, listed_out};
+use crate::cluster::member::listed;
+use crate::cluster::recovery::UnderWay;
 use crate::text::beside;
 
 /// A sentence, and the commands that carry it out.
@@ -54,6 +56,10 @@ impl Advice {
         let what = self.by_itself();
         match &self.prevented_by {
             None => what,
+            // How they diverged is the diagnosis itself.
+            Some(Prevented::NoProof(NoProof::Diverged(_) | NoProof::DifferentHistories(_))) if self.is_a_choice() => {
+                what
+            }
             Some(why) if self.automatic.text().is_none() => format!("{what}, because {why}"),
             Some(why) => format!("{what}; nothing more, because {why}"),
         }
@@ -68,6 +74,20 @@ impl Advice {
     /// What must not be done, as the rest of a sentence that begins with `Never`.
     pub fn never(&self) -> &'static str {
         self.never.text()
+    }
+
+    /// Whether no rule can tell which member has the right data.
+    fn is_a_choice(&self) -> bool {
+        self.never == Never::Usual(ClusterCode::DivergentHistories)
+    }
+
+    fn last_told(&self) -> Option<Told> {
+        self.last_resort.as_ref().map(|last| last.told(self.is_a_choice()))
+    }
+
+    /// What an operator may decide, in one piece.
+    pub(super) fn last(&self) -> Option<String> {
+        self.last_told().as_ref().map(Told::in_one_piece)
     }
 
     fn told(&self) -> Vec<Told> {
@@ -87,8 +107,8 @@ impl Advice {
         for (at, told) in self.told().iter().enumerate() {
             lines.extend(told.lines(if at == 0 { "  First        " } else { "               " }));
         }
-        if let Some(last) = &self.last_resort {
-            lines.extend(Told::of(capital(&last.text()), last.command().as_slice()).lines("  Last resort  "));
+        if let Some(last) = self.last_told() {
+            lines.extend(last.lines("  Last resort  "));
         }
         lines.extend(plain(self.never().to_owned()).lines("  Never        "));
         lines
@@ -98,7 +118,7 @@ impl Advice {
 impl fmt::Display for Advice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Automatic: {}. First: {}. ", self.automatic(), self.first())?;
-        if let Some(last) = &self.last_resort {
+        if let Some(last) = self.last() {
             write!(f, "{last}. ")?;
         }
         write!(f, "Never {}", self.never())
@@ -112,6 +132,7 @@ impl Automatic {
             Automatic::Usual(code) => return usual(*code).automatic.map(str::to_owned),
             Automatic::Nothing => return None,
             Automatic::NoJobs => "nothing, as long as no job runs".into(),
+            Automatic::UnderWay(what @ UnderWay::Busy(_)) => format!("the members decide once this has ended: {what}"),
             Automatic::UnderWay(what) => what.to_string(),
             Automatic::Begins(proof) => {
                 format!("{} is bootstrapped, and the others join it ({proof})", proof.member())
@@ -127,11 +148,13 @@ impl Automatic {
                 told
             }
             Automatic::HoldsEnd(seconds) => format!(
-                "whoever holds the members goes on; without a sign of life from there the holds end within {seconds} s, and the members decide anew"
+                "the owner of the holds continues. If it has died, the holds end within {seconds} s, and the members decide again"
             ),
             Automatic::StartsAnew(then) => {
-                let then = then.text().map_or(String::new(), |then| format!("; {then}"));
-                format!("galera-start gives up such a start and decides anew{then}")
+                // What each member does meanwhile is told with that member.
+                let busy = matches!(**then, Automatic::UnderWay(UnderWay::Busy(_)));
+                let then = then.text().filter(|_| !busy).map_or(String::new(), |then| format!("; {then}"));
+                format!("galera-start gives up such a start and decides again{then}")
             }
         })
     }
@@ -141,7 +164,8 @@ fn joins(stay: &[String], join: &[String]) -> String {
     let one_or_more = |who: &[String], one: &str, more: &str| {
         (!who.is_empty()).then(|| format!("{} {}", names(who), if who.len() == 1 { one } else { more }))
     };
-    let Some(stay) = one_or_more(stay, "stays as it is until somebody acts", "stay as they are until somebody acts")
+    let Some(stay) =
+        one_or_more(stay, "stays as it is until an operator acts", "stay as they are until an operator acts")
     else {
         return "members join once they run and reach the others".into();
     };
@@ -179,7 +203,7 @@ impl fmt::Display for Step {
             Step::LookAgain => f.write_str("wait, and look again"),
             Step::WaitFor(Awaited::Bootstrap) => f.write_str("wait a minute, and look again"),
             Step::WaitFor(Awaited::Merge) => f.write_str("wait a minute: Galera often merges the members automatically"),
-            Step::WaitFor(Awaited::GivenUp) => f.write_str("wait two minutes: galera-start gives such a start up"),
+            Step::WaitFor(Awaited::GivenUp) => f.write_str("wait two minutes, and look again"),
             Step::Free(who) => write!(
                 f,
                 "on {} alone, put gvwstate.dat aside and kill mariadbd: the others can then become primary",
@@ -207,28 +231,46 @@ impl fmt::Display for Step {
 }
 
 impl LastResort {
-    fn text(&self) -> String {
+    /// Where it is `a_choice`, the member that the command names is no better than another.
+    fn told(&self, a_choice: bool) -> Told {
+        Told::of(capital(&self.text(a_choice)), self.command().as_slice())
+    }
+
+    fn text(&self, a_choice: bool) -> String {
         match self {
             LastResort::Later(seconds) => format!(
                 "not yet: members may still be starting. Once all that run have waited for {seconds} s, the command is named here"
             ),
             LastResort::Force { force, left_out, notes, .. } => {
-                let missing =
-                    if force.accept_missing.is_empty() { "" } else { "if what is missing cannot be brought back, " };
+                let node = &force.node;
+                let when = match (a_choice, force.accept_missing.is_empty()) {
+                    (true, _) => format!("{node} is only an example: name the member that you chose. Then "),
+                    (false, true) => String::new(),
+                    (false, false) => "if what is missing cannot be brought back, ".into(),
+                };
                 let lost = match left_out.as_slice() {
+                    [] if a_choice => ". The cluster loses what only the other members have".into(),
                     [] => String::new(),
-                    left_out => format!(". Given up then: {}", listed_out(left_out)),
+                    left_out => alike(left_out.iter(), |l| l.stake.clone())
+                        .iter()
+                        .map(|(who, stake)| lost(who, stake))
+                        .collect(),
                 };
                 let notes: String = notes.iter().map(|note| format!(". Note: {note}")).collect();
-                format!("{missing}an operator may run this command, as root on the VM of any member{lost}{notes}")
+                format!("{when}an operator may run this command, as root on the VM of any member{lost}{notes}")
             }
         }
     }
 }
 
+fn lost(who: &[&LeftOut], stake: &str) -> String {
+    let each = if who.len() > 1 { "each of " } else { "" };
+    format!(". The cluster loses from {each}{}: {stake}", listed(who.iter().map(|l| l.member.as_str())))
+}
+
 impl fmt::Display for LastResort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&capital(&Told::of(self.text(), self.command().as_slice()).in_one_piece()))
+        f.write_str(&self.told(false).in_one_piece())
     }
 }
 
@@ -246,7 +288,7 @@ struct Usual {
 fn usual(code: ClusterCode) -> Usual {
     let (automatic, first, never) = match code {
         ClusterCode::ObserverBlind => (
-            "the members go on as they are",
+            "not known from here",
             "look at the network, name resolution, password and certificates between here and the agents",
             "conclude from this that the database is down",
         ),
@@ -267,11 +309,11 @@ fn usual(code: ClusterCode) -> Usual {
         ),
         ClusterCode::Healthy => ("the cluster serves", "nothing to do", "bootstrap: the cluster is running"),
         ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress => {
-            ("it goes on", "wait, and look again", "start or stop members meanwhile")
+            ("what is under way continues", "wait, and look again", "start or stop members meanwhile")
         }
         ClusterCode::PrimaryNoUsableMember => (
-            "a member serves again once its state transfer has ended",
-            "remove the reason of each member: a backup, a session with a global read lock, wsrep_desync, wsrep_reject_queries or read_only. While a state transfer runs, wait",
+            "a donor serves again once nothing holds it. No lock is released, and no setting is changed",
+            "remove the reason of each member: a backup, a session with a global read lock, wsrep_desync, wsrep_reject_queries or read_only. If another member is joining, wait",
             "bootstrap: the cluster is running",
         ),
         ClusterCode::PrimaryWritesStalled => (
@@ -280,7 +322,7 @@ fn usual(code: ClusterCode) -> Usual {
             "bootstrap: the cluster is running",
         ),
         ClusterCode::AgentsUnreachable => (
-            "the database goes on, and needs nothing",
+            "the database keeps serving, and needs nothing",
             "look at the agents and at the network to them",
             "restart a member for this",
         ),
@@ -291,7 +333,7 @@ fn usual(code: ClusterCode) -> Usual {
         ),
         ClusterCode::Degraded => (
             "members join once they run and reach the others",
-            "see what each member that is not well waits for",
+            "see what each unhealthy member waits for",
             "bootstrap, or stop a Synced member meanwhile",
         ),
         ClusterCode::FirstDeploy => {
@@ -299,28 +341,28 @@ fn usual(code: ClusterCode) -> Usual {
         }
         ClusterCode::MinorityOnly => (
             "members rejoin once the network is back",
-            "look at the network, and at the members that are not reachable: they may go on without this side, and serve clients",
+            "look at the network, and at the members that are not reachable: they may be serving clients",
             "bootstrap by hand, or restart what runs: it would lose its place",
         ),
         ClusterCode::PartialKnowledge => (
             "",
             "bring back each member that is not reachable: `bosh start` where its jobs do not run, `bosh cck` where its VM is gone",
-            "bootstrap by hand (safe_to_bootstrap, pc.bootstrap): that checks nothing, and a member that is not reachable may be primary, or ahead",
+            "bootstrap by hand (safe_to_bootstrap, pc.bootstrap): that checks nothing",
         ),
         ClusterCode::DivergentHistories => (
             "",
-            "an operator chooses which data is the right one; back up all of it before that",
-            "choose by seqno: these are different pasts",
+            "back up the data of every member, compare it, and choose the member that has the right data",
+            "choose by seqno: a higher one does not mean newer data here",
         ),
         ClusterCode::AllNonPrimaryPartitioned => (
             "Galera merges the members once the network is back",
-            "repair the network between the named members, port 4567",
+            "repair the network between the members, port 4567",
             "bootstrap: the halves would part for good",
         ),
         ClusterCode::NoRecoverablePosition => (
             "",
             "copy the data directory of the named members; then an operator decides, or restores a backup",
-            "delete grastate.dat to get on",
+            "delete grastate.dat to force a start",
         ),
         ClusterCode::AllDownClean
         | ClusterCode::AllDownCrashed
@@ -402,6 +444,6 @@ fn of_member(code: MemberCode) -> &'static str {
         MemberCode::OutsideGalera => {
             "if clients wrote to it meanwhile, stop it and copy its data; if not, `SET GLOBAL wsrep_on=ON` there"
         }
-        MemberCode::Evicted | MemberCode::Disconnected => "read its mariadb.err.log; galera-start starts it anew",
+        MemberCode::Evicted | MemberCode::Disconnected => "read its mariadb.err.log; galera-start restarts it",
     }
 }

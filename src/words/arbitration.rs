@@ -57,7 +57,7 @@ impl fmt::Display for Gone {
             }
             Gone::Outside(members, seconds) => write!(
                 f,
-                "it has been outside of the primary component of {} for {seconds} s, and starts anew",
+                "it has been outside of the primary component of {} for {seconds} s, and restarts",
                 names(members)
             ),
         }

@@ -133,7 +133,7 @@ impl fmt::Display for Reason {
             }
             Reason::Ordered { forgot } => write!(
                 f,
-                "it was ordered to begin the cluster anew, and {}",
+                "it was ordered to bootstrap the cluster, and {}",
                 if *forgot { "does not remember whether it did" } else { "may have committed since" }
             ),
             Reason::ServesClients => f.write_str("its mariadbd answers clients, and not its agent"),
@@ -182,13 +182,13 @@ impl fmt::Display for Divergence {
             Divergence::LeftLastTwice => f.write_str("more than one member was the last to leave"),
             Divergence::BeyondTheLast { last: (last, left_at), further: (further, at) } => write!(
                 f,
-                "{last} was alone in the last primary component when it left it at {left_at}, and {further} of the same incarnation is at {at}: they went on apart"
+                "{last} was alone in the last primary component when it left it at {left_at}, and {further} of the same incarnation is at {at}: they diverged"
             ),
             Divergence::Tail { of: (member, at), transactions, parted_at, newest } => {
                 write!(f, "{member} at {at} has {transactions} transactions after {parted_at} that are not part of ")?;
                 match newest {
                     Some(newest) => write!(f, "incarnation {} bootstrapped by {}", newest.number, newest.by),
-                    None => f.write_str("the cluster's past"),
+                    None => f.write_str("the cluster's lineage"),
                 }
             }
         }

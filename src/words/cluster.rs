@@ -31,7 +31,7 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::Healthy { members } => write!(f, "all {members} members are Synced in one primary component"),
             ClusterFinding::Bootstrapping(member) => write!(f, "{member} is being bootstrapped"),
             ClusterFinding::Held { compatible: false } => {
-                f.write_str("an order holds members; whoever gave it is at work")
+                f.write_str("an order holds members; its owner is at work")
             }
             ClusterFinding::Held { compatible: true } => write!(
                 f,
@@ -54,8 +54,8 @@ impl fmt::Display for ClusterFinding {
             ),
             ClusterFinding::Degraded { size, members, lags, unwell } => write!(
                 f,
-                "the primary component has {size} of {members} members{}; not well: {}",
-                if *lags { " by Galera's count, which lags some seconds behind" } else { " and goes on" },
+                "the primary component has {size} of {members} members{}; unhealthy: {}",
+                if *lags { " by Galera's count, which lags some seconds behind" } else { "" },
                 names(unwell)
             ),
             ClusterFinding::FirstDeploy(Some(by)) => {
@@ -66,7 +66,7 @@ impl fmt::Display for ClusterFinding {
             }
             ClusterFinding::Minority { alive, missing, of } => write!(
                 f,
-                "{} runs without quorum; {missing} of the {of} members of the last primary view are not reachable, and may go on without it",
+                "{} runs without quorum; {missing} of the {of} members of the last primary view are not reachable, and may have a quorum without it",
                 names(alive)
             ),
             ClusterFinding::Partial { seen, members, unseen, connected } => {
@@ -100,13 +100,13 @@ impl fmt::Display for ClusterFinding {
             }
             ClusterFinding::Wedged { members } => write!(
                 f,
-                "all {members} members wait at start-up for a primary component that none of them will be; port 4567 is open, 3306 is not, and no time-out ends it"
+                "all {members} members wait at start-up for a primary component that none of them will be; port 4567 is open, 3306 is not, and Galera has no time-out for that"
             ),
             ClusterFinding::Survivors { alive, down } => {
                 write!(f, "{} runs, and lost its quorum when {} went down", names(alive), names(down))
             }
             ClusterFinding::Stuck(who) => {
-                write!(f, "no member has a quorum, and {} will never get one without help", names(who))
+                write!(f, "no member has a quorum, and {} cannot get one without a restart", names(who))
             }
             ClusterFinding::Stopping(who) => write!(f, "no member is primary; mariadbd is being stopped on {}", names(who)),
             ClusterFinding::Unknown => f.write_str("what the members report fits no known situation"),
@@ -162,7 +162,7 @@ impl fmt::Display for Ground {
             Ground::Differs(member) => member.fmt(f),
             Ground::Component(side) => {
                 let history = side.history.map_or("no history".into(), |history| history.to_string());
-                write!(f, "{} at {history}:{}, of {} members", names(&side.members), side.seqno, side.size)?;
+                write!(f, "{} at {history}:{}, wsrep_cluster_size {}", names(&side.members), side.seqno, side.size)?;
                 match side.lineage.newest() {
                     Some(begun) if begun.at.is_empty() => write!(f, ", bootstrapped by {}", begun.by),
                     Some(begun) => write!(f, ", bootstrapped by {} at {}", begun.by, begun.at),

@@ -19,7 +19,7 @@ impl fmt::Display for MayJoin {
                 f,
                 "it stands at {position} and remembers no incarnation of the cluster, so nothing proves that the cluster has all of it; its data is kept aside, and a full copy (SST) follows"
             ),
-            MayJoin::ResumeTransfer => f.write_str("its full copy (SST) was interrupted, and starts anew"),
+            MayJoin::ResumeTransfer => f.write_str("its full copy (SST) was interrupted, and starts again"),
         }
     }
 }
@@ -50,7 +50,7 @@ pub(super) fn reason(no: &MayNotJoin) -> String {
             position.history()
         ),
         MayNotJoin::WentBack { position, backup } => format!(
-            "this member was brought back to backup {backup} and stands at {position}, and the running cluster does not go on from there; joining would bring back what was given up. Its data is kept until an operator decides. This shows the choices, and changes nothing: `{REJOIN}`"
+            "this member was brought back to backup {backup} and stands at {position}, and the running cluster was not bootstrapped from there; joining would bring back what was given up. Its data is kept until an operator decides. This shows the choices, and changes nothing: `{REJOIN}`"
         ),
         MayNotJoin::ClusterUnknown => {
             "the running cluster reports no history (nil, or its members disagree); no member joins that".into()

@@ -91,7 +91,7 @@ fn advice(of: &Advice) -> ToldAdvice {
         run: of.first(),
         by_itself: of.by_itself(),
         prevented_by: of.prevented_by.as_ref().map(ToString::to_string),
-        last_resort: of.last_resort.as_ref().map(ToString::to_string),
+        last_resort: of.last(),
         commands: first.chain(last).collect(),
         never: of.never(),
     }

@@ -96,7 +96,7 @@ impl fmt::Display for Would {
         match self {
             Would::Start(start) => start.fmt(f),
             Would::Recover(proof) => write!(f, "bring the cluster back: {proof}"),
-            Would::GiveUp(others) => write!(f, "stop its mariadbd, and decide anew: {others}"),
+            Would::GiveUp(others) => write!(f, "stop its mariadbd, and decide again: {others}"),
         }
     }
 }

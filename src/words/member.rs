@@ -33,6 +33,7 @@ impl MemberFinding {
             (MemberFinding::TlsFailure(line) | MemberFinding::Reversed(line), MemberGround::Log(same, _)) => {
                 line == same
             }
+            (MemberFinding::DiesAtStart { last_end: Some(end), .. }, MemberGround::LastEnd(same)) => end == same,
             (MemberFinding::Lost(by), MemberGround::NotReachedBy(same)) => by == same,
             (MemberFinding::JobsDown, MemberGround::Unseen(_) | MemberGround::GroupPort(_)) => true,
             (MemberFinding::AgentSilent { counted: true }, MemberGround::Counted) => true,
@@ -100,7 +101,7 @@ impl fmt::Display for MemberFinding {
                 f.write_str("its state transfer failed, and it needs a restart")
             }
             MemberFinding::TransferFailed { needs_restart: false } => {
-                f.write_str("its state transfer failed, and it goes on waiting for it")
+                f.write_str("its state transfer failed, and it still waits for it")
             }
             MemberFinding::Receiving { full, still, copying } => {
                 write!(f, "it receives {}", if *full == Some(true) { "a full copy (SST)" } else { "its state" })?;
@@ -109,7 +110,7 @@ impl fmt::Display for MemberFinding {
             }
             MemberFinding::TransferStuck(Standstill { seconds, limit, full }) => write!(
                 f,
-                "nothing of its {} has arrived for {seconds} s; galera-start gives the transfer up after {limit} s, and starts it anew",
+                "nothing of its {} has arrived for {seconds} s; galera-start gives the transfer up after {limit} s, and restarts it",
                 if *full == Some(true) { "full copy (SST)" } else { "state" }
             ),
             MemberFinding::Incremental { at, still } => incremental(f, *at, *still),
@@ -138,7 +139,7 @@ impl fmt::Display for MemberFinding {
                 };
                 write!(
                     f,
-                    "it waits at start-up in a component{group} without quorum: port 4567 is open and 3306 is not{stale}; this has no time-out, and mariadbd ignores SIGTERM meanwhile"
+                    "it waits at start-up in a component{group} without quorum: port 4567 is open and 3306 is not{stale}; Galera has no time-out for that, and mariadbd ignores SIGTERM meanwhile"
                 )
             }
             MemberFinding::LooksInVain(position) => {
@@ -156,7 +157,8 @@ impl fmt::Display for MemberFinding {
             ),
             MemberFinding::Locked { queue } => write!(
                 f,
-                "no member joins from it: a backup, or a session with a global read lock (FLUSH TABLES WITH READ LOCK), holds it; {queue} transactions wait here"
+                "no member joins from it: a backup, or a session with a global read lock (FLUSH TABLES WITH READ LOCK), holds it{}",
+                queued(*queue)
             ),
             MemberFinding::RejectsQueries => f.write_str("wsrep_reject_queries turns clients away"),
             MemberFinding::WritesStalled(stall) => stalled(f, stall),
@@ -167,7 +169,7 @@ impl fmt::Display for MemberFinding {
             ),
             MemberFinding::ReadOnly => f.write_str("read_only is ON"),
             MemberFinding::Paces { queue, disk_ms } => {
-                write!(f, "all others wait for it: {queue} transactions are queued here")?;
+                write!(f, "all others wait for it{}", queued(*queue))?;
                 disk_ms.map_or(Ok(()), |took| write!(f, "; its disk is slow: {took} ms for a small write and its sync"))
             }
             MemberFinding::Late(times) => write!(f, "it serves, and was late {times} times: look at its link"),
@@ -213,6 +215,11 @@ impl fmt::Display for DiskFault {
     }
 }
 
+/// A queue may be empty at the moment at which it is read, which says nothing.
+fn queued(queue: u64) -> String {
+    if queue == 0 { String::new() } else { format!("; {queue} transactions are queued here") }
+}
+
 fn voted_out(f: &mut fmt::Formatter<'_>, succeeded_alone: bool, unsupervised: bool) -> fmt::Result {
     f.write_str(
         "the others voted it out: its data differs from theirs, and the minority may be right; its data is kept until an operator decides (/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin)",
@@ -244,7 +251,7 @@ fn incremental(f: &mut fmt::Formatter<'_>, at: Option<(u64, u64)>, still: Option
         None => write!(f, "it receives what it has missed (IST){far}"),
         Some(still) => write!(
             f,
-            "IST stands{far} for {} s: is port 4568 open between it and the others? galera-start gives it up after {} s, and starts it anew",
+            "IST stands{far} for {} s: is port 4568 open between it and the others? galera-start gives it up after {} s, and restarts it",
             still.seconds, still.limit
         ),
     }

@@ -18,7 +18,7 @@ mod member;
 pub mod page;
 mod restore;
 mod settling;
-mod short;
+pub mod short;
 mod standing;
 mod start;
 mod started;
@@ -35,6 +35,19 @@ fn size(bytes: u64) -> String {
 
 fn names(of: &[String]) -> String {
     listed(of.iter().map(String::as_str))
+}
+
+/// Those of which the same is `said`, together, so that it is said once.
+fn alike<'a, T, S: PartialEq>(all: impl Iterator<Item = &'a T>, said: impl Fn(&T) -> S) -> Vec<(Vec<&'a T>, S)> {
+    let mut groups: Vec<(Vec<&T>, S)> = Vec::new();
+    for one in all {
+        let what = said(one);
+        match groups.iter_mut().find(|(_, known)| *known == what) {
+            Some((group, _)) => group.push(one),
+            None => groups.push((vec![one], what)),
+        }
+    }
+    groups
 }
 
 /// A sentence begins large; the name of an instance or of a program stays as it is.

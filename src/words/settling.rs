@@ -28,7 +28,7 @@ impl fmt::Display for Unsettled {
         match self {
             Unsettled::Unknown(why) => why.fmt(f),
             Unsettled::Branches => f.write_str(
-                "the others remember another past of this cluster than this member does, and none goes on from the other: a person must choose whose data is given up (galera-ctl rejoin)",
+                "the others remember another lineage of this cluster than this member does, and neither continues the other: an operator must choose whose data is given up (galera-ctl rejoin)",
             ),
         }
     }
@@ -38,7 +38,7 @@ impl fmt::Display for Untold {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Untold::NoPrimary => "this member is in no primary component any more",
-            Untold::DifferentPasts => "the others remember different pasts of this cluster",
+            Untold::DifferentPasts => "the others remember different lineages of this cluster",
             Untold::NotAllSeen => {
                 "this member does not know how its component came about, and not all members of it are reachable to tell"
             }

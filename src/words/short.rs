@@ -1,49 +1,83 @@
-//! A diagnosis in short, on 80 columns: what `galera-ctl status` says under its table.
+//! A diagnosis in short, on 80 columns: what `galera-ctl status` says.
 
 use std::fmt;
 
-use crate::cluster::diagnosis::{Class, ClusterCode, Confidence, Diagnosis, Looked, MemberCode, MemberFinding};
-use crate::text::wrapped;
+use super::{alike, table};
+use crate::cluster::diagnosis::{
+    Class, ClusterCode, Confidence, Diagnosis, Looked, MemberCode, MemberDiagnosis, MemberFinding,
+};
+use crate::cluster::member::listed;
+use crate::cluster::observation::MemberView;
+use crate::text::{WIDTH, wrapped};
+
+/// The table and the diagnosis. On a screen of so many `rows`, members and warnings give way from the end, then the table; the
+/// verdict and the advice never do. Where there is no screen, nothing is left out: a script may look for a warning.
+pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> String {
+    let table = table::of(views);
+    let hint =
+        if found.needs_second_look { "\nOne look is not enough for this: galera-ctl diagnose takes two." } else { "" };
+    let whole = format!("{table}\n{found}{hint}");
+    // The last row is the prompt's.
+    let fits = |text: &String| rows.is_none_or(|rows| height(text) < rows);
+    if fits(&whole) {
+        return whole;
+    }
+    let (verdict, notes) = (found.verdict(), found.notes());
+    let page = |above: &str, shown: usize| {
+        let told: String = notes.iter().take(shown).map(|note| format!("\n{note}")).collect();
+        let warnings = match found.warnings.len().min(notes.len() - shown) {
+            0 => String::new(),
+            1 => ", with 1 warning".into(),
+            more => format!(", with {more} warnings"),
+        };
+        format!("{above}{verdict}{told}{hint}\nThe rest{warnings}: galera-ctl diagnose")
+    };
+    let most = |above: &str| (0..=notes.len()).rev().map(|shown| page(above, shown)).find(fits);
+    most(&format!("{table}\n")).or_else(|| most("")).unwrap_or_else(|| page("", 0))
+}
+
+/// The rows that a text takes: the terminal folds a command that is wider than it.
+fn height(text: &str) -> usize {
+    text.lines().map(|line| line.chars().count().div_ceil(WIDTH).max(1)).sum()
+}
 
 impl fmt::Display for Diagnosis {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sure = match self.confidence {
-            Confidence::Certain => String::new(),
-            other => format!(" ({other})"),
-        };
-        write!(f, "{}", wrapped("", &format!("{}: {}{sure}.", self.code, self.finding)))?;
-        if self.code != ClusterCode::Healthy {
-            for line in self.advice.lines() {
-                write!(f, "\n{line}")?;
-            }
-            for (names, what) in self.unwell() {
-                write!(f, "\n{}", wrapped("  ", &format!("{}: {what}", names.join(", "))))?;
-            }
-        }
-        for warning in &self.warnings {
-            write!(f, "\n{}", wrapped("", &format!("warning {}: {warning}", warning.code())))?;
-        }
-        Ok(())
+        f.write_str(&self.verdict())?;
+        self.notes().iter().try_for_each(|note| write!(f, "\n{note}"))
     }
 }
 
 impl Diagnosis {
-    /// The members that are not well; those of which the same is to be said in one line.
-    fn unwell(&self) -> Vec<(Vec<&str>, String)> {
+    /// What it is, and what to do.
+    fn verdict(&self) -> String {
+        let sure = match self.confidence {
+            Confidence::Certain => String::new(),
+            other => format!(" ({other})"),
+        };
+        let mut lines = vec![wrapped("", &format!("{}: {}{sure}.", self.code, self.finding))];
+        if self.code != ClusterCode::Healthy {
+            lines.extend(self.advice.lines());
+        }
+        lines.join("\n")
+    }
+
+    /// The unhealthy members, then the warnings.
+    fn notes(&self) -> Vec<String> {
         // Where no member is primary, all wait for what was just said of the cluster.
         let down = matches!(self.class, Class::DownRecoverable | Class::DownNeedsPerson);
-        let mut told: Vec<(Vec<&str>, String)> = Vec::new();
-        for member in self.members.iter().filter(|m| m.code != MemberCode::MemberOk) {
+        let said = |member: &MemberDiagnosis| {
             let sentence = match &member.finding {
                 MemberFinding::Down(Looked::After(_)) if down => "its mariadbd is down, and galera-start runs".into(),
                 _ => member.sentence(),
             };
-            let what = format!("{}: {sentence}", member.code);
-            match told.iter_mut().find(|(_, known)| *known == what) {
-                Some((names, _)) => names.push(&member.name),
-                None => told.push((vec![&member.name], what)),
-            }
-        }
-        told
+            format!("{}: {sentence}", member.code)
+        };
+        let unwell =
+            self.members.iter().filter(|m| self.code != ClusterCode::Healthy && m.code != MemberCode::MemberOk);
+        let members = alike(unwell, said).into_iter().map(|(members, what)| {
+            wrapped("  ", &format!("{}: {what}", listed(members.iter().map(|m| m.name.as_str()))))
+        });
+        members.chain(self.warnings.iter().map(|w| wrapped("", &format!("warning {}: {w}", w.code())))).collect()
     }
 }

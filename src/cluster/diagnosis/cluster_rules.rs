@@ -68,7 +68,13 @@ const RULES: [Rule; 26] = [
 pub(super) fn first_match(look: &Look) -> Verdict {
     RULES.iter().find_map(|rule| rule(look)).unwrap_or_else(|| {
         let members = look.members.iter().map(|m| Ground::Unwell(Box::new(m.clone()))).collect();
-        Verdict { confidence: Some(Confidence::Unknown), ..Verdict::of(ClusterFinding::Unknown, members) }
+        // The members act on their rules also where no code fits, and the class says so.
+        let Advice { automatic, prevented_by, .. } = none::way_out(look);
+        let advice = Advice { automatic, prevented_by, ..advice::of(ClusterCode::Unknown) };
+        Verdict {
+            confidence: Some(Confidence::Unknown),
+            ..Verdict::of(ClusterFinding::Unknown, members).advising(advice)
+        }
     })
 }
 

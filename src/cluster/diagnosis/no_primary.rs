@@ -24,7 +24,7 @@ fn others<'a>(look: &'a Look, me: &'a str) -> Vec<MemberView> {
 }
 
 /// What the members do by themselves, and what a person can do where they do not.
-fn way_out(look: &Look) -> Advice {
+pub(super) fn way_out(look: &Look) -> Advice {
     let usual = advice::of(ClusterCode::AllDownCrashed);
     match recovery(look.cluster, look.views) {
         Recovery::UnderWay(what) => {

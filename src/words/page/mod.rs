@@ -15,9 +15,12 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub use self::document::Document;
 pub use self::paint::Paint;
-use super::capital;
+use super::{alike, capital};
 use crate::cluster::arbitration::ArbitratorWord;
-use crate::cluster::diagnosis::{ClusterCode, Confidence, Diagnosis, Ground, MemberCode, MemberGround};
+use crate::cluster::diagnosis::{
+    ClusterCode, Confidence, Diagnosis, Ground, MemberCode, MemberDiagnosis, MemberGround,
+};
+use crate::cluster::member::listed;
 use crate::cluster::observation::MemberView;
 use crate::text::wrapped;
 
@@ -49,7 +52,7 @@ impl Page<'_> {
                 }
             }
         };
-        section("What is wrong", &self.wrong());
+        section(if found.code == ClusterCode::Healthy { "State" } else { "What is wrong" }, &self.wrong());
         section("What to do", &found.advice.lines());
         section("Since when", &self.since());
         section("Who has the newest data", &prose(newest::lines(self.views, &self.apart())));
@@ -60,14 +63,14 @@ impl Page<'_> {
             "Who reaches whom",
             &[indented(reach::among(self.views)), prose(reach::from_here(self.views))].concat(),
         );
-        section("Each that is not well", &self.unwell());
+        section("Unhealthy members", &self.unwell());
         section("Warnings", &self.warnings());
         page
     }
 
-    /// Who went on apart from the others, with numbers that the others have for something else.
+    /// Who diverged from the others, with numbers that the others have for something else.
     fn apart(&self) -> Vec<&str> {
-        let split = self.diagnosis.code == ClusterCode::SplitBrain;
+        let split = matches!(self.diagnosis.code, ClusterCode::SplitBrain | ClusterCode::DivergentHistories);
         let apart = self.diagnosis.members.iter().filter(|m| split || m.code == MemberCode::AheadOfCluster);
         apart.map(|m| m.name.as_str()).collect()
     }
@@ -93,7 +96,7 @@ impl Page<'_> {
         let mut lines = prose(std::iter::once(found.finding.to_string()).chain(sure));
         // What has a section of its own below is not said twice.
         let below = |ground: &&Ground| match ground {
-            Ground::Unwell(_) | Ground::StandsAt(..) | Ground::Unseen(..) => true,
+            Ground::Unwell(_) | Ground::StandsAt(..) | Ground::Unseen(..) | Ground::Cut(_) => true,
             Ground::Log(member, line) => {
                 let tells = |ground: &MemberGround| matches!(ground, MemberGround::Log(same, _) if same == line);
                 found
@@ -138,15 +141,24 @@ impl Page<'_> {
 
     fn unwell(&self) -> Vec<String> {
         let unwell = self.diagnosis.members.iter().filter(|m| m.code != MemberCode::MemberOk);
-        unwell
-            .flat_map(|m| {
-                let since = m.since_seconds.map_or(String::new(), |s| format!(" (for {} at least)", tables::brief(s)));
-                let told = wrapped("  ", &format!("{}: {}: {}{since}", m.name, m.code, m.sentence()));
-                // Where they stand has a section of its own.
-                let more = m.details().filter(|ground| !matches!(ground, MemberGround::StandsAt(_)));
-                std::iter::once(told).chain(more.map(|ground| wrapped("    ", &format!("- {ground}"))))
-            })
-            .collect()
+        // Where they stand, and who reaches them, have sections of their own.
+        let above = |ground: &MemberGround| {
+            matches!(ground, MemberGround::StandsAt(_) | MemberGround::ReachedBy(_) | MemberGround::NotReachedBy(_))
+        };
+        let said = |m: &MemberDiagnosis| {
+            let more =
+                m.details().filter(|ground| !above(ground)).map(|ground| wrapped("    ", &format!("- {ground}")));
+            (m.code, m.sentence(), more.collect::<Vec<_>>())
+        };
+        let mut lines = Vec::new();
+        for (members, (code, sentence, more)) in alike(unwell, said) {
+            let since = members.iter().map(|m| m.since_seconds).min().flatten();
+            let since = since.map_or(String::new(), |s| format!(" (for {} at least)", tables::brief(s)));
+            let who = listed(members.iter().map(|m| m.name.as_str()));
+            lines.push(wrapped("  ", &format!("{who}: {code}: {sentence}{since}")));
+            lines.extend(more);
+        }
+        lines
     }
 
     fn warnings(&self) -> Vec<String> {

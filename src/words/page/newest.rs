@@ -76,25 +76,26 @@ fn may_have_more(view: &MemberView, newest: &Newest) -> Option<String> {
 fn how(from: Provenance) -> String {
     let why = match from {
         Provenance::LiveSql => "its server says so",
-        Provenance::CleanStop => "grastate.dat after a clean stop",
+        Provenance::CleanStop => "read from grastate.dat",
         Provenance::Recovered => "found in InnoDB by --wsrep-recover",
         Provenance::StartArgument => "its server was started with it, and has applied nothing since",
     };
     format!("{from}: {why}")
 }
 
-/// The same in lines, with what is not known. Those that went `apart` have numbers that say nothing beside the others'.
+/// The same in lines, with what is not known. Those that diverged (`apart`) have numbers that say nothing beside the others'.
 pub(super) fn lines(views: &[MemberView], apart: &[&str]) -> Vec<String> {
     let all = of(views);
     let mut lines: Vec<String> = Vec::new();
-    if !apart.is_empty() {
-        let who = listed(apart.iter().copied());
-        lines.push(format!("members went on apart ({who}): the same number is not the same data there"));
+    let ranked = apart.is_empty();
+    if !ranked {
+        let who = if apart.len() == views.len() { "the members".into() } else { listed(apart.iter().copied()) };
+        lines.push(format!("no seqno tells that: {who} diverged, so the same number is not the same data there"));
     }
     if all.len() > 1 {
         lines.push(format!("{} histories, whose numbers cannot be compared:", all.len()));
     }
-    for newest in &all {
+    for newest in all.iter().filter(|_| ranked || all.len() > 1) {
         let ways: std::collections::BTreeSet<&str> = newest.members.iter().map(|m| m.known_by.as_str()).collect();
         lines.push(format!(
             "{} at {}:{} ({})",
@@ -108,7 +109,7 @@ pub(super) fn lines(views: &[MemberView], apart: &[&str]) -> Vec<String> {
         if !more.is_empty() {
             lines.push(format!("may have more: {}", more.join(", ")));
         }
-        if !newest.behind.is_empty() {
+        if ranked && !newest.behind.is_empty() {
             let behind: Vec<String> = newest.behind.iter().map(|b| format!("{} by {}", b.name, b.by)).collect();
             lines.push(format!("behind, in transactions: {}", behind.join(", ")));
         }

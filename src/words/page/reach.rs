@@ -39,7 +39,9 @@ pub fn of(views: &[MemberView]) -> Vec<Reach> {
 pub(super) fn among(views: &[MemberView]) -> Vec<String> {
     let all = of(views);
     let whole = |r: &&Reach| r.agent == PortAnswer::Open && r.galera == PortAnswer::Open;
-    if !all.is_empty() && all.iter().all(|r| whole(&r)) {
+    if all.is_empty() {
+        Vec::new()
+    } else if all.iter().all(|r| whole(&r)) {
         vec!["every reachable member reaches every other, agent and group port".to_owned()]
     } else if views.len() <= WIDEST {
         matrix(views, &all)
@@ -48,18 +50,14 @@ pub(super) fn among(views: &[MemberView]) -> Vec<String> {
     }
 }
 
-/// Who is not reached by whoever looks.
+/// Who is reached only through another member. Why one is not reached at all is told with that member.
 pub(super) fn from_here(views: &[MemberView]) -> Vec<String> {
     views.iter().filter_map(not_from_here).collect()
 }
 
 fn not_from_here(view: &MemberView) -> Option<String> {
-    let name = &view.member.name;
-    match (&view.relayed_by, view.why_unseen()) {
-        (Some(by), _) => Some(format!("here -> {name}: not reached; {by} reaches it, and passed its word on")),
-        (None, Some(why)) => Some(format!("here -> {name}: {why}")),
-        (None, None) => None,
-    }
+    let (name, by) = (&view.member.name, view.relayed_by.as_ref()?);
+    Some(format!("here -> {name}: not reached; {by} reaches it, and passed its word on"))
 }
 
 fn words(of: &Reach) -> String {
@@ -79,7 +77,7 @@ fn matrix(views: &[MemberView], all: &[Reach]) -> Vec<String> {
     let short = |name: &str| name.rsplit('/').next().map_or(name.to_owned(), |n| format!("->{n}"));
     let head: String = views.iter().map(|v| cell(&short(&v.member.name))).collect();
     let mut lines = vec![format!("{:wide$}{head}", "from").trim_end().to_owned()];
-    for from in views {
+    for from in views.iter().filter(|view| all.iter().any(|r| r.from == view.member.name)) {
         let row: String = views
             .iter()
             .map(|to| {

@@ -9,6 +9,9 @@ use crate::words::size;
 
 /// What runs, what it says, and where it stands.
 pub(super) fn running(views: &[MemberView]) -> Vec<String> {
+    if views.iter().all(|view| view.seen().is_none()) {
+        return Vec::new();
+    }
     let head = ["instance", "process", "ports", "SQL", "Galera", "position", "known by"];
     let rows = views.iter().map(|view| {
         let name = view.member.name.clone();
@@ -132,6 +135,9 @@ pub(super) fn long(seconds: u64) -> String {
 }
 
 fn aligned<const N: usize>(head: [&str; N], rows: Vec<[String; N]>) -> Vec<String> {
+    if rows.is_empty() {
+        return Vec::new();
+    }
     let all: Vec<[String; N]> = std::iter::once(head.map(String::from)).chain(rows).collect();
     let mut widths = [0; N];
     for row in &all {

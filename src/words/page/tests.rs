@@ -15,8 +15,8 @@ use crate::galera::wsrep::{ClusterStatus, LocalState};
 
 const SCHEMA: &str = include_str!("../../../docs/diagnose.schema.json");
 
-const HEADINGS: [&str; 7] =
-    ["What is wrong", "What to do", "Automatic  ", "First  ", "Never  ", "Since when", "Who has the newest data"];
+const HEADINGS: [&str; 6] =
+    ["What to do", "Automatic  ", "First  ", "Never  ", "Since when", "Who has the newest data"];
 
 fn three(n: u32) -> Observation {
     primary(n, 9, &[0, 1, 2])
@@ -109,7 +109,7 @@ fn s5_s7_g5_where_it_rests_on() {
                 "live SQL: its server says so",
             ],
         ),
-        ("one lost", vec!["Here -> mysql/2: its agent does not answer", "?? ??", "for 1m"]),
+        ("one lost", vec!["- its agent does not answer", "?? ??", "for 1m"]),
         ("one relayed", vec!["Healthy", "Here -> mysql/2: not reached; mysql/1 reaches it", "ObserverCutOff"]),
         (
             "all crashed",

@@ -249,7 +249,7 @@ fn r5_who_does_not_join_by_itself_is_said() {
         (all([primary(0, 9, &[0]), down(1, 9), down(2, 9)]), "Automatic: members join once they run", "all do"),
         (
             all([primary(0, 9, &[0]), down(1, 9), ahead.clone()]),
-            "Automatic: mysql/2 stays as it is until somebody acts; mysql/1 joins once",
+            "Automatic: mysql/2 stays as it is until an operator acts; mysql/1 joins once",
             "one waits for a person",
         ),
         (
@@ -257,10 +257,10 @@ fn r5_who_does_not_join_by_itself_is_said() {
             "Automatic: members join once they run and reach the others; what was left out when mysql/0 was bootstrapped joins only if the cluster lacks nothing of it (mysql/2: all)",
             "one that is not seen was left out by a person",
         ),
-        (pair_and(seen(ahead)), "Automatic: mysql/2 stays as it is until somebody acts. First", "nobody joins"),
+        (pair_and(seen(ahead)), "Automatic: mysql/2 stays as it is until an operator acts. First", "nobody joins"),
         (
             all([primary(0, 9, &[0]), down(1, 9).held(), down(2, 9)]),
-            "without a sign of life from there the holds end within 60 s",
+            "If it has died, the holds end within 60 s",
             "a hold has an end",
         ),
     ];

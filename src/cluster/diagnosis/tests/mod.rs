@@ -5,6 +5,7 @@ mod findings;
 mod golden;
 mod maintained;
 mod members;
+mod screens;
 mod seed_000;
 mod steps;
 mod warned;
@@ -75,17 +76,19 @@ pub(super) fn assert_fits(found: &Diagnosis, views: &[MemberView]) -> String {
 
 /// The same, and what it says of the third member is as it is kept.
 fn assert_tells_third(found: &Diagnosis, views: &[MemberView], why: &str) {
-    let page = assert_fits(found, views);
-    let third = page.split("\n\n").find(|part| part.starts_with("Each that is not well")).unwrap_or_default();
-    let own = third.split("\n  mysql/").find(|member| member.starts_with("2: ")).map(|own| format!("mysql/{own}"));
-    golden::reads_as_kept(&format!("member-{}", found.members[2].code), why, &own.unwrap_or_default());
+    assert_fits(found, views);
+    let (page, code) = (golden::page(views), found.members[2].code);
+    let unwell = page.split("\n\n").find(|part| part.starts_with("Unhealthy members")).unwrap_or_default();
+    let own = unwell.split("\n  mysql/").find(|member| member.contains(&format!("2: {code}")));
+    golden::reads_as_kept(&format!("member-{code}"), why, &own.map(|own| format!("mysql/{own}")).unwrap_or_default());
 }
 
 fn check(cases: Vec<(Vec<MemberView>, ClusterCode, &str)>) {
     every(cases, |(views, expected, why)| {
         let found = diagnose(&cluster(u32::try_from(views.len()).unwrap()), &views);
         assert_eq!(found.code, expected, "{why}:\n{found}");
-        golden::reads_as_kept(&format!("cluster-{}", found.code), why, &assert_fits(&found, &views));
+        assert_fits(&found, &views);
+        golden::reads_as_kept(&format!("cluster-{}", found.code), why, &golden::page(&views));
         assert!(!found.advice.first.is_empty() && found.members.len() == views.len(), "{why}");
     });
 }

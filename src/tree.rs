@@ -120,9 +120,6 @@ fn facts_and_judgement_touch_nothing() {
 fn judgement_gives_values_and_no_sentences() {
     /// What is wrong with an input is said where it is checked.
     const INPUT: [&str; 2] = ["cluster/member.rs", "cluster/maintenance/notice.rs"];
-    // Commands are data, and so is what Galera writes.
-    let is_data =
-        |text: &str| ["/var/vcap/", "runuser ", "monit ", "bosh ", "New COMPONENT"].iter().any(|c| text.starts_with(c));
     let mut all = Vec::new();
     sources(Path::new(env!("CARGO_MANIFEST_DIR")), &mut all);
     let judged = all.iter().filter(|s| s.room == "cluster" && !INPUT.iter().any(|input| s.path.ends_with(input)));
@@ -130,7 +127,7 @@ fn judgement_gives_values_and_no_sentences() {
     for source in judged {
         let code = source.production().lines().filter(|line| !line.trim_start().starts_with("//"));
         let texts = code.flat_map(|line| line.split('"').skip(1).step_by(2));
-        let told = texts.filter(|text| text.split_whitespace().count() > 4 && !is_data(text));
+        let told = texts.filter(|text| text.split_whitespace().count() > 4);
         wrong.extend(told.map(|text| format!("{}: {text}", source.path.display())));
     }
     assert_eq!(wrong, [""; 0]);

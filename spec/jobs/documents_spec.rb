@@ -27,7 +27,7 @@ RSpec.describe 'What people are told to run', type: :rendering do
 
   it 'is a script or file that the job has' do
     found = named(%r{/var/vcap/jobs/([a-z-]+)/((?:bin|config)/[A-Za-z0-9_./-]*[a-z])})
-    expect(found).to include('docs/runbook.md', 'src/cluster/diagnosis/advice.rs')
+    expect(found).to include('docs/runbook.md', 'src/words/commands.rs')
     missing = found.transform_values { |all| all.reject { |job, file| job == 'any' || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") } } }
     expect(missing.reject { |_, all| all.empty? }).to eq({})
   end

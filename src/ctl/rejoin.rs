@@ -21,6 +21,7 @@ use crate::host::socket::{Reply, Request, ask};
 use crate::peers::client::Client;
 use crate::say;
 use crate::text::wrapped;
+use crate::words::commands::REJOIN;
 
 /// Pause between two questions whether `mariadbd` has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(300);
@@ -193,8 +194,7 @@ fn tell_choices(config: &MemberConfig, errand: bool, at: &str, seen: &Observatio
         );
         say!("   or on that VM:");
     }
-    let (program, decision) = GIVE_UP.rsplit_once(' ').unwrap_or((GIVE_UP, ""));
-    say!("     {program} \\\n       {decision}={at}");
+    say!("     {REJOIN} \\\n       --abandon-data={at}");
     say!("2. Salvage what only it has: first 1, then read the copy that was kept, and");
     say!("   write what is missed, on the VM of this member as root:");
     tell_salvage(config, &config.mariadb.data_dir.with_extension("abandoned-TIME").display().to_string());

@@ -4,10 +4,9 @@
 //! safe to bootstrap" (galera/src/saved_state.cpp), and a node started on that makes an empty
 //! cluster. Ours is not: a file that does not say everything is [`Garbled`], and never evidence.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
+use super::Garbled;
 use super::position::Position;
 use super::uuid::Uuid;
 
@@ -25,16 +24,6 @@ pub struct Grastate {
     pub seqno: i64,
     /// Galera's belief that this node left last. Evidence only together with a position.
     pub safe_to_bootstrap: bool,
-}
-
-/// Why a `grastate.dat` says nothing.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Garbled(pub String);
-
-impl fmt::Display for Garbled {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "grastate.dat is garbled: {}", self.0)
-    }
 }
 
 impl Grastate {

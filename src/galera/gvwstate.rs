@@ -4,10 +4,9 @@
 //! waits for *exactly* the members of that view, without any time-out (gcomm/src/pc.cpp), which is
 //! how the outage of requirement K1 came about. A file that does not parse fully counts as absent.
 
-use std::fmt;
-
 use serde::{Deserialize, Serialize};
 
+use super::Garbled;
 use super::uuid::Uuid;
 
 /// The name of the file in the data directory.
@@ -40,16 +39,6 @@ pub struct ViewId {
     pub representative: Uuid,
     /// The view's number.
     pub seq: u32,
-}
-
-/// Why a `gvwstate.dat` says nothing.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Garbled(pub String);
-
-impl fmt::Display for Garbled {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "gvwstate.dat is garbled: {}", self.0)
-    }
 }
 
 impl SavedView {

@@ -2,6 +2,7 @@
 
 pub mod backup_words;
 pub mod client_words;
+pub mod garbd_log;
 pub mod grastate;
 pub mod gvwstate;
 pub mod log_events;
@@ -13,3 +14,7 @@ pub mod recovery;
 pub mod series;
 pub mod uuid;
 pub mod wsrep;
+
+/// Why a file of Galera's says nothing.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Garbled(pub String);

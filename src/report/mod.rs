@@ -131,10 +131,9 @@ impl Report<'_> {
         let missing = collected.missing_text();
         write("missing.txt", &missing)?;
         let timeline = self.timeline(collected, diagnosis.clone());
-        let text = timeline.text();
-        write("timeline.txt", &text)?;
+        write("timeline.txt", &timeline.text())?;
         write("timeline.html", &timeline.html())?;
-        let summary = self.summary(collected, &diagnosis, &matrix, &missing, &text);
+        let summary = self.summary(collected, &diagnosis, &matrix, &missing, &timeline.events_text());
         write("report.txt", &summary)?;
         Ok(summary)
     }
@@ -156,7 +155,7 @@ impl Report<'_> {
             table::of(&collected.views),
             missing.lines().map(|line| wrapped("", line) + "\n").collect::<String>(),
         );
-        let events: Vec<&str> = timeline.lines().skip_while(|l| !l.ends_with("clock)")).collect();
+        let events: Vec<&str> = timeline.lines().collect();
         let room = LARGEST_SUMMARY.saturating_sub(out.len());
         let mut size = 0;
         let last = events.iter().rev().take_while(|line| {

@@ -134,7 +134,9 @@ impl Timeline {
         for one in self.bands.iter().filter(|b| b.lane == number) {
             let (from, to) = (scale.x(one.from), scale.x(one.to));
             let width = (to - from).max(2.0);
-            let (class, word) = described(one.state, one.members);
+            let (class, short) = described(one.state, one.members);
+            let counted = matches!(one.state, State::Primary | State::NonPrimary);
+            let word = if counted { format!("{short} together") } else { short.clone() };
             let title = format!("{word}, {} to {} ({})", one.from, one.to.clock(), in_words(one.to.since(one.from)));
             let _ = write!(
                 svg,
@@ -142,10 +144,10 @@ impl Timeline {
                 escaped(&title)
             );
             // About 6.8 a character, bold ones a little more.
-            let (short, number) = (word.trim_end_matches(" together"), one.members.to_string());
+            let number = one.members.to_string();
             let number = if one.members > 0 { number.as_str() } else { "" };
             let fits = |w: &&str| w.chars().count() as f64 * 6.8 + 8.0 < width;
-            if let Some(word) = [word.as_str(), short, number].into_iter().find(fits) {
+            if let Some(word) = [word.as_str(), short.as_str(), number].into_iter().find(fits) {
                 let _ = write!(svg, "<text x=\"{:.1}\" y=\"{:.1}\">{word}</text>", from + 5.0, band + 14.0);
             }
             svg.push_str("</g>\n");
@@ -193,8 +195,8 @@ fn described(state: State, members: u32) -> (&'static str, String) {
         State::Down => ("down", "down".into()),
         State::Recovering => ("recovering", "finding its position".into()),
         State::Starting => ("starting", "starting".into()),
-        State::Primary => ("primary", format!("primary, {members} together")),
-        State::NonPrimary => ("nonprimary", format!("no quorum, {members} together")),
+        State::Primary => ("primary", format!("primary, {members}")),
+        State::NonPrimary => ("nonprimary", format!("no quorum, {members}")),
     }
 }
 

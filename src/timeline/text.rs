@@ -15,6 +15,15 @@ impl Timeline {
         for note in &self.notes {
             let _ = writeln!(out, "{}", wrapped("", &format!("note: {note}")));
         }
+        if self.events.is_empty() {
+            out.push_str("Nothing happened in this time that the logs tell of.\n");
+        }
+        harmless(&out) + &self.events_text()
+    }
+
+    /// The events alone, under their days.
+    pub fn events_text(&self) -> String {
+        let mut out = String::new();
         let wide = self.lanes.iter().map(|l| l.chars().count()).max().unwrap_or_default();
         let mut day = String::new();
         for event in &self.events {
@@ -30,12 +39,13 @@ impl Timeline {
             let lead = format!("  {clock}  {lane:wide$}  {} ", event.mark.sign());
             let _ = writeln!(out, "{}", beside(&lead, &format!("{}{times}", one_line(&event.text))));
         }
-        if self.events.is_empty() {
-            out.push_str("Nothing happened in this time that the logs tell of.\n");
-        }
-        // What comes from logs moves no cursor.
-        out.chars().map(|c| if c.is_control() && c != '\n' { ' ' } else { c }).collect()
+        harmless(&out)
     }
+}
+
+/// What comes from logs moves no cursor.
+fn harmless(text: &str) -> String {
+    text.chars().map(|c| if c.is_control() && c != '\n' { ' ' } else { c }).collect()
 }
 
 /// What comes from logs stays on its line.

@@ -3,9 +3,10 @@
 
 use std::fmt;
 
+use super::commands::Command;
 use super::{alike, capital, names};
 use crate::cluster::bootstrap::{NoProof, Reason};
-use crate::cluster::diagnosis::advice::{Automatic, Awaited, Command, Never, Prevented, Step};
+use crate::cluster::diagnosis::advice::{Automatic, Awaited, Never, Prevented, Step};
 use crate::cluster::diagnosis::{Advice, ClusterCode, MemberCode};
 use crate::cluster::last_resort::LastResort;
 use crate::cluster::lineage::{LeftOut, listed_out};

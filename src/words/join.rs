@@ -2,8 +2,8 @@
 
 use std::fmt;
 
+use super::commands::REJOIN;
 use super::names;
-use crate::cluster::diagnosis::advice::REJOIN;
 use crate::cluster::join::{AtStake, MayJoin, MayNotJoin, NotGivenUp};
 
 impl fmt::Display for MayJoin {

@@ -3,7 +3,8 @@
 
 use serde::{Serialize, Serializer};
 
-use crate::cluster::diagnosis::advice::{Command, Step};
+use super::commands::Command;
+use crate::cluster::diagnosis::advice::Step;
 use crate::cluster::diagnosis::{
     Advice, Class, ClusterCode, Confidence, Diagnosis, MemberCode, MemberDiagnosis, Warning, WarningCode,
 };

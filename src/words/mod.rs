@@ -9,6 +9,7 @@ mod arbitration;
 mod bootstrap;
 mod cluster;
 mod codes;
+pub mod commands;
 mod health;
 mod join;
 mod json;

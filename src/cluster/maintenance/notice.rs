@@ -35,16 +35,6 @@ impl From<Scope> for String {
     }
 }
 
-impl Scope {
-    /// The command that ends a maintenance of this scope.
-    pub fn ends_by(&self) -> String {
-        match self {
-            Scope::Cluster => "/var/vcap/jobs/maintenance/bin/run off".into(),
-            Scope::Member(name) => format!("/var/vcap/jobs/maintenance/bin/run off --member {name}"),
-        }
-    }
-}
-
 /// What a notice says. Between two of the same epoch, which two persons wrote at the same moment, the greater
 /// one holds everywhere: ON before OFF.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

@@ -1,5 +1,6 @@
 //! Holds what `lib.rs` says of the folders: each uses only those before it, and facts and judgement touch nothing.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -131,4 +132,29 @@ fn judgement_gives_values_and_no_sentences() {
         wrong.extend(told.map(|text| format!("{}: {text}", source.path.display())));
     }
     assert_eq!(wrong, [""; 0]);
+}
+
+#[test]
+fn verdicts_are_worded_in_words() {
+    const VERDICTS: [&str; 6] =
+        ["\"Refused:", "\"Failed:", "\"Recovered:", "\"No action:", "\"Would ", "Nothing was changed"];
+    let mut all = Vec::new();
+    sources(Path::new(env!("CARGO_MANIFEST_DIR")), &mut all);
+    let mut wrong = Vec::new();
+    for source in all.iter().filter(|source| source.room != "words") {
+        let code = source.production().lines().filter(|line| !line.trim_start().starts_with("//"));
+        let told = code.filter(|line| VERDICTS.iter().any(|verdict| line.contains(verdict)));
+        wrong.extend(told.map(|line| format!("{}: {line}", source.path.display())));
+    }
+    assert_eq!(wrong, [""; 0]);
+}
+
+#[test]
+fn the_diagram_of_the_supervisor_has_its_phases() {
+    let between = |text: &'static str, from, to| text.split_once(from).unwrap().1.split_once(to).unwrap().0;
+    let diagram = between(include_str!("supervisor/mod.rs"), "```text", "```");
+    let is_name = |word: &&str| word.starts_with(char::is_uppercase) && word.ends_with(char::is_lowercase);
+    let drawn: BTreeSet<&str> = diagram.split(|c: char| !c.is_alphabetic()).filter(is_name).collect();
+    let variants = between(include_str!("cluster/observation/mod.rs"), "pub enum Phase {", "\n}");
+    assert_eq!(drawn, variants.lines().map(|line| word(line.trim())).filter(is_name).collect());
 }

@@ -27,7 +27,10 @@ use crate::host::random::random_uuid;
 use crate::host::store::Store;
 use crate::peers::client::Client;
 use crate::text::wrapped;
-use crate::{log, say};
+use crate::words::backup::Told;
+use crate::words::going_back::{Refusal, plan, what_follows};
+use crate::words::rejoin::Told::StandsAt;
+use crate::{log, say, words};
 
 /// Tells what that would give up; with the cluster's name as a person's word, does it.
 pub fn run(
@@ -40,37 +43,36 @@ pub fn run(
     let backup = shelf.find(name)?.backup;
     let own = observe::own(member)?;
     tell(&format!(
-        "{} was taken from {} at {}, and has all up to {}. {} stands at {}.",
-        backup.name, backup.taken_from, backup.at, backup.position, member.instance, own.position
+        "{} {}",
+        Told::Origin(&backup.name, &backup.taken_from, &backup.at, backup.position),
+        StandsAt(&member.instance, &own.position)
     ));
-    let refused = |why: &str| {
-        tell(&format!("Refused: {why}. Nothing was changed."));
+    let refused = |why: &Refusal| {
+        say!("{}", words::refused(why));
         Ok(Exit::Refused)
     };
-    let stop = format!("Stop all members first: `bosh stop {}`", group(member));
     if own.supervisor.present().is_some() || own.process.is_some() {
-        return refused(&format!("the cluster must be down, and job mariadb runs on this VM. {stop}"));
+        return refused(&Refusal::RunsHere(&member.instance));
     }
     let others = Client::ask_others(member, false);
     if primaries(others.iter().filter_map(MemberView::seen)) != Primaries::None {
-        return refused(&format!("the cluster must be down, and other members serve. {stop}"));
+        return refused(&Refusal::OthersServe(&member.instance));
     }
     let cluster = &member.cluster.name;
     match word {
         None => {
-            tell("All that was committed since is given up on this member; its data is kept beside. To do it:");
-            say!("  /var/vcap/jobs/backup/bin/run restore {} --give-up-what-came-since {cluster}", backup.name);
+            say!("{}", plan(&backup.name, cluster));
             return Ok(Exit::Done);
         }
-        Some(given) if given != cluster => return refused(&format!("this is cluster {cluster}, and not {given}")),
+        Some(given) if given != cluster => return refused(&Refusal::OtherCluster(cluster, given)),
         Some(_) => {}
     }
     // Nobody starts this member meanwhile.
     let start = Daemon::named("galera-start", &member.paths.run_dir, &member.paths.log_dir);
-    let Some(nobody_else) = start.only_one()? else { return refused("galera-start has just begun on this VM") };
+    let Some(nobody_else) = start.only_one()? else { return refused(&Refusal::JustStarted) };
     replace(config, member, shelf, &backup)?;
     drop(nobody_else);
-    tell_what_follows(member);
+    say!("{}", what_follows(&member.cluster, &member.instance));
     Ok(Exit::Done)
 }
 
@@ -96,7 +98,7 @@ fn replace(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf, backup: 
         // With what it remembers, in one step: so a person can take all of this back, wherever it is interrupted.
         store.copy_memory(&member.mariadb.data_dir)?;
         let aside = data.set_aside(&format!("{ABANDONED}{}", log::now().replace([':', '.'], "-")))?;
-        say!("What it had is kept in {}.", aside.display());
+        say!("{}", Told::KeptAside(&aside));
     }
     store.set_damaged_memory_aside()?;
     let mut memory = store.memory();
@@ -115,31 +117,6 @@ fn begun_by(backup: &Backup, member: &MemberConfig, past: &Lineage, id: Uuid) ->
         restored: Some(backup.name.clone()),
         ..past.next(id, position.history(), position.seqno(), &member.instance)
     }
-}
-
-/// This member begins before the others are up: whoever of them left last could go on from what was given up.
-fn tell_what_follows(member: &MemberConfig) {
-    let (me, group) = (&member.instance, group(member));
-    let others: Vec<&str> = member.cluster.members.iter().map(|m| m.name.as_str()).filter(|name| name != me).collect();
-    tell(&format!("Restored. {me} has what the backup has. Start it alone, here:"));
-    say!("  monit start all");
-    if !others.is_empty() {
-        let accept: String = others.iter().map(|name| format!(" --accept-missing {name}")).collect();
-        tell(
-            "Have the cluster begin with it, here. \"Recovered in part\" and exit code 1 are right: the others are still off.",
-        );
-        say!("  /var/vcap/jobs/bootstrap/bin/run --node {me}{accept}");
-        tell(&format!("{} keep what they have. Only then, on the VM of each, give it up:", others.join(" and ")));
-        say!("  monit start all\n  /var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin --abandon-data");
-        tell("Where it refuses, run it again in a moment: the member is to find its position first.");
-    }
-    tell("At last the director is to know that all run:");
-    say!("  bosh start {group}");
-}
-
-/// The instance group, as `bosh` calls it.
-fn group(member: &MemberConfig) -> &str {
-    member.instance.split('/').next().unwrap_or_default()
 }
 
 fn tell(what: &str) {

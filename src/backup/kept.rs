@@ -12,6 +12,7 @@ use crate::exit::Exit;
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::host::files::{read_if_there, rename_durably, write_atomically};
+use crate::words::backup::Told;
 use crate::{log, say};
 
 /// The compressed stream of `mariadb-backup`.
@@ -162,7 +163,7 @@ impl Shelf {
 pub fn list(shelf: &Shelf) -> Result<Exit> {
     let all = shelf.all()?;
     if all.is_empty() {
-        say!("This VM sees no backup of cluster {} in {}.", shelf.cluster, shelf.dir.display());
+        say!("{}", Told::NoneKept(&shelf.cluster, &shelf.dir));
     }
     for Kept { backup, proven } in all.iter().rev() {
         let proven =

@@ -17,6 +17,7 @@ use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::processes::{self, Handle};
 use crate::host::sql;
+use crate::words::backup::Told;
 use crate::{log, say};
 
 /// The folder in which that is done. It is gone afterwards; where this program was killed, the next run removes it.
@@ -42,7 +43,7 @@ impl Drop for Scratch {
 /// Restores the backup of this name, or the newest, and keeps with it that this can be done.
 pub fn run(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf, name: Option<&str>) -> Result<Exit> {
     let backup = shelf.find(name)?.backup;
-    say!("{} restores {} beside its data, and checks it.", member.instance, backup.name);
+    say!("{}", Told::Proves(&member.instance, &backup.name));
     let (begun, stall) = (Instant::now(), member.timeouts.recover_stall);
     let scratch = Scratch::beside(&member.mariadb.data_dir)?;
     room_for(&backup, &scratch.0)?;
@@ -72,17 +73,12 @@ pub fn run(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf, name: Op
     )?;
     drop(server);
     if !checked.wrong.is_empty() {
-        say!("Failed: {} has tables that are not whole:\n{}", backup.name, checked.wrong.join("\n"));
+        say!("{}", Told::NotWhole(&backup.name, &checked.wrong));
         return Ok(Exit::Failed);
     }
     let proven = Proven { at: log::now(), on: member.instance.clone(), tables: checked.tables, seconds };
     shelf.prove(&backup, &proven)?;
-    say!(
-        "Proven: {} was restored in {seconds} s, and all its {} tables are whole. It stands at {}.",
-        backup.name,
-        checked.tables,
-        backup.position
-    );
+    say!("{}", Told::Proven(&backup.name, backup.position, checked.tables, seconds));
     Ok(Exit::Done)
 }
 

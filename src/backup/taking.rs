@@ -15,8 +15,7 @@ use mysql::prelude::Queryable;
 use super::config::BackupConfig;
 use super::kept::{Backup, DATA, Shelf, Unfinished};
 use super::moving::{Counted, Running, tied, while_it_moves};
-use crate::cluster::backup::{NobodyTakes, taker};
-use crate::cluster::member::listed;
+use crate::cluster::backup::taker;
 use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::galera::backup_words::told;
@@ -25,6 +24,7 @@ use crate::host::datadir::DataDir;
 use crate::host::store::Store;
 use crate::host::{observe, sql};
 use crate::peers::client::Client;
+use crate::words::backup::Told;
 use crate::{log, say};
 
 /// How hard the data is compressed: this keeps up with most disks.
@@ -38,17 +38,17 @@ pub fn run(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf) -> Resul
     let views = Client::of(member).observe(&member.cluster.members.iter().collect::<Vec<_>>());
     match taker(&member.cluster, &views) {
         Ok(other) if other.name != member.instance => {
-            say!("{} is to take the backup, and does so where this runs there too.", other.name);
+            say!("{}", Told::AnotherTakes(&other.name));
             return Ok(Exit::Done);
         }
         Ok(_) => {}
         Err(why) => {
-            say!("Refused: {}. No backup was taken.", in_words(why));
+            say!("{}", Told::NobodyTakes(&why));
             return Ok(Exit::Refused);
         }
     }
     let began = Instant::now();
-    say!("{} takes a backup of cluster {}.", member.instance, member.cluster.name);
+    say!("{}", Told::Takes(&member.instance, &member.cluster.name));
     let unfinished = shelf.begin(&member.instance)?;
     let mut connection = sql::connect(&member.mariadb.socket, &member.mariadb.admin_user).map_err(sql::in_words)?;
     let server: Option<String> = connection.query_first("SELECT VERSION()").map_err(sql::in_words)?;
@@ -67,16 +67,10 @@ pub fn run(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf) -> Resul
         sha256,
     };
     unfinished.finish(&backup)?;
-    say!(
-        "Taken: {}, with all up to {position}. {} MiB of data take {} MiB; it took {} s.",
-        backup.name,
-        data_bytes >> 20,
-        stored_bytes >> 20,
-        began.elapsed().as_secs()
-    );
+    say!("{}", Told::Taken(&backup.name, position, data_bytes, stored_bytes, began.elapsed()));
     let gone = shelf.thin_out(config.keep)?;
     if !gone.is_empty() {
-        say!("Removed, since {} are kept: {}.", config.keep, listed(gone.iter().map(String::as_str)));
+        say!("{}", Told::Removed(config.keep, &gone));
     }
     Ok(Exit::Done)
 }
@@ -111,17 +105,6 @@ fn copy(config: &BackupConfig, member: &MemberConfig, unfinished: &Unfinished) -
         bail!("mariadb-backup ended with {status}: {why}; see {}", said.display());
     }
     Ok((data_bytes, stored_bytes, sha256, told.position.context("mariadb-backup told no position")?))
-}
-
-fn in_words(why: NobodyTakes) -> String {
-    match why {
-        NobodyTakes::NoPrimary => "there is no primary component".into(),
-        NobodyTakes::SplitBrain => "there are two primary components".into(),
-        NobodyTakes::NobodyWhole(members) => {
-            let members = listed(members.iter().map(String::as_str));
-            format!("no member of the primary component ({members}) serves without a fault")
-        }
-    }
 }
 
 fn start(config: &BackupConfig, member: &MemberConfig, said: &Path) -> Result<Child> {

@@ -1,5 +1,6 @@
 //! `rejoin`: what giving this member's data up would lose, the other choices, and the decision (Q11).
 
+use std::fmt::Display;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
@@ -7,7 +8,7 @@ use anyhow::{Result, bail};
 use clap::Args;
 use serde::Deserialize;
 
-use crate::cluster::join::{AtStake, GIVE_UP, may_abandon, may_join};
+use crate::cluster::join::{AtStake, may_abandon, may_join};
 use crate::cluster::observation::Observation;
 use crate::cluster::primary::{Primaries, primaries};
 use crate::cluster::standing::{Standing, Unknown};
@@ -19,9 +20,9 @@ use crate::host::mariadbd::last_life;
 use crate::host::observe::{self, free_bytes};
 use crate::host::socket::{Reply, Request, ask};
 use crate::peers::client::Client;
-use crate::say;
 use crate::text::wrapped;
-use crate::words::commands::REJOIN;
+use crate::words::rejoin::{Choices, Refusal, Salvage, Told};
+use crate::{say, words};
 
 /// Pause between two questions whether `mariadbd` has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(300);
@@ -81,7 +82,7 @@ impl Rejoin {
             (Some(given), _) if given.is_empty() || *given == at => Wish::Abandon { delete: self.delete },
             (Some(given), _) => {
                 let name = &config.instance;
-                return Ok(refused(&format!("{name} has {at}, and not {given}; is this meant for another member?")));
+                return Ok(refused(&Refusal::OtherData(name, &at, given)));
             }
             (None, None) => Wish::Tell,
             (None, Some(file)) => match wanted(&config::load(file)?, &config.instance, &seen.member.id, &at) {
@@ -91,10 +92,9 @@ impl Rejoin {
         };
         let errand = self.decision.is_some() && self.abandon_data.is_none();
         if seen.wsrep.as_ref().is_some_and(|w| w.is_primary()) {
-            say!("{} is in the primary component; there is nothing to rejoin.", config.instance);
+            say!("{}", Told::InPrimary(&config.instance));
             if let Some(kept) = seen.kept_aside.last() {
-                say!("What was set aside is read without Galera, as root:");
-                tell_salvage(config, kept);
+                say!("{}", salvage(config, kept).afterwards());
             }
             return Ok(Exit::Done);
         }
@@ -104,19 +104,19 @@ impl Rejoin {
             Ok(stake) => stake,
             // An errand runs everywhere; where nothing was asked for, this is no failure.
             Err(why) if errand && wish == Wish::Tell => {
-                tell(&format!("{} is not joined: {why}.", config.instance));
+                tell(&Told::NotJoined(&config.instance, &why));
                 return Ok(Exit::Done);
             }
-            Err(why) => return Ok(refused(&why.to_string())),
+            Err(why) => return Ok(refused(&why)),
         };
-        tell(&format!("{} stands at {}.", config.instance, seen.position));
+        tell(&Told::StandsAt(&config.instance, &seen.position));
         if stake == AtStake::NoData {
-            say!("It has no data, and joins automatically.");
+            say!("{}", Told::NoData);
             return Ok(Exit::Done);
         }
-        tell(&format!("At stake: {stake}."));
+        tell(&Told::AtStake(&stake));
         if wish == Wish::Tell && joins(&seen, &primaries) {
-            say!("It joins automatically; no data has to be given up.");
+            say!("{}", Told::Joins);
             return Ok(Exit::Done);
         }
         let room = room(config)?;
@@ -125,13 +125,8 @@ impl Rejoin {
                 tell_choices(config, errand, &at, &seen);
                 Ok(Exit::Done)
             }
-            Wish::Abandon { delete: true } if errand && at == UNKNOWN => Ok(refused(&format!(
-                "nothing tells which data this is, and a decision in a manifest may be an old one. Delete it on its VM: {GIVE_UP}={at} --delete"
-            ))),
-            Wish::Abandon { delete } if !room && !delete => {
-                let way = if errand { "rejoin.delete: true".into() } else { format!("{GIVE_UP}={at} --delete") };
-                Ok(refused(&format!("there is no room to keep it aside; make room, or delete it: {way}")))
-            }
+            Wish::Abandon { delete: true } if errand && at == UNKNOWN => Ok(refused(&Refusal::Unnamed(&at))),
+            Wish::Abandon { delete } if !room && !delete => Ok(refused(&Refusal::NoRoom(&at, errand))),
             Wish::Abandon { delete } => abandon(config, &seen, !delete),
         }
     }
@@ -165,9 +160,7 @@ fn wanted(decision: &Decision, name: &str, id: &str, at: &str) -> Result<Wish, S
     let here = decision.instance.as_ref().is_some_and(|given| given == name || given == id);
     match &decision.abandon_position {
         Some(given) if here && given == at => Ok(Wish::Abandon { delete: decision.delete }),
-        Some(given) if here => Err(format!(
-            "rejoin.abandon_position gives {given} up, and {name} stands at {at}: look again, and decide again"
-        )),
+        Some(given) if here => Err(Refusal::OldDecision(name, at, given).to_string()),
         Some(_) | None => Ok(Wish::Tell),
     }
 }
@@ -176,63 +169,21 @@ fn wanted(decision: &Decision, name: &str, id: &str, at: &str) -> Result<Wish, S
 fn room(config: &MemberConfig) -> Result<bool> {
     let (size, free) =
         (DataDir::at(&config.mariadb.data_dir).size()?, free_bytes(&config.paths.state_dir).unwrap_or_default());
-    say!("Its data takes {} MiB; {} MiB are free for the copy of the cluster's.", size >> 20, free >> 20);
+    say!("{}", Told::Room(size, free));
     // A copy of the cluster's data is about as large as this one.
     Ok(free > size + size / 10)
 }
 
 fn tell_choices(config: &MemberConfig, errand: bool, at: &str, seen: &Observation) {
-    let me = &config.instance;
-    let others = || config.cluster.members.iter().filter(|m| m.name != *me).map(|m| m.name.as_str());
-    let accept: String = others().map(|name| format!(" --accept-missing {name}")).collect();
-    let stop: Vec<String> = others().map(|name| format!("bosh stop --skip-drain {name}")).collect();
-    say!("An operator chooses; nothing is done automatically:");
-    say!("1. Give it up, and keep it aside. The member gets a copy of the cluster's data:");
-    if errand {
-        say!(
-            "     rejoin.instance: {me}\n     rejoin.abandon_position: {at}\n     (properties; then deploy, and run this errand again)"
-        );
-        say!("   or on that VM:");
-    }
-    say!("     {REJOIN} \\\n       --abandon-data={at}");
-    say!("2. Salvage what only it has: first 1, then read the copy that was kept, and");
-    say!("   write what is missed, on the VM of this member as root:");
-    tell_salvage(config, &config.mariadb.data_dir.with_extension("abandoned-TIME").display().to_string());
-    if voted_out(seen) {
-        say!("Compare before you give it up: the vote counts members, and tells not who is");
-        say!("right. One that was outvoted may be the only one that has a table, or a row;");
-        say!("then what it has is written into the others by 2. Neither the members nor the");
-        say!("errand bootstrap from it.");
-        if last_life(config).iter().any(LogFinding::succeeded_alone) {
-            say!("Its log says that it carried out what the others failed at: look what they");
-            say!("failed with (\"initiates vote\" in mariadb.err.log). Where their disks were full,");
-            say!("say, it has what clients were told is committed, and they do not.");
-        }
-        return;
-    }
-    say!("3. Go on from this member, and give up what the others committed since; it is");
-    say!("   kept on them:");
-    say!("     {}", stop.join("\n     "));
-    say!("     /var/vcap/jobs/bootstrap/bin/run --node {me}{accept}");
-    say!("     then start the others, and 1 on each of them");
+    let kept = config.mariadb.data_dir.with_extension("abandoned-TIME").display().to_string();
+    let voted_out = voted_out(seen);
+    let succeeded_alone = voted_out && last_life(config).iter().any(LogFinding::succeeded_alone);
+    let (cluster, me) = (&config.cluster, config.instance.as_str());
+    say!("{}", Choices { cluster, me, at, errand, voted_out, succeeded_alone, salvage: salvage(config, &kept) });
 }
 
-/// The server is waited for as long as it lives, and ended: two on one directory would break it. Its socket is in a folder of
-/// its own, and what talks to it is its own user: what anybody else put there is not taken for it. The server is that user
-/// from the beginning: before it gives root up, it opens a file in the data directory, through a link. The dump has hashes of
-/// passwords.
-fn tell_salvage(config: &MemberConfig, kept: &str) {
-    let (program, user) = (&config.mariadb.program, &config.mariadb.user);
-    say!("     umask 077; d=$(mktemp -d); chown {user} $d");
-    say!("     setpriv --reuid={user} --regid={user} --init-groups \\");
-    say!("       {} --no-defaults --skip-networking \\", program.display());
-    say!("       --wsrep-provider=none --socket=$d/salvage.sock \\");
-    say!("       --datadir={kept} &");
-    say!("     while kill -0 %1 && [ ! -S $d/salvage.sock ]; do sleep 1; done");
-    say!("     setpriv --reuid={user} --regid={user} --init-groups \\");
-    say!("       {} --socket=$d/salvage.sock \\", program.with_file_name("mariadb-dump").display());
-    say!("       --all-databases > salvage.sql");
-    say!("     kill %1; wait");
+fn salvage<'a>(config: &'a MemberConfig, kept: &'a str) -> Salvage<'a> {
+    Salvage { program: &config.mariadb.program, user: &config.mariadb.user, kept }
 }
 
 fn abandon(config: &MemberConfig, seen: &Observation, keep: bool) -> Result<Exit> {
@@ -241,7 +192,7 @@ fn abandon(config: &MemberConfig, seen: &Observation, keep: bool) -> Result<Exit
     loop {
         match ask(&config.paths.run_dir, &Request::Abandon { expect, keep })? {
             Reply::Done { text } => {
-                tell(&format!("Given up: {text}. The member joins now; galera-start.log tells how."));
+                tell(&Told::GivenUp(&text));
                 return Ok(Exit::Done);
             }
             // While it ran, nothing told where its data goes to; what is given up is still all of it.
@@ -256,7 +207,7 @@ fn abandon(config: &MemberConfig, seen: &Observation, keep: bool) -> Result<Exit
             Reply::UnderWay { text } if Instant::now() >= deadline => bail!("its mariadbd does not end: {text}"),
             Reply::UnderWay { .. } => {
                 if !told {
-                    tell("Its mariadbd, which takes part in nothing, is ended first.");
+                    tell(&Told::EndsFirst);
                     told = true;
                 }
                 std::thread::sleep(LOOK_EVERY);
@@ -266,12 +217,12 @@ fn abandon(config: &MemberConfig, seen: &Observation, keep: bool) -> Result<Exit
     }
 }
 
-fn tell(what: &str) {
-    say!("{}", wrapped("", what));
+fn tell(what: &impl ToString) {
+    say!("{}", wrapped("", &what.to_string()));
 }
 
-fn refused(why: &str) -> Exit {
-    tell(&format!("Refused: {why}. Nothing was changed."));
+fn refused(why: &impl Display) -> Exit {
+    say!("{}", words::refused(why));
     Exit::Refused
 }
 

@@ -18,6 +18,7 @@ use crate::host::next_state::NextState;
 use crate::host::processes::{Handle, find_mariadbd};
 use crate::host::socket::{Reply, Request, ask};
 use crate::log;
+use crate::words::hooks::refusal;
 
 /// In the log directory; BOSH keeps nothing of what a drain says.
 const LOG: &str = "drain.log";
@@ -60,7 +61,7 @@ fn ask_and_leave(config: &MemberConfig) -> Result<Drained> {
             // However long that took, there is time to leave.
             leave(config, Instant::now()).map(Drained::Left)
         }
-        Err(no) => Ok(Drained::Refused(gate::refusal(&config.instance, &no))),
+        Err(no) => Ok(Drained::Refused(refusal(&config.instance, &no))),
     };
     // Not before: until this member is seen to stop, others tell by it that it goes for good.
     NextState::forget(&config.paths);

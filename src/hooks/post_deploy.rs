@@ -14,6 +14,7 @@ use crate::host::observe;
 use crate::peers::client::Client;
 use crate::recovery::write_is_seen;
 use crate::say;
+use crate::words::hooks::Ended;
 use crate::words::table;
 
 /// Waits until every member serves, but for those that were stopped in order; then one writes, and all
@@ -37,11 +38,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
         if headway.still() >= config.timeouts.post_deploy {
             let diagnosis = diagnose(&config.cluster, &views);
             say!("{}\n{diagnosis}", table::of(&views));
-            bail!(
-                "the cluster is not whole, and no member has come further for {} s: {}",
-                config.timeouts.post_deploy.as_secs(),
-                diagnosis.code
-            )
+            bail!("{}", Ended::NotWhole(config.timeouts.post_deploy, diagnosis.code))
         }
         let own = if serves { "" } else { "this member does not serve; " };
         teller.tell(&config.instance, &format!("waiting: {own}{company}"));
@@ -52,9 +49,9 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
 /// One primary component of one history; and the first of its members writes what all must show.
 fn verify(config: &MemberConfig, client: &Client, views: &[MemberView]) -> Result<()> {
     let Primaries::One(primary) = primaries(views.iter().filter_map(MemberView::seen)) else {
-        bail!("there is not exactly one primary component; what to do: bosh run-errand diagnose");
+        bail!("{}", Ended::NotOnePrimary);
     };
-    primary.history.context("the members do not agree on one history; what to do: bosh run-errand diagnose")?;
+    primary.history.context(Ended::NoHistory.to_string())?;
     // They would overwrite each other's.
     if primary.synced.first() == Some(&config.instance) {
         let members: Vec<_> = primary.synced.iter().filter_map(|name| config.cluster.member(name)).collect();

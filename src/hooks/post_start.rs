@@ -12,6 +12,7 @@ use crate::exit::Exit;
 use crate::host::observe;
 use crate::peers::client::Client;
 use crate::say;
+use crate::words::hooks::Ended;
 
 /// Waits until this member serves, as long as there is progress.
 pub fn run(config: &MemberConfig) -> Result<Exit> {
@@ -33,17 +34,12 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
                 return Ok(Exit::Done);
             }
             Started::ColdStart(away, waits) => {
-                say!(
-                    "{} {name} is NOT SERVING YET: it waits for members that BOSH has not started ({}). The deployment \
-                     goes on, so that BOSH starts them; post-deploy checks the cluster. This member says: {waits}",
-                    crate::log::now(),
-                    away.join(", ")
-                );
+                say!("{} {}", crate::log::now(), Ended::NotServingYet(name, &away, &waits));
                 return Ok(Exit::Done);
             }
-            Started::Cannot(why) => anyhow::bail!("{name} does not come up: {why}"),
+            Started::Cannot(why) => anyhow::bail!("{}", Ended::CannotStart(name, &why)),
             Started::Wait(what) if begun.elapsed() >= config.timeouts.post_start => {
-                anyhow::bail!("{name} did not serve within {} s: {what}", config.timeouts.post_start.as_secs())
+                anyhow::bail!("{}", Ended::TooSlow(name, config.timeouts.post_start, &what))
             }
             Started::Wait(what) => teller.tell(name, &format!("waiting: {what}")),
         }

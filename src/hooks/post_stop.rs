@@ -10,6 +10,7 @@ use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::detach::Daemon;
 use crate::host::processes::find_mariadbd;
+use crate::words::hooks::Ended;
 
 /// How long what is ending may take.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -27,10 +28,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
         }
         let alive = alive.join(" and ");
         if begun.elapsed() >= LIMIT {
-            bail!(
-                "{alive} of {} still runs; its disk must not be taken away: see galera-start.log, and stop it",
-                config.instance
-            );
+            bail!("{}", Ended::StillRuns(&alive, &config.instance));
         }
         teller.tell(&config.instance, &format!("waiting for {alive} to end"));
         std::thread::sleep(LOOK_EVERY);

@@ -12,6 +12,7 @@ use mariadb_galera::config::MemberConfig;
 use mariadb_galera::exit::Exit;
 use mariadb_galera::host::detach::Daemon;
 use mariadb_galera::host::prepare::{self, Needs};
+use mariadb_galera::words::backup::Told;
 use mariadb_galera::{cli, config, log, say};
 
 /// Takes a full backup of the cluster, proves that it can be restored, and goes back to one.
@@ -78,7 +79,7 @@ fn run(arguments: &Arguments) -> Result<Exit> {
         return kept::list(&shelf);
     }
     let Some(_only_one) = Daemon::named("galera-backup", &config.run_dir, &config.log_dir).only_one()? else {
-        say!("Refused: another run is at work on this VM. Nothing was changed.");
+        say!("{}", Told::Busy);
         return Ok(Exit::Refused);
     };
     match &arguments.what {

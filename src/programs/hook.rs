@@ -84,7 +84,7 @@ fn pre_stop(config: &MemberConfig) -> Result<Exit> {
         }
         Err(no) => {
             NextState::forget(&config.paths);
-            bail!("{}", gate::refusal(&config.instance, &no))
+            bail!("{}", mariadb_galera::words::hooks::refusal(&config.instance, &no))
         }
     }
 }

@@ -9,6 +9,7 @@ use super::{Errand, Verdict};
 use crate::cluster::leading::Leader;
 use crate::cluster::observation::MemberView;
 use crate::exit::Exit;
+use crate::words::recovery::Outcome;
 
 /// Pause between two looks.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -47,7 +48,7 @@ impl Errand {
                     return Ok(Followed::Ended(Verdict {
                         exit,
                         vetoed: false,
-                        text: format!("{} ended: {}", leader.owner, outcome.text),
+                        text: Outcome::Followed(leader, &outcome.text).to_string(),
                     }));
                 }
                 (None, false) => {

@@ -20,6 +20,7 @@ use crate::host::operator_hooks::{self, Hook};
 use crate::log;
 use crate::report::part::{Masking, USUAL_WINDOW, Wanted};
 use crate::report::{BESIDE, Report, incidents};
+use crate::words::recovery::Outcome;
 
 /// How long each member may take for its part.
 const MEMBER_LIMIT: Duration = Duration::from_millis(2000);
@@ -123,10 +124,7 @@ impl Errand {
             }
         });
         match (ran.iter().find(|r| !r.succeeded()), lost) {
-            (Some(ran), _) => Came::Refused(format!(
-                "Refused by a pre-bootstrap hook: {}. Nothing was changed. Fix what the hook reports, or remove the hook.",
-                ran.sentence()
-            )),
+            (Some(ran), _) => Came::Refused(Outcome::Vetoed(&ran.sentence()).to_string()),
             (None, Some(e)) => Came::HoldLost(format!("{e:#}")),
             (None, None) => Came::Done,
         }

@@ -23,12 +23,12 @@ use anyhow::Result;
 use self::following::Followed;
 use self::incident::Packing;
 use self::progress::Progress;
-use crate::cluster::bootstrap::{Evidence, Fence, Force, NoProof, Proof, Way, proven};
+use crate::cluster::bootstrap::{Evidence, Fence, Force, NoProof, Proof, proven};
 use crate::cluster::hold::LONGEST_HOLD;
 use crate::cluster::last_resort::last_resort;
 use crate::cluster::leading::{Arrivals, Leader, arrived, synced};
 use crate::cluster::maintenance::{Act, By, Mode, may};
-use crate::cluster::member::{Cluster, Member, listed};
+use crate::cluster::member::{Cluster, Member};
 use crate::cluster::observation::{MemberView, Sight, looked};
 use crate::cluster::primary::{Primaries, primaries};
 use crate::cluster::recovery::{Recovery, joiners, recovery};
@@ -37,6 +37,7 @@ use crate::exit::Exit;
 use crate::host::journal::Journal;
 use crate::peers::api::{self, PermitBody};
 use crate::peers::client::Client;
+use crate::words::recovery::{Outcome, doing};
 use crate::words::table;
 
 /// A recovery under way.
@@ -71,17 +72,17 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    fn done(text: String) -> Verdict {
-        Verdict { exit: Exit::Done, text, vetoed: false }
+    fn done(text: impl ToString) -> Verdict {
+        Verdict { exit: Exit::Done, text: text.to_string(), vetoed: false }
     }
 
-    fn refused(text: String) -> Verdict {
-        Verdict { exit: Exit::Refused, text, vetoed: false }
+    fn refused(text: impl ToString) -> Verdict {
+        Verdict { exit: Exit::Refused, text: text.to_string(), vetoed: false }
     }
 
     /// It did not come about.
-    pub fn failed(text: String) -> Verdict {
-        Verdict { exit: Exit::Failed, text, vetoed: false }
+    pub fn failed(text: impl ToString) -> Verdict {
+        Verdict { exit: Exit::Failed, text: text.to_string(), vetoed: false }
     }
 }
 
@@ -130,9 +131,9 @@ pub fn by_itself(config: &MemberConfig, seen: &[Member], again: bool) -> Result<
     Ok(match errand.lead(seen, again)? {
         Led::Ended(verdict) => verdict,
         // Whoever is to begin now finds out with its next look.
-        Led::Fell(why) => Verdict::failed(format!("Failed: {why}.")),
-        Led::Overtaken(why) => Verdict::done(format!("No action: {why}; the others join it.")),
-        Led::ByAnother(leader) => Verdict::refused(format!("{} leads", leader.owner)),
+        Led::Fell(why) => Verdict::failed(Outcome::Failed(&why, false)),
+        Led::Overtaken(why) => Verdict::done(Outcome::Overtaken(&why)),
+        Led::ByAnother(leader) => Verdict::refused(Outcome::LeftTo(&leader)),
     })
 }
 
@@ -276,8 +277,7 @@ impl Errand {
     fn led_by(&mut self, leader: &Leader, attempts: &mut Attempts) -> Result<Option<Verdict>> {
         // A person who wants something else than the leader is told who that is, and when to come back.
         if self.force.is_some() {
-            let why =
-                format!("Refused: {} leads a recovery (order {}). Nothing was changed.", leader.owner, leader.order);
+            let why = Outcome::AnotherLeads(leader);
             return Ok(Some(Verdict::refused(why)));
         }
         Ok(match self.follow(leader)? {
@@ -293,11 +293,7 @@ impl Errand {
         if matches!(recovery(&self.cluster, views), Recovery::Healthy(_)) {
             return None;
         }
-        let choice = self.force.as_ref().map_or("--node INSTANCE".to_owned(), Force::to_string);
-        Some(Verdict::refused(format!(
-            "Refused: {why}, so nothing is begun. Nothing was changed. End it with {}, or go on all the same: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
-            mode.on().iter().map(|scope| format!("`{}`", scope.ends_by())).collect::<Vec<_>>().join(" and ")
-        )))
+        Some(Verdict::refused(Outcome::Maintenance(&why, &mode, self.force.as_ref())))
     }
 
     /// On whose word it begins.
@@ -344,9 +340,7 @@ impl Errand {
         }
         attempts.broken += 1;
         if attempts.broken >= ATTEMPTS {
-            attempts.given_up = Some(Verdict::failed(format!(
-                "Failed: {why}. That was attempt {ATTEMPTS} of {ATTEMPTS}. mariadb.err.log and galera-start.log of the members tell why. Run the errand again: that is safe."
-            )));
+            attempts.given_up = Some(Verdict::failed(Outcome::GivenUp(why, ATTEMPTS)));
             self.progress.line(&format!("{why}; looking once more"));
         } else {
             self.progress.line(&format!("{why}; starting over"));
@@ -376,13 +370,13 @@ impl Errand {
         loop {
             let views = self.client.observe(&self.named(&with_them));
             match arrivals.look(&self.cluster, &views, begun.elapsed(), self.timeouts.join_stall) {
-                Err(fell) => return Waited::Fell(self.fell(&fell)),
+                Err(fell) => return Waited::Fell(self.told().fell(&fell)),
                 Ok(Some(unjoined)) if unjoined.is_empty() => return Waited::Came,
                 Ok(Some(_)) => return Waited::ForNobody,
                 Ok(None) => {}
             }
             let awaited = self.named(&arrivals.awaited().collect::<Vec<usize>>());
-            let told = views.iter().filter(|view| awaited.contains(&&view.member)).map(telling::doing);
+            let told = views.iter().filter(|view| awaited.contains(&&view.member)).map(doing);
             let told = told.collect::<Vec<String>>().join("; ");
             self.progress.line(&format!("waiting for {told}"));
             std::thread::sleep(steps::LOOK_EVERY);
@@ -398,30 +392,21 @@ impl Errand {
     fn nothing_to_do(&self, found: Recovery, views: &[MemberView], dry_run: bool) -> Option<Verdict> {
         match found {
             Recovery::Healthy(primary) => {
-                let size = primary.size;
-                return Some(Verdict::done(format!(
-                    "No action: all {size} members are Synced in one primary component."
-                )));
+                return Some(Verdict::done(Outcome::Healthy(primary.size)));
             }
             Recovery::PrimaryExists { primary, out } => {
                 self.progress.show(&table::of(views));
                 let is_out = |view: &&MemberView| out.contains(&view.member.name);
-                let out: Vec<String> = views.iter().filter(is_out).map(telling::doing).collect();
-                return Some(Verdict::refused(format!(
-                    "Refused: a primary component exists ({}), so nothing is bootstrapped. Not Synced in it: {}. A member joins it automatically once its galera-start runs (monit start mariadb) and reaches the others; what it waits for is in its galera-start.log.",
-                    listed(primary.members.iter().map(String::as_str)),
-                    out.join("; ")
-                )));
+                let out: Vec<&MemberView> = views.iter().filter(is_out).collect();
+                return Some(Verdict::refused(Outcome::PrimaryExists(&primary.members, &out)));
             }
             Recovery::UnderWay(what) if dry_run => {
                 self.progress.show(&table::of(views));
-                return Some(Verdict::done(format!("Would wait, because something is under way: {what}.")));
+                return Some(Verdict::done(Outcome::WouldWait(&what)));
             }
             Recovery::UnderWay(what) => {
                 let limit = self.timeouts.stop.as_secs();
-                let text = format!(
-                    "Failed: for {limit} s nothing has come further, and this is still under way: {what}. Nothing was changed."
-                );
+                let text = Outcome::StillUnderWay(limit, &what);
                 return Some(Verdict::failed(text));
             }
             Recovery::Begin(_) | Recovery::Refuse(_) => {}
@@ -430,19 +415,10 @@ impl Errand {
         match self.proven(views, Fence::IfHeld) {
             Err(no) => {
                 let last = last_resort(&self.cluster, views, &no).filter(|_| self.force.is_none());
-                let last = last.map_or(String::new(), |last| format!(" {last}."));
                 let stopped = self.force.is_none() && views.iter().any(|view| view.sight == Sight::Refused);
-                let start =
-                    if stopped { " Where only the jobs of a VM are stopped, start them: `bosh start`." } else { "" };
-                Some(Verdict::refused(format!("Refused: {no}. Nothing was changed.{start}{last}")))
+                Some(Verdict::refused(Outcome::NoProof(&no, last.as_ref(), stopped)))
             }
-            Ok(proof) => dry_run.then(|| {
-                let how = match proof.way() {
-                    Way::Promote => format!("promote {} in place", proof.member()),
-                    Way::Bootstrap => format!("stop what runs, bootstrap {}", proof.member()),
-                };
-                Verdict::done(format!("Would hold all reachable members, {how}, and join the others. {proof}."))
-            }),
+            Ok(proof) => dry_run.then(|| Verdict::done(Outcome::WouldRecover(&proof))),
         }
     }
 }

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 
 use super::hold::Holder;
-use super::telling::doing;
 use super::{Errand, Led};
 use crate::cluster::bootstrap::Way;
 use crate::cluster::leading::{Came, Circumstances, Deed, Leading, Message, Patience, Whom};
@@ -17,6 +16,7 @@ use crate::log;
 use crate::peers::api::{self, CheckAnswer, CheckBody};
 use crate::peers::client::Client;
 use crate::peers::messages::tell;
+use crate::words::recovery::doing;
 use crate::words::table;
 
 /// Pause between two looks.
@@ -59,7 +59,7 @@ impl Errand {
             let together = leading.parted().is_none();
             leading.came(came, &of());
             if let Some(why) = leading.parted().filter(|_| together) {
-                self.progress.line(&format!("{}; they are stopped, and one begins alone", self.parted(why)));
+                self.progress.line(&format!("{}; they are stopped, and one begins alone", self.told().parted(why)));
             }
             let waits_for = leading.waits_for();
             if looked && !waits_for.is_empty() {

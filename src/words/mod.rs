@@ -1,22 +1,30 @@
 //! WORDS: what an operator reads of what was judged. Judgement gives values that carry their evidence, and this is the only
 //! place that makes sentences of them.
 //!
+//! Verdicts, advice and pages are worded here. What only describes the line of code beside it stays there: the context of an
+//! error, what is wrong with an input, `--help`, the help of a metric, and lines of a log or of progress. `tree.rs` holds that.
+//!
 //! Whoever reads this was woken, and may be no native speaker: the subject first, one thing a sentence, a command on its own,
 //! in the words of `docs/glossary.md`.
 
 mod advice;
 mod arbitration;
+pub mod backup;
 mod bootstrap;
 mod cluster;
 mod codes;
 pub mod commands;
+pub mod going_back;
 mod health;
+pub mod hooks;
 mod join;
 mod json;
 mod leave;
 mod maintenance;
 mod member;
 pub mod page;
+pub mod recovery;
+pub mod rejoin;
 mod restore;
 mod settling;
 pub mod short;
@@ -24,10 +32,17 @@ mod standing;
 mod start;
 mod started;
 mod supervisor;
+pub mod switch;
 pub mod table;
 mod warning;
 
 use crate::cluster::member::listed;
+use crate::text::wrapped;
+
+/// The last lines of a command that did nothing.
+pub fn refused(why: &impl std::fmt::Display) -> String {
+    wrapped("", &format!("Refused: {why}. Nothing was changed."))
+}
 
 /// So many bytes, as they are said.
 fn size(bytes: u64) -> String {

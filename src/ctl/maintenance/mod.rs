@@ -6,7 +6,6 @@
 //! the same again: two at the same moment write the same word.
 
 mod switch;
-mod telling;
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -23,7 +22,6 @@ use crate::exit::Exit;
 use crate::galera::moment::Moment;
 use crate::host::clock::seconds_since_epoch;
 use crate::say;
-use crate::text::wrapped;
 
 /// Where no end is given.
 const USUAL: Duration = Duration::from_secs(2 * 3600);
@@ -190,8 +188,8 @@ fn by(owner: Option<String>) -> String {
     owner.or_else(user).unwrap_or_else(|| "root".into())
 }
 
-fn refused(why: &str) -> Exit {
-    say!("{}", wrapped("", &format!("Refused: {why}. Nothing was changed.")));
+fn refused(why: &impl std::fmt::Display) -> Exit {
+    say!("{}", crate::words::refused(why));
     Exit::Refused
 }
 

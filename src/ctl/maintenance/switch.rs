@@ -4,12 +4,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 
-use super::telling::{self, Acknowledged};
 use super::{refused, usage};
 use crate::cluster::diagnosis::{MemberCode, diagnose};
 use crate::cluster::hold::LONGEST_HOLD;
 use crate::cluster::maintenance::{
-    Act, By, LOOKS_AFTER, Mode, Notice, Notices, Says, Scope, Undone, may, plan, ready_to_end, under_way,
+    Act, By, Mode, Notice, Notices, Says, Scope, Undone, may, plan, ready_to_end, under_way,
 };
 use crate::cluster::member::{Member, listed as names};
 use crate::cluster::observation::MemberView;
@@ -17,9 +16,11 @@ use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::clock::seconds_since_epoch;
 use crate::peers::api::{self, Accepted, MaintenanceBody, PermitBody};
-use crate::peers::client::{Client, not_reached};
+use crate::peers::client::{Client, in_words, not_reached};
 use crate::say;
 use crate::text::wrapped;
+use crate::words::switch::lists::{self, Acknowledged};
+use crate::words::switch::{Refusal, Told};
 use crate::words::table;
 
 /// How long members that are not reached are told again.
@@ -72,7 +73,7 @@ impl<'a> Switch<'a> {
 
     pub(super) fn status(&self) -> Exit {
         let views = self.look();
-        say!("{}", telling::status(&self.config.cluster, &views));
+        say!("{}", lists::status(&self.config.cluster, &views));
         Exit::Done
     }
 
@@ -93,21 +94,16 @@ impl<'a> Switch<'a> {
         // What is on already leaves nothing half done by being on.
         let in_flight = if known.is_some() { Vec::new() } else { under_way(&views, &asked.scope) };
         if !in_flight.is_empty() && !asked.force {
-            say!("Under way at this moment:\n{}", telling::listed(&in_flight));
-            return Ok(refused(
-                "maintenance would leave that half done. Wait for its end, or leave it to yourself: --force",
-            ));
+            say!("{}", Told::UnderWay(&in_flight));
+            return Ok(refused(&Refusal::HalfDone));
         }
         let epoch = mode.notices().next_epoch(&asked.scope);
         let same = known.filter(|n| asked.is_as(n)).cloned();
         let notice = same.unwrap_or_else(|| asked.notice(known, epoch, now, &in_flight));
         let told = self.tell(&views, &mode.notices().clone().with(notice.clone()), asked.replace)?;
-        say!("{}\n{}", wrapped("", &format!("{notice}.")), telling::acknowledged(&told));
+        say!("{}\n{}", wrapped("", &format!("{notice}.")), lists::acknowledged(&told));
         if !in_flight.is_empty() {
-            say!(
-                "Left undone, and now yours; status shows it until the member is well:\n{}",
-                telling::listed(&in_flight)
-            );
+            say!("{}", Told::LeftUndone(&in_flight));
         }
         Ok(all_of(&told))
     }
@@ -126,19 +122,19 @@ impl<'a> Switch<'a> {
         if !known.is_some_and(Notice::is_on) && !set_aside {
             // Members that were away may not have heard of it.
             let told = self.tell(&views, mode.notices(), false)?;
-            let word = known.map_or(format!("maintenance of {scope} was never on"), Notice::to_string);
             let other = mode.notices().all().find(|n| n.is_on());
-            let other = other.map_or(String::new(), |n| format!(" {n}: `{}` ends that.", n.scope.ends_by()));
-            say!("{}\n{}", wrapped("", &format!("{word}: nothing to end.{other}")), telling::acknowledged(&told));
+            say!(
+                "{}\n{}",
+                wrapped("", &Told::NothingToEnd(&scope, known, other).to_string()),
+                lists::acknowledged(&told)
+            );
             return Ok(all_of(&told));
         }
         let found = diagnose(&self.config.cluster, &views);
         let planned = plan(&self.config.cluster, self.config.auto_recovery, &views, &scope);
-        say!("{}\n{found}\n{}", table::of(&views), telling::planned(&planned));
+        say!("{}\n{found}\n{}", table::of(&views), lists::planned(&planned));
         if let (Err(why), false) = (ready_to_end(&scope, &found, &planned), force) {
-            return Ok(refused(&format!(
-                "not all is well, or something would be started or recovered automatically ({why}). To end it all the same: --force"
-            )));
+            return Ok(refused(&Refusal::NotReady(&why)));
         }
         let well = |name: &str| found.members.iter().any(|m| m.name == name && m.code == MemberCode::MemberOk);
         let undone = known.map(|n| n.undone.iter().filter(|u| !well(&u.member)).cloned().collect()).unwrap_or_default();
@@ -148,8 +144,8 @@ impl<'a> Switch<'a> {
             return Ok(usage(&fault));
         }
         let told = self.tell(&views, &mode.notices().clone().with(notice.clone()), set_aside)?;
-        say!("{}\n{}", wrapped("", &format!("{notice}.")), telling::acknowledged(&told));
-        say!("Automatic recovery resumes after {LOOKS_AFTER} more checks on each member.");
+        say!("{}\n{}", wrapped("", &format!("{notice}.")), lists::acknowledged(&told));
+        say!("{}", Told::Resumes);
         Ok(all_of(&told))
     }
 
@@ -161,28 +157,17 @@ impl<'a> Switch<'a> {
         let views = self.look();
         let seen = views.iter().filter_map(MemberView::seen);
         if seen.clone().any(|o| o.member.name == name && o.process.as_ref().is_some_and(|p| !p.recovering)) {
-            say!("{name} runs; there is nothing to permit.");
+            say!("{}", Told::Runs(name));
             return Ok(Exit::Done);
         }
         // A permit that nobody needs would be used in the next maintenance.
         if views.iter().all(|v| v.seen().is_some()) && may(Act::Start, By::Itself, name, &Mode::of(seen)).is_ok() {
-            say!(
-                "{}",
-                wrapped(
-                    "",
-                    &format!(
-                        "Maintenance is not on: it does not keep {name} from starting. What does is in its galera-start.log."
-                    )
-                )
-            );
+            say!("{}", wrapped("", &Told::NotKept(name).to_string()));
             return Ok(Exit::Done);
         }
         let body = PermitBody { by: by.to_owned(), reason: reason.to_owned(), seconds: LONGEST_HOLD };
         let said = self.client.tell(member, api::PERMIT, &body)?;
-        say!(
-            "{}",
-            wrapped("", &format!("{said}. What it does is in its galera-start.log; `galera-ctl status` tells too."))
-        );
+        say!("{}", wrapped("", &Told::Permitted(&said).to_string()));
         Ok(Exit::Done)
     }
 
@@ -211,7 +196,8 @@ impl<'a> Switch<'a> {
                                     std::thread::sleep(TELL_AGAIN)
                                 }
                                 result => {
-                                    return Acknowledged { member: member.name.clone(), result: result.map(|_| ()) };
+                                    let result = result.map(|_| ()).map_err(|e| in_words(&e));
+                                    return Acknowledged { member: member.name.clone(), result };
                                 }
                             }
                         }
@@ -227,7 +213,7 @@ impl<'a> Switch<'a> {
 fn blind(views: &[MemberView]) -> Option<String> {
     let unseen: Vec<String> =
         views.iter().filter_map(|v| Some(format!("{}: {}", v.member.name, v.why_unseen()?))).collect();
-    (unseen.len() == views.len()).then(|| format!("no agent is reachable ({})", unseen.join("; ")))
+    (unseen.len() == views.len()).then(|| Refusal::Blind(&unseen).to_string())
 }
 
 fn all_of(told: &[Acknowledged]) -> Exit {
@@ -238,11 +224,9 @@ impl On {
     /// Why it is not for this owner to switch on, if so.
     fn is_not_theirs(&self, known: Option<&Notice>, mode: &Mode) -> Option<String> {
         let others = known.filter(|n| n.owner() != self.owner);
-        others.map(|other| format!("{other}. To put yours in its place: --replace")).or_else(|| {
+        others.map(|other| Refusal::AnotherOwner(other).to_string()).or_else(|| {
             let (name, why) = mode.unreadable().first()?;
-            Some(format!(
-                "what {name} knows of maintenance cannot be read ({why}), which counts as on. To set that aside: --replace"
-            ))
+            Some(Refusal::Unreadable(name, why).to_string())
         })
     }
 

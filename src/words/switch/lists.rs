@@ -1,31 +1,31 @@
-//! What a person reads of maintenance.
-
-use anyhow::Result;
+//! Maintenance, member by member.
 
 use crate::cluster::diagnosis::{WarningCode, diagnose};
 use crate::cluster::maintenance::{Mode, Notice, Planned, Undone};
 use crate::cluster::member::Cluster;
 use crate::cluster::observation::MemberView;
-use crate::peers::client::in_words;
 use crate::text::wrapped;
 
 /// Whether a member has it on its disk.
-pub(super) struct Acknowledged {
-    pub(super) member: String,
-    pub(super) result: Result<()>,
+pub struct Acknowledged {
+    /// The member.
+    pub member: String,
+    /// If not, why.
+    pub result: Result<(), String>,
 }
 
 impl Acknowledged {
-    pub(super) fn is_so(&self) -> bool {
+    /// Whether it has.
+    pub fn is_so(&self) -> bool {
         self.result.is_ok()
     }
 }
 
 /// One line a member.
-pub(super) fn acknowledged(all: &[Acknowledged]) -> String {
+pub fn acknowledged(all: &[Acknowledged]) -> String {
     let line = |a: &Acknowledged| match &a.result {
         Ok(()) => format!("  {} acknowledged", a.member),
-        Err(e) => wrapped("  ", &format!("{} NOT acknowledged: {}", a.member, in_words(e))),
+        Err(e) => wrapped("  ", &format!("{} NOT acknowledged: {e}", a.member)),
     };
     let mut lines: Vec<String> = all.iter().map(line).collect();
     if !all.iter().all(Acknowledged::is_so) {
@@ -42,7 +42,7 @@ pub(super) fn listed(undone: &[Undone]) -> String {
 }
 
 /// What would happen by itself.
-pub(super) fn planned(plan: &[Planned]) -> String {
+pub fn planned(plan: &[Planned]) -> String {
     if plan.is_empty() {
         return "If maintenance ended now, nothing would be started or recovered automatically.".into();
     }
@@ -51,7 +51,7 @@ pub(super) fn planned(plan: &[Planned]) -> String {
 }
 
 /// Who says what, and what is to be known about it.
-pub(super) fn status(cluster: &Cluster, views: &[MemberView]) -> String {
+pub fn status(cluster: &Cluster, views: &[MemberView]) -> String {
     let mode = Mode::of(views.iter().filter_map(MemberView::seen));
     let mut lines: Vec<String> = mode.notices().all().map(|n| wrapped("", &format!("{n}."))).collect();
     if lines.is_empty() {

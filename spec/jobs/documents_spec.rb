@@ -101,6 +101,11 @@ RSpec.describe 'What people are told to run', type: :rendering do
     expect(wrong).to eq({})
   end
 
+  it 'is shown in a README of 150 lines, by a page that is real' do
+    expect(read('README.md').lines.size).to be <= 150
+    expect(read('spec/golden/pages/status-readme.txt')).to include(read('README.md')[/^(PartialKnowledge:.*?)^```/m, 1])
+  end
+
   it 'is a property that the job has' do
     jobs = { 'm' => 'mariadb', 'a' => 'galera-agent', 'p' => 'proxy', 's' => 'smoke-tests' }
     moved = read('docs/coming-from-cf-mysql-and-pxc.md').scan(/`([maps]) ([a-z_.]+)/).map { |job, name| [jobs.fetch(job), name.chomp('.')] }

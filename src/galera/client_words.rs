@@ -38,7 +38,7 @@ pub fn mark(log: &mut [u8]) {
         if let Some((message, _)) = words {
             clients = clients.max(at + message + length_of(rest.get(message..).unwrap_or_default()));
         } else if at >= clients && rest.starts_with(CRASHED_AT.as_bytes()) {
-            let within = rest.get(..LONGEST_STATEMENT + length).unwrap_or(rest);
+            let within = rest.get(..LONGEST_STATEMENT + length + AFTER_CRASH.len()).unwrap_or(rest);
             clients = at + find(within, AFTER_CRASH.as_bytes()).unwrap_or(length);
         }
         let theirs = at < clients;
@@ -96,7 +96,9 @@ fn length_of(message: &[u8]) -> usize {
     }
     let within = message.get(..LONGEST).unwrap_or(message);
     let breaks = || within.iter().enumerate().rev().filter(|(_, byte)| **byte == b'\n').map(|(at, _)| at);
-    let whole = |at: &usize| within.get(..*at).is_some_and(ends_with_a_number);
+    // Only those of a DDL end in a number of the server's.
+    let numbered = REPEAT.iter().take(2).any(|begins| message.starts_with(begins.as_bytes()));
+    let whole = |at: &usize| numbered && within.get(..*at).is_some_and(ends_with_a_number);
     breaks().find(whole).or_else(|| breaks().next()).unwrap_or(within.len())
 }
 
@@ -151,6 +153,7 @@ mod tests {
         let conflict = "2026-12-21  2:22:07 6 [Note] WSREP: Victim thread: \n   THD: 38, mode: local\n   SQL: SELECT '";
         let hides = format!("Query (x\n', Error_code: 1\n{OWN}Connection ID (thread ID): 1");
         let event = "2026-12-21  2:22:02 70 [ERROR] Event Scheduler: [a@%][app.e] ";
+        let ddl = "2026-12-21  2:22:02 7 [ERROR] Slave SQL: ";
         let crash = "261221  2:22:02 [ERROR] mysqld got signal 11 ;\nQuery (0x7f0): SELECT '\n";
         let rows = [
             (ignored("x", FORGED) + OWN, vec![DdlDiffers, NonPrimaryComponent], "in a statement"),
@@ -160,9 +163,10 @@ mod tests {
             (cut(&ignored("x", &long)) + OWN, vec![DdlDiffers, NonPrimaryComponent], "in a long one, which is cut"),
             (applied(FORGED) + &ignored("x", FORGED) + OWN, vec![DdlDiffers, NonPrimaryComponent], "told twice"),
             (format!("{conflict}{FORGED}'\n"), vec![], "in a conflict"),
-            (format!("{conflict}Error_code: 12 x\n{FORGED}'\n"), vec![], "no message ends in the middle of a line"),
-            (format!("{conflict}Error_code: \n{FORGED}'\n"), vec![], "nor without its number"),
+            (format!("{ddl}Error_code: 12 x\n{FORGED}'\n"), vec![], "no message ends in the middle of a line"),
+            (format!("{ddl}Error_code: \n{FORGED}'\n"), vec![], "nor without its number"),
             (format!("{event}{FORGED}"), vec![], "in an event's message"),
+            (format!("{event}Error_code: 1\n{FORGED}"), vec![], "which no number ends"),
             (
                 format!("{crash}{FORGED}'\nConnection ID (thread ID): 7\n{OWN}"),
                 vec![LogKind::Crashed, NonPrimaryComponent],
@@ -174,9 +178,9 @@ mod tests {
                 "what looks like a crash hides nothing",
             ),
             (
-                format!("{crash}{FORGED:y<65490}{AFTER_CRASH}\n{OWN}"),
+                format!("{crash}{FORGED:y<65534}{AFTER_CRASH}\n{OWN}"),
                 vec![LogKind::Crashed, NonPrimaryComponent],
-                "in nearly the longest statement that a crash prints",
+                "in the longest statement that a crash prints",
             ),
             (
                 format!("{crash}{OWN}{}{AFTER_CRASH}", "y".repeat(LONGEST_STATEMENT)),

@@ -61,9 +61,11 @@ module Storm
     end
 
     # A DDL that fails on one member, whose disk is full say, is ignored by Galera; the page names that, and a person mends it.
-    def ddl_differs?
+    def schemas_differ?
       up = @lab.members.find { |m| @lab.vm(m).up? }
-      up && @lab.exec(up, Faults::CTL, 'diagnose', '--json', limit: 40).out.include?('"DdlDiffers"')
+      up && LabParts.wait('the page to say so', 60, pause: 2) { @lab.exec(up, Faults::CTL, 'diagnose', '--json', limit: 40).out.include?('"SchemasDiffer"') }
+    rescue Lab::Failed
+      false
     end
 
     # Rows are compared all the same, of each table that has one shape everywhere.
@@ -82,7 +84,7 @@ module Storm
         [member, shape + rows(member, "CHECKSUM TABLE #{tables.map { |t| "storm.#{t}" }.join(', ')} EXTENDED")]
       end
       return if sums.values.uniq.size == 1
-      sums = without_odd_tables(sums) if ddl_differs?
+      sums = without_odd_tables(sums) if schemas_differ?
       first, *others = sums.to_a
       others.each { |name, sum| wrong("#{name} differs from #{first.first}: #{((sum - first.last) | (first.last - sum)).first(6)}") if sum != first.last }
     end

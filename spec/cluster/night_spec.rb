@@ -165,6 +165,16 @@ RSpec.describe 'a situation at night', type: :cluster do
     lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; true")
   end
 
+  it 'tables differ, and no log tells of it any more: told until they are the same again (T13, storm 15020)' do
+    alike = -> { lab.members.map { |i| observation(i).dig('schema', 'print') }.then { |all| all.all? && all.uniq.one? } }
+    rows(1, 'DROP TABLE IF EXISTS x.big; CREATE TABLE x.odd (a INT PRIMARY KEY)')
+    rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd ADD b INT')
+    under_load(0) { expect_diagnosis('Healthy', 0, warns: %w[SchemasDiffer], words: [%r{of mysql/0, mysql/2 differ from those of mysql/1}]) }
+    rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd DROP b')
+    wait('all to have the same tables', &alike)
+    expect(look(0)['warnings'].map { |w| w['code'] }).not_to include('SchemasDiffer')
+  end
+
   it 'no room for temporary files on any member: each keeps its clients, who can read and write on (T13)' do
     tmp = '/var/vcap/data/mariadb/tmp'
     full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"

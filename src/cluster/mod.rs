@@ -20,6 +20,7 @@
 //! | what is a supervisor at? | [`doing`] |
 //! | what must not happen automatically while an operator works on the cluster? | [`maintenance`] |
 //! | is it fit for clients? | [`health`] |
+//! | have all members the same tables? | [`schema`] |
 //! | may the arbitrator vote? | [`arbitration`] |
 //! | what does it all mean, and what is to be done? | [`diagnosis`] |
 //! | what brings the cluster back? | [`recovery`] |
@@ -51,6 +52,7 @@ pub mod origin;
 pub mod primary;
 pub mod recovery;
 pub mod restore;
+pub mod schema;
 pub mod standing;
 pub mod start;
 pub mod started;

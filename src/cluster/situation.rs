@@ -85,6 +85,7 @@ pub fn down(n: u32, seqno: u64) -> Observation {
         sql: Sql::Closed { why: "down".into() },
         stalled: None,
         missing_tables: Vec::new(),
+        schema: None,
         kept_aside: Vec::new(),
         wsrep: None,
         disk: Disk {

@@ -661,17 +661,8 @@ mod tests {
     }
 
     #[test]
-    fn whether_another_life_came_after_this_one() {
-        let rows: [(&[i32], _, _); 5] = [
-            (&[7, 8], true, "another one followed"),
-            (&[6, 7], false, "it is the last"),
-            (&[7, 8, 7], false, "an earlier one had the same number"),
-            (&[8, 9], false, "it is not in the log"),
-            (&[], false, "none is"),
-        ];
-        every(rows, |(lives, expected, why)| {
-            let log: String = lives.iter().map(|pid| format!("Starting MariaDB 10.11 as process {pid}\n")).collect();
-            assert_eq!(ran_after(&log, 7), expected, "{why}");
-        });
+    fn a_component_that_has_fallen_was_primary_all_the_same() {
+        let (yes, no) = ("New COMPONENT: primary = yes, memb_num = 3\n", "New COMPONENT: primary = no, memb_num = 1\n");
+        assert_eq!(["yes", no, &format!("{no}{yes}{no}")].map(was_primary), [false, false, true]);
     }
 }

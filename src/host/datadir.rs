@@ -132,8 +132,18 @@ impl DataDir {
     /// The data as it is: a number that changes when any file of it does. Galera's own files and those by which the
     /// scripts of state transfers know each other are not data.
     pub fn print(&self) -> std::io::Result<DataPrint> {
+        self.print_of(|_| true)
+    }
+
+    /// The same of the definitions of tables alone.
+    pub fn definitions(&self) -> std::io::Result<DataPrint> {
+        self.print_of(|path| path.extension().is_some_and(|ending| ending == "frm"))
+    }
+
+    fn print_of(&self, counts: fn(&Path) -> bool) -> std::io::Result<DataPrint> {
         let mut found: Vec<(PathBuf, u64, i64, i64)> = Vec::new();
         self.walk(&self.path, &mut found)?;
+        found.retain(|(path, ..)| counts(path));
         found.sort();
         let mut hasher = DefaultHasher::new();
         found.hash(&mut hasher);

@@ -21,6 +21,7 @@ pub mod random;
 pub mod reaching;
 pub mod resolving;
 pub mod resting;
+pub mod schema_watch;
 pub mod seed;
 pub mod signals;
 pub mod socket;

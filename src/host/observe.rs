@@ -62,6 +62,7 @@ pub fn at_hand(
         sql,
         stalled: None,
         missing_tables: Vec::new(),
+        schema: None,
         kept_aside: datadir.kept_aside().iter().map(|path| path.display().to_string()).collect(),
         wsrep,
         disk,

@@ -21,6 +21,7 @@ use crate::host::journal::Journal;
 use crate::host::mariadbd::{error_log_length, error_log_since};
 use crate::host::observe::{at_hand, free_bytes, said_in};
 use crate::host::ports;
+use crate::host::schema_watch::SchemaWatch;
 use crate::host::sql::Looks;
 use crate::host::write_stalls::WriteStalls;
 
@@ -60,6 +61,7 @@ pub struct Observer {
     log: Mutex<(u64, LogWords)>,
     ports: Mutex<Option<(Instant, Ports)>>,
     stalls: Mutex<Stalls>,
+    schema: Arc<SchemaWatch>,
     /// The last death that was counted, and how many were.
     deaths: Mutex<(Moment, u64)>,
 }
@@ -82,6 +84,7 @@ impl Observer {
             log: Mutex::default(),
             ports: Mutex::default(),
             stalls: Mutex::default(),
+            schema: Arc::default(),
             deaths: Mutex::new((clock::now(), 0)),
         })
     }
@@ -104,6 +107,8 @@ impl Observer {
             let datadir = DataDir::at(&self.config.mariadb.data_dir);
             seen.missing_tables = words.missing.into_iter().filter(|table| datadir.lacks(table)).collect();
             seen.stalled = self.stalled(&seen);
+            let synced_at = seen.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
+            seen.schema = synced_at.and_then(|seqno| self.schema.ask(server, seqno));
             seen.deaths = self.deaths();
             seen.peers = peers.join().unwrap_or_default();
             seen.arbitrators = arbitrators.join().unwrap_or_default();

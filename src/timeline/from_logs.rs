@@ -123,6 +123,7 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
         sql: if end.open { Sql::Open { milliseconds: 0 } } else { Sql::Closed { why: "not opened yet".into() } },
         stalled: None,
         missing_tables: Vec::new(),
+        schema: None,
         kept_aside: Vec::new(),
         wsrep,
         disk: Disk {

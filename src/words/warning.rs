@@ -67,6 +67,14 @@ impl fmt::Display for Warning {
                 f,
                 "{member} ignored the failure of a DDL that others may have carried out, so its tables may differ: {line}"
             ),
+            Warning::SchemasDiffer(groups) => {
+                let groups: Vec<String> = groups.iter().map(|group| group.join(", ")).collect();
+                write!(
+                    f,
+                    "tables, columns or indexes of {} (docs/runbook.md, Warnings)",
+                    groups.join(" differ from those of ")
+                )
+            }
             Warning::FellBack(member, fell) => write!(
                 f,
                 "{member} had {}, and after its last start its disk had {}: it lost {} transactions that were committed (innodb_flush_log_at_trx_commit, or a disk that says that it wrote and did not)",

@@ -205,6 +205,8 @@ pub enum WarningCode {
     DiesAgainAndAgain,
     /// A DDL failed at one member, which Galera ignored, and was carried out by others.
     DdlDiffers,
+    /// At the same seqno, members have different tables, columns or indexes.
+    SchemasDiffer,
     /// The disk of a member lost what it had already committed.
     PositionFellBack,
     /// Data of a member was kept aside, and takes room.

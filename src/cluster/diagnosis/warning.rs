@@ -48,6 +48,8 @@ pub enum Warning {
     Dies(String, Deaths),
     /// This member ignored the failure of a DDL that others may have carried out, as its log says.
     DdlDiffers(String, String),
+    /// The members of each of these groups have other tables than those of the others.
+    SchemasDiffer(Vec<Vec<String>>),
     /// The disk of this member lost what it had committed.
     FellBack(String, FellBack),
     /// Data of a member was set aside.
@@ -130,6 +132,7 @@ impl Warning {
             Warning::MixedVersions { .. } => WarningCode::MixedVersions,
             Warning::Dies(..) => WarningCode::DiesAgainAndAgain,
             Warning::DdlDiffers(..) => WarningCode::DdlDiffers,
+            Warning::SchemasDiffer(_) => WarningCode::SchemasDiffer,
             Warning::FellBack(..) => WarningCode::PositionFellBack,
             Warning::KeptAside { .. } => WarningCode::DataKeptAside,
             Warning::CopyNotOnDisk(_) => WarningCode::CopyNotOnDisk,

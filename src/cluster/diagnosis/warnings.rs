@@ -10,6 +10,7 @@ use super::warning::Absence;
 use super::{MemberCode, Warning, maintained};
 use crate::cluster::arbitration::ArbitratorWord;
 use crate::cluster::observation::{ABANDONED, File, KEPT, MemberView, Observation};
+use crate::cluster::schema;
 use crate::galera::log_lines::LogKind;
 use crate::galera::moment::Moment;
 use crate::galera::position::OneHistory;
@@ -93,6 +94,7 @@ fn servers(look: &Look) -> Vec<Warning> {
     let differs = look.seen.iter().filter_map(|o| Some((o, said(o, LogKind::DdlDiffers)?)));
     let elsewhere = differs.filter(|(_, line)| look.seen.iter().any(|other| carried_out(other, line)));
     found.extend(elsewhere.map(|(o, line)| Warning::DdlDiffers(name(o), line.to_owned())));
+    found.extend(Some(schema::differing(&look.seen)).filter(|groups| !groups.is_empty()).map(Warning::SchemasDiffer));
     let fell = look.seen.iter().filter_map(|o| Some((o, o.supervisor.present()?.fell_back?)));
     found.extend(fell.map(|(o, fell)| Warning::FellBack(name(o), fell)));
     for member in look.seen.iter().filter(|o| !o.kept_aside.is_empty()) {

@@ -15,6 +15,7 @@ use super::arbitration::ArbitratorWord;
 use super::hold::{Hold, Outcome};
 use super::maintenance::{Kept, Stance};
 use super::memory::Memory;
+use super::schema::Schema;
 use super::standing::{Standing, Unknown};
 use super::start::AutoRecovery;
 use crate::galera::grastate::Grastate;
@@ -59,6 +60,9 @@ pub struct Observation {
     /// Tables whose files are missing, as `schema/table`, by what MariaDB says of them since it was started.
     #[serde(default)]
     pub missing_tables: Vec<String>,
+    /// Its tables as they were last looked at, while it is Synced.
+    #[serde(default)]
+    pub schema: Option<Schema>,
     /// What was kept aside of this member's data, and lies beside it.
     #[serde(default)]
     pub kept_aside: Vec<String>,
@@ -378,7 +382,8 @@ impl Copying {
 
     /// How many minutes more it takes at its pace so far, once there is one.
     pub fn minutes_left(&self) -> Option<u64> {
-        const PACE: u64 = 10;
+        /// Seconds. A donor by mariabackup sleeps for the first ten.
+        const PACE: u64 = 20;
         let left = self.of.filter(|of| *of > 0)?.saturating_sub(self.bytes);
         let seconds = u128::from(left) * u128::from(self.seconds) / u128::from(Some(self.bytes).filter(|it| *it > 0)?);
         (self.seconds >= PACE).then(|| u64::try_from(seconds.div_ceil(60)).unwrap_or(u64::MAX).max(1))

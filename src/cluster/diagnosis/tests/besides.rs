@@ -4,6 +4,7 @@ use super::*;
 use crate::cluster::lineage::{Incarnation, Lineage};
 use crate::cluster::memory::Remembered;
 use crate::cluster::observation::Certificate;
+use crate::cluster::schema::Schema;
 use crate::cluster::standing::{Provenance, Standing};
 use crate::cluster::start::AutoRecovery;
 use crate::galera::grastate::Grastate;
@@ -52,6 +53,8 @@ fn s12_s19_q10_q13_what_should_be_known_besides() {
     });
     let old = down(2, 3).with(|o| o.position = Standing::At { position: at(3), from: Provenance::CleanStop });
     let caches = |n| pair(n).wsrep(|w| w.local_cached_downto = Some(7));
+    let schema = |n: u32| Some(Schema { print: n.to_string(), server: String::new(), from: 1, to: 9 });
+    let own_tables = |n| Observation { schema: schema(n), ..three(n) };
     let dies = |times| three(1).with(|o| o.deaths.last_hour = times);
     let ignored = |n, at: &str| {
         let line = format!(
@@ -164,6 +167,7 @@ fn s12_s19_q10_q13_what_should_be_known_besides() {
             Some(WarningCode::SafeToBootstrapSuspicious),
             "safe, and behind",
         ),
+        (all([0, 1, 2].map(own_tables)), Some(WarningCode::SchemasDiffer), "t13: whatever the logs say"),
         (with(1, seen(dies(2))), None, "t12: twice is no habit"),
         (with(1, seen(dies(3))), Some(WarningCode::DiesAgainAndAgain), "t12: and came back each time"),
         (

@@ -115,13 +115,15 @@ fn where_a_live_server_stands() {
 #[test]
 fn a_remembered_incremental_transfer_says_nothing_of_a_later_life() {
     let mut memory = remembers(joins(Some(9)));
+    memory.runs(crate::cluster::observation::ProcessMark { pid: 7, started: 1 });
     memory.catches_up();
     let rows = [
-        (false, Doubt::JoinBroke, "only that has touched the data"),
-        (true, Doubt::JoinUncertain, "somebody started it since, and a full copy may have come"),
+        (Some(7), Doubt::JoinBroke, "only that has touched the data"),
+        (None, Doubt::JoinBroke, "the log went with its VM"),
+        (Some(8), Doubt::JoinUncertain, "somebody started it since, and a full copy may have come"),
     ];
-    every(rows, |(ran_since, doubt, why)| {
-        let found = at_rest(&disk(grastate(Uuid::NIL, -1), Some(H)), &memory, &Trace { ran_since, ..Trace::default() });
+    every(rows, |(last, doubt, why)| {
+        let found = at_rest(&disk(grastate(Uuid::NIL, -1), Some(H)), &memory, &Trace::of(last, |_| false, &memory));
         assert_eq!(found, AtRest::MustRecover(doubt), "{why}");
     });
 }

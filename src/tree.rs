@@ -48,7 +48,7 @@ impl Source {
         const TESTS: [&str; 5] = ["tests", "model", "situation.rs", "sequences.rs", "anything.rs"];
         let of_tests = |part: std::path::Component| TESTS.iter().any(|name| part.as_os_str() == *name);
         let tested = self.path.ends_with("tests.rs") || self.path.components().any(of_tests);
-        let before = self.text.split("#[cfg(test)]\nmod tests {").next();
+        let before = self.text.split("mod tests {").next();
         before.filter(|_| !tested).unwrap_or_default()
     }
 }

@@ -73,7 +73,7 @@ pub fn conclude(cluster: &Cluster, views: &[MemberView]) {
     }
     let seen: Vec<&Observation> = views.iter().filter_map(MemberView::seen).collect();
     let mode = Mode::of(seen.iter().copied());
-    let _ = (mode.over("mysql/0"), Notices::default().merged(mode.notices()), Scope::Cluster);
+    let _ = (mode.reason_for("mysql/0"), Notices::default().merged(mode.notices()), Scope::Cluster);
     for view in views {
         if let Some(own) = view.seen() {
             of_itself(cluster, &view.member, own, views, &seen);

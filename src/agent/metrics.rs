@@ -73,7 +73,7 @@ pub(super) fn page(shown: &Shown) -> String {
         "Since the member was last looked at.",
         Some(shown.observed),
     );
-    let maintained = Mode::of([shown.seen]).over(&member.name).is_some();
+    let maintained = Mode::of([shown.seen]).reason_for(&member.name).is_some();
     page.yes("mariadb_galera_maintenance", "Whether maintenance of this member or the cluster is on.", maintained);
     of_server(&mut page, shown);
     of_supervisor(&mut page, shown.seen.supervisor.present());

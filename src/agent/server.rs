@@ -243,7 +243,7 @@ impl Agent {
 
     /// Whether this member is in maintenance, as far as it knows.
     pub(super) fn maintained(&self) -> bool {
-        self.latest().is_some_and(|s| Mode::of([&s.seen]).over(&self.member.instance).is_some())
+        self.latest().is_some_and(|s| Mode::of([&s.seen]).reason_for(&self.member.instance).is_some())
     }
 
     /// Asks `galera-start`, on a thread that may block.

@@ -106,9 +106,6 @@ impl MayNotJoin {
     }
 }
 
-/// What a person runs on the member to give its data up.
-pub const GIVE_UP: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin --abandon-data";
-
 /// What is lost where a person gives a member's data up.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AtStake {

@@ -163,7 +163,7 @@ pub fn may_leave(own: &Observation, others: &[MemberView], intent: Intent) -> Re
     }
     let observed = || others.iter().filter_map(MemberView::seen).chain([own]);
     let found = primaries(observed());
-    let free = match Mode::of(observed()).over(&own.member.name) {
+    let free = match Mode::of(observed()).reason_for(&own.member.name) {
         Some(_) => Some(Free::Maintenance),
         None => matches!(found, Primaries::Split(_)).then_some(Free::SplitBrain),
     };

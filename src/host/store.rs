@@ -211,7 +211,7 @@ mod tests {
         use crate::cluster::situation::{cluster, maintained};
 
         let (temp, store) = store();
-        let over = |store: &Store| Mode::kept_by("mysql/0", &store.maintenance(5, &cluster(3))).over("mysql/0");
+        let over = |store: &Store| Mode::kept_by("mysql/0", &store.maintenance(5, &cluster(3))).reason_for("mysql/0");
         assert_eq!(over(&store), None, "a first boot: never set");
         let notices = Notices::from(vec![maintained(Scope::Cluster, 1)]);
         store.keep_maintenance(&notices).unwrap();

@@ -8,13 +8,13 @@ use anyhow::Result;
 use serde_json::json;
 
 use super::{Event, Stage, Supervising};
-use crate::cluster::join::GIVE_UP;
 use crate::cluster::life::pending::Pending;
 use crate::cluster::memory::Memory;
 use crate::cluster::observation::KEPT;
 use crate::host::datadir::DataDir;
 use crate::host::observe::free_bytes;
 use crate::log;
+use crate::words::commands::GIVE_UP;
 
 impl Supervising {
     /// Sets the data aside; measuring it may take long. This member decides anew without it.

@@ -90,7 +90,7 @@ impl Supervising {
     pub(super) fn attend(&mut self, views: &[MemberView]) {
         let mut mode = Mode::of(views.iter().filter_map(MemberView::seen));
         mode.hear(&self.me.name, &self.kept());
-        self.maintained.attend(mode.over(&self.me.name).is_some());
+        self.maintained.attend(mode.reason_for(&self.me.name).is_some());
     }
 
     /// The maintenance for which no order is obeyed now, if so.

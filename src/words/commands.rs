@@ -5,6 +5,8 @@ use crate::cluster::diagnosis::advice::Step;
 use crate::cluster::last_resort::LastResort;
 use crate::cluster::maintenance::Scope;
 
+/// What a person runs on the member to give its data up.
+pub const GIVE_UP: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin --abandon-data";
 /// A command, as a shell takes it, and where it is given.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Command {

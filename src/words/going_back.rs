@@ -2,9 +2,9 @@
 
 use std::fmt;
 
-use crate::cluster::join::GIVE_UP;
 use crate::cluster::member::Cluster;
 use crate::text::wrapped;
+use crate::words::commands::GIVE_UP;
 
 /// Why a backup is not restored.
 pub enum Refusal<'a> {

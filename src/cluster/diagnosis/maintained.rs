@@ -31,7 +31,10 @@ fn by_name(look: &Look, mode: &Mode) -> Vec<Step> {
     if look.nobody_primary() {
         return vec![Step::ChooseInMaintenance];
     }
-    let stay = look.names(|o| o.process.is_none() && may_start(o, mode).is_err());
+    // A start helps nobody whose data keeps it out.
+    let refuses = |code| matches!(code, MemberCode::AheadOfCluster | MemberCode::OtherHistory);
+    let kept_out = |o: &Observation| look.members.iter().any(|m| m.name == o.member.name && refuses(m.code));
+    let stay = look.names(|o| o.process.is_none() && !kept_out(o) && may_start(o, mode).is_err());
     if stay.is_empty() { Vec::new() } else { vec![Step::LetStart(stay)] }
 }
 

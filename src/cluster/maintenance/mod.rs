@@ -145,7 +145,7 @@ impl Mode {
     }
 
     /// Why this member is in maintenance, if it is.
-    pub fn over(&self, member: &str) -> Option<InForce> {
+    pub fn reason_for(&self, member: &str) -> Option<InForce> {
         let on = |scope: &Scope| self.notices.of(scope).filter(|n| n.is_on()).cloned().map(InForce::On);
         on(&Scope::Cluster).or_else(|| on(&Scope::Member(member.to_owned()))).or_else(|| {
             let (member, why) = self.unreadable.first()?.clone();
@@ -155,7 +155,7 @@ impl Mode {
 
     /// Why any member that is seen is in maintenance, if one is.
     fn over_any(&self) -> Option<InForce> {
-        self.seen.iter().find_map(|name| self.over(name))
+        self.seen.iter().find_map(|name| self.reason_for(name))
     }
 }
 
@@ -163,7 +163,7 @@ impl Mode {
 pub fn may(act: Act, by: By, member: &str, mode: &Mode) -> Result<(), InForce> {
     let on = match (act, by) {
         (_, By::Person) => None,
-        (Act::Start | Act::GiveUp | Act::Obey, By::Itself) => mode.over(member),
+        (Act::Start | Act::GiveUp | Act::Obey, By::Itself) => mode.reason_for(member),
         (Act::Begin, By::Itself) => mode.over_any(),
     };
     on.map_or(Ok(()), Err)

@@ -50,7 +50,7 @@ pub fn under_way(views: &[MemberView], scope: &Scope) -> Vec<Undone> {
 pub fn left_undone(views: &[MemberView], is_well: impl Fn(&str) -> bool) -> Vec<Undone> {
     let mode = Mode::of(views.iter().filter_map(MemberView::seen));
     let mut left: Vec<Undone> =
-        under_way(views, &Scope::Cluster).into_iter().filter(|u| mode.over(&u.member).is_some()).collect();
+        under_way(views, &Scope::Cluster).into_iter().filter(|u| mode.reason_for(&u.member).is_some()).collect();
     for noted in mode.notices().all().flat_map(|n| &n.undone) {
         if !is_well(&noted.member) && !left.iter().any(|u| u.member == noted.member) {
             left.push(Undone { what: Halfway::NotWellSince(&noted.what).to_string(), ..noted.clone() });

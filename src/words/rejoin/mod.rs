@@ -5,8 +5,9 @@ mod choices;
 use std::fmt;
 
 pub use self::choices::{Choices, Salvage};
-use crate::cluster::join::{AtStake, GIVE_UP, NotGivenUp};
+use crate::cluster::join::{AtStake, NotGivenUp};
 use crate::cluster::standing::Standing;
+use crate::words::commands::GIVE_UP;
 
 /// What `rejoin` found, or did.
 pub enum Told<'a> {

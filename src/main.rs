@@ -1,6 +1,6 @@
-//! All programs of this release are one executable, which does what the name says that it was started with: `galera-start`,
-//! `galera-ctl` and so on are links to it. So it is optimised and packed once and not for each, and a VM that runs
-//! several has its code in memory once.
+//! All programs of this release are one executable, which does what the name says that it was started with:
+//! `galera-start`, `galera-ctl` and so on are links to it. So it is optimised and packed once and not for each, and a
+//! VM that runs several has its code in memory once.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;

@@ -34,8 +34,8 @@ fn under(lead: &str, indent: usize, text: &str) -> String {
     out
 }
 
-/// What is not broken: words, what stands between backticks, and commands of this release with their arguments. Commands
-/// are found in the text because sentences also come from other VMs and versions, as strings.
+/// What is not broken: words, what stands between backticks, and commands of this release with their arguments.
+/// Commands are found in the text because sentences also come from other VMs and versions, as strings.
 fn pieces(text: &str) -> Vec<String> {
     /// Options that take the word after them.
     const VALUED: [&str; 4] = ["--node", "--accept-missing", "--accept-alive", "--member"];

@@ -158,3 +158,12 @@ fn the_diagram_of_the_supervisor_has_its_phases() {
     let variants = between(include_str!("cluster/observation/mod.rs"), "pub enum Phase {", "\n}");
     assert_eq!(drawn, variants.lines().map(|line| word(line.trim())).filter(is_name).collect());
 }
+
+#[test]
+// rustfmt leaves them as they are. A row of a table cannot be broken.
+fn comments_are_no_wider_than_code() {
+    let mut all = Vec::new();
+    sources(Path::new(env!("CARGO_MANIFEST_DIR")), &mut all);
+    let wide = |line: &&str| line.trim_start().starts_with("//") && !line.ends_with('|') && line.chars().count() > 120;
+    assert_eq!(all.iter().flat_map(|source| source.text.lines()).filter(wide).collect::<Vec<_>>(), [""; 0]);
+}

@@ -4,9 +4,9 @@
 //! Their errand knows no order and no history, and picks by seqno alone. What it asks for is done under
 //! one order that all members share, and a bootstrap only where our own rules prove it.
 //!
-//! Nor does it know that it holds members, and it may end half-way: the hold lasts as long as it gives signs of life, and
-//! seconds more. It calls one member after the other, so the one that it waits for renews the holds of all. Whatever is
-//! refused releases all, and what was begun goes on to its end though the client goes away.
+//! Nor does it know that it holds members, and it may end half-way: the hold lasts as long as it gives signs of life,
+//! and seconds more. It calls one member after the other, so the one that it waits for renews the holds of all.
+//! Whatever is refused releases all, and what was begun goes on to its end though the client goes away.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -134,8 +134,8 @@ async fn answered(agent: &Arc<Agent>, work: impl Future<Output = Result<String, 
 /// A sign of life of a client that has stopped this member.
 async fn lives(agent: &Agent, seen: Option<&Snapshot>) {
     if seen.is_some_and(|s| holds(&s.seen)) {
-        // It may have ended or been released since that look: then nothing holds this member anew, and the client is told
-        // so by its next request.
+        // It may have ended or been released since that look: then nothing holds this member anew, and the client is
+        // told so by its next request.
         let _ = agent.ask(Request::Renew(hold())).await;
     }
 }
@@ -205,8 +205,8 @@ async fn bootstrap(agent: &Agent, success: &str) -> Result<String, String> {
     join(agent, success).await
 }
 
-/// Has the member begin that the proof names, which stands where this one does. Among equals their errand picks at random,
-/// and two of them may pick two: the one that is named begins, once, and this member joins it.
+/// Has the member begin that the proof names, which stands where this one does. Among equals their errand picks at
+/// random, and two of them may pick two: the one that is named begins, once, and this member joins it.
 fn begin_where_proven(config: &MemberConfig) -> Result<String, String> {
     let members: Vec<&Member> = config.cluster.members.iter().collect();
     let client = Client::of(config);
@@ -224,8 +224,8 @@ fn begin_where_proven(config: &MemberConfig) -> Result<String, String> {
     Ok(proof.member().to_owned())
 }
 
-/// Who is to join is free again: where no member is primary any more, it would wait for one under its hold as long as the
-/// client waits, and whoever could bring the cluster back would wait for that.
+/// Who is to join is free again: where no member is primary any more, it would wait for one under its hold as long as
+/// the client waits, and whoever could bring the cluster back would wait for that.
 async fn join_freely(agent: &Agent, success: &str) -> Result<String, String> {
     let snapshot = agent.fresh().await.ok_or("the observation takes too long")?;
     if holds(&snapshot.seen) {

@@ -101,8 +101,8 @@ pub fn serve(config: &AgentConfig, member: MemberConfig) -> Result<()> {
         .context("make a runtime")?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(listener).context("prepare the listener")?;
-        // Who asks now waits for the first look. Told that nothing is known, proxies would cut the clients of a member whose agent was
-        // started anew.
+        // Who asks now waits for the first look. Told that nothing is known, proxies would cut the clients of a member
+        // whose agent was started anew.
         agent.fresh().await;
         accept(listener, acceptor, routes(agent)).await
     })

@@ -90,8 +90,8 @@ impl Arbitrating {
                 // One that is not let in must not shake the group again and again.
                 self.be_patient();
                 match why {
-                    // Nobody is there to be told, and members may restore their view at any moment: they would believe it. Without
-                    // quorum it hears no SIGTERM for 10 s.
+                    // Nobody is there to be told, and members may restore their view at any moment: they would believe
+                    // it. Without quorum it hears no SIGTERM for 10 s.
                     Gone::NobodyLives => self.end(&why.to_string())?,
                     _ => self.leave(&why.to_string())?,
                 }

@@ -1,7 +1,8 @@
 //! Goes back to a backup: this member's data is set aside, and what the backup has takes its place.
 //!
-//! That is a new incarnation, which begins where the backup ends. So no rule takes this member for one that is only behind, and brings
-//! back what a person gave up; and no other member that has more joins it, or is joined, without a person's word.
+//! That is a new incarnation, which begins where the backup ends. So no rule takes this member for one that is only
+//! behind, and brings back what a person gave up; and no other member that has more joins it, or is joined, without a
+//! person's word.
 
 use std::fs;
 

@@ -1,4 +1,5 @@
-//! Work on a stream that is given up once nothing moves: a network file system may hang, a disk, or a lock of the server.
+//! Work on a stream that is given up once nothing moves: a network file system may hang, a disk, or a lock of the
+//! server.
 
 use std::io::{self, Read, Write};
 use std::path::Path;

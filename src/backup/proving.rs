@@ -1,4 +1,5 @@
-//! Proves a backup: restores it beside the member's data, starts a server on it that nobody can reach, and checks every table.
+//! Proves a backup: restores it beside the member's data, starts a server on it that nobody can reach, and checks every
+//! table.
 
 use std::fs;
 use std::path::{Path, PathBuf};

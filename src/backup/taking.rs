@@ -95,7 +95,8 @@ fn copy(config: &BackupConfig, member: &MemberConfig, unfinished: &Unfinished) -
         || moved.load(Ordering::Relaxed),
         move || compress(stream, file, counts, || observe::free_bytes(&path).is_none_or(|free| free > reserve)),
     );
-    // Where this gives up, the program is killed: while that holds the server's lock for backups, the server applies nothing.
+    // Where this gives up, the program is killed: while that holds the server's lock for backups, the server applies
+    // nothing.
     let (data_bytes, stored_bytes, sha256) = copied?;
     let status = child.0.wait().context("wait for mariadb-backup")?;
     let output = std::fs::read(&said).with_context(|| format!("read {}", said.display()))?;

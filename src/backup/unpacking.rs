@@ -31,7 +31,8 @@ pub(super) fn room_for(backup: &Backup, folder: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Unpacks a backup into a new folder, and makes it a data directory. `stall`: given up where nothing moves for so long.
+/// Unpacks a backup into a new folder, and makes it a data directory. `stall`: given up where nothing moves for so
+/// long.
 pub(super) fn unpack(
     config: &BackupConfig,
     shelf: &Shelf,

@@ -12,14 +12,15 @@ pub fn back_off(deaths_in_a_row: u32) -> Duration {
     }
 }
 
-/// Before a position that could not be found so often in a row is looked for once more. Most of what prevents it is over
-/// within seconds (a full disk, a kill), and meanwhile a page may tell how to go on without this member.
+/// Before a position that could not be found so often in a row is looked for once more. Most of what prevents it is
+/// over within seconds (a full disk, a kill), and meanwhile a page may tell how to go on without this member.
 pub fn position_again(unfound: u32) -> Duration {
     Duration::from_secs(2 << unfound.min(4)).min(Duration::from_secs(30))
 }
 
-/// Before a recovery of the cluster that did not come about is tried again, where it has ended in the same way so often since: each
-/// attempt holds all members. Where a hook of the operator prevented it, whoever wrote that wants to look first.
+/// Before a recovery of the cluster that did not come about is tried again, where it has ended in the same way so often
+/// since: each attempt holds all members. Where a hook of the operator prevented it, whoever wrote that wants to look
+/// first.
 pub fn recovery_again(alike: u32, vetoed: bool) -> Duration {
     let longest = Duration::from_secs(60);
     if vetoed { longest } else { Duration::from_secs(5 << alike.min(4)).min(longest) }

@@ -1,6 +1,6 @@
-//! Situations that nobody thought of: clusters of members drawn at random, most of them impossible. What is decided of them
-//! is not compared with anything; it must hold together. Whoever hears in another order decides the same, two members never
-//! decide for different ones, nobody begins beside a primary component, and every page can be read.
+//! Situations that nobody thought of: clusters of members drawn at random, most of them impossible. What is decided of
+//! them is not compared with anything; it must hold together. Whoever hears in another order decides the same, two
+//! members never decide for different ones, nobody begins beside a primary component, and every page can be read.
 
 use proptest::collection::vec;
 use proptest::prelude::*;

@@ -68,7 +68,8 @@ pub enum Gone {
     },
     /// It has been outside of the primary component of these for so many seconds.
     Outside(Vec<String>, u64),
-    /// It has no quorum, and no member lives: those that restore their view wait for exactly its members, and it is none of them.
+    /// It has no quorum, and no member lives: those that restore their view wait for exactly its members, and it is
+    /// none of them.
     NobodyLives,
 }
 
@@ -126,7 +127,8 @@ fn inside(cluster: &Cluster, views: &[MemberView], found: &Primaries, garbd: &Ru
     if component.is_some_and(|c| c.primary) {
         return Arbitration::Leave(Gone::Alone);
     }
-    // One that ran before, and whose log was rotated since: where the members count all arbitrators, it is one of those.
+    // One that ran before, and whose log was rotated since: where the members count all arbitrators, it is one of
+    // those.
     if let (None, Primaries::One(primary)) = (component, found)
         && primary.arbitrators as usize >= cluster.arbitrators.len().max(1)
         && group(cluster, views, primary) == garbd.group

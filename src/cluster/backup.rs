@@ -17,8 +17,9 @@ pub enum NobodyTakes {
     NobodyWhole(Vec<String>),
 }
 
-/// The last member of the configuration that serves, and whose disks take writes. Proxies send clients to the first that is fit, so this
-/// one is missed least. While it takes the backup it is a donor, then it catches up, and is still the one for whoever asks later.
+/// The last member of the configuration that serves, and whose disks take writes. Proxies send clients to the first
+/// that is fit, so this one is missed least. While it takes the backup it is a donor, then it catches up, and is still
+/// the one for whoever asks later.
 pub fn taker<'a>(cluster: &'a Cluster, views: &[MemberView]) -> Result<&'a Member, NobodyTakes> {
     let primary = match primaries(views.iter().filter_map(MemberView::seen)) {
         Primaries::One(primary) => primary,

@@ -1,5 +1,5 @@
-//! Is this member fit for clients? One word for each condition, the same for every health route; the sentence is made in
-//! `words`.
+//! Is this member fit for clients? One word for each condition, the same for every health route; the sentence is made
+//! in `words`.
 
 use super::observation::{Observation, Phase, Sql, SupervisorSight, WriteStall};
 use crate::galera::wsrep::{ClusterStatus, LocalState, Wsrep};
@@ -115,15 +115,15 @@ impl Health {
     /// Where the agent has no recent observation of its member.
     pub const BLIND: Health = Health { fit: false, condition: Condition::Blind };
 
-    /// The same after what it was before. A donor that served clients catches up when it is done, for a second mostly, and they stay:
-    /// after a backup, say. A joiner has served nobody yet.
+    /// The same after what it was before. A donor that served clients catches up when it is done, for a second mostly,
+    /// and they stay: after a backup, say. A joiner has served nobody yet.
     pub fn after(self, before: Option<&Health>, fitness: Fitness) -> Health {
         let served = fitness.when_donor && before.is_some_and(|before| before.fit);
         Health { fit: self.fit || served && self.condition == Condition::CatchingUp, ..self }
     }
 
-    /// The same where clients have another member to go to, or none. Where a disk is full or writes hang on all, each goes on with
-    /// what it can do: all that clients read would be gone otherwise.
+    /// The same where clients have another member to go to, or none. Where a disk is full or writes hang on all, each
+    /// goes on with what it can do: all that clients read would be gone otherwise.
     pub fn beside(self, another_serves: bool) -> Health {
         let hindered = matches!(self.condition, Condition::WritesStalled(_) | Condition::DiskFault(_));
         Health { fit: self.fit || hindered && !another_serves, ..self }
@@ -146,8 +146,8 @@ pub fn health(of: &Observation, fitness: Fitness) -> Health {
     Health { fit: matches!(condition, Condition::Serves { .. }), condition }
 }
 
-/// Whether the clients of a member that is hindered are better off at this one: it serves, and nothing of that kind has even begun
-/// there. Where it begins on all at about the same time, clients would be sent around otherwise.
+/// Whether the clients of a member that is hindered are better off at this one: it serves, and nothing of that kind has
+/// even begun there. Where it begins on all at about the same time, clients would be sent around otherwise.
 pub fn unhindered(of: &Observation, fitness: Fitness) -> bool {
     !hindrance_begins(of) && health(of, fitness).fit
 }

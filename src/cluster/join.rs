@@ -22,14 +22,14 @@ pub enum MayJoin {
         /// Where it stands.
         position: Position,
     },
-    /// Its own state cannot be gone on from. As far as two witnesses tell, all that it can have is part of the cluster's
-    /// history; that is no knowledge, so its data is set aside before Galera gives it a full copy.
+    /// Its own state cannot be gone on from. As far as two witnesses tell, all that it can have is part of the
+    /// cluster's history; that is no knowledge, so its data is set aside before Galera gives it a full copy.
     Replaced {
         /// How far its data can go.
         at_most: Position,
     },
-    /// It has data, and remembers no incarnation of the cluster: what it did before it was looked after is not known, so
-    /// its data is set aside before Galera gives it a full copy.
+    /// It has data, and remembers no incarnation of the cluster: what it did before it was looked after is not known,
+    /// so its data is set aside before Galera gives it a full copy.
     Unremembered {
         /// Where it stands.
         position: Position,
@@ -39,8 +39,8 @@ pub enum MayJoin {
 }
 
 impl MayJoin {
-    /// Whether it is known that the running cluster has all that is in the member's data directory. Where it is not, the
-    /// data is kept aside, whatever the rules concluded.
+    /// Whether it is known that the running cluster has all that is in the member's data directory. Where it is not,
+    /// the data is kept aside, whatever the rules concluded.
     pub fn covered(&self) -> bool {
         match self {
             MayJoin::NoData | MayJoin::Behind { .. } | MayJoin::ResumeTransfer => true,

@@ -35,8 +35,8 @@ impl LastResort {
     }
 }
 
-/// BOSH starts one instance after the other, and monit starts anew what died: what does not run is about to be started, and
-/// nobody is told what to give up before all that run have waited for so many seconds.
+/// BOSH starts one instance after the other, and monit starts anew what died: what does not run is about to be started,
+/// and nobody is told what to give up before all that run have waited for so many seconds.
 const STARTED_WITHIN: u64 = 60;
 
 fn too_soon(views: &[MemberView], no: &NoProof) -> bool {

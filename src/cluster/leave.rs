@@ -193,8 +193,8 @@ pub fn may_leave(own: &Observation, others: &[MemberView], intent: Intent) -> Re
     Ok(if others.serving.is_empty() { Free::LastOfAll } else { Free::Others(others.serving) })
 }
 
-/// Whether whoever stays behind has nothing of what this member has, given that Galera says so: no other member is seen with
-/// its state, and one is, or may be, still to receive it.
+/// Whether whoever stays behind has nothing of what this member has, given that Galera says so: no other member is seen
+/// with its state, and one is, or may be, still to receive it.
 pub fn leaves_only_joiners(others: &[MemberView]) -> bool {
     let may_join = |view: &MemberView| match view.seen() {
         None => true,

@@ -55,8 +55,8 @@ fn own_component(me: &str, seen: &[&Observation]) -> Option<Primary> {
     }
 }
 
-/// The member `me`, and those that are in the very view that it is in. For some seconds members that were cut off go on to
-/// report the view before, which has this one among them: what they remember is of another component by then.
+/// The member `me`, and those that are in the very view that it is in. For some seconds members that were cut off go on
+/// to report the view before, which has this one among them: what they remember is of another component by then.
 fn in_its_view<'a>(me: &str, seen: &[&'a Observation]) -> Option<(&'a Observation, Vec<&'a Observation>)> {
     let own = seen.iter().find(|o| o.member.name == me).copied()?;
     own.wsrep.as_ref().filter(|w| w.is_primary())?;
@@ -112,8 +112,8 @@ fn how(own: &Observation) -> Handiwork {
     }
 }
 
-/// Who is in this member's component, as far as they are seen, or was a moment ago: whoever was with it once must not pass
-/// for one that never was.
+/// Who is in this member's component, as far as they are seen, or was a moment ago: whoever was with it once must not
+/// pass for one that never was.
 pub fn company(me: &str, seen: &[&Observation]) -> Vec<Companion> {
     let listed = own_component(me, seen).map(|p| p.members).unwrap_or_default();
     let shares = in_its_view(me, seen).map(|(_, others)| others).unwrap_or_default();

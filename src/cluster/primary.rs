@@ -42,8 +42,8 @@ pub struct Primary {
 }
 
 impl Primary {
-    /// The component that is to come of a beginning that was announced, as it will be in its first moment. None where it begins a
-    /// new history, which nobody's data is of.
+    /// The component that is to come of a beginning that was announced, as it will be in its first moment. None where
+    /// it begins a new history, which nobody's data is of.
     pub fn to_be(beginning: &Announced) -> Option<Primary> {
         let newest = beginning.lineage.newest().filter(|i| !i.history.is_nil())?;
         Some(Primary {
@@ -81,8 +81,8 @@ impl Primary {
     }
 }
 
-/// Whether this member may be one of those that Galera counts. One that looks for its position is not, nor one that has just been started: it
-/// comes in once Galera has counted anew.
+/// Whether this member may be one of those that Galera counts. One that looks for its position is not, nor one that has
+/// just been started: it comes in once Galera has counted anew.
 fn may_be_in_it(of: &Observation) -> bool {
     /// `evs.suspect_timeout`, and the second in which the new view is agreed on.
     const COUNTED_ANEW: u64 = 6;
@@ -153,8 +153,8 @@ fn components<'a>(observations: impl IntoIterator<Item = &'a Observation>) -> Ve
     components.into_iter().map(|(_, members)| members).collect()
 }
 
-/// How many members with data, and how many arbitrators, Galera counts in the component of these. Whoever lists all of its view
-/// tells the one from the other.
+/// How many members with data, and how many arbitrators, Galera counts in the component of these. Whoever lists all of
+/// its view tells the one from the other.
 pub fn members_and_arbitrators<'a>(of: impl Iterator<Item = &'a Wsrep> + Clone) -> (u32, u32) {
     let any_lists_all = of.clone().any(Wsrep::lists_all);
     let sized = of.filter(|w| w.lists_all() || !any_lists_all);

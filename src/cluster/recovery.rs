@@ -39,7 +39,8 @@ pub enum Recovery {
 pub enum UnderWay {
     /// A primary component is about to lose its quorum.
     AboutToFall(AboutToFall),
-    /// These report one primary component, and remember different incarnations: it is two by now, of which one has not noticed.
+    /// These report one primary component, and remember different incarnations: it is two by now, of which one has not
+    /// noticed.
     Branches(Vec<String>),
     /// These restore their saved view together.
     Restore(Vec<String>),
@@ -96,8 +97,8 @@ pub fn recovery(cluster: &Cluster, views: &[MemberView]) -> Recovery {
     }
 }
 
-/// Whether the members of a saved view have been together without quorum for so long that Galera will not restore it: an
-/// arbitrator was in that view too, say, and is another one by now.
+/// Whether the members of a saved view have been together without quorum for so long that Galera will not restore it:
+/// an arbitrator was in that view too, say, and is another one by now.
 fn in_vain(views: &[MemberView], members: &[String]) -> bool {
     let of = |name: &String| views.iter().find(|v| v.member.name == *name).and_then(MemberView::seen);
     members.iter().all(|name| {

@@ -19,7 +19,8 @@ pub enum Restore {
     Together {
         /// Their names.
         members: Vec<String>,
-        /// Whether Galera is given new names for them: nobody who lives, and may be yet to be heard, is in a view with those.
+        /// Whether Galera is given new names for them: nobody who lives, and may be yet to be heard, is in a view with
+        /// those.
         renamed: bool,
     },
     /// Not now.
@@ -74,7 +75,8 @@ pub enum NotRestored {
     Ahead(String, Standing),
     /// This member had more than any member of the view has.
     HadMore(String, Position),
-    /// Not all members are seen with their data, and no member of the view is known to have applied all that came before it.
+    /// Not all members are seen with their data, and no member of the view is known to have applied all that came
+    /// before it.
     NotAllSeen,
     /// Its members have different histories.
     DifferentHistories,
@@ -95,8 +97,8 @@ pub fn may_restore(own: &Observation, others: &[MemberView]) -> Restore {
     if 2 * witnesses <= expected {
         return Restore::NotYet(NotRestored::FewWitnesses(witnesses, expected));
     }
-    // An order that holds members may be about to begin from one of them: a member that was left out of it for missing, and
-    // comes back at this moment, must not go on by itself beside.
+    // An order that holds members may be about to begin from one of them: a member that was left out of it for missing,
+    // and comes back at this moment, must not go on by itself beside.
     if let Some((name, hold)) = seen.iter().find_map(|o| Some((&o.member.name, o.supervisor.present()?.hold.as_ref()?)))
     {
         return Restore::NotYet(NotRestored::Held(name.clone(), hold.owner.clone()));
@@ -160,9 +162,9 @@ pub fn may_restore(own: &Observation, others: &[MemberView]) -> Restore {
     if OneHistory::of(positions).is_err() {
         return Restore::NotYet(NotRestored::DifferentHistories);
     }
-    // A member may live that is heard only later. Under the old names Galera lets it in, and goes on from what that one has. Galera
-    // also takes the word of an arbitrator for where the group stood. So they get new names.
-    // They keep the old ones where one is seen that lives and is not behind. It is in the group under its old name, and Galera
+    // A member may live that is heard only later. Under the old names Galera lets it in, and goes on from what that one
+    // has. Galera also takes the word of an arbitrator for where the group stood. So they get new names. They keep the
+    // old ones where one is seen that lives and is not behind. It is in the group under its old name, and Galera
     // believes whoever has the newest view (seen with four, of which one had been cut off).
     let arbitrators = seen.iter().any(|o| !o.arbitrators.is_empty());
     let others_may_come = partners.len() < expected || !vanished.is_empty() || arbitrators;
@@ -172,7 +174,8 @@ pub fn may_restore(own: &Observation, others: &[MemberView]) -> Restore {
     }
 }
 
-/// Why the member `own`, which waits in Galera for the members of its saved view, waits in vain: Galera itself would wait for ever.
+/// Why the member `own`, which waits in Galera for the members of its saved view, waits in vain: Galera itself would
+/// wait for ever.
 pub fn restores_in_vain(own: &Observation, others: &[MemberView]) -> Option<NotRestored> {
     let view = own.disk.saved_view.present()?;
     let seen = || others.iter().filter_map(MemberView::seen);
@@ -226,8 +229,9 @@ fn unfit(partner: &Observation, mode: &Mode) -> Option<NotRestored> {
     }
 }
 
-/// One that lives, and was primary before: Galera lets it in with those that restore their view, and goes on from what *it* has
-/// ("re-merge"). Whoever has more aborts then ("Reversing history"), and what was acknowledged there is lost to the cluster.
+/// One that lives, and was primary before: Galera lets it in with those that restore their view, and goes on from what
+/// *it* has ("re-merge"). Whoever has more aborts then ("Reversing history"), and what was acknowledged there is lost
+/// to the cluster.
 fn lives_behind<'a>(partners: &[&Observation], seen: &[&'a Observation]) -> Option<&'a Observation> {
     let furthest = partners.iter().filter_map(|o| o.position.position()).map(|p| p.seqno()).max();
     seen.iter().find(|o| o.lives() && o.position.position().map(|p| p.seqno()) < furthest).copied()
@@ -244,8 +248,8 @@ fn behind_others(
 ) -> Option<NotRestored> {
     let positions = || partners.iter().filter_map(|o| o.position.position());
     let furthest = positions().max_by_key(|p| p.seqno())?;
-    // Not those that went on separately from an earlier incarnation: a person left them out, or they were refused, and keep
-    // what they have. Of a beginning that nobody chose over them, they are ahead.
+    // Not those that went on separately from an earlier incarnation: a person left them out, or they were refused, and
+    // keep what they have. Of a beginning that nobody chose over them, they are ahead.
     let left_out = |o: &Observation| {
         let since = lineage.incarnations().iter().rev().take_while(|i| Some(i.id) != o.memory.incarnation);
         o.memory.superseded || since.into_iter().any(|i| i.leaves_out(&o.member.name))

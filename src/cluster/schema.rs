@@ -1,5 +1,5 @@
-//! Have the members the same tables? Galera ignores a DDL that fails on one member (`wsrep_ignore_apply_errors`), and only that
-//! one's log tells of it, for a while.
+//! Have the members the same tables? Galera ignores a DDL that fails on one member (`wsrep_ignore_apply_errors`), and
+//! only that one's log tells of it, for a while.
 
 use serde::{Deserialize, Serialize};
 

@@ -172,7 +172,8 @@ fn a_view_that_could_not_be_restored_was_not_left() {
 }
 
 #[test]
-// T2: who joins while the last member leaves in order is alone in the primary component, without its state. Nobody began that.
+// T2: who joins while the last member leaves in order is alone in the primary component, without its state. Nobody
+// began that.
 fn t2_a_joiner_that_is_left_alone_began_nothing() {
     let log = "[Note] Starting MariaDB 10.11.19 source revision x as process 17\n\
                [Note] WSREP: view(view_id(PRIM,4a357e8f-9928,10) memb {\n";
@@ -474,7 +475,8 @@ fn an_order_that_nobody_carries_out_any_more_is_no_open_beginning() {
 }
 
 #[test]
-// Somebody promoted a member by hand; it was seen, and not recorded before it was stopped in order, which removes the view.
+// Somebody promoted a member by hand; it was seen, and not recorded before it was stopped in order, which removes the
+// view.
 fn a_promotion_by_hand_is_not_forgotten_with_its_view() {
     let stopped = |last: File<crate::galera::gvwstate::SavedView>| {
         down(0, 43).stopped().with(|o| {

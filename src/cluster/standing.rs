@@ -187,8 +187,8 @@ pub struct Found {
     pub print: Option<DataPrint>,
 }
 
-/// Whether nothing came of a start with a view that was offered, which is still there. Should the power have gone before the folder
-/// was synced, the data tells.
+/// Whether nothing came of a start with a view that was offered, which is still there. Should the power have gone
+/// before the folder was synced, the data tells.
 pub fn unentered(offered: bool, standing: &Standing, memory: &Memory) -> bool {
     let stands = standing.at_most().map(Position::seqno);
     offered && memory.beginning.as_ref().is_none_or(|beginning| stands == Some(beginning.began_at))
@@ -215,8 +215,8 @@ pub enum Doubt {
     JoinUncertain,
     /// A full copy was not known to be on disk when the VM went down: its files may be torn.
     NotOnDisk,
-    /// It is not what the member had when it was last Synced: a copy of its own, of another day, or of another cluster. To which
-    /// incarnation it belongs nothing tells; what is remembered is of other data.
+    /// It is not what the member had when it was last Synced: a copy of its own, of another day, or of another cluster.
+    /// To which incarnation it belongs nothing tells; what is remembered is of other data.
     PutThere,
     /// The others voted the member out.
     VotedOut,
@@ -233,12 +233,13 @@ pub struct Trace {
     pub process: Option<i32>,
     /// It says that the server was told to begin a component, and nobody has written down that of its process.
     pub began: bool,
-    /// It is the life of a join that was started from here, and nothing says that it began a component. Members that leave in
-    /// order leave a joiner alone in the primary component, also one that has not received its state yet.
+    /// It is the life of a join that was started from here, and nothing says that it began a component. Members that
+    /// leave in order leave a joiner alone in the primary component, also one that has not received its state yet.
     pub joined_from_here: bool,
     /// It says that the state came as an incremental transfer, which the server applies like any other commit.
     pub incremental: bool,
-    /// Its last life is another one than was started from here: somebody else may have started that, and nobody watched it.
+    /// Its last life is another one than was started from here: somebody else may have started that, and nobody watched
+    /// it.
     pub ran_since: bool,
     /// It says that the storage engine was shut down in order.
     pub ended: bool,
@@ -263,8 +264,8 @@ impl Trace {
 
     /// The same of the life of this process, which says these kinds of lines.
     pub fn of(process: Option<i32>, says: impl Fn(LogKind) -> bool, memory: &Memory) -> Trace {
-        // Of the join that was under way only the process tells that was started for it: the lines of that one may be lost with
-        // the power, and the last life that is there is then an earlier one.
+        // Of the join that was under way only the process tells that was started for it: the lines of that one may be
+        // lost with the power, and the last life that is there is then an earlier one.
         let of_this_join = process.is_some_and(|process| memory.started.is_some_and(|mark| mark.pid == process));
         Trace {
             process,
@@ -281,7 +282,8 @@ impl Trace {
 }
 
 /// Whether somebody began a component with this member by hand, which nobody has written down: what it has since then
-/// is of no incarnation that is known. Galera's log says so, or a saved view of this member alone that came from nowhere.
+/// is of no incarnation that is known. Galera's log says so, or a saved view of this member alone that came from
+/// nowhere.
 pub fn begun_unseen(disk: &Disk, memory: &Memory, trace: &Trace) -> bool {
     let alone = |view: &SavedView| {
         let single = view.members.len() == 1 && (view.bootstrap || !trace.joined_from_here);
@@ -319,8 +321,8 @@ pub fn at_rest(disk: &Disk, memory: &Memory, trace: &Trace) -> AtRest {
     if let Some(joining) = memory.joining.as_ref().filter(|_| zeroed && !trace.joined && disk.has_data()) {
         return join_broke(joining, trace, torn);
     }
-    // The server syncs its own files only, also at a stop in order. A copy may have come and gone without being seen: Galera
-    // writes its file when that is done, long before the member is Joined.
+    // The server syncs its own files only, also at a stop in order. A copy may have come and gone without being seen:
+    // Galera writes its file when that is done, long before the member is Joined.
     let unseen = |joining: &Joining| joining.boot.is_some_and(another) && !joining.untouched(trace);
     if torn || disk.has_data() && memory.joining.as_ref().is_some_and(unseen) {
         return AtRest::MustRecover(Doubt::NotOnDisk);
@@ -330,9 +332,9 @@ pub fn at_rest(disk: &Disk, memory: &Memory, trace: &Trace) -> AtRest {
     if trace.put_there && disk.has_data() && (clean.is_none() || clean != memory.ended_at) {
         return AtRest::MustRecover(Doubt::PutThere);
     }
-    // Galera writes its file before the storage engine is shut down. A server that is killed in between claims what its disk
-    // may not have (`innodb_flush_log_at_trx_commit` of 0 or 2); nobody is believed who is not known to have ended. The log's
-    // last life may be an earlier one, where the lines of this one were lost with the power.
+    // Galera writes its file before the storage engine is shut down. A server that is killed in between claims what its
+    // disk may not have (`innodb_flush_log_at_trx_commit` of 0 or 2); nobody is believed who is not known to have
+    // ended. The log's last life may be an earlier one, where the lines of this one were lost with the power.
     let ended = |at: &Position| trace.ended || memory.ended_at == Some(*at);
     if let Some(position) = clean.filter(ended) {
         return AtRest::Stands(match disk.cache_history.filter(|h| *h != position.history()) {
@@ -402,7 +404,8 @@ pub fn after_recovery(disk: &Disk, recovered: &Recovered, memory: &Memory, doubt
     }
 }
 
-/// Where a stopped member stands, and what is known of its data besides. `recover` asks the storage engine, where that must be.
+/// Where a stopped member stands, and what is known of its data besides. `recover` asks the storage engine, where that
+/// must be.
 pub fn stands_at_rest(
     disk: &Disk,
     memory: &Memory,
@@ -615,7 +618,8 @@ mod tests {
     }
 
     #[test]
-    // A1: a join that broke off is no reason to take the data for lost. T4: what zeroed grastate.dat is asked of the log.
+    // A1: a join that broke off is no reason to take the data for lost. T4: what zeroed grastate.dat is asked of the
+    // log.
     fn a1_t4_what_zeroed_grastate_before_the_member_died() {
         let trace = |voted_out, joined, incremental, print, half_copied| Trace {
             voted_out,

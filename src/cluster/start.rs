@@ -56,8 +56,8 @@ impl Start {
         matches!(self, Start::Wait(_) | Start::NotYet(_) | Start::Refuse(_))
     }
 
-    /// Whether a member that is held may do it. Under an order it does only what that let it do, its join; a bootstrap by
-    /// order comes another way.
+    /// Whether a member that is held may do it. Under an order it does only what that let it do, its join; a bootstrap
+    /// by order comes another way.
     pub fn is_let(&self, held: bool) -> bool {
         !held || self.stands() || matches!(self, Start::Join { .. } | Start::Enter(_))
     }
@@ -244,9 +244,9 @@ fn enters(own: &Observation) -> Option<&Announced> {
     may_enter(own, beginning).then_some(beginning)
 }
 
-/// Whether this member may take part in what begins from the first moment: it has data, and could join that. It may be behind: Galera
-/// takes the position of whoever is furthest, and where that one is lost before it gave its state, the others have no primary
-/// component ("Failed to establish quorum", `gcs/src/gcs_state_msg.cpp`).
+/// Whether this member may take part in what begins from the first moment: it has data, and could join that. It may be
+/// behind: Galera takes the position of whoever is furthest, and where that one is lost before it gave its state, the
+/// others have no primary component ("Failed to establish quorum", `gcs/src/gcs_state_msg.cpp`).
 pub fn may_enter(own: &Observation, beginning: &Announced) -> bool {
     let Some(primary) = Primary::to_be(beginning) else { return false };
     matches!(may_join(&own.position, &own.memory, &primary), Ok(MayJoin::Behind { .. }))
@@ -257,8 +257,8 @@ pub fn may_enter(own: &Observation, beginning: &Announced) -> bool {
 pub enum ByItself {
     /// Bring the cluster back: this is the member, and this the proof.
     Begin(Proof),
-    /// End this life of `mariadbd`, which lives without quorum, and decide anew: others went on, in a group in which Galera does
-    /// not let it in.
+    /// End this life of `mariadbd`, which lives without quorum, and decide anew: others went on, in a group in which
+    /// Galera does not let it in.
     End(WentOn),
     /// Wait.
     Wait(Wait),

@@ -89,7 +89,8 @@ pub fn started(own: &Observation, others: &[MemberView], idle: Duration, stall: 
         return Started::Wait(NotUp::Unsettled(supervisor.unsettled.clone().unwrap_or_default()));
     }
     let waits = matches!(supervisor.phase, Phase::Waiting | Phase::Starting) && own.wsrep.is_none();
-    // Beside a cluster that serves, or may serve, one that does not is no cold start: the next stop would be one too many.
+    // Beside a cluster that serves, or may serve, one that does not is no cold start: the next stop would be one too
+    // many.
     let nobody = matches!(primaries(others.iter().filter_map(MemberView::seen)), Primaries::None)
         && others.iter().all(|v| v.why_alive().is_none());
     let away: Vec<&MemberView> = others.iter().filter(|v| not_started(v)).collect();

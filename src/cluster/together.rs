@@ -1,14 +1,14 @@
 //! Members that begin together, in one view.
 //!
-//! Galera restores a saved view as soon as exactly its members have found each other, without anybody who begins alone. Whoever is
-//! furthest gives its state to those that are behind, and nobody else has a transfer. So all members with data are given such a view,
-//! in which none of them has ever been. Where one begins and the others join it, each has a transfer of its own, which takes more than
-//! twice as long (docs/measured.md).
+//! Galera restores a saved view as soon as exactly its members have found each other, without anybody who begins alone.
+//! Whoever is furthest gives its state to those that are behind, and nobody else has a transfer. So all members with
+//! data are given such a view, in which none of them has ever been. Where one begins and the others join it, each has a
+//! transfer of its own, which takes more than twice as long (docs/measured.md).
 //!
-//! Nothing is decided by that. From where the cluster goes on is proven before, and who takes part had to be allowed to join that.
-//! Should one of them not come, no component forms at all, and they are stopped again. Should the furthest be lost before it gave its
-//! state, the others go on from nothing: Galera finds no node with complete state, and they begin anew
-//! (`spec/cluster/by_itself_spec.rb`).
+//! Nothing is decided by that. From where the cluster goes on is proven before, and who takes part had to be allowed to
+//! join that. Should one of them not come, no component forms at all, and they are stopped again. Should the furthest
+//! be lost before it gave its state, the others go on from nothing: Galera finds no node with complete state, and they
+//! begin anew (`spec/cluster/by_itself_spec.rb`).
 //!
 //! Where a member that lives is promoted, the others wait inside its component, and need no such view.
 
@@ -53,8 +53,8 @@ impl Together {
     }
 }
 
-/// Whether each arbitrator says that its garbd does not run: one that waits would be one too many in the view. It ends its garbd
-/// some seconds after the last member is gone, and starts none before there is a primary component.
+/// Whether each arbitrator says that its garbd does not run: one that waits would be one too many in the view. It ends
+/// its garbd some seconds after the last member is gone, and starts none before there is a primary component.
 pub fn no_garbd_runs(cluster: &Cluster, views: &[MemberView]) -> bool {
     let words = || views.iter().filter_map(MemberView::seen).flat_map(|o| &o.arbitrators);
     let answers = || words().filter_map(|word| word.seen.as_ref());

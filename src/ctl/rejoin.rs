@@ -30,8 +30,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(300);
 /// The decision of a person, or none.
 #[derive(Debug, Clone, Args)]
 pub struct Rejoin {
-    /// The decision: this member's data is moved aside, and whatever only it has is not in the cluster. With a position, only where
-    /// that is what it has
+    /// The decision: this member's data is moved aside, and whatever only it has is not in the cluster. With a
+    /// position, only where that is what it has
     #[arg(long, value_name = "POSITION", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     abandon_data: Option<String>,
     /// Delete the data instead of keeping it aside, where there is no room for both
@@ -135,9 +135,9 @@ impl Rejoin {
 /// Where nothing is known of the data that a person may give up.
 const UNKNOWN: &str = "unknown";
 
-/// The name of the data that a person may give up: where it stands. Where that is not known, the last primary view that it was
-/// in, by this member's UUID there: it is another one as soon as the member has been in the cluster again, so that a decision
-/// that stays in the manifest is never taken for one about later data.
+/// The name of the data that a person may give up: where it stands. Where that is not known, the last primary view that
+/// it was in, by this member's UUID there: it is another one as soon as the member has been in the cluster again, so
+/// that a decision that stays in the manifest is never taken for one about later data.
 fn named(seen: &Observation) -> String {
     match (seen.position.position(), seen.last_view()) {
         (Some(position), _) => position.to_string(),

@@ -1,11 +1,13 @@
-//! What clients wrote into the error log: statements, names and messages of their choice, line breaks and all. The server
-//! prints them as they are, so what follows may look like any line of Galera's, and would prove whatever a client likes.
+//! What clients wrote into the error log: statements, names and messages of their choice, line breaks and all. The
+//! server prints them as they are, so what follows may look like any line of Galera's, and would prove whatever a
+//! client likes.
 //!
-//! Here they are told from the server's own words. What a client wrote on the message's first line stays readable, and holds no
-//! space: each sign that decides anything has one. Of what may be a client's on the lines after it nothing is left.
+//! Here they are told from the server's own words. What a client wrote on the message's first line stays readable, and
+//! holds no space: each sign that decides anything has one. Of what may be a client's on the lines after it nothing is
+//! left.
 
-/// What the messages begin with that repeat a client's words: a DDL that failed, as Galera and as the applier tells it, the two
-/// sides of a conflict (`wsrep_log_conflicts`), an event that failed.
+/// What the messages begin with that repeat a client's words: a DDL that failed, as Galera and as the applier tells it,
+/// the two sides of a conflict (`wsrep_log_conflicts`), an event that failed.
 const REPEAT: [&str; 5] = [
     "WSREP: Ignoring error '",
     "Slave SQL: ",
@@ -13,11 +15,13 @@ const REPEAT: [&str; 5] = [
     "WSREP: Victim thread: ",
     "Event Scheduler: [",
 ];
-/// A message ends here, whatever is missing of it: the server makes it in 1024 bytes, with a zero behind (measured on 10.11).
+/// A message ends here, whatever is missing of it: the server makes it in 1024 bytes, with a zero behind (measured on
+/// 10.11).
 const LONGEST: usize = 1023;
 /// What stands before the number that ends a message which is whole.
 const ENDINGS: [&str; 2] = ["Error_code: ", "error code: "];
-/// A server that crashes prints the statement that it was at, and then this. Whoever can make it crash can write that too.
+/// A server that crashes prints the statement that it was at, and then this. Whoever can make it crash can write that
+/// too.
 const CRASHED_AT: &str = "Query (";
 const AFTER_CRASH: &str = "\nConnection ID (thread ID)";
 /// It prints so much of it at most.
@@ -88,8 +92,8 @@ fn repeats(line: &[u8]) -> Option<(usize, usize)> {
     Some((message, message + begins.len()))
 }
 
-/// How far a message may go. A client can write whatever ends one, so the last such end counts that is within reach; lines of
-/// the server's own between two such messages are given up for that.
+/// How far a message may go. A client can write whatever ends one, so the last such end counts that is within reach;
+/// lines of the server's own between two such messages are given up for that.
 fn length_of(message: &[u8]) -> usize {
     if message.get(LONGEST) == Some(&b'\n') {
         return LONGEST;

@@ -42,8 +42,8 @@ pub struct ViewId {
 }
 
 impl SavedView {
-    /// A view in which nobody has been yet, for Galera to restore. Its number is 0, which no view has that came about; one by which
-    /// its members find each other has at least 1.
+    /// A view in which nobody has been yet, for Galera to restore. Its number is 0, which no view has that came about;
+    /// one by which its members find each other has at least 1.
     pub fn offered(my_uuid: Uuid, mut members: Vec<Uuid>) -> SavedView {
         members.sort();
         let representative = members.first().copied().unwrap_or(my_uuid);
@@ -57,9 +57,9 @@ impl SavedView {
 
     /// The same members under names that none of them has had, for Galera to restore.
     ///
-    /// Under their old names a member that lives, cut off from them, is let in among them once it hears them ("re-merge"): the last
-    /// primary view that *it* was in is complete then. Galera goes on from what that one has, and whoever has more aborts
-    /// (`spec/cluster/by_itself_spec.rb`). Each member finds the same new names by itself.
+    /// Under their old names a member that lives, cut off from them, is let in among them once it hears them
+    /// ("re-merge"): the last primary view that *it* was in is complete then. Galera goes on from what that one has,
+    /// and whoever has more aborts (`spec/cluster/by_itself_spec.rb`). Each member finds the same new names by itself.
     pub fn renamed(&self) -> SavedView {
         SavedView::offered(self.my_uuid.renamed(), self.members.iter().map(|member| member.renamed()).collect())
     }

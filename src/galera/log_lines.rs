@@ -1,5 +1,5 @@
-//! Lines of MariaDB's error log that tell what Galera is at while SQL is closed. What is read here is a log in which the words of
-//! clients were told apart ([`super::client_words`]).
+//! Lines of MariaDB's error log that tell what Galera is at while SQL is closed. What is read here is a log in which
+//! the words of clients were told apart ([`super::client_words`]).
 
 use serde::{Deserialize, Serialize};
 
@@ -14,7 +14,8 @@ fn members_in(line: &str) -> Option<u32> {
     line.split_once("memb_num = ")?.1.trim().parse().ok()
 }
 
-/// Whether the log's last word is that the component is primary, and has the state of its group; none where it says nothing about it.
+/// Whether the log's last word is that the component is primary, and has the state of its group; none where it says
+/// nothing about it.
 pub fn in_primary_component(log: &str) -> Option<bool> {
     let (_, view) = log.rsplit_once(COMPONENT)?;
     Some(view.starts_with("yes") && without_any_state(log).is_none())
@@ -25,8 +26,8 @@ pub fn was_primary(log: &str) -> bool {
     log.split(COMPONENT).skip(1).any(|view| view.starts_with("yes"))
 }
 
-/// Whether this member alone has the state of a primary component with others in it: they had none when the view came about,
-/// and nobody has told since that it has its state. None where the log does not reach back to that view.
+/// Whether this member alone has the state of a primary component with others in it: they had none when the view came
+/// about, and nobody has told since that it has its state. None where the log does not reach back to that view.
 pub fn has_the_only_state(log: &str) -> Option<bool> {
     let (_, view) = log.rsplit_once(COMPONENT)?;
     if !view.starts_with("yes") {
@@ -54,9 +55,9 @@ pub fn must_restart(log: &str) -> Option<&str> {
     log.lines().rev().find(|line| line.contains("[ERROR]") && line.contains("node restart required"))
 }
 
-/// The line by which Galera says that nobody in this primary component has its state, as long as that is its last word. It goes on
-/// neither by itself nor when the one that had the state is back: gcomm calls the component primary, gcs does not, and only a
-/// bootstrap mends that (`gcs/src/gcs_state_msg.cpp`).
+/// The line by which Galera says that nobody in this primary component has its state, as long as that is its last word.
+/// It goes on neither by itself nor when the one that had the state is back: gcomm calls the component primary, gcs
+/// does not, and only a bootstrap mends that (`gcs/src/gcs_state_msg.cpp`).
 pub fn without_any_state(log: &str) -> Option<&str> {
     let (_, view) = log.rsplit_once(COMPONENT).filter(|(_, view)| view.starts_with("yes"))?;
     view.lines().find(|line| line.contains("[ERROR]") && line.contains("Failed to establish quorum"))
@@ -269,15 +270,15 @@ pub fn evidence(log: &str) -> Vec<LogFinding> {
 }
 
 impl LogFinding {
-    /// Whether it tells that this member carried out what the others failed at, and was voted out for that: where their disks
-    /// were full, say (galera/src/replicator_smm.cpp).
+    /// Whether it tells that this member carried out what the others failed at, and was voted out for that: where their
+    /// disks were full, say (galera/src/replicator_smm.cpp).
     pub fn succeeded_alone(&self) -> bool {
         self.kind == LogKind::Inconsistent && self.text.contains("Vote 0 (success) on ")
     }
 }
 
-/// What of a line is the server's own, where it tells the statement of a client: that proves nothing, whatever it says, and
-/// may have the password of a user in it.
+/// What of a line is the server's own, where it tells the statement of a client: that proves nothing, whatever it says,
+/// and may have the password of a user in it.
 pub fn own_words(line: &str) -> &str {
     line.split_once(STATEMENT).map_or(line, |(before, _)| before)
 }

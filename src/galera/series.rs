@@ -1,4 +1,5 @@
-//! The series of a MariaDB server, such as 10.11. Within one, data may go back to an earlier version; between two it may not.
+//! The series of a MariaDB server, such as 10.11. Within one, data may go back to an earlier version; between two it
+//! may not.
 
 use std::fmt;
 

@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 #[serde(try_from = "String", into = "String")]
 pub struct Uuid(u128);
 
-/// A member that restores a saved view counts up the incarnation in bytes 8 and 9 of its UUID, and Galera leaves these bytes out
-/// when it compares (gcomm/src/view.cpp).
+/// A member that restores a saved view counts up the incarnation in bytes 8 and 9 of its UUID, and Galera leaves these
+/// bytes out when it compares (gcomm/src/view.cpp).
 const INCARNATION: u128 = 0xffff << 48;
 
 impl Uuid {

@@ -181,14 +181,14 @@ impl Wsrep {
         if known { u32::try_from(empty).unwrap_or_default() } else { 0 }
     }
 
-    /// Whether the list of addresses is of the view that the size is of: a member that was receiving a full copy when the view
-    /// changed keeps the list of the view before, until the next one.
+    /// Whether the list of addresses is of the view that the size is of: a member that was receiving a full copy when
+    /// the view changed keeps the list of the view before, until the next one.
     pub fn lists_all(&self) -> bool {
         u32::try_from(self.incoming_addresses.split(',').count()).is_ok_and(|listed| listed == self.cluster_size)
     }
 
-    /// Whether both tell of one and the same view; none where one of the lists is of a view before, and the numbers are the
-    /// same: two halves of a cluster may count alike.
+    /// Whether both tell of one and the same view; none where one of the lists is of a view before, and the numbers are
+    /// the same: two halves of a cluster may count alike.
     pub fn same_view(&self, other: &Wsrep) -> Option<bool> {
         let numbers = |w: &Wsrep| (w.cluster_conf_id, w.cluster_size, w.cluster_state_uuid);
         if numbers(self) != numbers(other) {

@@ -11,8 +11,8 @@ use crate::config::MemberConfig;
 use crate::host::observe;
 use crate::peers::client::Client;
 
-/// Waits until this member may leave. A state transfer is waited for until nothing has come of it for `bound`. Anything else is
-/// looked at for `timeouts.gate`, longer than Galera takes to notice that a member is gone, and refused then.
+/// Waits until this member may leave. A state transfer is waited for until nothing has come of it for `bound`. Anything
+/// else is looked at for `timeouts.gate`, longer than Galera takes to notice that a member is gone, and refused then.
 pub fn wait_to_leave(
     config: &MemberConfig,
     intent: Intent,

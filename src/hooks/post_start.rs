@@ -17,7 +17,8 @@ use crate::words::hooks::Ended;
 /// Waits until this member serves, as long as there is progress.
 pub fn run(config: &MemberConfig) -> Result<Exit> {
     let (begun, mut teller) = (Instant::now(), Teller::new());
-    // This member may wait for one that has an hour of log to recover, or for the copy that another one receives before it.
+    // This member may wait for one that has an hour of log to recover, or for the copy that another one receives before
+    // it.
     let (mut seen, mut changed, mut headway) = (None, Instant::now(), Headway::new());
     loop {
         let own = observe::own(config)?;

@@ -168,8 +168,8 @@ impl DataDir {
         Ok(())
     }
 
-    /// Where the data lies, `memory` being the folder of what this member remembers. Where the file system does not tell when a file
-    /// was made, its number counts alone, which may be given again.
+    /// Where the data lies, `memory` being the folder of what this member remembers. Where the file system does not
+    /// tell when a file was made, its number counts alone, which may be given again.
     pub fn lies(&self, memory: &Path) -> Option<DataPlace> {
         use std::os::unix::fs::MetadataExt;
         let place = |path: &Path| {
@@ -221,8 +221,8 @@ impl DataDir {
         Ok(found)
     }
 
-    /// Whether the log of two-phase commits is there and MariaDB cannot read it: empty, cut off, or without its mark. After
-    /// a clean end there is none.
+    /// Whether the log of two-phase commits is there and MariaDB cannot read it: empty, cut off, or without its mark.
+    /// After a clean end there is none.
     pub fn torn_commit_log(&self) -> std::io::Result<bool> {
         let mut file = match fs::File::open(self.path.join(COMMIT_LOG)) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(false),
@@ -278,7 +278,8 @@ impl DataDir {
         Ok(text.filter(|_| !self.offers_view()))
     }
 
-    /// Whether Galera was offered a view and nobody was in it: it writes down the one that comes of it before anything else.
+    /// Whether Galera was offered a view and nobody was in it: it writes down the one that comes of it before anything
+    /// else.
     pub fn offers_view(&self) -> bool {
         self.found_by_galera().is_some_and(|view| view.is_offered()) && self.look().saved_view == File::Absent
     }
@@ -291,7 +292,8 @@ impl DataDir {
     /// Has Galera find this saved view; `renamed`: with its members under new names.
     pub fn restore_view(&self, view: &SavedView, renamed: bool) -> Result<()> {
         let to_find = if renamed { view.renamed() } else { view.clone() };
-        // At each start Galera counts up this member's name in its file, and takes one that it had for another member's.
+        // At each start Galera counts up this member's name in its file, and takes one that it had for another
+        // member's.
         if self.found_by_galera().is_some_and(|found| found.same_view(&to_find)) {
             return Ok(());
         }
@@ -319,8 +321,8 @@ impl DataDir {
         self.claim_no_more_than(position.history(), keep_in)
     }
 
-    /// Where it is not known what the disk has, `grastate.dat` claims no position either: Galera would have an incremental
-    /// transfer go on from there. What it said is kept aside.
+    /// Where it is not known what the disk has, `grastate.dat` claims no position either: Galera would have an
+    /// incremental transfer go on from there. What it said is kept aside.
     pub fn withdraw_claim(&self, keep_in: &Path) -> Result<()> {
         match self.look().grastate {
             File::Present(state) if state.clean_position().is_some() => self.claim_no_more_than(state.uuid, keep_in),

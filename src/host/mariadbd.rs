@@ -124,8 +124,8 @@ const AFTER_A_KILL: [Duration; 3] = [Duration::from_millis(500), Duration::from_
 /// Asks the storage engine for its position with `--wsrep-recover`. After a crash this runs InnoDB's
 /// recovery, which may take long; it is bounded by progress, not by the clock. Ends early once `work` is given up.
 ///
-/// One that somebody killed (a person, the kernel for want of memory) says nothing about the data, and is run again: who
-/// reads that the position is unknown is told how to go on without it.
+/// One that somebody killed (a person, the kernel for want of memory) says nothing about the data, and is run again:
+/// who reads that the position is unknown is told how to go on without it.
 pub fn recover(config: &MemberConfig, work: &Work) -> Result<Recovered> {
     for pause in AFTER_A_KILL {
         match recover_once(config, work)? {
@@ -154,8 +154,9 @@ fn killed(status: ExitStatus) -> Option<Signal> {
 fn recover_once(config: &MemberConfig, work: &Work) -> Result<Run> {
     end_orphaned_recovery(config)?;
     let datadir = DataDir::at(&config.mariadb.data_dir);
-    // A log of two-phase commits that a power loss has torn ends each start. Without it no transaction that was prepared
-    // can be decided, and the server says so where there is one; where there is none, nothing was in it that counts.
+    // A log of two-phase commits that a power loss has torn ends each start. Without it no transaction that was
+    // prepared can be decided, and the server says so where there is one; where there is none, nothing was in it that
+    // counts.
     let torn = datadir.torn_commit_log().context("read tc.log")?;
     let another = config.paths.state_dir.join("recovery.tc.log");
     let output_path = config.paths.state_dir.join("recovery.log");
@@ -208,8 +209,8 @@ fn end_orphaned_recovery(config: &MemberConfig) -> Result<()> {
     Ok(())
 }
 
-/// Waits for a program that has work to do with a data directory, for as long as it or what it started reads or writes; ends all of
-/// them otherwise, and once it is given up.
+/// Waits for a program that has work to do with a data directory, for as long as it or what it started reads or writes;
+/// ends all of them otherwise, and once it is given up.
 pub fn wait_while_it_works(child: &mut Child, what: &str, stall: Duration, work: &Work) -> Result<ExitStatus> {
     let pid = i32::try_from(child.id()).context("process number")?;
     let (mut done, mut since) = (0, Instant::now());
@@ -302,7 +303,8 @@ pub fn copied_in_life_of(config: &MemberConfig, pid: i32) -> bool {
     own.is_some_and(|(_, begins)| full_copy_came(&error_log_since(config, begins)))
 }
 
-/// Where what was read begins, and that, with the words of clients marked: nothing that is concluded from the log rests on them.
+/// Where what was read begins, and that, with the words of clients marked: nothing that is concluded from the log rests
+/// on them.
 fn read_error_log(config: &MemberConfig, since: u64) -> std::io::Result<(u64, Vec<u8>)> {
     const MOST: u64 = 1024 * 1024;
     let mut file = File::open(&config.mariadb.error_log)?;

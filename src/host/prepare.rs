@@ -98,7 +98,8 @@ fn give(open: &OwnedFd, owner: Uid, group: Gid, mode: u32) -> Result<()> {
     Ok(fchmod(open, Mode::from_bits_truncate(mode))?)
 }
 
-/// Makes this folder and gives it to this user, where root may: on a network file system it often may not, and that user can.
+/// Makes this folder and gives it to this user, where root may: on a network file system it often may not, and that
+/// user can.
 pub fn give_folder(name: &str, folder: &Path) {
     if Uid::effective().is_root()
         && let Ok(owner) = user(name)
@@ -152,8 +153,8 @@ pub fn of_member<'a>(config: &'a MemberConfig, configuration: &[&'a Path]) -> Re
     })
 }
 
-/// Whether this disk is there. Without it a database would be begun on the VM's own disk, or a backup written there, and be gone
-/// with the VM.
+/// Whether this disk is there. Without it a database would be begun on the VM's own disk, or a backup written there,
+/// and be gone with the VM.
 pub fn mounted(disk: &Path) -> Result<()> {
     // A bind mount, as containers have it, is on the same device as what is above it.
     let mounts = fs::read_to_string("/proc/self/mountinfo").context("read the mounts")?;

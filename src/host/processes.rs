@@ -126,9 +126,9 @@ pub const BELOW_MARIADBD: &str = "MARIADB_GALERA_BELOW";
 /// What forks while it is killed is met in another round.
 const ROUNDS: usize = 5;
 
-/// Ends what a `mariadbd` left behind when it died, none if one runs on this data directory. The scripts of state transfers
-/// live on, hold the port, and keep the other side's transfer waiting; so does what they started, which need not be in
-/// their group: `timeout` makes one of its own. Returns how many there were.
+/// Ends what a `mariadbd` left behind when it died, none if one runs on this data directory. The scripts of state
+/// transfers live on, hold the port, and keep the other side's transfer waiting; so does what they started, which need
+/// not be in their group: `timeout` makes one of its own. Returns how many there were.
 pub fn end_orphaned_transfers(defaults_file: &Path, data_dir: &Path) -> Option<usize> {
     if find_mariadbd(defaults_file).is_some() {
         return None;
@@ -237,8 +237,8 @@ fn pids() -> impl Iterator<Item = i32> {
 /// The command lines of servers that were read, by process.
 static SERVERS: Mutex<BTreeMap<i32, (ProcessMark, Vec<String>)>> = Mutex::new(BTreeMap::new());
 
-/// The command line; that of a server is read once. The kernel waits for a lock of the process's memory there, which may be held for
-/// as long as a disk hangs of which it has a file in its memory, as Galera has its cache.
+/// The command line; that of a server is read once. The kernel waits for a lock of the process's memory there, which
+/// may be held for as long as a disk hangs of which it has a file in its memory, as Galera has its cache.
 fn arguments_of(pid: i32) -> Option<Vec<String>> {
     // What a server has just forked has its command line too, and another name once it has its own.
     let server = named(pid).filter(|(_, name)| SERVER_NAMES.contains(&name.as_str())).map(|(handle, _)| handle.mark());
@@ -317,8 +317,8 @@ pub fn transferred(server: i32) -> Option<u64> {
 pub struct Given {
     /// Its scripts: another transfer has others.
     pub scripts: Vec<ProcessMark>,
-    /// How far the programs have come that send it. The scripts themselves, and mariabackup, are at something also while nothing
-    /// is sent.
+    /// How far the programs have come that send it. The scripts themselves, and mariabackup, are at something also
+    /// while nothing is sent.
     pub sent: BTreeMap<ProcessMark, u64>,
 }
 

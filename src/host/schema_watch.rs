@@ -1,5 +1,5 @@
-//! Finds the [`Schema`] of this member, on a thread: there may be very many tables. The server is asked only when the file of a
-//! definition has changed.
+//! Finds the [`Schema`] of this member, on a thread: there may be very many tables. The server is asked only when the
+//! file of a definition has changed.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};

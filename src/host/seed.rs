@@ -15,8 +15,8 @@ use crate::config::{Role, SeedConfig, SeedUser};
 /// Our own database: one row, written and read to see that writes reach every member.
 const OWN_DATABASE: &str = "mariadb_galera";
 
-/// Which configuration was last seeded from here. In the middle of a deployment the members that are yet to be updated still have the
-/// old one: started again, they must not take the new passwords back.
+/// Which configuration was last seeded from here. In the middle of a deployment the members that are yet to be updated
+/// still have the old one: started again, they must not take the new passwords back.
 #[derive(Debug)]
 pub struct Known {
     mark: PathBuf,
@@ -45,8 +45,8 @@ impl Known {
     }
 }
 
-/// Makes what is missing, and where this configuration is not `known` changes what there is; returns what was changed, in words
-/// without secrets.
+/// Makes what is missing, and where this configuration is not `known` changes what there is; returns what was changed,
+/// in words without secrets.
 pub fn seed(connection: &mut Conn, wanted: &SeedConfig, known: bool) -> Result<Vec<String>> {
     // Known quoting rules, whatever the server's mode is.
     connection.query_drop("SET SESSION sql_mode = ''").context("set the session's mode")?;

@@ -3,7 +3,8 @@
 use anyhow::{Context, Result};
 use nix::sys::signal::{SigSet, Signal};
 
-/// Blocks both in all threads that begin from now on, and tells of each; until `tell` says that nobody listens any more.
+/// Blocks both in all threads that begin from now on, and tells of each; until `tell` says that nobody listens any
+/// more.
 pub fn catch(mut tell: impl FnMut() -> bool + Send + 'static) -> Result<()> {
     let mut signals = SigSet::empty();
     signals.add(Signal::SIGTERM);

@@ -23,14 +23,14 @@ const CONNECT_LIMIT: Duration = Duration::from_secs(4);
 /// A new connection as the local administrator, in bounded time.
 ///
 /// The client connects before it sets its time-outs, so a `mariadbd` that accepts nobody (stopped, frozen, writing its
-/// core) would hold whoever asks without end once its queue is full. It is done on a thread, which is left behind; while
-/// one is, nobody else is sent after it.
+/// core) would hold whoever asks without end once its queue is full. It is done on a thread, which is left behind;
+/// while one is, nobody else is sent after it.
 pub fn connect(socket: &Path, user: &str) -> mysql::Result<Conn> {
     connect_for(socket, user, STEP_LIMIT)
 }
 
-/// The same for statements that wait for others, as `CREATE USER` does for an `ALTER TABLE` of an hour. Whoever gave up would leave the
-/// session behind, and the next one beside it.
+/// The same for statements that wait for others, as `CREATE USER` does for an `ALTER TABLE` of an hour. Whoever gave up
+/// would leave the session behind, and the next one beside it.
 pub fn connect_patiently(socket: &Path, user: &str) -> mysql::Result<Conn> {
     // One that accepts nobody is met here, within seconds.
     drop(connect(socket, user)?);
@@ -91,9 +91,9 @@ pub fn look(socket: &Path, user: &str) -> (Sql, Option<Wsrep>) {
     Looks::default().look(socket, user)
 }
 
-/// What is asked of a server again and again. The connection of one question stays until the next: where clients have taken
-/// every place since (error 1040), the one that is there is asked. Whoever holds connections open takes nobody's sight away,
-/// nor keeps anybody from what has to be done.
+/// What is asked of a server again and again. The connection of one question stays until the next: where clients have
+/// taken every place since (error 1040), the one that is there is asked. Whoever holds connections open takes nobody's
+/// sight away, nor keeps anybody from what has to be done.
 #[derive(Debug, Default)]
 pub struct Looks {
     kept: Mutex<Option<Conn>>,
@@ -161,8 +161,8 @@ impl Looks {
     }
 }
 
-/// Galera's status, and whether clients have taken every place. MariaDB keeps one above `max_connections` for whoever may
-/// administer it, so a fresh connection of ours tells nothing of theirs.
+/// Galera's status, and whether clients have taken every place. MariaDB keeps one above `max_connections` for whoever
+/// may administer it, so a fresh connection of ours tells nothing of theirs.
 fn status(connection: &mut Conn) -> mysql::Result<(Option<Wsrep>, bool)> {
     // These answer without quorum; a query on a table would not (error 1047).
     let rows: Vec<(String, String)> = connection

@@ -99,8 +99,8 @@ impl Store {
     }
 
     /// The hold that was granted, with the seconds that are left at `now`; none if it has ended. A wall clock says
-    /// nothing about that: it may be set at any boot. A hold from before the VM was restarted has all of its time again,
-    /// since whoever holds still counts on it.
+    /// nothing about that: it may be set at any boot. A hold from before the VM was restarted has all of its time
+    /// again, since whoever holds still counts on it.
     pub fn hold(&self, now: &Uptime) -> Result<Option<Hold>> {
         let Some(file) = self.read::<HoldFile>("hold.json")? else {
             return Ok(None);
@@ -119,8 +119,8 @@ impl Store {
         remove_durably(&self.dir.join("hold.json"))
     }
 
-    /// What this member keeps of maintenance of this cluster, read at `now` (seconds since the epoch). A member that is removed takes
-    /// its own along: a later one of the same name has nothing to do with it.
+    /// What this member keeps of maintenance of this cluster, read at `now` (seconds since the epoch). A member that is
+    /// removed takes its own along: a later one of the same name has nothing to do with it.
     pub fn maintenance(&self, now: u64, cluster: &Cluster) -> Kept {
         match self.read::<Notices>("maintenance.json") {
             Ok(notices) => {

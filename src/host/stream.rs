@@ -1,5 +1,5 @@
-//! A state transfer, compressed on its way. Donor and joiner do not tell each other how they are configured, and while a deployment
-//! changes that they differ: so a joiner takes both.
+//! A state transfer, compressed on its way. Donor and joiner do not tell each other how they are configured, and while
+//! a deployment changes that they differ: so a joiner takes both.
 
 use std::io::{Read, Write, copy};
 

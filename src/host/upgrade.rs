@@ -28,9 +28,9 @@ const SESSIONS_EVERY: Duration = Duration::from_secs(1);
 const TRIES: u32 = 20;
 const PAUSE: Duration = Duration::from_secs(3);
 
-/// The tables of `mysql` that are kept without a log (`transactional=0` in mysql_system_tables.sql): a power loss may tear
-/// them, and nothing brings them back. The upgrade fails where one cannot be read, and makes those that are not there. What is
-/// lost with them are texts of HELP, and statistics that ANALYZE collects again.
+/// The tables of `mysql` that are kept without a log (`transactional=0` in mysql_system_tables.sql): a power loss may
+/// tear them, and nothing brings them back. The upgrade fails where one cannot be read, and makes those that are not
+/// there. What is lost with them are texts of HELP, and statistics that ANALYZE collects again.
 const WITHOUT_LOG: [&str; 7] =
     ["column_stats", "index_stats", "table_stats", "help_category", "help_keyword", "help_relation", "help_topic"];
 
@@ -43,7 +43,8 @@ enum Ended {
     MadeWay(String),
 }
 
-/// Fails where the data was written by a later series than the server's, which would begin to change it before it finds out.
+/// Fails where the data was written by a later series than the server's, which would begin to change it before it finds
+/// out.
 pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
     let noted = |name: &&str| Series::named_in(&fs::read_to_string(config.mariadb.data_dir.join(name)).ok()?);
     let Some(data) = NOTED_IN.iter().filter_map(noted).max() else { return Ok(()) };
@@ -62,13 +63,13 @@ pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
 /// Runs `mariadb-upgrade`, which ends at once where its mark in the data directory is of this version. Each member does
 /// so for itself: it does not replicate what it changes, because others may still run the version before.
 ///
-/// It makes way for what the group applies. Its `ALTER TABLE mysql.proc`, say, and another member's `DROP DATABASE` wait
-/// for each other for ever: one has the lock of the table and wants the one of its definition, the other the other way
-/// round; Galera aborts no session that has `wsrep_on=OFF`, and flow control then stops the writes of all members. The
-/// server rolls the statement back once its client is gone, and what was done is not done again.
+/// It makes way for what the group applies. Its `ALTER TABLE mysql.proc`, say, and another member's `DROP DATABASE`
+/// wait for each other for ever: one has the lock of the table and wants the one of its definition, the other the other
+/// way round; Galera aborts no session that has `wsrep_on=OFF`, and flow control then stops the writes of all members.
+/// The server rolls the statement back once its client is gone, and what was done is not done again.
 ///
-/// `steps` grows while it comes further; it is given up where it has not for as long as a start may stand still. How long it
-/// takes in all is the size of the data's affair: it checks every table, and rewrites those that need it.
+/// `steps` grows while it comes further; it is given up where it has not for as long as a start may stand still. How
+/// long it takes in all is the size of the data's affair: it checks every table, and rewrites those that need it.
 pub fn system_tables(config: &MemberConfig, steps: &AtomicU64) -> Result<()> {
     let begun = Instant::now();
     let mut reason = String::new();

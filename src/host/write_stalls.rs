@@ -70,8 +70,8 @@ impl Session {
         self.state.starts_with("Waiting")
     }
 
-    /// Whether it waits in the group's order, or holds its place there and waits for a lock. A DDL that takes part in the
-    /// order has Galera zero the position in grastate.dat, until it is done.
+    /// Whether it waits in the group's order, or holds its place there and waits for a lock. A DDL that takes part in
+    /// the order has Galera zero the position in grastate.dat, until it is done.
     fn stands_in_order(&self, ddl_under_way: bool) -> bool {
         TURN.contains(&self.state.as_str()) || (ddl_under_way && self.waits() && self.is_ddl())
     }
@@ -144,8 +144,8 @@ pub fn held_up_applier(before: &[Session], now: &[Session]) -> Option<String> {
     Some(format!("{} is \"{}\"", held_up.told(), held_up.state))
 }
 
-/// Whether a client of this user that stays for longer than a look is at work: at another statement than it was before, or still
-/// at one that waits for nobody.
+/// Whether a client of this user that stays for longer than a look is at work: at another statement than it was before,
+/// or still at one that waits for nobody.
 pub fn client_moves(before: &[Session], now: &[Session], user: &str) -> bool {
     now.iter().filter(|s| s.user == user).any(|s| {
         let was = before.iter().find(|b| b.id == s.id);

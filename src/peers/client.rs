@@ -52,8 +52,8 @@ impl Client {
         self.agents.passwords()
     }
 
-    /// What the agents of all other members say, as this member asks them; with `applied`, once all that their group had
-    /// delivered by then is applied there.
+    /// What the agents of all other members say, as this member asks them; with `applied`, once all that their group
+    /// had delivered by then is applied there.
     pub fn ask_others(config: &MemberConfig, applied: bool) -> Vec<MemberView> {
         let others: Vec<&Member> = config.cluster.members.iter().filter(|m| m.name != config.instance).collect();
         let client = Client::of(config);
@@ -85,7 +85,8 @@ impl Client {
     }
 
     /// The same, and whoever is not reached from here is asked for through those who say that they reach it. All
-    /// of it ends within the one limit, or half a second later where an agent takes all of that. For a diagnosis only: a decision rests on what a member says itself.
+    /// of it ends within the one limit, or half a second later where an agent takes all of that. For a diagnosis only:
+    /// a decision rests on what a member says itself.
     pub fn observe_through_others(&self, members: &[&Member]) -> Vec<MemberView> {
         let begun = Instant::now();
         let mut views = self.observe(members);
@@ -155,7 +156,8 @@ impl Client {
                     Some(_) if refused == Some(std::io::ErrorKind::ConnectionRefused) => Sight::Refused,
                     // The handshake is part of connecting, and whoever takes part in it answers.
                     Some(_) if shook_hands(&e) => Sight::Unusable(why),
-                    // To a VM that is off, connecting times out now, and a second later there is no route: that is no news.
+                    // To a VM that is off, connecting times out now, and a second later there is no route: that is no
+                    // news.
                     Some(e) if e.is_connect() => {
                         Sight::Silent(format!("{}:{} is not reached", member.address, self.agents.port))
                     }
@@ -216,7 +218,8 @@ impl Client {
 
     /// The same for what a supervisor writes to its disk before it answers.
     pub fn order<B: Serialize>(&self, member: &Member, route: &str, body: &B) -> Result<String> {
-        /// One whose disk is slow says after 4 s that it is at it: whoever gave up before would take that for a refusal.
+        /// One whose disk is slow says after 4 s that it is at it: whoever gave up before would take that for a
+        /// refusal.
         const ANSWERED_WITHIN: Duration = Duration::from_secs(7);
         Ok(self.post_within::<B, Accepted>(member, route, body, ANSWERED_WITHIN)?.text)
     }

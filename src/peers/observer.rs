@@ -154,7 +154,8 @@ impl Observer {
     fn stalled(&self, seen: &Observation) -> Option<WriteStall> {
         const EVERY: Duration = Duration::from_secs(5);
         let mut known = self.stalls.lock().ok()?;
-        // Where a member that is slow has all of them wait (flow control), clients are no better off at another one, and worse at that.
+        // Where a member that is slow has all of them wait (flow control), clients are no better off at another one,
+        // and worse at that.
         let waits_for_others = |w: &Wsrep| w.flow_control_active && !w.flow_control_requested;
         if !seen.wsrep.as_ref().is_some_and(|w| w.is_primary() && !waits_for_others(w)) {
             *known = Stalls::default();

@@ -1,4 +1,5 @@
-//! A stream whose writes end in time: a client that does not read what it asked for would keep its connection without end.
+//! A stream whose writes end in time: a client that does not read what it asked for would keep its connection without
+//! end.
 
 use std::io;
 use std::pin::Pin;

@@ -44,7 +44,8 @@ enum What {
         /// Its name; the newest where none is given
         backup: Option<String>,
     },
-    /// Go back to a backup, with the whole cluster down; tells what that gives up, and changes nothing without your word
+    /// Go back to a backup, with the whole cluster down; tells what that gives up, and changes nothing without your
+    /// word
     Restore {
         /// Its name; the newest where none is given
         backup: Option<String>,

@@ -16,8 +16,8 @@ use mariadb_galera::recovery;
 ///
 /// On a healthy cluster it changes nothing. It refuses, and changes nothing, when a primary component
 /// exists, and when nothing proves that no commit would be lost; it then says what a person may decide, with
-/// --node, --accept-missing, --accept-alive and --new-history. It can be run on all instances at once (one leads, the others end with its
-/// result), and again at any time.
+/// --node, --accept-missing, --accept-alive and --new-history. It can be run on all instances at once (one leads, the
+/// others end with its result), and again at any time.
 ///
 /// Exit codes: 0 done, or nothing to do; 1 failed; 2 wrong arguments or configuration; 3 refused.
 #[derive(Parser)]

@@ -1,6 +1,6 @@
-//! From which addresses the port of the proxies is answered. HAProxy asks nobody there for a password and takes anybody's
-//! word for who the writer is; so it lets the other proxies in, and nobody else. Where they are named, their addresses
-//! change with each VM that BOSH recreates, and are looked up again and again.
+//! From which addresses the port of the proxies is answered. HAProxy asks nobody there for a password and takes
+//! anybody's word for who the writer is; so it lets the other proxies in, and nobody else. Where they are named, their
+//! addresses change with each VM that BOSH recreates, and are looked up again and again.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -64,8 +64,9 @@ impl Holder<'_> {
         if renews { self.client.tell(member, api::HOLD, &body) } else { self.client.order(member, api::HOLD, &body) }
     }
 
-    /// Renews all holds. Whoever is gone keeps nobody else from it. An answer may be lost, or late: what counts is whether the
-    /// member is still held, and one that cannot be seen either is asked once more, for a hold lasts longer than that.
+    /// Renews all holds. Whoever is gone keeps nobody else from it. An answer may be lost, or late: what counts is
+    /// whether the member is still held, and one that cannot be seen either is asked once more, for a hold lasts longer
+    /// than that.
     pub(super) fn renew(&self, members: &[&Member]) -> Result<()> {
         let refused = |member: &&&Member| self.ask(member, true).is_err();
         let unanswered: Vec<&Member> = members.iter().filter(refused).copied().collect();

@@ -111,8 +111,8 @@ pub fn run(config: BootstrapConfig, dry_run: bool, force: Option<Force>, during_
 }
 
 /// A member brings the cluster back by itself, because it is the one that the proof names. One attempt: if
-/// another one leads, or the proof does not hold once all that were `seen` are held, nothing has changed. `again`: the last one did
-/// not come about.
+/// another one leads, or the proof does not hold once all that were `seen` are held, nothing has changed. `again`: the
+/// last one did not come about.
 pub fn by_itself(config: &MemberConfig, seen: &[Member], again: bool) -> Result<Verdict> {
     let mut errand = Errand {
         client: Client::of(config),
@@ -301,8 +301,8 @@ impl Errand {
         if self.during_maintenance && self.force.is_some() { By::Person } else { By::Itself }
     }
 
-    /// Where a person begins in spite of maintenance, the members that are to be held are let obey: once it is known that it
-    /// begins. With the hold that ends.
+    /// Where a person begins in spite of maintenance, the members that are to be held are let obey: once it is known
+    /// that it begins. With the hold that ends.
     fn let_obey(&self, views: &[MemberView], held: &[Member]) -> Result<()> {
         let mode = Mode::of(views.iter().filter_map(MemberView::seen));
         let Err(reason) = may(Act::Begin, By::Itself, "", &mode) else { return Ok(()) };
@@ -316,8 +316,8 @@ impl Errand {
         Ok(())
     }
 
-    /// The members that this run holds and waits for: not those whom a person left out and who cannot be held, or do not
-    /// say where they stand.
+    /// The members that this run holds and waits for: not those whom a person left out and who cannot be held, or do
+    /// not say where they stand.
     fn taken_in_hand(&self, views: &[MemberView]) -> Vec<MemberView> {
         views.iter().filter(|v| !self.sets_aside(v)).cloned().collect()
     }
@@ -332,8 +332,8 @@ impl Errand {
         self.force.as_ref().is_some_and(|force| force.sets_aside(view))
     }
 
-    /// Another attempt, or what it ends with, where there were enough of them. After the last one it looks once more: what was
-    /// ordered may have come about, and only the answer was lost.
+    /// Another attempt, or what it ends with, where there were enough of them. After the last one it looks once more:
+    /// what was ordered may have come about, and only the answer was lost.
     fn begins_anew(&mut self, why: &str, attempts: &mut Attempts) -> Option<Verdict> {
         if attempts.given_up.is_some() {
             return attempts.given_up.take();

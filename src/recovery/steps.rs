@@ -25,8 +25,8 @@ pub(super) const LOOK_EVERY: Duration = Duration::from_millis(200);
 const CHECK_LIMIT: Duration = Duration::from_secs(10);
 
 impl Errand {
-    /// Leads, given the members that answer. Whatever happens, the members are released and told how it ended. `again`: an attempt
-    /// before this one did not come about.
+    /// Leads, given the members that answer. Whatever happens, the members are released and told how it ended. `again`:
+    /// an attempt before this one did not come about.
     pub(super) fn lead(&mut self, answer: &[Member], again: bool) -> Result<Led> {
         let is_seen = |i: &usize| self.cluster.members.get(*i).is_some_and(|m| answer.contains(m));
         let places: Vec<usize> = (0..self.cluster.members.len()).filter(is_seen).collect();

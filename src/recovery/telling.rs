@@ -26,7 +26,8 @@ impl Errand {
                 release(self, None);
                 return Led::Fell(self.told().fell(&fell));
             }
-            // It came back since the others were held: the next attempt holds it too. A member that leads by itself tries again.
+            // It came back since the others were held: the next attempt holds it too. A member that leads by itself
+            // tries again.
             Ending::NotProven(no @ (NoProof::NotHeld(_) | NoProof::NoSupervisor(_))) if self.journal.is_none() => {
                 release(self, None);
                 return Led::Fell(no.to_string());
@@ -36,7 +37,8 @@ impl Errand {
                 release(self, None);
                 return Led::Overtaken(format!("{} became primary meanwhile", members.join(", ")));
             }
-            // It may have gone since it was looked at: the next look shows that. A member that leads by itself tries again.
+            // It may have gone since it was looked at: the next look shows that. A member that leads by itself tries
+            // again.
             Ending::NotHeld(member, why) if self.journal.is_none() => {
                 release(self, None);
                 return Led::Fell(format!("{} cannot be held: {why}", self.told().name(member)));

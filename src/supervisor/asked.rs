@@ -1,5 +1,5 @@
-//! A request that waits for the supervisor's loop. It is carried out while whoever asked waits for the answer, or not at
-//! all: somebody who was told that nothing was changed must not see it happen later.
+//! A request that waits for the supervisor's loop. It is carried out while whoever asked waits for the answer, or not
+//! at all: somebody who was told that nothing was changed must not see it happen later.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};

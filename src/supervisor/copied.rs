@@ -1,5 +1,5 @@
-//! What a full copy brought is brought to disk. Its scripts write files that nobody syncs, but the storage engine its own:
-//! a VM that goes down soon after would leave torn definitions of tables, with which a member is voted out.
+//! What a full copy brought is brought to disk. Its scripts write files that nobody syncs, but the storage engine its
+//! own: a VM that goes down soon after would leave torn definitions of tables, with which a member is voted out.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -30,8 +30,9 @@ pub(super) struct Copies {
     number: u64,
     /// Whether a sync is under way: one at a time.
     syncing: bool,
-    /// Whether a sync failed since the last copy began. The kernel tells that once, and counts what it could not write as
-    /// written from then on: no later sync proves anything. Set by the thread that hears it, before anybody else can sync.
+    /// Whether a sync failed since the last copy began. The kernel tells that once, and counts what it could not write
+    /// as written from then on: no later sync proves anything. Set by the thread that hears it, before anybody else can
+    /// sync.
     failed: Arc<AtomicBool>,
     /// Nothing is tried before.
     not_before: Option<Instant>,
@@ -43,8 +44,8 @@ fn lesson(failed_before: bool, synced: &Result<Duration>) -> fn(&mut Memory) {
 }
 
 impl Supervising {
-    /// A join begins: what it copies is another copy. A sync of the one before that still goes on may be the one that hears
-    /// of a failure of this one.
+    /// A join begins: what it copies is another copy. A sync of the one before that still goes on may be the one that
+    /// hears of a failure of this one.
     pub(super) fn copies_anew(&mut self) {
         let failed = if self.copies.syncing { Arc::clone(&self.copies.failed) } else { Arc::default() };
         self.copies = Copies { number: self.copies.number + 1, failed, ..Copies::default() };
@@ -68,8 +69,8 @@ impl Supervising {
         memory.copied.is_some() && memory.joining.is_none() && !memory.copy_may_be_torn(boot())
     }
 
-    /// Syncs the disk once a copy is complete, whatever goes on meanwhile. It may take as long as the disk does, so nobody
-    /// waits for it.
+    /// Syncs the disk once a copy is complete, whatever goes on meanwhile. It may take as long as the disk does, so
+    /// nobody waits for it.
     pub(super) fn bring_to_disk(&mut self) {
         let early = self.copies.not_before.is_some_and(|at| Instant::now() < at);
         if self.copies.syncing || early || !self.must_sync() {

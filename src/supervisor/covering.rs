@@ -1,4 +1,5 @@
-//! Before a state transfer may overwrite data of which it is not known that the cluster has all of it, that data is set aside.
+//! Before a state transfer may overwrite data of which it is not known that the cluster has all of it, that data is set
+//! aside.
 
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -31,8 +31,8 @@ impl Giving {
             *self = Giving::default();
             return;
         };
-        // The next transfer may begin before the end of this one was seen. Within one, a process that is new has sent nothing yet
-        // that would not be seen at the next look.
+        // The next transfer may begin before the end of this one was seen. Within one, a process that is new has sent
+        // nothing yet that would not be seen at the next look.
         let another = given.scripts.iter().all(|script| !self.given.scripts.contains(script));
         let before = |process| self.given.sent.get(process);
         let further = given.sent.iter().any(|(process, bytes)| before(process).is_some_and(|before| before < bytes));

@@ -35,7 +35,8 @@ impl Supervising {
         }
     }
 
-    /// The hold that there is, with the seconds that it has left. One whose time is over, and that the next tick drops, is none.
+    /// The hold that there is, with the seconds that it has left. One whose time is over, and that the next tick drops,
+    /// is none.
     pub(super) fn current_hold(&self) -> Option<Hold> {
         let (hold, asked) = self.hold.as_ref()?;
         let seconds = hold.seconds.saturating_sub(asked.elapsed().as_secs());

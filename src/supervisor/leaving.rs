@@ -158,8 +158,8 @@ impl Supervising {
     /// is Synced, answers nobody, and cannot be stopped any more. Nobody was served yet, so SIGKILL loses
     /// nothing there; the whole process group, because transfer scripts live on otherwise.
     ///
-    /// SQL may have been opened since the last look, or quorum lost, and what is done rests on both: so it is looked at once
-    /// more, on a thread that may block.
+    /// SQL may have been opened since the last look, or quorum lost, and what is done rests on both: so it is looked at
+    /// once more, on a thread that may block.
     pub(super) fn stop(&mut self, why: StopReason, limit: Duration) -> Result<()> {
         let Stage::Running(running) = &mut self.stage else {
             return Ok(());
@@ -229,8 +229,8 @@ impl Supervising {
         let glance = fresh.as_ref().map(|wsrep| self.glance(wsrep, &disk, log_since));
         let last = LastSeen { why: &why, heard, component, glance, saved: disk.saved_view.present() };
         let Farewell { first, left, keeps_view } = self.machine().ends(&last);
-        // Whatever cannot be written down, on a full disk say, is concluded from a clean stop later; the stop itself must not
-        // wait for it.
+        // Whatever cannot be written down, on a full disk say, is concluded from a clean stop later; the stop itself
+        // must not wait for it.
         self.carry_out(first).unwrap_or_else(not_kept);
         let view = if keeps_view { self.datadir.copy_view() } else { Ok(None) }.unwrap_or_else(|e| {
             not_kept(e);
@@ -274,8 +274,8 @@ impl Supervising {
                     json!({ "status": ended.text, "mode": running.life.mode, "errors": errors }),
                 );
                 self.end_orphaned_transfers();
-                // Galera zeroes grastate.dat where it was ahead, as an interrupted transfer does; the next start must not take
-                // it for one.
+                // Galera zeroes grastate.dat where it was ahead, as an interrupted transfer does; the next start must
+                // not take it for one.
                 let log = evidence(&mariadbd::error_log_since(&self.config, running.log_since));
                 let refused = log.iter().any(|line| line.kind == LogKind::ReversingHistory);
                 let copied = self.copy_came_since(running.log_since);

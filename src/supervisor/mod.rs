@@ -275,9 +275,9 @@ impl Supervising {
         }
     }
 
-    /// Something could not be done: a disk that is full or takes no write, a program that cannot be started. A supervisor that
-    /// ended for that would be begun again by monit without end, and nobody could hold it or ask it why. What runs goes
-    /// on; where nothing runs, it is told and tried again.
+    /// Something could not be done: a disk that is full or takes no write, a program that cannot be started. A
+    /// supervisor that ended for that would be begun again by monit without end, and nobody could hold it or ask it
+    /// why. What runs goes on; where nothing runs, it is told and tried again.
     fn stumble(&mut self, error: &anyhow::Error) -> Option<Exit> {
         let why = format!("{error:#}");
         log::error("failed", &[("phase", &format!("{:?}", self.phase())), ("why", &why)]);

@@ -70,7 +70,8 @@ impl Supervising {
         }
     }
 
-    /// Whether nothing has come of a view that it was offered. A file that is torn or gone tells nothing; then its life does.
+    /// Whether nothing has come of a view that it was offered. A file that is torn or gone tells nothing; then its life
+    /// does.
     pub(super) fn has_found_nobody(&self) -> bool {
         let waits = |it: &Running| {
             !it.life.sql_was_open && !was_primary(&mariadbd::error_log_since(&self.config, it.log_since))
@@ -181,8 +182,8 @@ impl Supervising {
         let name = format!("{ABANDONED}{}", log::now().replace([':', '.'], "-"));
         self.journal.record("data.abandoned", json!({ "standing": self.standing, "kept": keep, "as": name }));
         let aside = self.datadir.set_aside(&name)?;
-        // What it remembers of its data is over; of the cluster it still knows. Where a full disk does not take that, the data is gone
-        // all the same, and is found to be.
+        // What it remembers of its data is over; of the cluster it still knows. Where a full disk does not take that,
+        // the data is gone all the same, and is found to be.
         let forgotten = self.store.set_damaged_memory_aside().and_then(|()| {
             self.memory = self.store.memory();
             self.keep(Memory::abandon)

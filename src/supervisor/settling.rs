@@ -31,7 +31,8 @@ pub(super) struct Inquiry {
     origin: Origin,
     /// Who is in the component now.
     members: Vec<Companion>,
-    /// The view of which all that came before it is applied here, and where this member stood then, if that could be seen.
+    /// The view of which all that came before it is applied here, and where this member stood then, if that could be
+    /// seen.
     caught_up: Option<CaughtUp>,
 }
 
@@ -43,7 +44,8 @@ impl Supervising {
         let (me, own) = (self.me.clone(), self.observation_with((Sql::Open { milliseconds: 0 }, Some(wsrep.clone()))));
         let (conf_id, view) = (wsrep.cluster_conf_id, own.disk.saved_view.present().map(SavedView::id));
         self.beside(move |config, _| {
-            // Its own agent too, which looks anew for that: so proxies hear that it is Synced before a deployment goes on.
+            // Its own agent too, which looks anew for that: so proxies hear that it is Synced before a deployment goes
+            // on.
             let asked = Client::of(config).observe(&config.cluster.members.iter().collect::<Vec<_>>());
             let others = asked.into_iter().filter(|view| view.member.name != me.name);
             let views: Vec<MemberView> = others.chain([MemberView::own(&me, own)]).collect();
@@ -79,8 +81,8 @@ impl Supervising {
         if view.as_ref().map(SavedView::id) != inquiry.view {
             return Ok(Ended::Outdated);
         }
-        // A joiner changes no view when it is Synced, and by then may have acknowledged what nobody else knows it could. Nor is it
-        // known what is applied while a DDL is under way.
+        // A joiner changes no view when it is Synced, and by then may have acknowledged what nobody else knows it
+        // could. Nor is it known what is applied while a DDL is under way.
         let whole = inquiry.caught_up.is_some()
             && usize::try_from(wsrep.members_with_data()).is_ok_and(|size| inquiry.members.len() >= size);
         let settled = Settled {

@@ -37,7 +37,8 @@ impl Supervising {
         let child = ChildHandle::adopted(process, self.events.clone())?;
         let mut running = Running::new(child, StartMode::Adopted, log_since);
         running.life.withdrawn = has_withdrawn(&self.config.paths.run_dir, process.mark());
-        // It may restore its view, and be behind: how its data was nobody remembers. That a copy writes over it stays known.
+        // It may restore its view, and be behind: how its data was nobody remembers. That a copy writes over it stays
+        // known.
         let copied = self.memory.joining.as_ref().is_some_and(|joining| joining.overwritten)
             && asks_for_state(&mariadbd::error_log_since(&self.config, log_since));
         running.restored =

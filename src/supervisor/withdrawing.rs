@@ -1,9 +1,9 @@
 //! Whoever alone has the state of its component leaves the others first, and ends then.
 //!
-//! Galera lets those that were still to receive their state go on as a primary component without any ("No node with complete
-//! state"). The first older member that reaches them lends them its own, and serves clients behind all that was committed here
-//! ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`). So this member outweighs them before it cuts itself off: it stays primary,
-//! alone, and they do not.
+//! Galera lets those that were still to receive their state go on as a primary component without any ("No node with
+//! complete state"). The first older member that reaches them lends them its own, and serves clients behind all that
+//! was committed here ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`). So this member outweighs them before it cuts
+//! itself off: it stays primary, alone, and they do not.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -102,7 +102,8 @@ impl LastLook {
         }
     }
 
-    /// Tries until the others are left: Galera refuses it while its view changes, and answers late while a member is silent.
+    /// Tries until the others are left: Galera refuses it while its view changes, and answers late while a member is
+    /// silent.
     fn withdraw_by(&self, until: Instant) -> bool {
         let mut told = String::new();
         loop {
@@ -141,8 +142,8 @@ impl LastLook {
         Ok(false)
     }
 
-    /// Whether that is so as the others are seen. Where the log does not reach back so far (`told`), it must be seen of each of them:
-    /// one that does not answer a question of ours may serve.
+    /// Whether that is so as the others are seen. Where the log does not reach back so far (`told`), it must be seen of
+    /// each of them: one that does not answer a question of ours may serve.
     fn leaves_only_joiners(&self, told: Option<bool>) -> bool {
         let others = Client::ask_others(&self.config, false);
         (told.is_some() || others.iter().all(tells_whether_it_serves)) && leaves_only_joiners(&others)

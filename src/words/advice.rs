@@ -1,5 +1,5 @@
-//! What to do, in parts that never mix: what happens automatically, what to do first, what may be decided as a last resort, and
-//! what never to do.
+//! What to do, in parts that never mix: what happens automatically, what to do first, what may be decided as a last
+//! resort, and what never to do.
 
 use std::fmt;
 

@@ -19,8 +19,8 @@ pub struct Command {
 /// What shows how a member that keeps its own data joins all the same, and what that loses.
 pub const REJOIN: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin";
 const START: &str = "monit start mariadb";
-/// A member that is Synced gives up nothing: it goes, and comes back without data. The folder is the server's own, who could have
-/// root follow a link out of it.
+/// A member that is Synced gives up nothing: it goes, and comes back without data. The folder is the server's own, who
+/// could have root follow a link out of it.
 const COPIED_ANEW: [&str; 4] = [
     "monit stop mariadb",
     "cd /var/vcap/store/mariadb",

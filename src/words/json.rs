@@ -1,5 +1,5 @@
-//! A diagnosis for programs, as `docs/diagnose.schema.json` describes it: the sentences that people read, and the commands
-//! apart from them.
+//! A diagnosis for programs, as `docs/diagnose.schema.json` describes it: the sentences that people read, and the
+//! commands apart from them.
 
 use serde::{Serialize, Serializer};
 

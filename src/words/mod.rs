@@ -1,11 +1,12 @@
-//! WORDS: what an operator reads of what was judged. Judgement gives values that carry their evidence, and this is the only
-//! place that makes sentences of them.
+//! WORDS: what an operator reads of what was judged. Judgement gives values that carry their evidence, and this is the
+//! only place that makes sentences of them.
 //!
-//! Verdicts, advice and pages are worded here. What only describes the line of code beside it stays there: the context of an
-//! error, what is wrong with an input, `--help`, the help of a metric, and lines of a log or of progress. `tree.rs` holds that.
+//! Verdicts, advice and pages are worded here. What only describes the line of code beside it stays there: the context
+//! of an error, what is wrong with an input, `--help`, the help of a metric, and lines of a log or of progress.
+//! `tree.rs` holds that.
 //!
-//! Whoever reads this was woken, and may be no native speaker: the subject first, one thing a sentence, a command on its own,
-//! in the words of `docs/glossary.md`.
+//! Whoever reads this was woken, and may be no native speaker: the subject first, one thing a sentence, a command on
+//! its own, in the words of `docs/glossary.md`.
 
 mod advice;
 mod arbitration;

@@ -10,8 +10,9 @@ use crate::cluster::member::listed;
 use crate::cluster::observation::MemberView;
 use crate::text::{WIDTH, wrapped};
 
-/// The table and the diagnosis. On a screen of so many `rows`, members and warnings give way from the end, then the table; the
-/// verdict and the advice never do. Where there is no screen, nothing is left out: a script may look for a warning.
+/// The table and the diagnosis. On a screen of so many `rows`, members and warnings give way from the end, then the
+/// table; the verdict and the advice never do. Where there is no screen, nothing is left out: a script may look for a
+/// warning.
 pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> String {
     let table = table::of(views);
     let hint =

@@ -81,8 +81,8 @@ impl<'a> Evidence<'a> {
         self.majority(self.seen.iter().filter(|o| o.memory.is_witness()).count())
     }
 
-    /// Whether this member was the whole cluster until it stopped, and the deployment has grown since: each other one is seen with
-    /// nothing, or nothing runs on its VM. Whoever only does not answer may serve by a person's word.
+    /// Whether this member was the whole cluster until it stopped, and the deployment has grown since: each other one
+    /// is seen with nothing, or nothing runs on its VM. Whoever only does not answer may serve by a person's word.
     pub(super) fn all_others_are_new_to(&self, last: &Observation) -> bool {
         let is_new = |view: &MemberView| match view.seen() {
             Some(o) => o.is_new() && o.process.is_none(),
@@ -148,8 +148,8 @@ impl<'a> Evidence<'a> {
     }
 }
 
-/// Members that somebody who is seen expects, or was together with, and that are not among these (names and ids). One that
-/// left in order took nothing along; of any other it is not known what it had.
+/// Members that somebody who is seen expects, or was together with, and that are not among these (names and ids). One
+/// that left in order took nothing along; of any other it is not known what it had.
 pub fn vanished(seen: &[&Observation], members: &[(&str, &str)]) -> Vec<(String, Reason)> {
     let named = |name: &str| members.iter().any(|(known, _)| *known == name);
     let departed = |name: &str| seen.iter().any(|o| o.memory.departed.iter().any(|d| d == name));
@@ -175,8 +175,8 @@ pub fn vanished(seen: &[&Observation], members: &[(&str, &str)]) -> Vec<(String,
     vanished
 }
 
-/// Members that may have begun an incarnation that nobody who is seen has: they were ordered to, as others were told, and are
-/// not seen, or do not remember.
+/// Members that may have begun an incarnation that nobody who is seen has: they were ordered to, as others were told,
+/// and are not seen, or do not remember.
 pub fn open_beginnings(seen: &[&Observation]) -> Vec<(String, Reason)> {
     let mut open: Vec<(String, Reason)> = Vec::new();
     // In a cluster that nobody has written down yet, to know no incarnation is no sign of a memory that is lost.
@@ -214,7 +214,8 @@ pub(super) fn serves_in_silence(of: &Observation) -> bool {
     of.wsrep.is_none() && of.supervisor.present().map_or(runs, |s| s.phase == Phase::Serving)
 }
 
-/// What of this member keeps it from being held, or from saying where it stands. A person may leave it out all the same.
+/// What of this member keeps it from being held, or from saying where it stands. A person may leave it out all the
+/// same.
 pub(super) fn obstacle(of: &Observation) -> Option<Reason> {
     if serves_in_silence(of) {
         return Some(Reason::LeftRunning);

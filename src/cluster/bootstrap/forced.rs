@@ -47,8 +47,8 @@ impl Force {
         self.accepts(&self.node).then(|| CannotForce::LeftOutToo(self.node.clone()))
     }
 
-    /// A name of nobody of whom something may be lost. Whoever was taken out of the deployment is no member any more, and is
-    /// named all the same.
+    /// A name of nobody of whom something may be lost. Whoever was taken out of the deployment is no member any more,
+    /// and is named all the same.
     fn names_nobody(&self, evidence: &Evidence) -> Option<CannotForce> {
         let gone: Vec<(String, Reason)> =
             evidence.vanished().into_iter().chain(open_beginnings(&evidence.seen)).collect();
@@ -57,8 +57,8 @@ impl Force {
         Some(no_member(stranger, evidence.cluster))
     }
 
-    /// Whether a recovery by this choice leaves the member alone: a person named it, and it cannot be held, or does not say
-    /// where it stands.
+    /// Whether a recovery by this choice leaves the member alone: a person named it, and it cannot be held, or does not
+    /// say where it stands.
     pub fn sets_aside(&self, view: &MemberView) -> bool {
         self.accepts(&view.member.name) && view.seen().is_some_and(|o| obstacle(o).is_some())
     }
@@ -186,7 +186,8 @@ fn gone_on_from<'a>(evidence: &Evidence<'a>, force: &Force) -> Result<&'a Observ
     }
 }
 
-/// The past that goes on from this member: as the others tell it, unless its own data is of a branch that parted before.
+/// The past that goes on from this member: as the others tell it, unless its own data is of a branch that parted
+/// before.
 fn past_of(evidence: &Evidence, node: &Observation) -> Lineage {
     let of_it = |past: &Lineage| node.position.at_most().is_none_or(|at| tail_at(node, at, past) == Tail::None);
     lineage_of(&evidence.seen).ok().filter(of_it).unwrap_or_else(|| node.memory.lineage.clone())
@@ -201,7 +202,8 @@ fn usable(of: &Observation) -> bool {
 fn at_stake(evidence: &Evidence, chosen: Option<Position>, force: &Force) -> Vec<(String, Reason)> {
     let node = evidence.seen.iter().find(|o| o.member.name == force.node);
     let past = node.map(|o| &o.memory.lineage);
-    // Where somebody made its last component primary, nobody has recorded: what others have may have been committed beside.
+    // Where somebody made its last component primary, nobody has recorded: what others have may have been committed
+    // beside.
     let unrecorded = |other: &Observation| {
         let strange = node.is_some_and(|o| o.memory.strange.is_some()) && other.position.at_most().is_some();
         strange.then(|| Reason::PartedByHand(force.node.clone(), other.position.clone()))
@@ -234,8 +236,8 @@ pub fn suggested_force(evidence: &Evidence) -> Option<Force> {
     if evidence.seen.iter().any(|o| serves_in_silence(o)) {
         return None;
     }
-    // A person went back to a backup: the choice was made, and whoever knows nothing of that has what was given up. Not where the data
-    // that was gone back to is lost since.
+    // A person went back to a backup: the choice was made, and whoever knows nothing of that has what was given up. Not
+    // where the data that was gone back to is lost since.
     let past = lineage_of(&evidence.seen).unwrap_or_default();
     let knows = |o: &Observation| past.went_back().is_none_or(|went_back| o.memory.lineage.has(went_back.id));
     let chosen = evidence.seen.iter().any(|o| usable(o) && knows(o));

@@ -10,8 +10,9 @@ use crate::cluster::standing::{Provenance, Standing};
 /// member. The flag alone proves nothing (a lost file reads as 1, a forced bootstrap elsewhere leaves it, people
 /// write it): our own supervisor must have seen it leave so, nobody who is seen may be ahead or know of a later
 /// incarnation, and most of the expected members must be seen and remember which incarnations there were. A VM on
-/// which nothing runs remembers nothing: it may have been part of a cluster that a person began since. Not so where this member
-/// was all that there was, and the others are to join it for the first time: BOSH makes their VMs before it restarts this one.
+/// which nothing runs remembers nothing: it may have been part of a cluster that a person began since. Not so where
+/// this member was all that there was, and the others are to join it for the first time: BOSH makes their VMs before it
+/// restarts this one.
 pub(super) fn last_to_leave(of: &Weighed) -> Result<Proof, NoProof> {
     let left_last = |o: &Observation| {
         matches!(o.position, Standing::At { from: Provenance::CleanStop, .. })

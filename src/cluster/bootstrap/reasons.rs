@@ -65,7 +65,8 @@ pub enum Divergence {
     Apart(Vec<(String, Incarnation)>),
     /// More than one member left last, which only one can.
     LeftLastTwice,
-    /// One was alone in the last primary component when it left it there, and another one of that incarnation is further.
+    /// One was alone in the last primary component when it left it there, and another one of that incarnation is
+    /// further.
     BeyondTheLast {
         /// Who was alone, and where.
         last: (String, Position),

@@ -79,8 +79,8 @@ impl<'a> Weighed<'a> {
         })
     }
 
-    /// Whether the last primary view tells that whoever was not in it has nothing that its members lack. That it was the last,
-    /// most must remember: of a later one, which a person forced, an emptied member knows nothing.
+    /// Whether the last primary view tells that whoever was not in it has nothing that its members lack. That it was
+    /// the last, most must remember: of a later one, which a person forced, an emptied member knows nothing.
     pub(super) fn view_tells_all(&self) -> bool {
         self.evidence.most_bear_witness() && self.last_view.as_ref().is_some_and(CompleteView::tells_all)
     }

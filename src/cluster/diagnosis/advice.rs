@@ -1,4 +1,5 @@
-//! What a person is told to do, and not to do, in its parts. The sentences are made in `words`, the runbook has more on each.
+//! What a person is told to do, and not to do, in its parts. The sentences are made in `words`, the runbook has more on
+//! each.
 
 use super::codes::{ClusterCode, MemberCode};
 use super::{MemberDiagnosis, MemberFinding};

@@ -102,8 +102,8 @@ impl<'a> Look<'a> {
         self.seen.iter().filter_map(|o| Some((*o, o.wsrep.as_ref().filter(|w| w.is_primary())?)))
     }
 
-    /// That the members of the primary component do not describe the same view of it, and how: they were seen at different
-    /// moments, between which it changed.
+    /// That the members of the primary component do not describe the same view of it, and how: they were seen at
+    /// different moments, between which it changed.
     pub(super) fn views_disagree(&self) -> Vec<Ground> {
         let all: Vec<(&Observation, &Wsrep)> = self.primary_members().collect();
         let apart =

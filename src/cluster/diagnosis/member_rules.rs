@@ -291,7 +291,8 @@ fn down(look: &Look, of: &Observation) -> Found {
     })
 }
 
-/// Whether nothing can be said of its data yet. With a torn memory the look at it will not tell more, once somebody looks.
+/// Whether nothing can be said of its data yet. With a torn memory the look at it will not tell more, once somebody
+/// looks.
 pub(super) fn not_looked_yet(of: &Observation) -> bool {
     let never = matches!(of.position, Standing::Unknown { why: Unknown::NotLookedYet, .. });
     of.unlooked() || (never && of.memory.damaged.is_none())

@@ -1,5 +1,5 @@
-//! What it all means: one code for the cluster, one for each member, and what to do. The sentences and the page are made of
-//! these values in `words`.
+//! What it all means: one code for the cluster, one for each member, and what to do. The sentences and the page are
+//! made of these values in `words`.
 //!
 //! A cluster has exactly one diagnosis: the first of [`cluster_rules::RULES`] that fits. What else there is
 //! to say becomes a warning. Whether something *may* be done is asked of the rules that answer that

@@ -110,7 +110,8 @@ fn servers(look: &Look) -> Vec<Warning> {
     found
 }
 
-/// Whether a member lived when another one wrote this line about a DDL that failed there, and did not fail in the same way.
+/// Whether a member lived when another one wrote this line about a DDL that failed there, and did not fail in the same
+/// way.
 fn carried_out(of: &Observation, line: &str) -> bool {
     let failure = |line: &str| line.split_once("Ignoring error").map(|(_, what)| what.to_owned());
     let same = said(of, LogKind::DdlDiffers).and_then(failure) == failure(line);

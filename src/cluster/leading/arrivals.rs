@@ -13,7 +13,8 @@ use crate::galera::wsrep::LocalState;
 const STARTS: u32 = 3;
 /// For so long a member is told to join that does not take the order.
 const TOLD_WITHIN: Duration = Duration::from_secs(20);
-/// For so long nobody is seen to be primary, and the component counts as fallen: a joiner's view change hides it for less.
+/// For so long nobody is seen to be primary, and the component counts as fallen: a joiner's view change hides it for
+/// less.
 const FALLEN: Duration = Duration::from_secs(10);
 
 /// How far a member has come on its way to Synced, and since when.
@@ -112,8 +113,8 @@ pub enum NotJoined {
     Refused(String),
     /// Nothing comes of its join.
     Stalled(Stalled),
-    /// Its `mariadbd` died at each of so many starts in a row, and not that of the member that began: it goes on trying by itself,
-    /// more and more rarely, and nobody is held for it.
+    /// Its `mariadbd` died at each of so many starts in a row, and not that of the member that began: it goes on trying
+    /// by itself, more and more rarely, and nobody is held for it.
     Dies(u32),
 }
 
@@ -190,7 +191,8 @@ impl Arrivals {
         self
     }
 
-    /// After another look at them, and at whom they join: who did not join, and why, once none of them is on its way any more.
+    /// After another look at them, and at whom they join: who did not join, and why, once none of them is on its way
+    /// any more.
     pub fn look(
         &mut self,
         cluster: &Cluster,

@@ -1,6 +1,6 @@
-//! How one member is told to begin, all being held. The others are told first, and have it on their disks: it may serve alone
-//! until one of them joins, and should it be lost before, nobody else would know what it has. Who is promoted with it knows
-//! from this how that came about.
+//! How one member is told to begin, all being held. The others are told first, and have it on their disks: it may serve
+//! alone until one of them joins, and should it be lost before, nobody else would know what it has. Who is promoted
+//! with it knows from this how that came about.
 //!
 //! Those whose data the cluster has begin together with it, from the first moment ([`crate::cluster::together`]).
 
@@ -21,8 +21,8 @@ use crate::galera::uuid::Uuid;
 
 /// How long a disk may take to have what was announced; less than a hold lasts.
 const WRITTEN_WITHIN: Duration = Duration::from_secs(10);
-/// After this time a member is promoted without those that are not in its component yet; they join it then. Galera lets them wait
-/// for 30 s.
+/// After this time a member is promoted without those that are not in its component yet; they join it then. Galera lets
+/// them wait for 30 s.
 const GATHERED_WITHIN: Duration = Duration::from_secs(10);
 
 /// What is to begin, and who knows of it.
@@ -66,9 +66,9 @@ pub enum Telling<'a> {
 }
 
 impl Beginning {
-    /// As the proof says, all of `held` being held by one order. None where the proof names nobody of them, or is for the very
-    /// first cluster, which no order begins. `together`: that order, and new UUIDs for all members in their group, where members
-    /// may begin together.
+    /// As the proof says, all of `held` being held by one order. None where the proof names nobody of them, or is for
+    /// the very first cluster, which no order begins. `together`: that order, and new UUIDs for all members in their
+    /// group, where members may begin together.
     pub fn by(
         proof: &Proof,
         held: &[usize],
@@ -91,8 +91,8 @@ impl Beginning {
         };
         let others: Vec<usize> = held.iter().copied().filter(|other| *other != member).collect();
         let seen = |i: usize| view(cluster, views, i).and_then(MemberView::seen);
-        // Whoever has data of which nobody can tell where it stands, and begins as a person decided, has the others join: what
-        // differs shows then.
+        // Whoever has data of which nobody can tell where it stands, and begins as a person decided, has the others
+        // join: what differs shows then.
         let certain = seen(member).is_some_and(|o| matches!(o.position, Standing::At { .. }));
         // One that dies once it is in the component takes the quorum of those who are few with it.
         let comes = |o: &Observation| o.process.is_none() && !o.deaths.recur() && may_enter(o, &announced);

@@ -31,8 +31,8 @@ pub struct Begun {
 
 /// A promotion that Galera keeps dropping for so long is given up, and the recovery looks anew.
 const PROMOTED_WITHIN: Duration = Duration::from_secs(60);
-/// Members that are to begin together find each other within a second or two, once they have read Galera's cache. Where nothing
-/// more comes of their start for so long, they are stopped.
+/// Members that are to begin together find each other within a second or two, once they have read Galera's cache. Where
+/// nothing more comes of their start for so long, they are stopped.
 const FOUND_WITHIN: Duration = Duration::from_secs(20);
 /// A donor is Synced again moments after its joiner, and one primary component is seen as one by all.
 const VERIFIED_WITHIN: Duration = Duration::from_secs(60);
@@ -86,7 +86,8 @@ impl Begun {
         if !self.seats.is_empty() && found && view.and_then(MemberView::seen).is_some_and(is_down) {
             return Step::Over(Ending::Fell(Fell::NotTogether(Parted::Stopped)));
         }
-        // An order is carried out once: its supervisor, which was held before, decides by itself now, and waits for somebody.
+        // An order is carried out once: its supervisor, which was held before, decides by itself now, and waits for
+        // somebody.
         let waits = |o: &Observation| is_down(o) && o.supervisor.present().is_some_and(|s| s.phase == Phase::Waiting);
         if self.seats.is_empty() && view.and_then(MemberView::seen).is_some_and(waits) {
             return Step::Over(Ending::Fell(Fell::Ended(member)));

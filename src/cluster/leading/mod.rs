@@ -1,8 +1,8 @@
-//! How one leader brings the cluster back: what it does next, one message or one look at a time, and what follows from the
-//! answer.
+//! How one leader brings the cluster back: what it does next, one message or one look at a time, and what follows from
+//! the answer.
 //!
-//! A recovery carries the deeds out on real members. The model of the protocol carries out the same ones in its small world,
-//! where a message or its answer is lost, a hold ends, and the leader dies, between any two of them.
+//! A recovery carries the deeds out on real members. The model of the protocol carries out the same ones in its small
+//! world, where a message or its answer is lost, a hold ends, and the leader dies, between any two of them.
 //!
 //! | step | |
 //! |---|---|
@@ -16,8 +16,8 @@
 //! | join | the others join ([`Arrivals`]) |
 //! | verify | one primary component, in which a write is seen on each member |
 //!
-//! A message or its answer may be lost. Whoever is waited for, and is seen not to have heard, is told again; holds are renewed
-//! meanwhile.
+//! A message or its answer may be lost. Whoever is waited for, and is seen not to have heard, is told again; holds are
+//! renewed meanwhile.
 
 mod arrivals;
 mod beginning;
@@ -181,7 +181,8 @@ pub enum Ending {
 pub enum Failure {
     /// A write is not seen on each member: why.
     NoWrite(String),
-    /// After this time these members are not down with their positions found; and what the last one said that did not obey.
+    /// After this time these members are not down with their positions found; and what the last one said that did not
+    /// obey.
     StillUp(Duration, Vec<usize>, Option<String>),
     /// This member has not written down what is to begin.
     NotWritten(usize),
@@ -328,8 +329,8 @@ impl Leading {
         }
     }
 
-    /// Whether it waits in a step that may take longer than a hold lasts. Not between the decision and the beginning: that a
-    /// hold has ended then must not pass unnoticed.
+    /// Whether it waits in a step that may take longer than a hold lasts. Not between the decision and the beginning:
+    /// that a hold has ended then must not pass unnoticed.
     fn needs_holds(&self) -> bool {
         matches!(self.step, Step::Rest(_) | Step::Rise { .. } | Step::Part(_) | Step::Arrive(..) | Step::Verify { .. })
     }
@@ -386,8 +387,8 @@ impl Leading {
             self.step = match std::mem::replace(&mut self.step, Step::Check) {
                 // Once the cluster is primary, a member that is gone only cannot join.
                 step @ (Step::Arrive(..) | Step::Verify { .. } | Step::Part(_)) => step,
-                // One that lives on is promoted also where another one is not held any more. Should Galera drop the promotion for
-                // that, its supervisor asks again.
+                // One that lives on is promoted also where another one is not held any more. Should Galera drop the
+                // promotion for that, its supervisor asks again.
                 Step::Rise { begun, climbs, since } if begun.proof.way() == Way::Promote => {
                     Step::Rise { begun, climbs, since }
                 }
@@ -555,8 +556,8 @@ impl Leading {
         proven(&Evidence::of(of.cluster, views, fence), self.force.as_ref())
     }
 
-    /// Who is to join by whom: those with data at once, for they can use IST; those without one after the other, because each
-    /// takes a full copy.
+    /// Who is to join by whom: those with data at once, for they can use IST; those without one after the other,
+    /// because each takes a full copy.
     fn begun(&self, proof: Proof, beginning: &Beginning, views: &[MemberView], of: &Circumstances) -> Begun {
         let (by, company) = (beginning.member(), beginning.company());
         let others = (0..of.cluster.members.len()).filter(|member| *member != by && !company.contains(member));
@@ -578,7 +579,8 @@ impl Leading {
         Begun { unjoined, company, seats: beginning.seats(), groups, ..Begun::alone(proof, by) }
     }
 
-    /// Who is to be at rest. Whom a person left out need only be down: where it stands may take long to find out, and was given up.
+    /// Who is to be at rest. Whom a person left out need only be down: where it stands may take long to find out, and
+    /// was given up.
     fn to_rest(&self, views: &[MemberView], of: &Circumstances) -> Vec<usize> {
         let runs = |member: usize| {
             let seen = view(of.cluster, views, member).and_then(MemberView::seen);

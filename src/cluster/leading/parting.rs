@@ -1,9 +1,9 @@
-//! Members that were to begin together, and of whom it is not seen that they found each other: they are stopped, and one begins
-//! alone.
+//! Members that were to begin together, and of whom it is not seen that they found each other: they are stopped, and
+//! one begins alone.
 //!
-//! Galera makes them primary only where all of them are there. The one that begins may be stopped in that very moment, before it has
-//! written the view down. So it begins alone only where of all others so many are seen at rest, with no such view either, that the
-//! rest has no quorum.
+//! Galera makes them primary only where all of them are there. The one that begins may be stopped in that very moment,
+//! before it has written the view down. So it begins alone only where of all others so many are seen at rest, with no
+//! such view either, that the rest has no quorum.
 
 use std::time::Duration;
 

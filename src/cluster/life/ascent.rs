@@ -1,5 +1,5 @@
-//! Does a start of `mariadbd` still lead anywhere? Judged by what arrives, what is read and written, and what Galera's log
-//! *says*; never by how long it takes, by the processor's time, or by a log that is silent.
+//! Does a start of `mariadbd` still lead anywhere? Judged by what arrives, what is read and written, and what Galera's
+//! log *says*; never by how long it takes, by the processor's time, or by a log that is silent.
 
 use std::time::{Duration, Instant};
 
@@ -14,8 +14,8 @@ const NOTHING_TO_JOIN: Duration = Duration::from_secs(5);
 /// The same where the others say that it has fallen: as long as it takes to hear that twice.
 const FALLEN: Duration = Duration::from_millis(1500);
 
-/// A joiner that asks for its state, while no member is seen that is primary and could give it: it may be the last one of the
-/// component that it came into, which waits for it then. Longer than agents take to be back.
+/// A joiner that asks for its state, while no member is seen that is primary and could give it: it may be the last one
+/// of the component that it came into, which waits for it then. Longer than agents take to be back.
 const NOBODY_TO_GIVE: Duration = Duration::from_secs(30);
 
 /// Why nothing more is to be hoped for from a running `mariadbd`: it is ended, and its member decides anew.
@@ -112,8 +112,8 @@ pub struct Ascent {
     fallen: bool,
     /// Whether another member gives its state to somebody, and something of it is sent.
     pub others_give: bool,
-    /// Whether a DDL is applied in the component. A donor gives nothing before it has applied all that was ordered before the request:
-    /// for hours, where that alters a large table.
+    /// Whether a DDL is applied in the component. A donor gives nothing before it has applied all that was ordered
+    /// before the request: for hours, where that alters a large table.
     pub others_alter: bool,
     /// How often there was something new: grows while there is progress.
     pub steps: u64,
@@ -179,7 +179,8 @@ impl Ascent {
         self.fallen = elsewhere == Elsewhere::Fallen;
     }
 
-    /// Whether the script of a transfer runs, and is yet to say of which kind that is. Right after that the data is written to.
+    /// Whether the script of a transfer runs, and is yet to say of which kind that is. Right after that the data is
+    /// written to.
     pub fn awaits_its_kind(&self) -> bool {
         self.last.arrived.is_some() && self.last.kind.is_none()
     }

@@ -7,8 +7,8 @@ use crate::cluster::machine::ending::StopReason;
 
 /// How long one that serves nobody may take.
 const UNSERVED: Duration = Duration::from_secs(5);
-/// What a server still has to do it does on its disk. But Galera waits for whoever it gives an incremental transfer, also for a
-/// joiner whose VM is gone without a word, as long as TCP does: a quarter of an hour (T8).
+/// What a server still has to do it does on its disk. But Galera waits for whoever it gives an incremental transfer,
+/// also for a joiner whose VM is gone without a word, as long as TCP does: a quarter of an hour (T8).
 const STANDS_STILL: Duration = Duration::from_secs(60);
 
 /// Why SIGKILL follows SIGTERM.
@@ -34,8 +34,8 @@ pub struct Descent {
 impl Life {
     /// It gets its signal now. It was to end within `limit`, `since` then: whoever waits for that counts from there.
     pub fn descends(&self, why: &StopReason, limit: Duration, since: Instant, now: Instant) -> Descent {
-        // Who has served nobody in this life often hears no SIGTERM after a transfer that failed, nor who is in no group any
-        // more: it is asked to leave, which the others notice at once, and not waited for.
+        // Who has served nobody in this life often hears no SIGTERM after a transfer that failed, nor who is in no
+        // group any more: it is asked to leave, which the others notice at once, and not waited for.
         let unserved = matches!(why, StopReason::GivenUp(_)) && (!self.served || self.disconnected.is_some());
         let soon = now + limit.min(UNSERVED);
         let deadline = if unserved { soon } else { soon.max(since + limit) };
@@ -44,8 +44,8 @@ impl Life {
 }
 
 impl Descent {
-    /// It has read and written so many bytes by now: why it is killed, once. What cannot be read, of a server that somebody started
-    /// as root, is 0, and says nothing.
+    /// It has read and written so many bytes by now: why it is killed, once. What cannot be read, of a server that
+    /// somebody started as root, is 0, and says nothing.
     pub fn step(&mut self, moved: u64, now: Instant) -> Option<Overdue> {
         if moved != self.moved.0 {
             self.moved = (moved, now);

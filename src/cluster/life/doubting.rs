@@ -1,5 +1,5 @@
-//! Will this life of `mariadbd` ever serve? Galera leaves processes behind that wait for ever, or are in no group any more; we
-//! do not (K2).
+//! Will this life of `mariadbd` ever serve? Galera leaves processes behind that wait for ever, or are in no group any
+//! more; we do not (K2).
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,8 @@ use crate::galera::wsrep::Wsrep;
 
 /// In no group for so long, a member does not come back automatically.
 pub(super) const DISCONNECTED_LIMIT: Duration = Duration::from_secs(15);
-/// One look at the others, a second each, may miss an answer, and a view that is about to be primary is not given up for that.
+/// One look at the others, a second each, may miss an answer, and a view that is about to be primary is not given up
+/// for that.
 const IN_VAIN: u32 = 3;
 
 impl Life {
@@ -57,8 +58,9 @@ impl Life {
         self.ascent.others_give = children().any(|child| child.giving.as_ref().is_some_and(sends));
     }
 
-    /// Whoever is on its way up, and primary with nobody that has the state, waits for ever, or takes it from the first older
-    /// member that comes: it begins anew. So does who waits in vain for the others of its saved view, and is not `held`.
+    /// Whoever is on its way up, and primary with nobody that has the state, waits for ever, or takes it from the first
+    /// older member that comes: it begins anew. So does who waits in vain for the others of its saved view, and is not
+    /// `held`.
     pub fn waits_in_vain(
         &mut self,
         own: &Observation,

@@ -1,5 +1,5 @@
-//! When does a supervisor do what about a running `mariadbd`? One life of that is one value: [`Life::step`] takes what happened
-//! and the time, and returns what is to be done; [`Life::due`] is when it next wants to be told the time.
+//! When does a supervisor do what about a running `mariadbd`? One life of that is one value: [`Life::step`] takes what
+//! happened and the time, and returns what is to be done; [`Life::due`] is when it next wants to be told the time.
 //!
 //! | | |
 //! |---|---|
@@ -8,8 +8,8 @@
 //! | what follows Synced | [`settling`] |
 //! | its end, and when it is killed | [`descent`] |
 //!
-//! Nothing here changes a disk, or what is remembered. That is said by [`super::machine`], and is safe at whatever moment it
-//! comes: so the model needs no clock, and lets each duty come at any.
+//! Nothing here changes a disk, or what is remembered. That is said by [`super::machine`], and is safe at whatever
+//! moment it comes: so the model needs no clock, and lets each duty come at any.
 
 pub mod ascent;
 pub mod descent;
@@ -38,8 +38,8 @@ pub const LOOK_EVERY: Duration = Duration::from_secs(1);
 const LOOK_CLOSELY: Duration = Duration::from_millis(250);
 /// That is so for this long after a start, or a change of view.
 const EVENTFUL: Duration = Duration::from_secs(10);
-/// Pause before a promotion is asked for again. Galera promotes within some milliseconds, or not at all: while its view changes
-/// it drops `pc.bootstrap` without a word, or refuses it with error 1210.
+/// Pause before a promotion is asked for again. Galera promotes within some milliseconds, or not at all: while its view
+/// changes it drops `pc.bootstrap` without a word, or refuses it with error 1210.
 const PROMOTE_AGAIN: Duration = Duration::from_secs(2);
 
 /// What happens to a life.
@@ -146,8 +146,8 @@ pub struct Life {
     pub ascent: Ascent,
     /// What has come of that which follows Synced.
     pub settling: Settling,
-    /// Whether clients may have been served: it was seen with all of its state in a primary component, or ran before this
-    /// supervisor did.
+    /// Whether clients may have been served: it was seen with all of its state in a primary component, or ran before
+    /// this supervisor did.
     served: bool,
     last: Option<Wsrep>,
     /// When what Galera shows of its view last changed.
@@ -236,8 +236,8 @@ impl Life {
     /// It is asked for as long as the order stands, and it is not so.
     fn press_promotion(&mut self, around: &Around, now: Instant) -> Vec<Duty> {
         let given_up = |why| vec![Duty::Tell(Told::PromotionGivenUp(why)), Duty::EndPromotion];
-        // Mostly whoever ordered saw it primary before this member's own next look; and one that is on its way to Galera at
-        // this moment may come about all the same.
+        // Mostly whoever ordered saw it primary before this member's own next look; and one that is on its way to
+        // Galera at this moment may come about all the same.
         if let Some(over) = self.promotion.take_if(|promotion| around.order != Some(promotion.order)) {
             return if over.refused.is_some() { given_up(over.refused) } else { vec![Duty::EndPromotion] };
         }

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-/// All such work is bounded by deadlines of its own, which together are shorter than this. One that has not ended by then
-/// never will: its thread is lost, and the work is begun anew.
+/// All such work is bounded by deadlines of its own, which together are shorter than this. One that has not ended by
+/// then never will: its thread is lost, and the work is begun anew.
 const LOST_AFTER: Duration = Duration::from_secs(90);
 
 /// When such work is next begun.
@@ -24,7 +24,8 @@ impl Pending {
         self.under_way_since.map_or(self.next, |since| since + LOST_AFTER)
     }
 
-    /// Whether it begins now. The pause counts from here, and not from its end: a peer that is off takes a second each time.
+    /// Whether it begins now. The pause counts from here, and not from its end: a peer that is off takes a second each
+    /// time.
     pub fn begin(&mut self, now: Instant, pause: Duration) -> bool {
         let due = now >= self.due();
         if due {

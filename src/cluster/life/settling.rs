@@ -1,5 +1,5 @@
-//! What follows Synced, one after the other: how the component came about, databases and users, the system tables. What fails is
-//! tried again, and the member serves meanwhile.
+//! What follows Synced, one after the other: how the component came about, databases and users, the system tables. What
+//! fails is tried again, and the member serves meanwhile.
 
 use std::time::{Duration, Instant};
 
@@ -41,8 +41,8 @@ pub enum Ended {
     Upgraded(Result<(), String>),
 }
 
-/// What is done once in a life. While a deployment changes a password, members that have the old one would otherwise undo it again
-/// and again.
+/// What is done once in a life. While a deployment changes a password, members that have the old one would otherwise
+/// undo it again and again.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum Made {
     Nothing,
@@ -88,8 +88,8 @@ impl Settling {
         settles.then_some(Duty::Settle).into_iter().chain(on_disk.map(Duty::KeepPosition)).collect()
     }
 
-    /// Now and then, the lower bound that nothing may fall behind. Not what is committed at this moment, but what was some seconds
-    /// ago.
+    /// Now and then, the lower bound that nothing may fall behind. Not what is committed at this moment, but what was
+    /// some seconds ago.
     fn on_disk(&mut self, stands: Option<Position>, memory: &Memory, now: Instant) -> Option<Position> {
         let after = if memory.last_position.is_none() { ON_DISK_AFTER } else { REMEMBER_EVERY };
         let old = self.stood.take_if(|(_, at)| now >= *at + after);

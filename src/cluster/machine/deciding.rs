@@ -44,8 +44,8 @@ impl Machine<'_> {
         }
     }
 
-    /// It joins a component. Data of which it is not known that the cluster has all of it is set aside first, and the member
-    /// decides anew without it: no join is started over such data, whatever the rules concluded.
+    /// It joins a component. Data of which it is not known that the cluster has all of it is set aside first, and the
+    /// member decides anew without it: no join is started over such data, whatever the rules concluded.
     fn joins(&self, because: &MayJoin, lineage: &Lineage, ground: &Ground, others: &[MemberView]) -> Vec<Effect> {
         if !because.covered() {
             return vec![Effect::Tell(News::DataToBeKept(because.clone())), Effect::SetDataAside];
@@ -73,8 +73,8 @@ impl Machine<'_> {
         steps.launch(StartMode::Join, ground.position, named)
     }
 
-    /// It may not join: where a primary component was seen that lacks what this member has, that is remembered. What the
-    /// component applies later at the same numbers is something else, so where it stood is too.
+    /// It may not join: where a primary component was seen that lacks what this member has, that is remembered. What
+    /// the component applies later at the same numbers is something else, so where it stood is too.
     fn is_refused(&self, why: &MayNotJoin) -> Vec<Effect> {
         let passed_at = match why {
             MayNotJoin::AheadOfCluster { position, parted_at, .. } => Position::new(position.history(), *parted_at),
@@ -103,8 +103,8 @@ impl Machine<'_> {
         effects.into_iter().map(with_print).collect()
     }
 
-    /// It begins the very first cluster. Normally there is no data; where a first bootstrap broke off, what that wrote is kept
-    /// and gone on from.
+    /// It begins the very first cluster. Normally there is no data; where a first bootstrap broke off, what that wrote
+    /// is kept and gone on from.
     fn founds(&self, proof: &Proof, ground: &Ground) -> Vec<Effect> {
         let mut steps = self.steps();
         steps.then(Effect::Tell(News::Founds(proof.clone())));
@@ -121,8 +121,8 @@ impl Machine<'_> {
         steps.launch(StartMode::Bootstrap, ground.position, Vec::new())
     }
 
-    /// It is to be primary together with the member that begins, from the first moment, by the order that holds both. That is a
-    /// join like any other: it was judged, and its data may be written over.
+    /// It is to be primary together with the member that begins, from the first moment, by the order that holds both.
+    /// That is a join like any other: it was judged, and its data may be written over.
     fn enters(&self, beginning: &Announced, ground: &Ground) -> Vec<Effect> {
         let mut steps = self.steps();
         let offered = beginning.together.as_ref().and_then(|together| together.seen_by(self.member));
@@ -144,8 +144,8 @@ impl Machine<'_> {
 }
 
 impl Memory {
-    /// Whether its server was started with the view that this member had been in: the others may turn out to be ahead, and then it
-    /// asks for their state.
+    /// Whether its server was started with the view that this member had been in: the others may turn out to be ahead,
+    /// and then it asks for their state.
     pub fn restores(&self) -> bool {
         self.begun && self.beginning.is_none() && !self.founding
     }

@@ -57,8 +57,8 @@ pub struct Farewell {
     pub first: Vec<Effect>,
     /// What it leaves behind.
     pub left: Left,
-    /// Whether its saved view is put back afterwards. Galera removes that on every SIGTERM, also without quorum, and the others
-    /// would wait for this member for ever; a member of the primary component leaves it for good.
+    /// Whether its saved view is put back afterwards. Galera removes that on every SIGTERM, also without quorum, and
+    /// the others would wait for this member for ever; a member of the primary component leaves it for good.
     pub keeps_view: bool,
 }
 
@@ -71,8 +71,8 @@ pub struct Ended<'a> {
     pub mode: StartMode,
     /// The boot in which a full copy has written its data, where the log tells of one.
     pub copied: Option<Uuid>,
-    /// Whether it was ahead of the component that it joined, and Galera aborted. That zeroes `grastate.dat` as an interrupted
-    /// transfer does, and is none.
+    /// Whether it was ahead of the component that it joined, and Galera aborted. That zeroes `grastate.dat` as an
+    /// interrupted transfer does, and is none.
     pub refused: bool,
     /// Where it stopped, where it did so in order.
     pub stop: Option<CleanStop>,
@@ -81,8 +81,8 @@ pub struct Ended<'a> {
 }
 
 impl Machine<'_> {
-    /// Its `mariadbd` is about to be ended. Where it hears SIGTERM, Galera removes the saved view, and with it the sign that
-    /// somebody made this component primary by hand.
+    /// Its `mariadbd` is about to be ended. Where it hears SIGTERM, Galera removes the saved view, and with it the sign
+    /// that somebody made this component primary by hand.
     pub fn ends(&self, last: &LastSeen) -> Farewell {
         let status = last.component.map(|(status, _)| status);
         let left = match last.component {
@@ -125,8 +125,8 @@ impl Machine<'_> {
                 memory.stopped(stop);
             }
         });
-        // It was tried with the view, and led nowhere. A process that was adopted may have had company that did not fit; with
-        // the view it is tried once more. One that was only offered stays: it tells that nothing came of it.
+        // It was tried with the view, and led nowhere. A process that was adopted may have had company that did not
+        // fit; with the view it is tried once more. One that was only offered stays: it tells that nothing came of it.
         if matches!(end.why, Some(StopReason::GivenUp(_))) && end.mode == StartMode::RestoreView && end.saved.is_some()
         {
             steps.remember(|memory| Ground { saved: end.saved, ..Ground::default() }.is_left(memory));
@@ -137,7 +137,8 @@ impl Machine<'_> {
 }
 
 impl Hold {
-    /// The same once what its order let the member do is over. Where it began `in_vain`, it may begin by this order once more.
+    /// The same once what its order let the member do is over. Where it began `in_vain`, it may begin by this order
+    /// once more.
     pub fn as_before(&self, in_vain: bool) -> Hold {
         Hold { started: false, bootstrapped: self.bootstrapped && !in_vain, ..self.clone() }
     }

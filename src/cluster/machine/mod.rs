@@ -1,5 +1,5 @@
-//! What a member does with its disk and with `mariadbd`, in which order, and what it remembers of that: for each thing that
-//! happens, the effects that follow from it.
+//! What a member does with its disk and with `mariadbd`, in which order, and what it remembers of that: for each thing
+//! that happens, the effects that follow from it.
 //!
 //! | what happens | |
 //! |---|---|
@@ -9,11 +9,12 @@
 //! | its `mariadbd` is to end, or has ended | [`ending`] |
 //! | a look at its data, or at its `mariadbd` | here |
 //!
-//! The supervisor carries the effects out on its VM. The model of the protocol carries out the same ones in its small world,
-//! where the power goes between any two of them: that none of them can be left out is checked there, and that their order holds.
+//! The supervisor carries the effects out on its VM. The model of the protocol carries out the same ones in its small
+//! world, where the power goes between any two of them: that none of them can be left out is checked there, and that
+//! their order holds.
 //!
-//! No time passes in here. When a member looks, tries again or gives up is told by [`super::life`] and [`super::again`]. What follows
-//! is the same whenever it comes, and in the model it comes at any moment.
+//! No time passes in here. When a member looks, tries again or gives up is told by [`super::life`] and
+//! [`super::again`]. What follows is the same whenever it comes, and in the model it comes at any moment.
 
 pub mod deciding;
 pub mod ending;
@@ -37,8 +38,8 @@ use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::LocalState;
 
-/// One thing that is done: a write to a disk, or an order to `mariadbd`. Each is done before the next one is begun, and nothing
-/// follows one that failed.
+/// One thing that is done: a write to a disk, or an order to `mariadbd`. Each is done before the next one is begun, and
+/// nothing follows one that failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     /// The hold of this member is this one.
@@ -177,7 +178,8 @@ pub struct Restored {
 /// What a look at a `mariadbd` shows that is on its way up.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Arrival<'a> {
-    /// It restored its view with others that are ahead, and asks them for its state: from here on that is a join like any other.
+    /// It restored its view with others that are ahead, and asks them for its state: from here on that is a join like
+    /// any other.
     pub asks: Option<Restored>,
     /// The boot of the VM.
     pub boot: Option<Uuid>,
@@ -205,7 +207,8 @@ pub struct Machine<'a> {
 }
 
 impl Machine<'_> {
-    /// Its `mariadbd` is on its way up. What becomes of its data is remembered, since the log that tells of it goes with the VM.
+    /// Its `mariadbd` is on its way up. What becomes of its data is remembered, since the log that tells of it goes
+    /// with the VM.
     pub fn ascends(&self, seen: &Arrival) -> Vec<Effect> {
         self.notes(|memory| {
             if let Some(Restored { from, print }) = seen.asks {
@@ -240,8 +243,8 @@ impl Machine<'_> {
         self.steps_with_memory().effects
     }
 
-    /// Its `mariadbd` is down, and this was found of its data. Where nothing came of a beginning together, whoever ordered that may
-    /// have it begin once more.
+    /// Its `mariadbd` is down, and this was found of its data. Where nothing came of a beginning together, whoever
+    /// ordered that may have it begin once more.
     pub fn rests(&self, found: &Found, saved: &File<SavedView>, fresh: Fresh) -> Vec<Effect> {
         let mut steps = self.steps();
         let clean = matches!(found.standing, Standing::At { from: Provenance::CleanStop, .. });
@@ -303,8 +306,8 @@ impl Machine<'_> {
 }
 
 impl Ground<'_> {
-    /// What the files tell that are about to be changed stays remembered: should this start lead nowhere, the next one does not
-    /// find it any more.
+    /// What the files tell that are about to be changed stays remembered: should this start lead nowhere, the next one
+    /// does not find it any more.
     fn is_left(&self, memory: &mut Memory) {
         if let Some(had) = self.had.filter(|_| self.position.is_some()) {
             memory.had(had);
@@ -360,7 +363,8 @@ impl Steps {
         }
     }
 
-    /// Galera's file says what the disk has, and no more: Galera takes a seqno in it for true, whatever it is told at its start.
+    /// Galera's file says what the disk has, and no more: Galera takes a seqno in it for true, whatever it is told at
+    /// its start.
     fn claim(&mut self, position: Option<Position>) {
         self.then(position.map_or(Effect::WithdrawClaim, Effect::ConfirmHistory));
     }

@@ -137,8 +137,8 @@ impl Machine<'_> {
     /// It begins an incarnation; `torn` where its files may be.
     fn begins(&self, hold: Hold, begin: &Begin, ground: &Ground, torn: bool, at: String) -> Vec<Effect> {
         let at = begin.together.as_ref().map_or(at, |together| together.at.clone());
-        // No retry and no restart may do it again. What is remembered comes next, the flag last: should the power go in between, a
-        // bound must not look like a position, nor this member like the last one to leave.
+        // No retry and no restart may do it again. What is remembered comes next, the flag last: should the power go in
+        // between, a bound must not look like a position, nor this member like the last one to leave.
         let mut steps = self.intends(hold, begin, ground, torn, at, |_| ());
         match begin.expect {
             Some(expect) => {

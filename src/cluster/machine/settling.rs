@@ -13,8 +13,8 @@ use crate::galera::position::Position;
 pub struct ByHand {
     /// Galera's own word: the moment without quorum may have been too short to be seen.
     pub told: Option<Position>,
-    /// The position at which it was last seen without quorum, where nothing is committed, and the one that its process was
-    /// started with.
+    /// The position at which it was last seen without quorum, where nothing is committed, and the one that its process
+    /// was started with.
     pub others: [Option<Position>; 2],
     /// The name of the group that it was given; another member finds it under that name.
     pub group: Option<Option<String>>,
@@ -100,8 +100,8 @@ impl Machine<'_> {
         }
     }
 
-    /// The first incarnation that is written down. Its id is the history's: members of a cluster that ran before this release
-    /// looked after it each make one up at the same time, and it must be the same one.
+    /// The first incarnation that is written down. Its id is the history's: members of a cluster that ran before this
+    /// release looked after it each make one up at the same time, and it must be the same one.
     fn first(&self, memory: &Memory, position: Position, size: u32, fresh: Fresh) -> Incarnation {
         let first = memory.lineage.next(position.history(), position.history(), 0, self.member);
         let (id, proof) = match (memory.past_lost, memory.founding) {
@@ -115,9 +115,9 @@ impl Machine<'_> {
     }
 }
 
-/// Where what somebody began by hand began, as a member that stands here can tell: by Galera's own word, or the first other
-/// one that is about the same history and goes no further. Where nothing tells, or Galera's word is about another history,
-/// at 0: whoever comes with data is told from it.
+/// Where what somebody began by hand began, as a member that stands here can tell: by Galera's own word, or the first
+/// other one that is about the same history and goes no further. Where nothing tells, or Galera's word is about another
+/// history, at 0: whoever comes with data is told from it.
 pub(super) fn began_at_most<const N: usize>(
     told: Option<Position>,
     others: [Option<Position>; N],

@@ -25,12 +25,13 @@ impl Memory {
         self.0.begun = begins;
         self.0.started = None;
         self.0.joining.iter_mut().for_each(|joining| joining.incremental = false);
-        // With another process it is promoted by none of these orders any more: a view that is restored has the same members.
+        // With another process it is promoted by none of these orders any more: a view that is restored has the same
+        // members.
         self.0.announced.iter_mut().for_each(|known| (known.known_as, known.together) = (None, None));
     }
 
-    /// A process was started that is to be primary together with the member whose beginning was announced. That it is, the view
-    /// tells which comes of it.
+    /// A process was started that is to be primary together with the member whose beginning was announced. That it is,
+    /// the view tells which comes of it.
     pub fn enters(&mut self, beginning: &Announced) {
         self.starts(false);
         // By that order once: should it lead nowhere, this member joins what the others made of it.
@@ -66,10 +67,11 @@ impl Memory {
         }
     }
 
-    /// Another member is about to begin, alone at first: should it be lost before anybody joins it, this is all that tells.
+    /// Another member is about to begin, alone at first: should it be lost before anybody joins it, this is all that
+    /// tells.
     pub fn hear(&mut self, beginning: Announced) {
-        // Whoever is ordered anew has not begun by the order before, or remembers it: one for each member is enough, however
-        // often a recovery is tried.
+        // Whoever is ordered anew has not begun by the order before, or remembers it: one for each member is enough,
+        // however often a recovery is tried.
         self.0.announced.retain(|known| known.by != beginning.by);
         self.0.announced.push(beginning);
     }
@@ -98,8 +100,8 @@ impl Memory {
         }
     }
 
-    /// Its server has ended, and it is known where it stands. It was begun, and may have been primary for a moment that nobody
-    /// saw: then there is such an incarnation. An order that was not begun is over, and so is a restore.
+    /// Its server has ended, and it is known where it stands. It was begun, and may have been primary for a moment that
+    /// nobody saw: then there is such an incarnation. An order that was not begun is over, and so is a restore.
     pub fn rested(&mut self, saved: Option<&SavedView>) {
         // It may be a later view than the last one that was seen here.
         if let Some(view) = saved {
@@ -156,8 +158,8 @@ impl Memory {
         (memory.beginning, memory.lies, memory.sole) = (None, None, false);
     }
 
-    /// A full copy was seen to write into the data directory, in this boot of the VM. Nobody syncs what the scripts of a copy
-    /// write, but the storage engine its own files.
+    /// A full copy was seen to write into the data directory, in this boot of the VM. Nobody syncs what the scripts of
+    /// a copy write, but the storage engine its own files.
     pub fn overwritten(&mut self, boot: Option<Uuid>) {
         if let Some(joining) = &mut self.0.joining {
             joining.overwritten = true;
@@ -183,8 +185,8 @@ impl Memory {
         self.0.joining = None;
     }
 
-    /// A component that is joined has this member among its own: whatever becomes of the others before it is settled, it
-    /// came there by its join.
+    /// A component that is joined has this member among its own: whatever becomes of the others before it is settled,
+    /// it came there by its join.
     pub fn taken_in(&mut self, view: &SavedView) {
         if self.promoted_as_announced(view).is_some() {
             self.was_in(view.clone());
@@ -340,9 +342,9 @@ impl Memory {
         self.0.lineage = self.0.lineage.with(incarnation);
     }
 
-    /// Anew, for one that cannot be read: what an earlier copy of it told of the past is still so. Of how it left, or was
-    /// left, nothing is known any more, and whether it ever heard of a later bootstrap neither; so whoever comes with data
-    /// is told from it by an incarnation that begins before everything.
+    /// Anew, for one that cannot be read: what an earlier copy of it told of the past is still so. Of how it left, or
+    /// was left, nothing is known any more, and whether it ever heard of a later bootstrap neither; so whoever comes
+    /// with data is told from it by an incarnation that begins before everything.
     pub fn mended(earlier: Option<&Remembered>) -> Memory {
         let past_lost = earlier.is_none_or(|before| before.past_lost);
         let earlier = earlier.cloned().unwrap_or_default();

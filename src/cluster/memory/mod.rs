@@ -29,8 +29,8 @@ pub struct Remembered {
     pub last_position: Option<Position>,
     /// A join that began and has not ended in Synced.
     pub joining: Option<Joining>,
-    /// The boot of its VM in which a full copy began to write its data, until that is known to be on disk: in any other boot
-    /// its files may be torn. Nil, which no boot is, where the disk failed to take it.
+    /// The boot of its VM in which a full copy began to write its data, until that is known to be on disk: in any other
+    /// boot its files may be torn. Nil, which no boot is, where the disk failed to take it.
     #[serde(default)]
     pub copied: Option<Uuid>,
     /// A person goes on from data that a copy may have left torn, as that person was told.
@@ -46,11 +46,12 @@ pub struct Remembered {
     /// to its component.
     #[serde(default, alias = "bootstrapped")]
     pub started: Option<ProcessMark>,
-    /// The process number of the last `mariadbd` whose beginnings are all written down, whoever started it: what the error
-    /// log says of that life is no news.
+    /// The process number of the last `mariadbd` whose beginnings are all written down, whoever started it: what the
+    /// error log says of that life is no news.
     #[serde(default)]
     pub accounted: Option<i32>,
-    /// A view that somebody made primary by hand and that is not recorded: whatever grew out of it is not explained either.
+    /// A view that somebody made primary by hand and that is not recorded: whatever grew out of it is not explained
+    /// either.
     #[serde(default)]
     pub strange: Option<ViewId>,
     /// A new incarnation was begun here by order, or a saved view restored, and the view that came of it was
@@ -85,14 +86,15 @@ pub struct Remembered {
     /// The beginnings that were announced to it since it was last settled.
     #[serde(default)]
     pub announced: Vec<Announced>,
-    /// The members, by name and instance id, that were in the component when it was last settled, or are expected since.
+    /// The members, by name and instance id, that were in the component when it was last settled, or are expected
+    /// since.
     #[serde(default)]
     pub company: Vec<Companion>,
     /// Where the data lay with which it was last settled; none while a join may replace it.
     #[serde(default)]
     pub lies: Option<DataPlace>,
-    /// Whether it was settled as the only member that there was to be, and has been alone since: nobody else has ever had what it
-    /// has.
+    /// Whether it was settled as the only member that there was to be, and has been alone since: nobody else has ever
+    /// had what it has.
     #[serde(default)]
     pub sole: bool,
     /// Whether the others voted it out: its data differs from theirs, and at which position does not tell
@@ -157,8 +159,8 @@ pub struct Announced {
 }
 
 impl Announced {
-    /// Whether this view is what is left of those that began together, where the one that began may be gone: a component that
-    /// somebody else made has others in it.
+    /// Whether this view is what is left of those that began together, where the one that began may be gone: a
+    /// component that somebody else made has others in it.
     fn left_of_it(&self, view: &SavedView) -> bool {
         let has_seat =
             |uuid: &Uuid| self.together.iter().flat_map(|t| &t.seats).any(|seat| seat.uuid.same_member(*uuid));
@@ -188,7 +190,8 @@ pub struct Joining {
     /// Whether a full copy was seen to write into the data directory: what was there before is gone.
     #[serde(default)]
     pub overwritten: bool,
-    /// Whether the process that was started last was seen to get an incremental transfer: no script has touched the data.
+    /// Whether the process that was started last was seen to get an incremental transfer: no script has touched the
+    /// data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub incremental: bool,
     /// The boot of the VM in which it began.
@@ -201,8 +204,9 @@ pub struct Joining {
 #[serde(transparent)]
 pub struct DataPrint(pub u64);
 
-/// The file in which the data lies, and the folder of this memory on the same disk, each as a number that no other one has: equal
-/// as long as the disk is the same and nobody put other files there. Where both differ, the disk was copied with all that is on it.
+/// The file in which the data lies, and the folder of this memory on the same disk, each as a number that no other one
+/// has: equal as long as the disk is the same and nobody put other files there. Where both differ, the disk was copied
+/// with all that is on it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DataPlace {
     /// The data.
@@ -289,8 +293,8 @@ impl Remembered {
         // A memory that was written before this was kept tells it by the view.
         let before = self.explained_as.is_none()
             && known_as.is_some_and(|uuid| self.last_view.as_ref().is_some_and(|v| v.my_uuid == uuid));
-        // Who joined is in the second view of a group at least, and is alone in a later one where all others left in order. What
-        // somebody begins alone is the first.
+        // Who joined is in the second view of a group at least, and is alone in a later one where all others left in
+        // order. What somebody begins alone is the first.
         let accompanied = view.is_none_or(|v| v.members.len() > 1 || v.seq > 1);
         match view.map_or(self.strange.is_some(), |v| self.strange_to(v)) {
             true => ours && view.is_none_or(|v| self.began_or_restored(v)),
@@ -303,8 +307,9 @@ impl Remembered {
         self.promoted_by_hand(view) || self.strange.is_some()
     }
 
-    /// Whether this view is what was begun from here: by an order, or as the restore of the view before it, to which Galera
-    /// gives the same sign as to `pc.bootstrap`. A member that restores explains no promotion that somebody does beside it.
+    /// Whether this view is what was begun from here: by an order, or as the restore of the view before it, to which
+    /// Galera gives the same sign as to `pc.bootstrap`. A member that restores explains no promotion that somebody does
+    /// beside it.
     fn began_or_restored(&self, view: &SavedView) -> bool {
         let has = |view: &SavedView, all: &SavedView| all.members.iter().all(|m| view.has(*m));
         let same = |last: &SavedView| has(view, last) && has(last, view);
@@ -314,8 +319,8 @@ impl Remembered {
         self.begun && (self.beginning.is_some() || restored)
     }
 
-    /// The beginning that was announced, where this view is what came of it: who was to be promoted is in it, and this member
-    /// was promoted with it.
+    /// The beginning that was announced, where this view is what came of it: who was to be promoted is in it, and this
+    /// member was promoted with it.
     fn promoted_as_announced(&self, view: &SavedView) -> Option<&Announced> {
         let promoted = |a: &Announced| view.bootstrap && a.known_as.is_some_and(|uuid| view.has(uuid));
         let of_it = |a: &&Announced| (promoted(a) || a.left_of_it(view)) && a.lineage.extends(&self.lineage);

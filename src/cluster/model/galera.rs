@@ -69,8 +69,8 @@ impl World {
         }
     }
 
-    /// These become one primary component, and the view is written to disk. Whoever has less than the furthest asks it for the
-    /// rest.
+    /// These become one primary component, and the view is written to disk. Whoever has less than the furthest asks it
+    /// for the rest.
     pub fn form(&mut self, members: Members) {
         // A component that is primary gives its state to whoever comes; without one, the furthest does.
         let primary = |i: &usize| matches!(self.nodes[*i].server, Server::Live { primary: true, .. });
@@ -176,8 +176,8 @@ impl World {
         }
     }
 
-    /// `mariadbd` dies; what it had not on disk may be lost with it. Of one that joins, what came may be torn, or whole, and
-    /// Galera's file tells of neither.
+    /// `mariadbd` dies; what it had not on disk may be lost with it. Of one that joins, what came may be torn, or
+    /// whole, and Galera's file tells of neither.
     pub fn crash(&mut self, i: usize, loses: bool) {
         if let (Some(donor), false) = (self.donor(i), loses) {
             self.take_state_of(donor, i);
@@ -205,8 +205,8 @@ impl World {
         self.shrink(group, group & !(1 << i), false);
     }
 
-    /// `mariadbd` is asked to end, and does so in order: whether it was alone in a primary component. Galera removes the saved
-    /// view, also without quorum.
+    /// `mariadbd` is asked to end, and does so in order: whether it was alone in a primary component. Galera removes
+    /// the saved view, also without quorum.
     pub fn end(&mut self, i: usize) -> bool {
         let Server::Live { group, primary, .. } = self.nodes[i].server else { return false };
         let left = group & !(1 << i);
@@ -287,7 +287,8 @@ impl World {
         }
     }
 
-    /// Galera says of a view that was restored, or promoted with `pc.bootstrap`, that it is no outcome of its arithmetic.
+    /// Galera says of a view that was restored, or promoted with `pc.bootstrap`, that it is no outcome of its
+    /// arithmetic.
     pub fn mark_as_made_primary(&mut self, members: Members) {
         for i in in_set(members) {
             let node = &mut self.nodes[i];

@@ -2,8 +2,8 @@
 //! they crash, are stopped, cut off, recreated and forced. It holds only the world; every judgement is made by
 //! the functions that production calls.
 //!
-//! Each member is production's own machine ([`super::machine`]), whose effects are carried out here one by one, and break off
-//! anywhere: its power goes, or its disk takes no more.
+//! Each member is production's own machine ([`super::machine`]), whose effects are carried out here one by one, and
+//! break off anywhere: its power goes, or its disk takes no more.
 //!
 //! What is simplified: agents are asked and members act in one step, except for the leader of a recovery,
 //! whose every message is a step of its own; members keep their UUID in the group, but for one that they are offered.

@@ -1,4 +1,5 @@
-//! Does it matter in which order a member does two things? Each pair is swapped, in worlds where the power goes between any two.
+//! Does it matter in which order a member does two things? Each pair is swapped, in worlds where the power goes between
+//! any two.
 
 use self::Kind::*;
 use super::Rules;

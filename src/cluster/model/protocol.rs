@@ -49,8 +49,8 @@ pub enum Act {
     Overwrite(usize),
     /// A live member without quorum asks itself what to do.
     Live(usize),
-    /// Galera makes this member's component primary, as it was asked to. What it drops while its view changes is asked for again, so that
-    /// this comes later, after whatever else.
+    /// Galera makes this member's component primary, as it was asked to. What it drops while its view changes is asked
+    /// for again, so that this comes later, after whatever else.
     Promote(usize),
     GiveUp(usize),
     Settle(usize),
@@ -583,8 +583,8 @@ fn step(rules: &Rules, world: &mut World, at: usize) {
     goes_on_leading(rules, world, &leader, came);
 }
 
-/// How long a leader waits is of no matter here, but that it looks after its holds and orders meanwhile, and does not wait for
-/// ever.
+/// How long a leader waits is of no matter here, but that it looks after its holds and orders meanwhile, and does not
+/// wait for ever.
 const PATIENCE: Patience = Patience { stop: LONG, start: LONG, join_stall: LONG };
 const LONG: Duration = Duration::from_secs(600);
 
@@ -622,7 +622,8 @@ fn goes_on_leading(rules: &Rules, world: &mut World, leader: &Leader, mut came: 
         }
         in_vain = 0;
         if let (None, Some(beginning), Some(_)) = (before.beginning(), leading.beginning(), leading.force()) {
-            // One that lives where nobody can look is nobody's fault; one whose ports are open is seen, whatever its agent does.
+            // One that lives where nobody can look is nobody's fault; one whose ports are open is seen, whatever its
+            // agent does.
             let out_of_sight = |group: &Members| in_set(*group).all(|j| !world.connected(beginning.member(), j));
             world.second |= world.primaries().iter().any(out_of_sight);
         }
@@ -731,7 +732,8 @@ fn obey(rules: &Rules, world: &mut World, leader: &Leader, i: usize, message: &M
     true
 }
 
-/// Galera makes the component of this member primary, if that is still wanted: an order that is over is not pressed any more.
+/// Galera makes the component of this member primary, if that is still wanted: an order that is over is not pressed any
+/// more.
 fn promote(world: &mut World, i: usize) {
     let Server::Live { group, primary: false, .. } = world.nodes[i].server else { return };
     if world.nodes[i].hold.is_none() {

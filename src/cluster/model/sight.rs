@@ -1,4 +1,5 @@
-//! What members see of each other, and what a supervisor finds of its own: the world, as the production's own observations.
+//! What members see of each other, and what a supervisor finds of its own: the world, as the production's own
+//! observations.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -151,7 +152,8 @@ fn observed(world: &World, i: usize) -> Observation {
     if let Some(process) = &mut seen.process {
         (process.pid, process.started) = (node.life.process, 1);
     }
-    // Whoever asks for it waits until it is so. A causal read needs the whole group (`spec/cluster/not_lost_spec.rb`, A2).
+    // Whoever asks for it waits until it is so. A causal read needs the whole group (`spec/cluster/not_lost_spec.rb`,
+    // A2).
     seen.applied_all = node.flushed && seen.wsrep.is_some() && node.late.is_none();
     seen.disk = disk(node);
     seen.memory = node.memory.clone();

@@ -138,7 +138,8 @@ impl World {
         true
     }
 
-    /// The same of a member that is down, and may be so afterwards: what it started got nowhere, say. Then it looks anew.
+    /// The same of a member that is down, and may be so afterwards: what it started got nowhere, say. Then it looks
+    /// anew.
     pub fn begin(&mut self, i: usize, effects: Vec<Effect>) {
         let touches_data = |effect: &Effect| matches!(effect, Effect::Start(_) | Effect::SetDataAside);
         let touched = effects.iter().any(touches_data);

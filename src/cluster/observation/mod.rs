@@ -114,14 +114,15 @@ impl Observation {
     }
 
     /// Whether this member, being primary, does not know how its component came about: somebody began or promoted it
-    /// behind the back of its supervisor, by whatever means, or it came there by another way than a join that was judged.
+    /// behind the back of its supervisor, by whatever means, or it came there by another way than a join that was
+    /// judged.
     pub fn beginning_unrecorded(&self) -> bool {
         let Some(wsrep) = self.wsrep.as_ref().filter(|w| w.is_primary()) else { return false };
         !self.memory.explains(self.process.as_ref(), self.disk.saved_view.present(), wsrep.gcomm_uuid)
     }
 
-    /// Whether nothing is known of its data before its `galera-start`, which does not run, has looked at it. With a memory
-    /// that cannot be read, the files alone tell nothing.
+    /// Whether nothing is known of its data before its `galera-start`, which does not run, has looked at it. With a
+    /// memory that cannot be read, the files alone tell nothing.
     pub fn unlooked(&self) -> bool {
         let never = matches!(self.position, Standing::Unknown { why: Unknown::NotLookedYet, .. });
         (never || self.memory.damaged.is_some()) && self.supervisor.present().is_none()
@@ -132,8 +133,8 @@ impl Observation {
         self.unfound().is_some_and(|times| times > LOOKED_FOR_SOON)
     }
 
-    /// Whether its position was not found, and is looked for again within seconds: most of what prevents it (a full disk, a
-    /// kill) is over by then.
+    /// Whether its position was not found, and is looked for again within seconds: most of what prevents it (a full
+    /// disk, a kill) is over by then.
     pub fn looks_again_soon(&self) -> bool {
         self.unfound().is_some_and(|times| times <= LOOKED_FOR_SOON)
     }
@@ -144,9 +145,9 @@ impl Observation {
         self.supervisor.present().filter(|_| failed).map(|s| s.unfound.unwrap_or(u32::MAX))
     }
 
-    /// Whether this member and another one, both primary, are in one and the same view. Galera writes the view to disk the
-    /// moment that the group changes; SQL tells of it once all that came before is applied, and is asked where a file is not
-    /// there.
+    /// Whether this member and another one, both primary, are in one and the same view. Galera writes the view to disk
+    /// the moment that the group changes; SQL tells of it once all that came before is applied, and is asked where a
+    /// file is not there.
     pub fn shares_view(&self, other: &Observation) -> bool {
         match (self.disk.saved_view.present(), other.disk.saved_view.present()) {
             (Some(own), Some(theirs)) => own.same_view(theirs),
@@ -163,13 +164,14 @@ impl Observation {
         self.wsrep.as_ref().is_some_and(|w| w.local_state == LocalState::Inconsistent)
     }
 
-    /// Whether it was voted out for having carried out what the others failed at: it may have the only copy of what clients
-    /// were told is committed.
+    /// Whether it was voted out for having carried out what the others failed at: it may have the only copy of what
+    /// clients were told is committed.
     pub fn succeeded_alone(&self) -> bool {
         self.log.iter().any(LogFinding::succeeded_alone)
     }
 
-    /// How much was done to find where its data stands. That a position is looked for again and again, in vain, is no progress.
+    /// How much was done to find where its data stands. That a position is looked for again and again, in vain, is no
+    /// progress.
     pub fn looked(&self) -> u64 {
         self.supervisor.present().filter(|_| !self.looks_in_vain()).map_or(0, |s| s.looked)
     }
@@ -250,7 +252,8 @@ impl SupervisorSight {
     }
 }
 
-/// How much these have done to find where their data stands: as long as it grows beyond what it was, a storage engine recovers.
+/// How much these have done to find where their data stands: as long as it grows beyond what it was, a storage engine
+/// recovers.
 pub fn looked<'a>(views: impl IntoIterator<Item = &'a MemberView>) -> u64 {
     views.into_iter().filter_map(MemberView::seen).fold(0, |all, o| all.saturating_add(o.looked()))
 }
@@ -294,7 +297,8 @@ pub struct Supervisor {
     /// How often in a row its position was looked for and not found; none where an earlier release does not tell.
     #[serde(default)]
     pub unfound: Option<u32>,
-    /// How often the look at its data at rest was seen to read or write: the storage engine's recovery may take an hour.
+    /// How often the look at its data at rest was seen to read or write: the storage engine's recovery may take an
+    /// hour.
     #[serde(default)]
     pub looked: u64,
 }
@@ -337,8 +341,8 @@ pub struct Child {
     pub mode: StartMode,
     /// Seconds since it was started or adopted.
     pub seconds: u64,
-    /// How often it was seen to have come further on its way up: bytes that arrived, transactions applied, storage read,
-    /// system tables changed.
+    /// How often it was seen to have come further on its way up: bytes that arrived, transactions applied, storage
+    /// read, system tables changed.
     pub work: u64,
     /// A state transfer that a donor was found for, and since when nothing of it arrives.
     #[serde(default)]

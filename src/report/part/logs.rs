@@ -217,7 +217,8 @@ impl<R: Read> Lines<R> {
     }
 }
 
-/// What stands behind the statement of a DDL: as Galera tells that it ignores its failure, and as the applier told it before.
+/// What stands behind the statement of a DDL: as Galera tells that it ignores its failure, and as the applier told it
+/// before.
 const AFTER_STATEMENT: [&str; 2] = ["', Error_code: ", "', Internal MariaDB error code: "];
 
 /// What is before the statement of a DDL that failed, and the statement.

@@ -229,8 +229,8 @@ fn quoted(after: &str, from: usize) -> Option<(usize, usize)> {
     Some((from, from + end))
 }
 
-/// How far the word `PASSWORD` and a bracket go at the beginning of a text, and the space around them: SQL writes them before
-/// a password, or its hash.
+/// How far the word `PASSWORD` and a bracket go at the beginning of a text, and the space around them: SQL writes them
+/// before a password, or its hash.
 fn of_password(text: &str) -> usize {
     const WORD: &str = "password";
     let begin = text.trim_start();

@@ -1,5 +1,5 @@
-//! All of a diagnosis on a page, for somebody who was woken: what is wrong, what to do (what happens automatically, what to do
-//! first, the last resort, what never to do), since when, who has the newest data. Then the facts.
+//! All of a diagnosis on a page, for somebody who was woken: what is wrong, what to do (what happens automatically,
+//! what to do first, the last resort, what never to do), since when, who has the newest data. Then the facts.
 
 pub mod document;
 mod newest;

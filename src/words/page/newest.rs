@@ -83,7 +83,8 @@ fn how(from: Provenance) -> String {
     format!("{from}: {why}")
 }
 
-/// The same in lines, with what is not known. Those that diverged (`apart`) have numbers that say nothing beside the others'.
+/// The same in lines, with what is not known. Those that diverged (`apart`) have numbers that say nothing beside the
+/// others'.
 pub(super) fn lines(views: &[MemberView], apart: &[&str]) -> Vec<String> {
     let all = of(views);
     let mut lines: Vec<String> = Vec::new();

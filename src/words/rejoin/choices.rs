@@ -65,10 +65,10 @@ impl fmt::Display for Choices<'_> {
 
 /// The commands that dump data which was set aside.
 ///
-/// The server is waited for as long as it lives, and ended: two on one directory would break it. Its socket is in a folder of
-/// its own, and what talks to it is its own user: what anybody else put there is not taken for it. The server is that user
-/// from the beginning: before it gives root up, it opens a file in the data directory, through a link. The dump has hashes of
-/// passwords.
+/// The server is waited for as long as it lives, and ended: two on one directory would break it. Its socket is in a
+/// folder of its own, and what talks to it is its own user: what anybody else put there is not taken for it. The server
+/// is that user from the beginning: before it gives root up, it opens a file in the data directory, through a link. The
+/// dump has hashes of passwords.
 pub struct Salvage<'a> {
     /// `mariadbd`.
     pub program: &'a Path,

@@ -1,6 +1,6 @@
-//! What an operator reads, word for word: a page for each code of a cluster, a part of one for each code of a member, in
-//! `spec/golden/pages`. `GOLDEN=write cargo test diagnosis -- --test-threads 1` writes them anew after a change of words; read
-//! what has changed as somebody who was woken.
+//! What an operator reads, word for word: a page for each code of a cluster, a part of one for each code of a member,
+//! in `spec/golden/pages`. `GOLDEN=write cargo test diagnosis -- --test-threads 1` writes them anew after a change of
+//! words; read what has changed as somebody who was woken.
 
 use std::path::PathBuf;
 use std::sync::Arc;

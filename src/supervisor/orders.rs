@@ -91,7 +91,7 @@ impl Supervising {
         // Whoever holds already may renew: what is half done is not made better by a fence that falls.
         let new = self.current_hold().is_none_or(|hold| hold.order != asked.order);
         if let Some(why) = self.kept_from_obeying().filter(|_| new) {
-            return Ok(Reply::refused(Disobeys::Maintenance(why)));
+            return Ok(Reply::refused(Disobeys::Maintenance(Box::new(why))));
         }
         match grant(self.current_hold().as_ref(), asked) {
             Err(refusal) => Ok(Reply::refused(refusal)),

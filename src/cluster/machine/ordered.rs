@@ -36,7 +36,7 @@ pub enum Disobeys {
     /// The order may not do that.
     Refused(Refusal),
     /// Maintenance is on.
-    Maintenance(InForce),
+    Maintenance(Box<InForce>),
     /// The member is at something else.
     NotNow,
     /// It is not said from where a new incarnation begins, and why.
@@ -59,7 +59,7 @@ impl From<Refusal> for Disobeys {
 
 impl Ordered<'_> {
     fn is_let(&self) -> Result<(), Disobeys> {
-        self.kept.clone().map_or(Ok(()), |kept| Err(Disobeys::Maintenance(kept)))
+        self.kept.clone().map_or(Ok(()), |kept| Err(Disobeys::Maintenance(Box::new(kept))))
     }
 }
 

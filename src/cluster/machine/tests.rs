@@ -201,7 +201,7 @@ fn an_order_to_start_is_used_up_before_anything_follows_from_it() {
         (Join, waits(&nine), None, Ok("KeepHold DecideAnew"), "it judges the join itself"),
         (Join, lives(), None, Ok(""), "it is on its way"),
         (Join, Ordered { order: NEW, ..lives() }, None, Err(Refusal::NotHeld.into()), "another order"),
-        (Join, Ordered { kept: Some(notice.clone()), ..waits(&nine) }, None, Err(Disobeys::Maintenance(notice)), "hands off"),
+        (Join, Ordered { kept: Some(notice.clone()), ..waits(&nine) }, None, Err(Disobeys::Maintenance(notice.into())), "hands off"),
         (Bootstrap, waits(&nine), proven(Some(9)), Ok(alone), "as proven"),
         (Bootstrap, waits(&nine), together, Ok("KeepHold Tell [beginning] ConfirmHistory AllowBootstrap SetViewAside OfferView [begun] Start(RestoreView)"), "with others"),
         (Bootstrap, lives(), proven(Some(9)), Err(Disobeys::NotNow), "it runs"),

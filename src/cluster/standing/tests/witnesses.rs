@@ -17,7 +17,11 @@ fn only_the_life_that_was_started_from_here_tells_how_it_joined_and_ended() {
     ];
     every(rows, |(pid, says, expected, why)| {
         let process = Some(pid);
-        assert_eq!(Trace::of(process, |kind| kind == says, &memory), Trace { process, ..expected }, "{why}");
+        assert_eq!(
+            Trace::of(process, |kind| kind == says, &memory),
+            Trace { process, ran_since: pid != 77, ..expected },
+            "{why}"
+        );
     });
 }
 

@@ -167,12 +167,18 @@ RSpec.describe 'a situation at night', type: :cluster do
 
   it 'tables differ, and no log tells of it any more: told until they are the same again (T13, storm 15020)' do
     alike = -> { lab.members.map { |i| observation(i).dig('schema', 'print') }.then { |all| all.all? && all.uniq.one? } }
-    rows(1, 'DROP TABLE IF EXISTS x.big; CREATE TABLE x.odd (a INT PRIMARY KEY)')
+    rows(1, 'DROP TABLE IF EXISTS x.big; CREATE TABLE x.odd (a INT PRIMARY KEY); CREATE TABLE x.words (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))')
+    # Whoever prepares this view runs its function, with his own rights.
+    trap = 'CREATE OR REPLACE FUNCTION x.f() RETURNS INT DETERMINISTIC SQL SECURITY INVOKER'
+    rows(1, "#{trap} RETURN 1; CREATE SQL SECURITY INVOKER VIEW x.trap AS SELECT ROUND(1.234, x.f())")
+    rows(1, "DELIMITER //\n#{trap} BEGIN SET GLOBAL max_error_count = 77; RETURN 1; END")
     rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd ADD b INT')
     under_load(0) { expect_diagnosis('Healthy', 0, warns: %w[SchemasDiffer], words: [%r{of mysql/0, mysql/2 differ from those of mysql/1}]) }
     rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd DROP b')
     wait('all to have the same tables', &alike)
     expect(look(0)['warnings'].map { |w| w['code'] }).not_to include('SchemasDiffer')
+    expect(value(1, 'SELECT @@GLOBAL.max_error_count')).not_to eq('77')
+    rows(1, 'DROP VIEW x.trap')
   end
 
   it 'no room for temporary files on any member: each keeps its clients, who can read and write on (T13)' do

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::observation::Observation;
 
-/// The columns and indexes of all tables that clients made on a member.
+/// The columns and indexes of all InnoDB tables that clients made on a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schema {
     /// All of them as one word.

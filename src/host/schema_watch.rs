@@ -16,14 +16,19 @@ use crate::config::MariaDb;
 const EVERY: Duration = Duration::from_secs(10);
 /// A pause is so many times as long as the look before it.
 const RESTS: u32 = 50;
-/// All of this stands in the files of definitions: no row is read for it.
-const PRINT: &str = "SET STATEMENT max_statement_time = 300, lock_wait_timeout = 1 FOR \
-    SELECT VERSION(), CONCAT(COUNT(*), '-', COALESCE(SUM(sum), 0)) FROM ( \
-      SELECT CRC32(CONCAT_WS(' ', TABLE_SCHEMA, TABLE_NAME, ORDINAL_POSITION, COLUMN_NAME, COLUMN_TYPE, IS_NULLABLE)) AS sum \
-      FROM information_schema.COLUMNS WHERE TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') \
-      UNION ALL SELECT CRC32(CONCAT_WS(' ', TABLE_SCHEMA, TABLE_NAME, INDEX_NAME, SEQ_IN_INDEX, COLUMN_NAME, NON_UNIQUE)) \
-      FROM information_schema.STATISTICS WHERE TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema') \
-    ) AS all_of_them";
+/// From InnoDB's own dictionary, which locks no table. Never from `information_schema.COLUMNS`: that prepares each view,
+/// and runs a client's functions in it with the rights of whoever asks. The tables behind a full-text index have numbers
+/// in their names that differ between members.
+const PRINT: &str = "SET STATEMENT max_statement_time = 300 FOR \
+    SELECT VERSION(), CONCAT(COUNT(*), '-', COALESCE(SUM(CRC32(CONCAT(name, ' ', parts))), 0)) FROM ( \
+      SELECT MAX(name) AS name, SUM(part) AS parts FROM ( \
+        SELECT TABLE_ID, NAME AS name, 0 AS part FROM information_schema.INNODB_SYS_TABLES \
+        UNION ALL SELECT TABLE_ID, NULL, CRC32(CONCAT_WS(' ', NAME, POS, MTYPE, PRTYPE, LEN)) \
+        FROM information_schema.INNODB_SYS_COLUMNS \
+        UNION ALL SELECT TABLE_ID, NULL, CRC32(CONCAT_WS(' ', NAME, TYPE, N_FIELDS)) \
+        FROM information_schema.INNODB_SYS_INDEXES \
+      ) AS of_tables GROUP BY TABLE_ID \
+    ) AS all_tables WHERE name LIKE '%/%' AND BINARY name NOT RLIKE '^(mysql|sys)/|/(FTS_[0-9a-f]{16}_|#sql)'";
 
 /// A schema, and the files that it was found with.
 type Found = (Schema, DataPrint);
@@ -68,11 +73,7 @@ fn look(server: &MariaDb, to: u64, before: Option<Found>) -> Option<Found> {
     }
     let mut connection = sql::connect_patiently(&server.socket, &server.admin_user).ok()?;
     let (version, print) = connection.query_first(PRINT).ok()??;
-    // A table that is locked is left out, with a warning (ER_LOCK_WAIT_TIMEOUT, ER_WARN_I_S_SKIPPED_TABLE).
-    let warnings: Vec<(String, u32, Vec<u8>)> = connection.query("SHOW WARNINGS").ok()?;
-    let whole = warnings.iter().all(|(_, code, _)| ![1205, 1684].contains(code));
     let (_, from): (String, String) =
         connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
-    (whole && definitions()? == files)
-        .then_some((Schema { print, server: version, from: from.parse().ok()?, to }, files))
+    (definitions()? == files).then_some((Schema { print, server: version, from: from.parse().ok()?, to }, files))
 }

@@ -20,6 +20,8 @@ pub enum LastResort {
         notes: Vec<Note>,
         /// Whether maintenance is on, so that the errand must be told to go on all the same.
         maintained: bool,
+        /// Whether no rule can tell which member has the right data: the one that is named is no better than another.
+        a_choice: bool,
     },
 }
 
@@ -27,8 +29,8 @@ impl LastResort {
     /// The same, where maintenance is on.
     pub fn in_maintenance(self) -> LastResort {
         match self {
-            LastResort::Force { force, left_out, notes, .. } => {
-                LastResort::Force { force, left_out, notes, maintained: true }
+            LastResort::Force { force, left_out, notes, a_choice, .. } => {
+                LastResort::Force { force, left_out, notes, a_choice, maintained: true }
             }
             later @ LastResort::Later(_) => later,
         }
@@ -72,6 +74,7 @@ pub fn last_resort(cluster: &Cluster, views: &[MemberView], no: &NoProof) -> Opt
         left_out: proof.left_out().to_vec(),
         notes: proof.notes().to_vec(),
         maintained: false,
+        a_choice: matches!(no, NoProof::Diverged(_) | NoProof::DifferentHistories(_)),
     })
 }
 

@@ -11,8 +11,8 @@ use crate::cluster::observation::MemberView;
 use crate::exit::Exit;
 use crate::words::recovery::Outcome;
 
-/// Pause between two looks.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+/// Pause between two looks. BOSH reports the errand as done once the last of its runs has ended.
+const LOOK_EVERY: Duration = Duration::from_millis(250);
 
 /// What came of following.
 pub(super) enum Followed {

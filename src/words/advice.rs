@@ -271,7 +271,7 @@ fn lost(who: &[&LeftOut], stake: &str) -> String {
 
 impl fmt::Display for LastResort {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.told(false).in_one_piece())
+        f.write_str(&self.told(matches!(self, LastResort::Force { a_choice: true, .. })).in_one_piece())
     }
 }
 

@@ -5,7 +5,6 @@ use std::time::{Duration, UNIX_EPOCH};
 use mariadb_galera::cluster::arbitration::arbitrate;
 use mariadb_galera::cluster::bootstrap::{Evidence, Fence, proof, suggested_force};
 use mariadb_galera::cluster::diagnosis::diagnose;
-use mariadb_galera::cluster::diagnosis::page::{Document, Page, Paint};
 use mariadb_galera::cluster::donors::donors;
 use mariadb_galera::cluster::health::{Fitness, health, monit_word};
 use mariadb_galera::cluster::hold::COMPATIBLE;
@@ -20,6 +19,7 @@ use mariadb_galera::cluster::recovery::{joiners, recovery};
 use mariadb_galera::cluster::restore::{may_restore, restorable};
 use mariadb_galera::cluster::start::{AutoRecovery, decide};
 use mariadb_galera::cluster::started::{progress, started};
+use mariadb_galera::words::page::{Document, Page, Paint};
 use serde_json::Value;
 
 /// The expected members: so many.
@@ -96,8 +96,8 @@ fn of_itself(cluster: &Cluster, me: &Member, own: &Observation, views: &[MemberV
         }
     }
     let _ = (started(own, &others, Duration::ZERO, Duration::MAX), Others::seen_by(own, &others).well());
-    let _ = (progress(own), origin(&me.name, seen), company(&me.name, seen));
+    let _ = (progress(own, Duration::ZERO), origin(&me.name, seen), company(&me.name, seen));
     if let Primaries::One(primary) = primaries(others.iter().filter_map(MemberView::seen)) {
-        let _ = (may_join(&own.position, &own.memory, &primary), primary.about_to_fall(&others));
+        let _ = (may_join(&own.position, &own.memory, &primary), primary.about_to_fall(&others, |_| true));
     }
 }

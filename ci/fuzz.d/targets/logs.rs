@@ -4,7 +4,7 @@
 
 use fuzz::{SECRET, mutate, parts, text};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use mariadb_galera::cluster::arbitration::Component;
+use mariadb_galera::galera::garbd_log::Component;
 use mariadb_galera::timeline::journal::entry;
 use mariadb_galera::timeline::{Known, Source, SourceKind, Timeline};
 use mariadb_galera::galera::log_events::log_events;

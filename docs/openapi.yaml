@@ -59,7 +59,7 @@ paths:
                   ports: {type: object, required: [sql, galera, ist, sst]}
                   sql: {type: object, required: [is]}
                   stalled: {type: object, nullable: true, required: [seconds, waits, behind, before]}
-                  schema: {description: "Its tables as one word, and the seqnos between which they were so; null unless it is Synced"}
+                  schema: {type: object, nullable: true, required: [print, server, from, to]}
                   missing_tables: {type: array, items: {type: string}}
                   kept_aside: {type: array, items: {type: string}}
                   wsrep: {type: object, nullable: true}

@@ -42,7 +42,7 @@ pub enum Disobeys {
     /// It is not said from where a new incarnation begins, and why.
     NoBeginning,
     /// It is to stand there, or to have data without a position, and stands here.
-    StandsElsewhere(Option<Position>, Standing),
+    StandsElsewhere(Option<Position>, Box<Standing>),
     /// It is to be promoted, and does not live without quorum.
     NotWithoutQuorum,
     /// It was to stop unless it has found those with which it was to begin, and it has.
@@ -87,7 +87,7 @@ impl Machine<'_> {
         let begin = begin.ok_or(Disobeys::NoBeginning)?;
         let stands = if begin.forced { by.stands.at_most() } else { by.stands.position() };
         if stands != begin.expect || begin.expect.is_none() && !begin.forced {
-            return Err(Disobeys::StandsElsewhere(begin.expect, by.stands.clone()));
+            return Err(Disobeys::StandsElsewhere(begin.expect, Box::new(by.stands.clone())));
         }
         match start {
             OrderedStart::Promote if by.without_quorum => Ok(self.promotes(consumed, begin, at)),

@@ -193,7 +193,7 @@ fn an_order_to_start_is_used_up_before_anything_follows_from_it() {
     let (waits, lives) = (|stands| order(Phase::Held, stands), || order(Phase::Serving, &nine));
     let (proven, forced) = (|at| Some(begin(at, false)), |at| Some(begin(at, true)));
     let together = Some(Begin { together: announced().together, ..begin(Some(9), false) });
-    let elsewhere = |expect, stands: &Standing| Err(Disobeys::StandsElsewhere(expect, stands.clone()));
+    let elsewhere = |expect, stands: &Standing| Err(Disobeys::StandsElsewhere(expect, stands.clone().into()));
     let notice = InForce::On(maintained(Scope::Cluster, 1));
     let alone = "KeepHold Tell [beginning] ConfirmHistory AllowBootstrap SetViewAside [begun] Start(Bootstrap)";
     #[rustfmt::skip]

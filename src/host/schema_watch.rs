@@ -16,9 +16,9 @@ use crate::config::MariaDb;
 const EVERY: Duration = Duration::from_secs(10);
 /// A pause is so many times as long as the look before it.
 const RESTS: u32 = 50;
-/// From InnoDB's own dictionary, which locks no table. Never from `information_schema.COLUMNS`: that prepares each view,
-/// and runs a client's functions in it with the rights of whoever asks. The tables behind a full-text index have numbers
-/// in their names that differ between members.
+/// From InnoDB's own dictionary, which locks no table. Never from `information_schema.COLUMNS`: that prepares each
+/// view, and runs a client's functions in it with the rights of whoever asks. The tables behind a full-text index have
+/// numbers in their names that differ between members.
 const PRINT: &str = "SET STATEMENT max_statement_time = 300 FOR \
     SELECT VERSION(), CONCAT(COUNT(*), '-', COALESCE(SUM(CRC32(CONCAT(name, ' ', parts))), 0)) FROM ( \
       SELECT MAX(name) AS name, SUM(part) AS parts FROM ( \

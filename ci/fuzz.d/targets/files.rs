@@ -149,14 +149,14 @@ fn hold(content: &[u8]) {
 fn maintenance(content: &[u8]) {
     disk::file("maintenance.json", content);
     let store = Store::in_dir(disk::folder());
-    let kept = store.maintenance(1_800_000_000);
+    let kept = store.maintenance(1_800_000_000, &fuzz::cluster::expected(3));
     for notice in kept.notices.all() {
         let _ = (notice.to_string(), notice.fault(kept.now), notice.expired(kept.now));
     }
     assert_eq!(kept.notices.clone().merged(&kept.notices), kept.notices);
     if kept.unreadable.is_none() {
         store.keep_maintenance(&kept.notices).expect("keep them");
-        assert_eq!(store.maintenance(kept.now), kept);
+        assert_eq!(store.maintenance(kept.now, &fuzz::cluster::expected(3)), kept);
     }
     disk::without("maintenance.json");
 }

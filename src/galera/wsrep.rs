@@ -393,4 +393,11 @@ pub(crate) mod tests {
         let oldest = |said| read("Primary", &[("wsrep_local_cached_downto", said)]).local_cached_downto;
         assert_eq!(["0", "18446744073709551615", "1"].map(oldest), [None, None, Some(1)]);
     }
+
+    #[test]
+    fn an_arbitrator_is_an_empty_address_among_others() {
+        let seen = crate::cluster::situation::primary(0, 9, &[0]).wsrep.unwrap();
+        let among = |addresses: &str| Wsrep { incoming_addresses: addresses.into(), ..seen.clone() }.arbitrators();
+        assert_eq!(["a:1,b:1", "a:1,,b:1", ""].map(among), [0, 1, 0]);
+    }
 }

@@ -56,3 +56,15 @@ fn h1_the_steps_after_ending_maintenance_are_those_without_it() {
         assert_eq!(with.prevented_by, Some(Prevented::Maintenance));
     });
 }
+
+#[test]
+fn what_members_do_is_told_whichever_code_fits() {
+    let lost_quorum = diagnosed(&[seen(non_primary(0, 9, 2)), seen(non_primary(1, 9, 2).view_for(1)), silent(2)]);
+    assert!(matches!(lost_quorum.advice.automatic, Automatic::UnderWay(_)), "{lost_quorum:?}");
+    let denies = running(2, 9).with(|o| (o.wsrep, o.sql) = (None, Sql::Denied)).without_supervisor();
+    let unknown = diagnosed(&two_down_and(denies));
+    assert!(
+        matches!((unknown.code, &unknown.advice.prevented_by), (Unknown, Some(Prevented::NoProof(_)))),
+        "{unknown:?}"
+    );
+}

@@ -263,7 +263,7 @@ impl Machine<'_> {
                 memory.reprint(print);
             }
             match found.unentered {
-                true => memory.desist(),
+                true => memory.entered_nothing(),
                 false => memory.rested(saved.present()),
             }
         });

@@ -76,6 +76,15 @@ impl Memory {
         self.0.announced.push(beginning);
     }
 
+    /// Nothing came of the view that it was offered. Galera's file still has its name in that view: what somebody
+    /// begins by hand under that name is not what was announced.
+    pub fn entered_nothing(&mut self) {
+        self.desist();
+        for known in &mut self.0.announced {
+            known.together.take_if(|together| together.order.is_nil());
+        }
+    }
+
     /// The order to begin is over, and this member was never primary by it: there is no such incarnation.
     pub fn desist(&mut self) {
         (self.0.beginning, self.0.begun) = (None, false);

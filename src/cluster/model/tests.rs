@@ -215,6 +215,17 @@ fn t2_t18_nor_does_a_person_who_begins_one_by_hand() {
 }
 
 #[test]
+// T2: mysql/1 is behind, and was offered a view of which nothing came.
+fn t2_nor_does_one_who_begins_by_hand_after_members_did_not_find_each_other() {
+    use Act::*;
+    let down =
+        [Write, PowerLoss { loses: true }, Boot(2), Boot(0), Boot(1), Decide(2), Decide(1), GiveUp(2), GiveUp(1)];
+    let parted = [HoldEnds(2), Lead(0), Decide(1), Lead(0), Lead(0), Lead(0)];
+    let acts = [&down[..], &[Decide(0)], &[const { Lead(0) }; 7], &parted].concat();
+    assert_eq!(broken(after(World::healthy(3, 0, 2).with_hands(), &acts), Rules::PRODUCTION), [""; 0]);
+}
+
+#[test]
 fn h1_in_maintenance_nothing_is_begun_by_itself_whatever_fails() {
     assert_eq!(broken(World::healthy(3, 2, 1).in_maintenance(), Rules::PRODUCTION), [""; 0]);
     assert_eq!(broken(World::empty(3, 1, 0).in_maintenance(), Rules::PRODUCTION), [""; 0]);

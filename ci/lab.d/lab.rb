@@ -152,9 +152,9 @@ class Lab
 
   def hang_up = @turn.synchronize { @standing.each_value(&:hang_up) }
 
-  # The mariadbd that serves, not one that only recovers its position. One that has ended tells no arguments any more.
+  # The mariadbd that serves, not one that only tells its position or its version. One that has ended tells no arguments any more.
   def mariadbd(instance)
-    serving = vm(instance).exec('pgrep', '-a', '-x', 'mariadbd').out.lines.find { |l| l.include?(' --') && !l.include?('--wsrep-recover') }
+    serving = vm(instance).exec('pgrep', '-a', '-x', 'mariadbd').out.lines.find { |l| l.include?(' --') && !l.match?(/--wsrep-recover|--version/) }
     serving&.to_i
   end
 

@@ -118,6 +118,19 @@ impl Work {
     }
 }
 
+/// What the server says of its version. Fails where it stands still for `stall` instead.
+pub fn version(config: &MemberConfig, stall: Duration) -> Result<String> {
+    let program = &config.mariadb.program;
+    let what = format!("{} --version", program.display());
+    let mut command = Command::new(program);
+    command.args(["--no-defaults", "--version"]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
+    let mut child = command.spawn().with_context(|| format!("run {what}"))?;
+    wait_while_it_works(&mut child, &what, stall, &Work::default())?;
+    let mut said = String::new();
+    child.stdout.take().map(|out| out.take(500).read_to_string(&mut said)).transpose().context(what)?;
+    Ok(said.trim().to_owned())
+}
+
 /// Pauses before a recovery that was killed from outside is run again.
 const AFTER_A_KILL: [Duration; 3] = [Duration::from_millis(500), Duration::from_secs(1), Duration::from_secs(2)];
 

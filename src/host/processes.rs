@@ -83,10 +83,17 @@ const SERVER_NAMES: [&str; 2] = ["mariadbd", "mysqld"];
 /// Where a server reads its options that was not told where: as distributions start it.
 const DISTRIBUTIONS: [&str; 2] = ["/etc/mysql/my.cnf", "/etc/my.cnf"];
 
+/// Whether this is the command line of a server.
+fn is_server(arguments: &[String]) -> bool {
+    let name = arguments.first().and_then(|program| Path::new(program).file_name());
+    name.is_some_and(|name| SERVER_NAMES.iter().any(|server| name == *server))
+}
+
 /// Whether a server with these arguments has this defaults file.
 fn reads(arguments: &[String], defaults_file: &Path) -> bool {
     match arguments.iter().find_map(|a| a.strip_prefix("--defaults-file=")) {
         Some(given) => Path::new(given) == defaults_file,
+        None if arguments.iter().any(|a| a == "--no-defaults") => false,
         None => DISTRIBUTIONS.iter().any(|d| Path::new(d) == defaults_file),
     }
 }
@@ -96,10 +103,7 @@ pub fn find_mariadbd(defaults_file: &Path) -> Option<(Handle, Process)> {
     let mut found: Vec<(Handle, Process)> = pids()
         .filter_map(|pid| {
             let arguments = arguments_of(pid)?;
-            let server = Path::new(arguments.first()?)
-                .file_name()
-                .is_some_and(|name| SERVER_NAMES.iter().any(|server| name == *server));
-            (server && reads(&arguments, defaults_file)).then_some(())?;
+            (is_server(&arguments) && reads(&arguments, defaults_file)).then_some(())?;
             let handle = Handle::of(pid)?;
             Some((handle, described(handle.mark(), &arguments)))
         })
@@ -253,7 +257,8 @@ fn arguments_of(pid: i32) -> Option<Vec<String>> {
     if arguments.is_empty() {
         return None;
     }
-    if let (Some(mark), Ok(mut read)) = (server, SERVERS.lock()) {
+    // A script in front of the server has its name too, and becomes the server under the same number.
+    if let (Some(mark), Ok(mut read)) = (server.filter(|_| is_server(&arguments)), SERVERS.lock()) {
         read.retain(|pid, (mark, _)| Handle::of(*pid).is_some_and(|handle| handle.mark() == *mark));
         read.insert(pid, (mark, arguments.clone()));
     }
@@ -443,6 +448,31 @@ mod tests {
         let bare = of("/usr/sbin/mariadbd --wsrep_start_position=x:1");
         assert_eq!([reads(&given, ours), reads(&given, theirs)], [true, false]);
         assert_eq!([reads(&bare, ours), reads(&bare, theirs)], [false, true]);
+        assert!(!reads(&of("/usr/sbin/mariadbd --no-defaults --version"), theirs));
+    }
+
+    #[test]
+    fn a_server_is_found_whose_script_was_seen_before_it() {
+        use std::io::{Read, Write};
+        use std::os::unix::process::CommandExt;
+        use std::process::{Command, Stdio};
+
+        let dir = tempfile::tempdir().unwrap();
+        let (program, file) = (dir.path().join("mariadbd"), dir.path().join("my.cnf"));
+        std::os::unix::fs::symlink("/bin/sh", &program).unwrap();
+        let script =
+            format!("echo; read a; exec {} -c 'echo; read b' --defaults-file={}", program.display(), file.display());
+        let mut command = Command::new(&program);
+        let mut child =
+            command.arg0("sh").args(["-c", &script]).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let found = [(); 2].map(|()| {
+            child.stdout.as_mut().unwrap().read_exact(&mut [0]).unwrap();
+            let found = find_mariadbd(&file).is_some();
+            child.stdin.as_mut().unwrap().write_all(b"\n").unwrap();
+            found
+        });
+        child.wait().unwrap();
+        assert_eq!(found, [false, true]);
     }
 
     #[test]

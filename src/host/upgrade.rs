@@ -11,7 +11,7 @@ use anyhow::{Context, Result, bail};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
-use super::mariadbd::search_path;
+use super::mariadbd::{search_path, version};
 use super::processes;
 use super::sql::{self, Logs, Looks};
 use super::write_stalls::{Session, client_moves, held_up_applier};
@@ -48,10 +48,7 @@ enum Ended {
 pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
     let noted = |name: &&str| Series::named_in(&fs::read_to_string(config.mariadb.data_dir.join(name)).ok()?);
     let Some(data) = NOTED_IN.iter().filter_map(noted).max() else { return Ok(()) };
-    let program = &config.mariadb.program;
-    let said = Command::new(program).args(["--no-defaults", "--version"]).output();
-    let said = said.with_context(|| format!("run {} --version", program.display()))?.stdout;
-    match Series::named_in(&String::from_utf8_lossy(&said)) {
+    match Series::named_in(&version(config, Duration::from_secs(30))?) {
         Some(server) if server < data => bail!(
             "the data was written by MariaDB {data}, and this server is MariaDB {server}. A downgrade would damage it. \
              The data was not touched: deploy MariaDB {data} again"

@@ -4,13 +4,12 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use super::{Enough, Teller};
 use crate::config::MemberConfig;
 use crate::galera::moment::Moment;
-use crate::host::processes;
+use crate::host::{mariadbd, processes};
 
 pub(super) fn tell(to: &mut Teller, config: &MemberConfig) -> Result<(), Enough> {
     tell_processes(to)?;
@@ -206,7 +205,7 @@ pub(super) fn tell_versions(to: &mut Teller, config: &MemberConfig) -> Result<()
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
     let mut lines = vec![
         format!("mariadb-galera {}", env!("CARGO_PKG_VERSION")),
-        format!("mariadbd: {}", version_of(&config.mariadb.program)),
+        format!("mariadbd: {}", mariadbd::version(config, Duration::from_secs(1)).unwrap_or_else(|e| format!("{e:#}"))),
         format!("kernel: {}", read("/proc/version")),
     ];
     let os = read("/etc/os-release");
@@ -215,33 +214,6 @@ pub(super) fn tell_versions(to: &mut Teller, config: &MemberConfig) -> Result<()
         lines.push(format!("bosh {name}: {}", read(&format!("/var/vcap/instance/{name}"))));
     }
     to.lines("versions.txt", lines.into_iter())
-}
-
-/// What a program says of itself, if it does so soon.
-fn version_of(program: &Path) -> String {
-    const LIMIT: Duration = Duration::from_secs(1);
-    let child = Command::new(program)
-        .arg("--version")
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(Stdio::null())
-        .spawn();
-    let mut child = match child {
-        Ok(child) => child,
-        Err(e) => return format!("{}: {e}", program.display()),
-    };
-    let begun = Instant::now();
-    while matches!(child.try_wait(), Ok(None)) {
-        if begun.elapsed() > LIMIT {
-            let _ = child.kill();
-            let _ = child.wait();
-            return "it does not say so in time".into();
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    let mut said = String::new();
-    let _ = child.stdout.take().map(|out| out.take(500).read_to_string(&mut said));
-    said.trim().to_owned()
 }
 
 /// The rendered configuration in this directory, masked.
@@ -290,10 +262,5 @@ mod tests {
         assert_eq!(four.as_deref(), Some("127.0.0.1:11211"));
         assert_eq!(endpoint("00000000000000000000000001000000:0050").as_deref(), Some("[::1]:80"));
         assert_eq!(endpoint("xyz"), None);
-    }
-
-    #[test]
-    fn a_program_that_is_not_there_has_no_version() {
-        assert!(version_of(Path::new("/nowhere")).contains("/nowhere"));
     }
 }

@@ -12,8 +12,9 @@ use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
 use super::server::{Agent, Wanted, act};
-use crate::cluster::maintenance::{Kept, Notice, Notices, Scope, tidied};
+use crate::cluster::maintenance::{Kept, Notice, Notices, Scope};
 use crate::cluster::member::Member;
+use crate::cluster::resuming::tidied;
 use crate::config::MemberConfig;
 use crate::host::clock::seconds_since_epoch;
 use crate::host::journal::Journal;

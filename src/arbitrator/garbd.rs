@@ -1,7 +1,6 @@
 //! Running `garbd`, and what its log tells.
 
-use std::fs::{File, OpenOptions};
-use std::io::{Read, Seek, SeekFrom};
+use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -13,6 +12,7 @@ use nix::sys::signal::Signal;
 
 use super::config::ArbitratorConfig;
 use crate::cluster::arbitration::{Component, Running};
+use crate::host::files::tail;
 use crate::host::mariadbd::wait_gone;
 use crate::host::processes::{Handle, find_garbd};
 
@@ -104,16 +104,7 @@ impl Garbd {
 
     fn tail(&self) -> String {
         const MOST: u64 = 128 * 1024;
-        let read = || -> std::io::Result<String> {
-            let mut file = File::open(&self.log)?;
-            let length = file.metadata()?.len();
-            let from = if self.log_from > length { 0 } else { self.log_from };
-            file.seek(SeekFrom::Start(from.max(length.saturating_sub(MOST))))?;
-            let mut bytes = Vec::new();
-            file.take(MOST).read_to_end(&mut bytes)?;
-            Ok(String::from_utf8_lossy(&bytes).into_owned())
-        };
-        read().unwrap_or_default()
+        tail(&self.log, self.log_from, MOST).unwrap_or_default()
     }
 
     /// How it ended, for a log; the status of an adopted one is not ours to read.

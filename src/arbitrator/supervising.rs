@@ -8,10 +8,10 @@ use anyhow::{Context, Result};
 
 use super::config::ArbitratorConfig;
 use super::garbd::Garbd;
-use crate::cluster::again::back_off;
 use crate::cluster::arbitration::{Arbitration, ArbitratorSeen, Gone, arbitrate};
 use crate::cluster::member::Member;
 use crate::cluster::observation::MemberView;
+use crate::cluster::waiting::again::back_off;
 use crate::log;
 use crate::peers::client::Client;
 

@@ -196,6 +196,22 @@ proptest! {
         }
     }
 
+    // A supervisor looks at its own member without these (`host::observe::at_hand`); the others are told them.
+    #[test]
+    fn no_start_depends_on_what_only_an_agent_sees(views in any_views()) {
+        let cluster = of(&views);
+        for (n, own) in observations(&views) {
+            let start = |own| match decide(&cluster, AutoRecovery::Provable, &cluster.members[n], own, &without(&views, n)) {
+                waits if waits.stands() => None,
+                starts => Some(starts),
+            };
+            let at_hand = own.clone().with(|o| {
+                (o.log, o.ports, o.stalled, o.missing_tables, o.schema, o.host, o.peers, o.arbitrators) = Default::default();
+            });
+            prop_assert_eq!(start(own), start(&at_hand));
+        }
+    }
+
     #[test]
     fn whatever_is_seen_has_an_answer_that_can_be_told(views in any_views()) {
         let cluster = of(&views);

@@ -1,5 +1,7 @@
 //! What is a supervisor at? It is published as the sentence that it is in `words`.
 
+use std::time::Duration;
+
 use super::life::ascent::Climb;
 use super::machine::ending::StopReason;
 use super::observation::StartMode;
@@ -11,6 +13,16 @@ pub enum Doing {
     Prepares,
     /// It finds the position of the data.
     LooksForPosition,
+    /// It asks the others.
+    Asks,
+    /// The same, since it was ordered to join.
+    AsksByOrder,
+    /// This could not be done, and is tried again.
+    Retries(String),
+    /// It does not join, since its data cannot be kept aside; why.
+    Refuses(String),
+    /// It ends a state transfer of which nothing was sent for so long.
+    SendsNothing(Duration),
     /// This one holds its member, for so many seconds more.
     IsHeld {
         /// Who.

@@ -5,6 +5,8 @@
 //! bootstrapped (H14). An order is one-shot: a bootstrap under it is consumed before `mariadbd` starts,
 //! so that no retry and no restart can bootstrap twice (H12).
 
+use std::time::{Duration, Instant};
+
 use serde::{Deserialize, Serialize};
 
 use super::bootstrap::{Proof, Rule};
@@ -42,6 +44,28 @@ pub struct Hold {
     /// Whether the order let this member start, by bootstrap or by join.
     #[serde(default)]
     pub started: bool,
+}
+
+/// A hold, and when it was asked for.
+#[derive(Debug, Clone)]
+pub struct Held {
+    /// As it was granted.
+    pub hold: Hold,
+    /// When.
+    pub asked: Instant,
+}
+
+impl Held {
+    /// When its time is over.
+    pub fn due(&self) -> Instant {
+        self.asked + Duration::from_secs(self.hold.seconds.min(LONGEST_HOLD))
+    }
+
+    /// It with the seconds that it has left; none once its time is over.
+    pub fn at(&self, now: Instant) -> Option<Hold> {
+        let seconds = self.hold.seconds.saturating_sub(now.saturating_duration_since(self.asked).as_secs());
+        (now < self.due()).then(|| Hold { seconds, ..self.hold.clone() })
+    }
 }
 
 /// How an order ended, kept for those who follow it.
@@ -248,5 +272,13 @@ mod tests {
                 assert_eq!(begun.proof, proof.to_string(), "{why}");
             },
         );
+    }
+
+    #[test]
+    fn a_hold_lasts_for_its_seconds() {
+        use crate::cluster::situation::*;
+        let hold = down(0, 9).held().supervisor.present().unwrap().hold.clone().unwrap();
+        let held = Held { hold: Hold { seconds: 30, ..hold }, asked: second(1) };
+        assert_eq!([1.0, 30.9, 31.0].map(|n| held.at(second(n)).map(|it| it.seconds)), [Some(30), Some(1), None]);
     }
 }

@@ -16,9 +16,10 @@
 //! | has it come up, so that a deployment may go on? | [`started`] |
 //! | what does a member do then, in which order, and what does it remember? | [`machine`] |
 //! | when is what done about a running `mariadbd`, and when is it given up? | [`life`] |
-//! | how long does a member wait before it tries again? | [`again`] |
+//! | when is what done while it is down, and what is tried again? | [`waiting`] |
 //! | what is a supervisor at? | [`doing`] |
 //! | what must not happen automatically while an operator works on the cluster? | [`maintenance`] |
+//! | what happens once that is over? | [`resuming`] |
 //! | is it fit for clients? | [`health`] |
 //! | have all members the same tables? | [`schema`] |
 //! | may the arbitrator vote? | [`arbitration`] |
@@ -28,7 +29,6 @@
 //! | how do members begin together? | [`together`] |
 //! | who takes the cluster's backup? | [`backup`] |
 
-pub mod again;
 pub mod arbitration;
 pub mod backup;
 pub mod bootstrap;
@@ -52,11 +52,13 @@ pub mod origin;
 pub mod primary;
 pub mod recovery;
 pub mod restore;
+pub mod resuming;
 pub mod schema;
 pub mod standing;
 pub mod start;
 pub mod started;
 pub mod together;
+pub mod waiting;
 
 #[cfg(test)]
 pub(crate) mod anything;

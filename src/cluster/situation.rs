@@ -1,6 +1,7 @@
 //! Situations for table tests: a healthy member, and the words that make it another one.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
 
 use super::hold::Hold;
 use super::lineage::{Incarnation, Lineage};
@@ -434,4 +435,10 @@ pub fn silent(n: u32) -> MemberView {
 /// A VM that answers, and on which nothing of ours runs.
 pub fn refused(n: u32) -> MemberView {
     MemberView { sight: Sight::Refused, galera_port: Some(PortAnswer::Refused), ..silent(n) }
+}
+
+/// So many seconds after the moment at which all tests begin.
+pub fn second(n: impl Into<f64>) -> Instant {
+    static BEGUN: LazyLock<Instant> = LazyLock::new(Instant::now);
+    *BEGUN + Duration::from_secs_f64(n.into())
 }

@@ -107,6 +107,12 @@ pub enum Detail<'a> {
     Disagree(Position, Uuid),
     /// Nobody has looked yet.
     NotRecovered,
+    /// Its supervisor has just begun.
+    JustBegun,
+    /// `mariadbd` has run since somebody looked.
+    HasRun,
+    /// `mariadbd` runs, and tells none.
+    TellsNone,
     /// `wsrep_on` is OFF.
     Outside,
     /// What the server says of itself.

@@ -11,6 +11,7 @@ use flate2::read::MultiGzDecoder;
 
 use super::Window;
 use crate::exit::Exit;
+use crate::host::files::tail;
 use crate::host::files::write_atomically;
 use crate::timeline::{Known, Source, SourceKind, Timeline};
 
@@ -99,16 +100,11 @@ fn source(path: &Path, root: &Path) -> Result<Option<Source>> {
 }
 
 fn read(path: &Path, packed: bool) -> std::io::Result<String> {
-    use std::io::{Seek, SeekFrom};
-    let mut bytes = Vec::new();
-    let mut file = fs::File::open(path)?;
-    if packed {
-        MultiGzDecoder::new(file).take(LARGEST).read_to_end(&mut bytes)?;
-    } else {
-        let length = file.metadata()?.len();
-        file.seek(SeekFrom::Start(length.saturating_sub(LARGEST)))?;
-        file.take(LARGEST).read_to_end(&mut bytes)?;
+    if !packed {
+        return tail(path, 0, LARGEST);
     }
+    let mut bytes = Vec::new();
+    MultiGzDecoder::new(fs::File::open(path)?).take(LARGEST).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 

@@ -1,10 +1,22 @@
 //! Reading and writing files so that a crash at any moment leaves the old or the new content.
 
 use std::fs::{self, File};
-use std::io::{self, Write};
+use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 
 use anyhow::{Context, Result};
+
+/// The end of a log as text: from byte `since` on, and `most` bytes at most. One that is shorter was rotated, and is read
+/// from its beginning.
+pub fn tail(path: &Path, since: u64, most: u64) -> io::Result<String> {
+    let mut file = File::open(path)?;
+    let length = file.metadata()?.len();
+    let since = if since > length { 0 } else { since };
+    file.seek(SeekFrom::Start(since.max(length.saturating_sub(most))))?;
+    let mut bytes = Vec::new();
+    file.take(most).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
 
 /// Writes a file atomically: temporary file in the same folder, fsync, rename, fsync of the folder.
 pub fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {

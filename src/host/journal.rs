@@ -1,7 +1,7 @@
 //! The journal: what this member did and met, one JSON object a line, on the persistent disk.
 
-use std::fs::{File, OpenOptions};
-use std::io::{Read, Seek, SeekFrom, Write};
+use std::fs::OpenOptions;
+use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -11,6 +11,7 @@ use nix::fcntl::{Flock, FlockArg};
 use serde_json::{Value, json};
 
 use super::files::rename_durably;
+use super::files::tail;
 use crate::cluster::observation::Deaths;
 use crate::galera::moment::Moment;
 use crate::log;
@@ -93,12 +94,7 @@ impl Journal {
     fn end(&self) -> std::io::Result<String> {
         /// Some hundred events; more deaths than these hold are as many as these.
         const MOST: u64 = 64 * 1024;
-        let mut file = File::open(&self.path)?;
-        let length = file.metadata()?.len();
-        file.seek(SeekFrom::Start(length.saturating_sub(MOST)))?;
-        let mut bytes = Vec::new();
-        file.take(MOST).read_to_end(&mut bytes)?;
-        Ok(String::from_utf8_lossy(&bytes).into_owned())
+        tail(&self.path, 0, MOST)
     }
 
     fn is_full(&self) -> bool {

@@ -11,6 +11,7 @@ use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 
+use crate::cluster::life::giving::Given;
 use crate::cluster::observation::{Process, ProcessMark};
 
 /// One process as /proc shows it. Its start time tells it from a later one with the same number.
@@ -315,16 +316,6 @@ pub fn transferred(server: i32) -> Option<u64> {
     let below = descendants(server);
     let script = |pid: &i32| arguments_of(*pid).is_some_and(|a| is_transfer_script(&a));
     below.iter().any(script).then(|| below.iter().map(|pid| of_io(*pid, &["write_bytes"])).sum())
-}
-
-/// A state transfer out of a server.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Given {
-    /// Its scripts: another transfer has others.
-    pub scripts: Vec<ProcessMark>,
-    /// How far the programs have come that send it. The scripts themselves, and mariabackup, are at something also
-    /// while nothing is sent.
-    pub sent: BTreeMap<ProcessMark, u64>,
 }
 
 /// What this server gives, where a script of a donor runs.

@@ -120,13 +120,13 @@ pub enum Reply {
 
 impl Reply {
     /// It is so.
-    pub fn done(text: impl Into<String>) -> Reply {
-        Reply::Done { text: text.into() }
+    pub fn done(text: impl ToString) -> Reply {
+        Reply::Done { text: text.to_string() }
     }
 
     /// It is under way.
-    pub fn under_way(text: impl Into<String>) -> Reply {
-        Reply::UnderWay { text: text.into() }
+    pub fn under_way(text: impl ToString) -> Reply {
+        Reply::UnderWay { text: text.to_string() }
     }
 
     /// It is not done.

@@ -7,6 +7,7 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
 use crate::host::socket::{Reply, Request};
+use crate::words::replies::Answer;
 
 const WAITS: u8 = 0;
 const BEGUN: u8 = 1;
@@ -45,20 +46,14 @@ impl Asking {
         let late = match self.answer.recv_timeout(limit) {
             Ok(reply) => return reply,
             Err(RecvTimeoutError::Disconnected) => {
-                return Reply::refused("galera-start is ending; nothing was changed");
+                return Reply::refused(Answer::Ends);
             }
             Err(RecvTimeoutError::Timeout) => limit.as_secs(),
         };
         match self.state.compare_exchange(WAITS, WITHDRAWN, Ordering::AcqRel, Ordering::Acquire) {
-            Ok(_) => Reply::refused(format!(
-                "galera-start was busy for {late} s, and the request was withdrawn: nothing was changed by it; ask again"
-            )),
+            Ok(_) => Reply::refused(Answer::Withdrawn(late)),
             // It may have answered in this very moment.
-            Err(_) => self.answer.try_recv().unwrap_or_else(|_| {
-                Reply::under_way(format!(
-                    "galera-start has begun it, and was not done after {late} s: it may still happen; look at the status"
-                ))
-            }),
+            Err(_) => self.answer.try_recv().unwrap_or_else(|_| Reply::under_way(Answer::Late(late))),
         }
     }
 }

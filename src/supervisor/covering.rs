@@ -3,15 +3,15 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::Instant;
 
 use anyhow::Result;
 use serde_json::json;
 
 use super::{Event, Stage, Supervising};
-use crate::cluster::life::pending::Pending;
+use crate::cluster::doing::Doing;
 use crate::cluster::memory::Memory;
 use crate::cluster::observation::KEPT;
+use crate::cluster::waiting;
 use crate::host::datadir::DataDir;
 use crate::host::observe::free_bytes;
 use crate::log;
@@ -40,11 +40,11 @@ impl Supervising {
             }
             Err(e) => {
                 let why = format!("{e:#}");
-                self.wait(&format!("refuse to join: {why}"));
-                if let Stage::Waiting { refused, asking, .. } = &mut self.stage {
+                self.wait(&Doing::Refuses(why.clone()));
+                // A person makes room; nothing else changes it.
+                self.waited(waiting::Event::Failed);
+                if let Stage::Waiting { refused, .. } = &mut self.stage {
                     *refused = Some(why.clone());
-                    // A person makes room; nothing else changes it.
-                    *asking = Pending::from(Instant::now() + super::RECOVER_EVERY);
                 }
                 log::warn("data.not_kept", &[("why", &why)]);
             }

@@ -1,10 +1,13 @@
 //! Carries out on this VM what [`crate::cluster::machine`] says.
 
+use std::time::Instant;
+
 use anyhow::{Context, Result, bail};
 use serde_json::json;
 
 use super::running::Running;
 use super::{ChildHandle, Stage, Supervising};
+use crate::cluster::doing::Doing;
 use crate::cluster::donors::Donors;
 use crate::cluster::hold::Hold;
 use crate::cluster::life;
@@ -38,9 +41,7 @@ impl Supervising {
     /// The hold that there is, with the seconds that it has left. One whose time is over, and that the next tick drops,
     /// is none.
     pub(super) fn current_hold(&self) -> Option<Hold> {
-        let (hold, asked) = self.hold.as_ref()?;
-        let seconds = hold.seconds.saturating_sub(asked.elapsed().as_secs());
-        (seconds > 0).then(|| Hold { seconds, ..hold.clone() })
+        self.hold.as_ref()?.at(Instant::now())
     }
 
     /// What it has, `mariadbd` being down.
@@ -84,7 +85,7 @@ impl Supervising {
             Effect::Stop(why) => self.stop_unless_leaving(why),
             Effect::Promote(order) => self.live(life::Event::ToBePromoted(order)),
             Effect::DecideAnew => {
-                self.wait("ordered to join; asking the peers");
+                self.wait(&Doing::AsksByOrder);
                 Ok(())
             }
             Effect::Lead(proof, seen) => {

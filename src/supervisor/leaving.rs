@@ -10,10 +10,10 @@ use serde_json::json;
 use super::hands::not_kept;
 use super::withdrawing::{self, LastLook};
 use super::{Event, Stage, Stopping, Supervising, child};
-use crate::cluster::again::back_off;
 use crate::cluster::machine::ending::{Ended, Farewell, LastSeen, Left, StopReason};
 use crate::cluster::memory::CleanStop;
 use crate::cluster::observation::Sql;
+use crate::cluster::waiting;
 use crate::exit::Exit;
 use crate::galera::log_lines::{LogKind, evidence};
 use crate::galera::wsrep::Wsrep;
@@ -322,11 +322,7 @@ impl Supervising {
                 return Ok(Some(Exit::Done));
             }
             StopReason::GivenUp(why) => {
-                // Begun again and again it would cost a donor each time.
-                self.given_up += 1;
-                let (pause, times) = (back_off(self.given_up), self.given_up);
-                let why = format!("{pause:?}: {times} starts in a row were given up, the last because {why}");
-                self.patience = (!pause.is_zero()).then(|| (Instant::now() + pause, why));
+                self.waited(waiting::Event::GaveUp(why.clone()));
             }
             StopReason::Order(_) | StopReason::Part | StopReason::DataGivenUp => {}
         }

@@ -37,28 +37,26 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use serde_json::json;
 
 use self::asked::Asked;
 use self::child::{ChildHandle, Ended};
 use self::copied::Copies;
-use self::leading::Leading;
-use self::maintained::Maintained;
 pub use self::maintained::started_by_bosh;
 use self::running::Running;
-use crate::cluster::again::{back_off, position_again};
 use crate::cluster::doing::Doing;
-use crate::cluster::hold::Hold;
+use crate::cluster::hold::{Held, Hold};
 use crate::cluster::life;
 use crate::cluster::life::descent::Descent;
-use crate::cluster::life::pending::Pending;
 use crate::cluster::machine::ending::{Left, StopReason};
+use crate::cluster::maintenance::heeding::Heeding;
 use crate::cluster::member::Member;
 use crate::cluster::memory::{DataPrint, Memory};
 use crate::cluster::observation::{
     Child, FellBack, File, MemberView, Observation, Phase, Sql, StartMode, Supervisor, SupervisorSight,
 };
-use crate::cluster::standing::{Found, Standing, Unknown};
+use crate::cluster::standing::{Detail, Found, Standing, Unknown};
+use crate::cluster::waiting::attempts::Attempts;
+use crate::cluster::waiting::{Event as Waited, Waiting};
 use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::galera::grastate::Grastate;
@@ -74,13 +72,12 @@ use crate::host::socket::{self, Reply, Request};
 use crate::host::store::Store;
 use crate::log;
 use crate::recovery::Verdict;
+use crate::words::replies::Answer;
 
-/// How often the loop looks at its deadlines, where no life of `mariadbd` tells when.
+/// How often the loop looks at what it has begun and only waits for: a stop, a look at the data.
 const TICK: Duration = Duration::from_millis(100);
 /// How long a request may wait for its answer; whoever asked waits a little longer.
 const ANSWER_LIMIT: Duration = Duration::from_secs(4);
-/// Longest pause before a position that could not be found is looked for once more.
-const RECOVER_EVERY: Duration = Duration::from_secs(30);
 /// A leave that is asked for may take a day at most: whatever is added to a moment is still one.
 const LONGEST_LEAVE: Duration = Duration::from_secs(24 * 3600);
 
@@ -122,9 +119,8 @@ enum Event {
 enum Stage {
     Preparing,
     Recovering,
-    /// Asks the peers and decides; `asking` while a round is under way.
+    /// Asks the peers and decides.
     Waiting {
-        asking: Pending,
         /// The data as it was after the last round, where that took long to find.
         printed: Option<DataPrint>,
         detail: String,
@@ -159,8 +155,8 @@ pub struct Supervising {
     datadir: DataDir,
     stage: Stage,
     since: Instant,
-    /// Not before this moment does this member start `mariadbd` by itself, and why.
-    patience: Option<(Instant, String)>,
+    /// What is due while `mariadbd` is down.
+    waiting: Waiting,
     standing: Standing,
     /// What its disk lost of what this member had, when the position was found.
     fell_back: Option<FellBack>,
@@ -168,18 +164,14 @@ pub struct Supervising {
     lacks_tables: Vec<String>,
     /// `grastate.dat` as it was when the position was found.
     rested: File<Grastate>,
-    hold: Option<(Hold, Instant)>,
+    hold: Option<Held>,
     /// Whether the others are asked for what they have applied, since this member may only wait for that.
     ask_applied: bool,
     /// What full copies brought, and whether it is on disk.
     copies: Copies,
-    /// How often in a row a start was given up, since it was last Synced.
-    given_up: u32,
-    /// How often in a row the position could not be found.
-    unfound: u32,
-    /// A recovery of the cluster that this member leads.
-    leading: Leading,
-    maintained: Maintained,
+    /// The recoveries of the cluster that this member leads.
+    attempts: Attempts,
+    maintained: Heeding,
     work: Arc<Work>,
     events: Sender<Event>,
 }
@@ -209,33 +201,24 @@ impl Supervising {
         let earlier = memory.damaged.is_some().then(|| store.earlier_memory()).flatten();
         let journal = Journal::in_dir(store.dir());
         let deaths = journal.deaths(clock::now()).0.in_a_row;
-        let pause = back_off(deaths);
-        let died = || {
-            let log = config.mariadb.error_log.display();
-            format!("{pause:?}: mariadbd died {deaths} times in a row before it was Synced, see {log}")
-        };
-        // From now on, and not from when it died: monit restarts at once, and clocks jump.
-        let patience = (!pause.is_zero()).then(|| (Instant::now() + pause, died()));
         Ok(Supervising {
             me,
             journal,
-            patience,
+            waiting: Waiting::begin(deaths, Instant::now()),
             datadir: DataDir::at(&config.mariadb.data_dir),
             stage: Stage::Preparing,
             since: Instant::now(),
-            standing: Standing::unknown(Unknown::NotLookedYet, "galera-start has just begun"),
+            standing: Standing::unknown(Unknown::NotLookedYet, Detail::JustBegun),
             fell_back: None,
             lacks_tables: Vec::new(),
             rested: File::Absent,
-            hold: hold.map(|h| (h, Instant::now())),
+            hold: hold.map(|hold| Held { hold, asked: Instant::now() }),
             ask_applied: false,
             copies: Copies::default(),
-            given_up: 0,
-            unfound: 0,
             memory,
             earlier,
-            leading: Leading::default(),
-            maintained: Maintained::begin(&config.paths.run_dir),
+            attempts: Attempts::default(),
+            maintained: maintained::heeding(&config.paths.run_dir),
             work: Arc::default(),
             config: Arc::new(config),
             store,
@@ -259,9 +242,7 @@ impl Supervising {
             None => self.prepare(),
         }
         loop {
-            let lives = self.running().filter(|running| running.stop.is_none() && self.hold.is_none());
-            let rest = lives.map_or(TICK, |running| running.life.due().saturating_duration_since(Instant::now()));
-            let exit = match inbox.recv_timeout(rest) {
+            let exit = match inbox.recv_timeout(self.due().saturating_duration_since(Instant::now())) {
                 Ok(event) => self.take(event).unwrap_or_else(|e| self.stumble(&e)),
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => Some(Exit::Failed),
@@ -273,6 +254,16 @@ impl Supervising {
                 return Ok(exit);
             }
         }
+    }
+
+    /// When the loop has something to do, if nothing happens before.
+    fn due(&self) -> Instant {
+        let own = match &self.stage {
+            Stage::Waiting { .. } => self.waiting.due(self.at_rest()),
+            Stage::Running(running) if running.stop.is_none() => running.life.due(),
+            _ => Instant::now() + TICK,
+        };
+        self.hold.iter().map(Held::due).fold(own, Instant::min)
     }
 
     /// Something could not be done: a disk that is full or takes no write, a program that cannot be started. A
@@ -289,10 +280,8 @@ impl Supervising {
                 if !matches!(self.stage, Stage::Waiting { .. }) {
                     self.stands(Standing::unknown(Unknown::Failed, &why));
                 }
-                self.wait(&format!("{why}; it is tried again every {} s", RECOVER_EVERY.as_secs()));
-                if let Stage::Waiting { asking, .. } = &mut self.stage {
-                    *asking = Pending::from(Instant::now() + RECOVER_EVERY);
-                }
+                self.wait(&Doing::Retries(why));
+                self.waited(Waited::Failed);
                 None
             }
         }
@@ -344,8 +333,7 @@ impl Supervising {
         let (answer, exit) = match request {
             Request::Leave { within_seconds, reason } => {
                 let gone = self.leave(Duration::from_secs(within_seconds).min(LONGEST_LEAVE), &reason)?;
-                let answer =
-                    if gone { Reply::done("mariadbd does not run") } else { Reply::under_way("stopping mariadbd") };
+                let answer = if gone { Reply::done(Answer::IsDown) } else { Reply::under_way(Answer::Stops) };
                 (answer, gone.then_some(Exit::Done))
             }
             request => (self.answer(request), None),
@@ -356,33 +344,12 @@ impl Supervising {
     }
 
     fn tick(&mut self) -> Result<()> {
-        if let Some((hold, asked)) = &self.hold
-            && asked.elapsed() >= Duration::from_secs(hold.seconds)
-        {
-            log::warn(
-                "hold.ended",
-                &[("order", &hold.order), ("owner", &hold.owner), ("why", &"its time is over and nobody released it")],
-            );
-            self.journal.record("hold.ended", json!({ "hold": hold }));
-            // Whoever held it is gone, and with it what it was let do in maintenance.
-            self.maintained.take_back(&hold.owner);
-            self.hold = None;
-            self.store.drop_hold()?;
+        if let Some(over) = self.hold.take_if(|held| held.at(Instant::now()).is_none()) {
+            self.hold_ended(&over.hold)?;
         }
         self.bring_to_disk();
-        let failed = self.standing.is_looked_for_again();
         match &self.stage {
-            // A full disk, or a wrong option, may have been mended meanwhile.
-            Stage::Waiting { .. }
-                if failed && !self.holding() && self.since.elapsed() > position_again(self.unfound) =>
-            {
-                self.prepare()
-            }
-            // What was to begin here could not be started. While that is open, nobody else begins.
-            Stage::Waiting { .. } if self.memory.beginning.is_some() && self.since.elapsed() > position_again(1) => {
-                self.recover();
-            }
-            Stage::Waiting { asking, .. } if Instant::now() >= asking.due() => self.ask_peers()?,
+            Stage::Waiting { .. } => self.wait_on()?,
             Stage::Running(running) if running.stop.is_some() => self.press_last_look()?,
             Stage::Running(_) => self.live(life::Event::Time)?,
             Stage::Stopping(_) => self.press_stop()?,
@@ -393,13 +360,13 @@ impl Supervising {
 
     /// Whether this member is held, and not let go by its order.
     fn holding(&self) -> bool {
-        self.hold.as_ref().is_some_and(|(hold, _)| !hold.started)
+        self.hold.as_ref().is_some_and(|held| !held.hold.started)
     }
 
     fn enter(&mut self, stage: Stage) {
         if matches!(stage, Stage::Running(_)) {
             // What was found before is not true of what this life leaves behind.
-            self.standing = Standing::unknown(Unknown::NotLookedYet, "mariadbd has run since its position was found");
+            self.standing = Standing::unknown(Unknown::NotLookedYet, Detail::HasRun);
         }
         self.stage = stage;
         self.since = Instant::now();
@@ -456,8 +423,8 @@ impl Supervising {
                 let now = Instant::now();
                 Child {
                     work: self.steps(),
-                    giving: running.giving.standstill(self.giving_limit(), now),
-                    gives: running.giving.size(),
+                    giving: running.life.giving.standstill(self.patience().giving(), now),
+                    gives: running.gives.get().copied(),
                     standstill: running.life.ascent.standstill(self.patience(), now),
                     copying: running.life.ascent.copying(now),
                     ..new
@@ -465,10 +432,10 @@ impl Supervising {
             }),
             view_seconds: self.running().and_then(|running| running.life.view_seconds(Instant::now())),
             unsettled: self.running().and_then(|running| running.life.settling.to_do()).map(|it| it.to_string()),
-            stance: self.maintained.stance(),
+            stance: self.maintained.stance(Instant::now()),
             fell_back: self.fell_back,
             lacks_tables: self.lacks_tables.clone(),
-            unfound: Some(self.unfound),
+            unfound: Some(self.waiting.unfound()),
             looked: self.work.steps(),
         }
     }
@@ -494,10 +461,7 @@ impl Supervising {
 
     fn stands(&mut self, standing: Standing) {
         log::set_position(standing.position().as_ref().map(|p| p as &dyn std::fmt::Display));
-        self.unfound = match &standing {
-            failed if failed.is_looked_for_again() => self.unfound.saturating_add(1),
-            _ => 0,
-        };
+        self.waited(Waited::Looked { in_vain: standing.is_looked_for_again() });
         self.standing = standing;
     }
 

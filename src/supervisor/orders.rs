@@ -8,19 +8,20 @@ use serde_json::json;
 use super::hands::not_kept;
 use super::running::Running;
 use super::{Stage, Supervising};
-use crate::cluster::hold::{self, Begin, Hold, OrderedStart, Outcome, Refusal};
+use crate::cluster::hold::{self, Begin, Held, Hold, OrderedStart, Outcome, Refusal};
 use crate::cluster::machine::ending::StopReason;
 use crate::cluster::machine::ordered::{Disobeys, Ordered};
 use crate::cluster::memory::{Announced, Memory};
 use crate::cluster::observation::ABANDONED;
 use crate::cluster::standing::Standing;
-use crate::galera::log_lines::{LogKind, was_primary};
+use crate::galera::log_lines::LogKind;
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::host::clock::Uptime;
 use crate::host::socket::{Reply, Request};
 use crate::host::{mariadbd, upgrade};
 use crate::log;
+use crate::words::replies::{Answer, UNREADABLE_HOLD};
 
 /// What comes of asking for a hold, given the one there is.
 type Grant = fn(Option<&Hold>, Hold) -> Result<Hold, Refusal>;
@@ -29,7 +30,7 @@ impl Supervising {
     pub(super) fn answer(&mut self, request: Request) -> Reply {
         let done = match request {
             Request::Status => return Reply::Status(Box::new(self.published())),
-            Request::Leave { .. } => return Reply::refused("galera-start is ending already"),
+            Request::Leave { .. } => return Reply::refused(Answer::Ends),
             Request::Hold(asked) => self.hold_for(asked, hold::grant),
             Request::Renew(asked) => self.hold_for(asked, hold::renew),
             Request::Release { order, outcome } => self.release(order, outcome),
@@ -49,7 +50,7 @@ impl Supervising {
     /// Another member has left in order: whoever asks whether this one may leave must not count it as lost.
     fn departed(&mut self, member: &str) -> Result<Reply> {
         if member == self.me.name || self.config.cluster.member(member).is_none() {
-            return Ok(Reply::refused(format!("{member} is not another member of this cluster")));
+            return Ok(Reply::refused(Answer::Stranger(member)));
         }
         self.journal.record("member.departed", json!({ "member": member }));
         self.keep(|memory| memory.part_with(member))?;
@@ -70,14 +71,13 @@ impl Supervising {
         }
     }
 
-    /// Whether nothing has come of a view that it was offered. A file that is torn or gone tells nothing; then its life
-    /// does.
+    /// Whether nothing has come of a view that it was offered.
     pub(super) fn has_found_nobody(&self) -> bool {
         let waits = |it: &Running| {
-            !it.life.sql_was_open && !was_primary(&mariadbd::error_log_since(&self.config, it.log_since))
+            let saved = self.datadir.look().saved_view.present().is_some();
+            it.life.has_found_nobody(saved, || mariadbd::error_log_since(&self.config, it.log_since))
         };
-        self.datadir.offers_view()
-            || self.datadir.look().saved_view.present().is_none() && self.running().is_some_and(waits)
+        self.datadir.offers_view() || self.running().is_some_and(waits)
     }
 
     fn disobeys(&self, why: &Disobeys) -> Reply {
@@ -110,19 +110,30 @@ impl Supervising {
                     );
                     self.journal.record("hold.granted", json!({ "hold": granted }));
                 }
-                Ok(Reply::done(format!("held for {} s", granted.seconds)))
+                Ok(Reply::done(Answer::HeldFor(granted.seconds)))
             }
         }
     }
 
     pub(super) fn keep_hold(&mut self, hold: Hold) -> Result<()> {
         // What an order has taken back stays so, also where the disk does not take that.
-        if let Some((held, _)) = &mut self.hold {
-            held.started &= hold.started;
+        if let Some(held) = &mut self.hold {
+            held.hold.started &= hold.started;
         }
         self.store.keep_hold(&hold, Uptime::now())?;
-        self.hold = Some((hold, Instant::now()));
+        self.hold = Some(Held { hold, asked: Instant::now() });
         Ok(())
+    }
+
+    /// Whoever held this member is gone, and with it what it was let do in maintenance.
+    pub(super) fn hold_ended(&mut self, hold: &Hold) -> Result<()> {
+        log::warn(
+            "hold.ended",
+            &[("order", &hold.order), ("owner", &hold.owner), ("why", &"its time is over and nobody released it")],
+        );
+        self.journal.record("hold.ended", json!({ "hold": hold }));
+        self.maintained.take_back(&hold.owner);
+        self.store.drop_hold()
     }
 
     fn release(&mut self, order: Uuid, outcome: Option<Outcome>) -> Result<Reply> {
@@ -132,7 +143,7 @@ impl Supervising {
         if let Some(outcome) = &outcome {
             self.store.keep_outcome(outcome)?;
         }
-        if let Some((hold, _)) = self.hold.take() {
+        if let Some(Held { hold, .. }) = self.hold.take() {
             self.store.drop_hold()?;
             self.maintained.take_back(&hold.owner);
             log::info("hold.released", &[("order", &order)]);
@@ -148,9 +159,9 @@ impl Supervising {
             Err(why) => return Ok(self.disobeys(&why)),
         }
         Ok(match &self.stage {
-            Stage::Running(_) | Stage::Stopping(_) => Reply::under_way("stopping mariadbd"),
-            Stage::Preparing | Stage::Recovering => Reply::under_way("mariadbd is down; its position is being found"),
-            Stage::Waiting { .. } => Reply::done("mariadbd is down"),
+            Stage::Running(_) | Stage::Stopping(_) => Reply::under_way(Answer::Stops),
+            Stage::Preparing | Stage::Recovering => Reply::under_way(Answer::IsLookedAt),
+            Stage::Waiting { .. } => Reply::done(Answer::IsDown),
         })
     }
 
@@ -168,16 +179,13 @@ impl Supervising {
             return Ok(Reply::under_way(self.detail()));
         }
         if !matches!(self.stage, Stage::Waiting { .. }) {
-            return Ok(Reply::refused(format!(
-                "not now, mariadbd must be down and its position found: {}",
-                self.detail()
-            )));
+            return Ok(Reply::refused(Answer::NotAtRest(&self.detail())));
         }
-        if let Some((hold, _)) = &self.hold {
-            return Ok(Reply::refused(format!("this member is held by {}", hold.owner)));
+        if let Some(Held { hold, .. }) = &self.hold {
+            return Ok(Reply::refused(Answer::HeldBy(&hold.owner)));
         }
         if self.standing.at_most() != expect {
-            return Ok(Reply::refused(format!("this member stands at {} now", self.standing)));
+            return Ok(Reply::refused(Answer::StandsAt(&self.standing)));
         }
         let name = format!("{ABANDONED}{}", log::now().replace([':', '.'], "-"));
         self.journal.record("data.abandoned", json!({ "standing": self.standing, "kept": keep, "as": name }));
@@ -189,8 +197,7 @@ impl Supervising {
             self.keep(Memory::abandon)
         });
         forgotten.unwrap_or_else(not_kept);
-        let kept =
-            if keep { format!("kept in {}", aside.display()) } else { format!("{} is being deleted", aside.display()) };
+        let kept = if keep { Answer::Kept(&aside) } else { Answer::Deleted(&aside) }.to_string();
         if !keep {
             // Large data takes its time; what is left of it after a crash is named as given up.
             std::thread::spawn(move || {
@@ -219,7 +226,7 @@ impl Supervising {
         let (stands, disk) = (self.standing_now(), self.datadir.look());
         let (by, ground) = (self.ordered(order, &stands), self.ground(&disk));
         let effects = match self.machine().is_ordered_to_start(&by, mode, begin, &ground, log::now()) {
-            Ok(effects) if effects.is_empty() => return Ok(Reply::under_way("mariadbd runs already")),
+            Ok(effects) if effects.is_empty() => return Ok(Reply::under_way(Answer::Runs)),
             Ok(effects) => effects,
             Err(why) => return Ok(self.disobeys(&why)),
         };
@@ -240,11 +247,12 @@ impl Supervising {
 
 /// The hold that stands in for one that cannot be read: longer than a recovery holds anybody without renewing it.
 pub(super) fn unreadable_hold() -> Hold {
+    let (owner, reason) = UNREADABLE_HOLD;
     Hold {
         order: Uuid::NIL,
-        owner: "a hold that cannot be read".into(),
+        owner: owner.into(),
         leads: false,
-        reason: "hold.json is damaged; the member waits for a quarter of an hour".into(),
+        reason: reason.into(),
         seconds: 15 * 60,
         bootstrapped: false,
         started: false,

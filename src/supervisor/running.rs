@@ -1,13 +1,12 @@
 //! A running `mariadbd`: does what [`crate::cluster::life`] says, and tells that what came of it.
 
-use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
 use std::time::Instant;
 
 use anyhow::Result;
 use serde_json::json;
 
-use super::giving::Giving;
 use super::hands::not_kept;
 use super::leaving::{Leaving, Stop};
 use super::{ChildHandle, Event, Stage, Supervising};
@@ -18,8 +17,9 @@ use crate::cluster::machine::Restored;
 use crate::cluster::machine::ending::StopReason;
 use crate::cluster::maintenance::{Act, keeps_from};
 use crate::cluster::observation::{MemberView, Sql, StartMode};
-use crate::cluster::standing::{Provenance, Standing, Unknown};
+use crate::cluster::standing::{Detail, Provenance, Standing, Unknown};
 use crate::cluster::start::{ByItself, without_primary};
+use crate::cluster::waiting;
 use crate::config::MemberConfig;
 use crate::galera::wsrep::Wsrep;
 use crate::host::mariadbd;
@@ -39,8 +39,8 @@ pub(super) struct Running {
     pub(super) restored: Option<Restored>,
     /// How often the upgrade step was seen to have come further.
     pub(super) upgrade_steps: Arc<AtomicU64>,
-    /// A state transfer out of it.
-    pub(super) giving: Giving,
+    /// How many bytes the full copy has that it gives, once they are counted.
+    pub(super) gives: Arc<OnceLock<u64>>,
     /// It is to be stopped once its clients are gone.
     pub(super) leaving: Option<Leaving>,
     /// It is to be stopped once it was looked at for the last time.
@@ -61,7 +61,7 @@ impl Running {
             socket_closed: false,
             restored: None,
             upgrade_steps: Arc::default(),
-            giving: Giving::default(),
+            gives: Arc::default(),
             leaving: None,
             stop: None,
             waits: None,
@@ -95,7 +95,7 @@ impl Supervising {
     fn around(&self) -> Around<'_> {
         Around {
             memory: &self.memory,
-            order: self.hold.as_ref().map(|(hold, _)| hold.order),
+            order: self.hold.as_ref().map(|held| held.hold.order),
             patience: self.patience(),
         }
     }
@@ -128,8 +128,8 @@ impl Supervising {
             Duty::KeepPosition(position) => self.keep(|memory| memory.stood(position)).unwrap_or_else(not_kept),
             Duty::ForgetFailures => {
                 self.maintained.lapse();
-                self.given_up = 0;
-                self.leading.is_over();
+                self.waited(waiting::Event::Synced);
+                self.attempts.are_over();
             }
             Duty::Settle => self.settle(),
             Duty::Seed => self.seed(),
@@ -248,7 +248,7 @@ impl Supervising {
     pub(super) fn standing_now(&self) -> Standing {
         match self.running().map(|running| running.life.last().and_then(Wsrep::position)) {
             Some(Some(position)) => Standing::At { position, from: Provenance::LiveSql },
-            Some(None) => Standing::unknown(Unknown::NoPosition, "the server tells no position"),
+            Some(None) => Standing::unknown(Unknown::NoPosition, Detail::TellsNone),
             None => self.standing.clone(),
         }
     }

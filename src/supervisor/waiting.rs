@@ -10,15 +10,16 @@ use super::hands::fresh;
 use super::running::Running;
 use super::withdrawing::has_withdrawn;
 use super::{ChildHandle, Event, Stage, Supervising};
+use crate::cluster::doing::Doing;
 use crate::cluster::join::MayNotJoin;
 use crate::cluster::last_resort::{LastResort, last_resort};
 use crate::cluster::life::LOOK_EVERY;
-use crate::cluster::life::pending::Pending;
-use crate::cluster::machine::{Ground, Restored};
+use crate::cluster::machine::Ground;
 use crate::cluster::maintenance::KeptFrom;
 use crate::cluster::observation::{FellBack, MemberView, Observation, Process, StartMode};
 use crate::cluster::standing::{Found, fell_back};
 use crate::cluster::start::{Start, Wait, decide};
+use crate::cluster::waiting::{Around, Duty, Event as Waited};
 use crate::galera::log_lines::asks_for_state;
 use crate::host::clock::boot;
 use crate::host::processes::{Handle, end_orphaned_transfers, find_mariadbd};
@@ -37,12 +38,8 @@ impl Supervising {
         let child = ChildHandle::adopted(process, self.events.clone())?;
         let mut running = Running::new(child, StartMode::Adopted, log_since);
         running.life.withdrawn = has_withdrawn(&self.config.paths.run_dir, process.mark());
-        // It may restore its view, and be behind: how its data was nobody remembers. That a copy writes over it stays
-        // known.
-        let copied = self.memory.joining.as_ref().is_some_and(|joining| joining.overwritten)
-            && asks_for_state(&mariadbd::error_log_since(&self.config, log_since));
-        running.restored =
-            (self.memory.restores() && !copied).then_some(Restored { from: seen.start_position, print: None });
+        let asks = asks_for_state(&mariadbd::error_log_since(&self.config, log_since));
+        running.restored = self.machine().adopts(seen.start_position, asks);
         self.enter(Stage::Running(Box::new(running)));
         Ok(())
     }
@@ -103,26 +100,30 @@ impl Supervising {
         self.stands(standing);
         log::info("position.found", &[("standing", &self.standing)]);
         self.journal.record("position.found", json!({ "standing": self.standing }));
-        self.wait("asking the peers");
+        self.wait(&Doing::Asks);
         Ok(())
     }
 
-    pub(super) fn wait(&mut self, detail: &str) {
-        self.enter(Stage::Waiting {
-            asking: Pending::from(Instant::now()),
-            printed: None,
-            detail: detail.into(),
-            refused: None,
-        });
+    pub(super) fn wait(&mut self, doing: &Doing) {
+        self.enter(Stage::Waiting { printed: None, detail: doing.to_string(), refused: None });
+        self.waited(Waited::Waits);
     }
 
-    /// Another round of a member that waits.
-    pub(super) fn ask_peers(&mut self) -> Result<()> {
-        if !self.overtaken()?
-            && let Stage::Waiting { asking, .. } = &mut self.stage
-            && asking.begin(Instant::now(), LOOK_EVERY)
-        {
-            self.ask_others();
+    pub(super) fn at_rest(&self) -> Around {
+        Around { held: self.holding(), begins: self.memory.beginning.is_some() }
+    }
+
+    pub(super) fn waited(&mut self, event: Waited) -> Option<Duty> {
+        self.waiting.step(event, self.at_rest(), Instant::now())
+    }
+
+    /// Does what is due for a member that waits.
+    pub(super) fn wait_on(&mut self) -> Result<()> {
+        match self.waited(Waited::Time) {
+            Some(Duty::Prepare) => self.prepare(),
+            Some(Duty::FindPosition) => self.recover(),
+            Some(Duty::AskOthers) if !self.overtaken()? => self.ask_others(),
+            Some(Duty::AskOthers) | None => {}
         }
         Ok(())
     }
@@ -139,12 +140,12 @@ impl Supervising {
         if let Stage::Running(_) = &self.stage {
             return self.peers_answered_while_running(views);
         }
-        let Stage::Waiting { asking, printed, .. } = &mut self.stage else {
+        let Stage::Waiting { printed, .. } = &mut self.stage else {
             // The answer came late; whatever goes on now was decided without it.
             return Ok(());
         };
-        asking.end();
         let printed = printed.take();
+        self.waited(Waited::Answered);
         self.attend(views);
         if self.holding() || self.stop_asked() {
             return Ok(());
@@ -154,9 +155,8 @@ impl Supervising {
         let decision = decide(&self.config.cluster, auto, &self.me, &own, views);
         // Whether the cluster lacks what this member has, or only lags, is asked of it in the next round.
         self.ask_applied = matches!(&decision, Start::NotYet(MayNotJoin::NotAppliedYet { .. }));
-        let patience = self.patience.as_ref().filter(|(until, _)| Instant::now() < *until);
-        if let Some((_, why)) = patience.filter(|_| !decision.stands() && self.hold.is_none()) {
-            let told = format!("wait {why}; then {decision}");
+        if let Some(pause) = self.waiting.pauses(&decision, self.hold.is_some(), Instant::now()) {
+            let told = pause.before(&decision, &self.config.mariadb.error_log);
             self.tell(&told, &told);
             return Ok(());
         }

@@ -2,9 +2,8 @@
 
 use std::fmt;
 
-use crate::cluster::maintenance::{
-    EndedBy, Halfway, InForce, KeptFrom, NotOver, Notice, Planned, Says, Scope, Undone, Would, moment,
-};
+use crate::cluster::maintenance::{Halfway, InForce, KeptFrom, Notice, Says, Scope, Undone, moment};
+use crate::cluster::resuming::{EndedBy, NotOver, Planned, Would};
 
 impl fmt::Display for Scope {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

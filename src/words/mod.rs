@@ -26,6 +26,7 @@ mod member;
 pub mod page;
 pub mod recovery;
 pub mod rejoin;
+pub mod replies;
 mod restore;
 mod settling;
 pub mod short;

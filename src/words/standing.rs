@@ -65,6 +65,9 @@ impl fmt::Display for Detail<'_> {
             Detail::Disagree(position, other) => {
                 write!(f, "one witness says {position}, another knows the history {other}")
             }
+            Detail::JustBegun => f.write_str("galera-start has just begun"),
+            Detail::HasRun => f.write_str("mariadbd has run since its position was found"),
+            Detail::TellsNone => f.write_str("the server tells no position"),
             Detail::NotRecovered => f.write_str("not recovered yet"),
             Detail::Outside => f.write_str("with wsrep_on = OFF the server tells none"),
             Detail::ServerSays(comment) => write!(f, "the server says {comment}"),

@@ -1,6 +1,7 @@
 //! What `galera-start` is at, why it ends a `mariadbd`, and why it does not obey.
 
 use std::fmt;
+use std::path::Path;
 
 use crate::cluster::doing::{Doing, Running, ToDo};
 use crate::cluster::life::ascent::{Climb, Hopeless};
@@ -9,17 +10,41 @@ use crate::cluster::machine::ending::StopReason;
 use crate::cluster::machine::ordered::Disobeys;
 use crate::cluster::maintenance::KeptFrom;
 use crate::cluster::observation::StartMode;
+use crate::cluster::start::Start;
+use crate::cluster::waiting::{AFTER_A_FAILURE, Pause};
 
 impl fmt::Display for Doing {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Doing::Prepares => f.write_str("making directories and the empty data directory"),
             Doing::LooksForPosition => f.write_str("finding the position with --wsrep-recover"),
+            Doing::Refuses(why) => write!(f, "refuse to join: {why}"),
+            Doing::Asks => f.write_str("asking the peers"),
+            Doing::AsksByOrder => f.write_str("ordered to join; asking the peers"),
+            Doing::Retries(why) => write!(f, "{why}; it is tried again every {} s", AFTER_A_FAILURE.as_secs()),
+            Doing::SendsNothing(since) => write!(
+                f,
+                "nothing of the state transfer was sent for {} s; its joiner is gone, or hangs",
+                since.as_secs()
+            ),
             Doing::IsHeld { by, seconds, reason } => write!(f, "held by {by} for at most {seconds} s more: {reason}"),
             Doing::Runs(running) => running.fmt(f),
             Doing::LetsClientsGo(why) => write!(f, "leaving ({why}): its clients have a moment to go elsewhere"),
             Doing::Stops(why) => write!(f, "stopping mariadbd: {why}"),
         }
+    }
+}
+
+impl Pause {
+    /// Why this is not carried out yet; `error_log` is the server's.
+    pub fn before(&self, decision: &Start, error_log: &Path) -> String {
+        let why = match (&self.given_up, self.starts) {
+            (Some(why), times) => format!("{times} starts in a row were given up, the last because {why}"),
+            (None, times) => {
+                format!("mariadbd died {times} times in a row before it was Synced, see {}", error_log.display())
+            }
+        };
+        format!("wait {:?}: {why}; then {decision}", self.length())
     }
 }
 

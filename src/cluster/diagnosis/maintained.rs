@@ -4,6 +4,7 @@ use super::advice::{Advice, Automatic, Prevented, Step};
 use super::codes::ClusterCode;
 use super::facts::Look;
 use super::{MemberCode, Warning, diagnose};
+use crate::cluster::diagnosis::is_well;
 use crate::cluster::last_resort::LastResort;
 use crate::cluster::maintenance::{Act, By, Mode, Notice, Scope, all_lifted, left_undone, may, may_start};
 use crate::cluster::observation::Observation;
@@ -50,7 +51,7 @@ pub(super) fn warnings(look: &Look) -> Vec<Warning> {
     found.extend(mode.notices().all().filter_map(|notice| inconsistent(look, notice)));
     let unreadable = mode.unreadable().iter().cloned();
     found.extend(unreadable.map(|(name, why)| Warning::MaintenanceUnreadable(name, why)));
-    let well = |name: &str| look.members.iter().any(|m| m.name == name && m.code == MemberCode::MemberOk);
+    let well = |name: &str| is_well(&look.members, name);
     found.extend(left_undone(look.views, well).into_iter().map(Warning::Unfinished));
     found
 }

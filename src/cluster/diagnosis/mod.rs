@@ -93,6 +93,11 @@ pub struct MemberDiagnosis {
     pub evidence: Vec<MemberGround>,
 }
 
+/// Whether nothing is wrong with the one of these that has this name.
+pub fn is_well(members: &[MemberDiagnosis], name: &str) -> bool {
+    members.iter().any(|m| m.name == name && m.code == MemberCode::MemberOk)
+}
+
 /// Concludes from what was seen of every expected member.
 pub fn diagnose(cluster: &Cluster, views: &[MemberView]) -> Diagnosis {
     let mut look = Look::of(cluster, views);

@@ -10,7 +10,7 @@ use crate::cluster::memory::Memory;
 use crate::cluster::observation::{MemberView, Observation, Standstill, StartMode};
 use crate::cluster::primary::{Primaries, primaries};
 use crate::cluster::restore::restores_in_vain;
-use crate::galera::log_lines::{in_primary_component, left_for_good, must_restart, without_any_state};
+use crate::galera::log_lines::{in_primary_component, left_for_good, must_restart, was_primary, without_any_state};
 use crate::galera::wsrep::Wsrep;
 
 /// In no group for so long, a member does not come back automatically.
@@ -42,6 +42,12 @@ impl Life {
         let patience =
             if led { Patience { restore: around.patience.stall, ..around.patience } } else { around.patience };
         self.ascent.doubt(self.mode, patience, now)
+    }
+
+    /// Whether it was never primary with anybody. `saved`: whether Galera's file has a view. One that is torn or gone
+    /// tells nothing; then the `log` of this life does.
+    pub fn has_found_nobody(&self, saved: bool, log: impl FnOnce() -> String) -> bool {
+        !saved && !self.sql_was_open && !was_primary(&log())
     }
 
     /// It is on its way up, and this is what the others say.

@@ -6,6 +6,7 @@
 //! | its start, and whether that gets on | [`ascent`] |
 //! | whether it will ever serve | [`doubting`] |
 //! | what follows Synced | [`settling`] |
+//! | a state transfer out of it | [`giving`] |
 //! | its end, and when it is killed | [`descent`] |
 //!
 //! Nothing here changes a disk, or what is remembered. That is said by [`super::machine`], and is safe at whatever
@@ -14,6 +15,7 @@
 pub mod ascent;
 pub mod descent;
 pub mod doubting;
+pub mod giving;
 pub mod pending;
 pub mod settling;
 #[cfg(test)]
@@ -23,6 +25,7 @@ use std::time::{Duration, Instant};
 
 use self::ascent::{Ascent, Patience};
 use self::doubting::DISCONNECTED_LIMIT;
+use self::giving::Giving;
 use self::pending::Pending;
 use self::settling::Settling;
 use super::doing::Running;
@@ -146,6 +149,8 @@ pub struct Life {
     pub ascent: Ascent,
     /// What has come of that which follows Synced.
     pub settling: Settling,
+    /// A state transfer out of it.
+    pub giving: Giving,
     /// Whether clients may have been served: it was seen with all of its state in a primary component, or ran before
     /// this supervisor did.
     served: bool,
@@ -171,6 +176,7 @@ impl Life {
             withdrawn: false,
             ascent: Ascent::begin(now),
             settling: Settling::begin(now),
+            giving: Giving::default(),
             served: mode == StartMode::Adopted,
             last: None,
             view_since: now,

@@ -168,7 +168,7 @@ impl Settling {
             _ if self.settled_in.is_none() => failed.or(Some(ToDo::Everything)),
             Made::Nothing | Made::All => failed,
             Made::Seeding => Some(ToDo::DatabasesAndUsers),
-            Made::Seeded | Made::Upgrading => Some(ToDo::SystemTables),
+            Made::Seeded | Made::Upgrading => failed.or(Some(ToDo::SystemTables)),
             Made::NotUpgraded { why, .. } => Some(ToDo::Failed(why.clone())),
         }
     }

@@ -1,7 +1,5 @@
 //! What happens at which second of a life, and what is to be done then.
 
-use std::sync::LazyLock;
-
 use super::Duty::*;
 use super::Event::{Answered, Began, Probed, PromotionAsked, Time, ToBePromoted};
 use super::ascent::{Climb, Elsewhere, Glimpse, Hopeless};
@@ -14,17 +12,12 @@ use crate::cluster::memory::Joining;
 use crate::cluster::observation::StartMode::{Adopted, Bootstrap, Join, RestoreView};
 use crate::cluster::observation::{Child, Copying, File, Observation, Standstill, SupervisorSight};
 use crate::cluster::situation::{
-    ORDER, at, down, lineage, non_primary, primary, remembering, running, seen, silent, view,
+    ORDER, at, down, lineage, non_primary, primary, remembering, running, second, seen, silent, view,
 };
 use crate::galera::log_lines::TransferKind;
 use crate::rows::every;
 
 const PATIENCE: Patience = Patience { restore: Duration::from_secs(60), stall: Duration::from_secs(600) };
-
-fn second(n: impl Into<f64>) -> Instant {
-    static BEGUN: LazyLock<Instant> = LazyLock::new(Instant::now);
-    *BEGUN + Duration::from_secs_f64(n.into())
-}
 
 /// The second from which something is so.
 fn first_second(is_so: impl Fn(Instant) -> bool) -> Option<u32> {
@@ -438,4 +431,18 @@ fn who_catches_up_comes_further_only_while_something_is_applied() {
         ascent.catches_up(applied);
         assert_eq!(ascent.steps, steps);
     }
+}
+
+#[test]
+fn who_has_found_nobody() {
+    let primary = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
+    let rows = [
+        (false, false, "", true, "nothing tells of a view"),
+        (true, false, "", false, "Galera has saved one"),
+        (false, true, "", false, "SQL was open"),
+        (false, false, primary, false, "its log tells of one"),
+    ];
+    every(rows, |(saved, open, log, nobody, why)| {
+        assert_eq!(after(RestoreView, &[Probed(open, None)]).has_found_nobody(saved, || log.into()), nobody, "{why}");
+    });
 }

@@ -14,7 +14,7 @@
 //! their order holds.
 //!
 //! No time passes in here. When a member looks, tries again or gives up is told by [`super::life`] and
-//! [`super::again`]. What follows is the same whenever it comes, and in the model it comes at any moment.
+//! [`super::waiting`]. What follows is the same whenever it comes, and in the model it comes at any moment.
 
 pub mod deciding;
 pub mod ending;
@@ -224,6 +224,13 @@ impl Machine<'_> {
                 memory.taken_in(view);
             }
         })
+    }
+
+    /// It takes over a `mariadbd` that was started `from` there, and `asks` for its state or not. That may restore its
+    /// view, and be behind: how its data was nobody remembers. That a copy writes over it stays known.
+    pub fn adopts(&self, from: Option<Position>, asks: bool) -> Option<Restored> {
+        let copied = asks && self.memory.joining.as_ref().is_some_and(|joining| joining.overwritten);
+        (self.memory.restores() && !copied).then_some(Restored { from, print: None })
     }
 
     /// Nobody asks Galera any more to make it primary. It may have been so for a moment.

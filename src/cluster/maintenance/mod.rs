@@ -11,7 +11,7 @@
 //! | only by name | starting a member, orders to it, going on from a member that a person chose |
 //! | never by itself | starting or restarting `mariadbd`, recovery, bootstrap, promotion, giving a start up |
 
-mod ending;
+pub mod heeding;
 mod notice;
 mod unfinished;
 
@@ -19,7 +19,6 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-pub use self::ending::{EndedBy, NotOver, Planned, Would, plan, ready_to_end, tidied};
 pub use self::notice::{LONGEST, Notice, Notices, Says, Scope, Undone, moment};
 pub use self::unfinished::{Halfway, left_undone, under_way};
 use super::observation::{MemberView, Observation, Sight, SupervisorSight};
@@ -216,7 +215,7 @@ fn with_notices(of: &Observation, notices: Notices) -> Observation {
     of
 }
 
-fn all_with(views: &[MemberView], notices: &Notices) -> Vec<MemberView> {
+pub(super) fn all_with(views: &[MemberView], notices: &Notices) -> Vec<MemberView> {
     let with = |view: &MemberView| match &view.sight {
         Sight::Seen(o) => MemberView { sight: Sight::Seen(Arc::new(with_notices(o, notices.clone()))), ..view.clone() },
         _ => view.clone(),

@@ -4,6 +4,7 @@ use super::*;
 use crate::cluster::diagnosis::diagnose;
 use crate::cluster::memory::Joining;
 use crate::cluster::observation::{Phase, StartMode};
+use crate::cluster::resuming::*;
 use crate::cluster::situation::*;
 use crate::cluster::start::{AutoRecovery, ByItself, Start, decide, without_primary};
 use crate::galera::wsrep::{ClusterStatus, LocalState};

@@ -19,7 +19,7 @@ use std::sync::{Arc, OnceLock};
 
 use stateright::{Model, Property};
 
-use self::protocol::Act;
+use self::protocol::Move;
 use self::world::{Leader, World};
 use super::bootstrap::{Evidence, Fence, Force, NoProof, forced};
 use super::hold::Hold;
@@ -125,17 +125,17 @@ pub struct Protocol {
 
 impl Model for Protocol {
     type State = World;
-    type Action = Act;
+    type Action = Move;
 
     fn init_states(&self) -> Vec<World> {
         vec![self.begin.clone()]
     }
 
-    fn actions(&self, world: &World, actions: &mut Vec<Act>) {
+    fn actions(&self, world: &World, actions: &mut Vec<Move>) {
         protocol::possible(world, actions);
     }
 
-    fn next_state(&self, before: &World, act: Act) -> Option<World> {
+    fn next_state(&self, before: &World, act: Move) -> Option<World> {
         let mut after = before.clone();
         protocol::happen(&self.rules, &mut after, &act);
         (after != *before).then_some(after)

@@ -3,7 +3,7 @@
 
 use self::Kind::*;
 use super::Rules;
-use super::protocol::Act;
+use super::protocol::Move;
 use super::tests::{after, broken, forced_without_the_last_to_leave, powered_on};
 use super::world::{Weak, World};
 use crate::cluster::machine::Effect;
@@ -46,7 +46,7 @@ pub fn swapped(mut effects: Vec<Effect>, first: Kind, second: Kind) -> Vec<Effec
 /// In which all lists of effects come up.
 fn worlds() -> Vec<World> {
     let whole = || World::healthy(3, 1, 1);
-    let broke_off = [Act::Stop(0), Act::Write, Act::Boot(0), Act::Decide(0), Act::Off { member: 0, loses: true }];
+    let broke_off = [Move::Stop(0), Move::Write, Move::Boot(0), Move::Decide(0), Move::Off { member: 0, loses: true }];
     vec![
         after(whole().with_transfers(), &broke_off),
         after(whole().one_by_one(), &powered_on()),

@@ -20,7 +20,7 @@ use crate::galera::uuid::Uuid;
 
 /// One thing that happens.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum Act {
+pub enum Move {
     Write,
     /// The VM is off at once; its last commit, if another member answered for it, may be lost.
     Off {
@@ -77,11 +77,13 @@ pub enum Act {
     /// The agent of this member stops to answer.
     Mute(usize),
     Unmute,
+    /// The supervisor of a member that is on its way up dies, and the next one takes its server over.
+    Adopt(usize),
     /// The second follows so closely that no supervisor sees what the first one led to.
-    AtOnce(Box<[Act; 2]>),
+    AtOnce(Box<[Move; 2]>),
     /// What this member does by this act breaks off after so many effects: its power goes, or its disk takes no more.
     Breaks {
-        act: Box<Act>,
+        act: Box<Move>,
         member: usize,
         after: u8,
         off: bool,
@@ -89,59 +91,59 @@ pub enum Act {
 }
 
 /// Everything that may happen next.
-pub fn possible(world: &World, acts: &mut Vec<Act>) {
+pub fn possible(world: &World, acts: &mut Vec<Move>) {
     let up = |i: usize| world.nodes[i].vm == Vm::Up;
     let orders: Vec<Uuid> = world.leaders.iter().map(|l| l.leading.order()).collect();
     if world.writes > 0 && !world.primaries().is_empty() {
-        acts.push(Act::Write);
+        acts.push(Move::Write);
     }
     if world.isolated.is_some() {
-        acts.push(Act::Heal);
-        acts.extend((world.heals_in_parts && !world.overheard).then_some(Act::Overhear));
+        acts.push(Move::Heal);
+        acts.extend((world.heals_in_parts && !world.overheard).then_some(Move::Overhear));
     }
     if world.mute.is_some() {
-        acts.push(Act::Unmute);
+        acts.push(Move::Unmute);
     }
     let applies = |n: &Node| lags(n) && (!n.flushed || matches!(n.server, Server::Live { settled: true, .. }));
     if world.nodes.iter().any(|n| applies(n)) {
-        acts.push(Act::Apply);
+        acts.push(Move::Apply);
     }
-    acts.extend((0..world.leaders.len()).map(Act::Lead));
+    acts.extend((0..world.leaders.len()).map(Move::Lead));
     let looks = |at: &usize| matches!(world.leaders[*at].leading.next(), Ok(Deed::Look(_)));
     let answers_late = (0..world.leaders.len()).filter(|_| world.answers_late);
-    acts.extend(answers_late.filter(looks).filter(|at| world.leaders[*at].leading.weighs()).map(Act::LooksBack));
+    acts.extend(answers_late.filter(looks).filter(|at| world.leaders[*at].leading.weighs()).map(Move::LooksBack));
     for i in world.members() {
         let node = &world.nodes[i];
         match node.server {
-            _ if !up(i) => acts.push(Act::Boot(i)),
-            Server::Down if node.hold.as_ref().is_none_or(|h| h.started) => acts.push(Act::Decide(i)),
+            _ if !up(i) => acts.push(Move::Boot(i)),
+            Server::Down if node.hold.as_ref().is_none_or(|h| h.started) => acts.push(Move::Decide(i)),
             Server::Down => {}
-            Server::Joining { .. } if world.donor(i).is_some() => acts.push(Act::Receive(i)),
+            Server::Joining { .. } if world.donor(i).is_some() => acts.push(Move::Receive(i)),
             // Whoever has them begin together stops them long before they give up.
             Server::Restoring
                 if node.is_offered_a_view() && node.hold.as_ref().is_some_and(|h| orders.contains(&h.order)) => {}
-            Server::Restoring | Server::Joining { .. } => acts.push(Act::GiveUp(i)),
-            Server::Live { .. } if node.late.is_some() => acts.push(Act::Notice(i)),
-            Server::Live { primary: false, .. } if node.memory.beginning.is_some() => acts.push(Act::Promote(i)),
-            Server::Live { primary: false, .. } => acts.push(Act::Live(i)),
-            Server::Live { settled: false, .. } => acts.push(Act::Settle(i)),
+            Server::Restoring | Server::Joining { .. } => acts.push(Move::GiveUp(i)),
+            Server::Live { .. } if node.late.is_some() => acts.push(Move::Notice(i)),
+            Server::Live { primary: false, .. } if node.memory.beginning.is_some() => acts.push(Move::Promote(i)),
+            Server::Live { primary: false, .. } => acts.push(Move::Live(i)),
+            Server::Live { settled: false, .. } => acts.push(Move::Settle(i)),
             Server::Live { .. } => {}
         }
         if node.hold.as_ref().is_some_and(|h| !orders.contains(&h.order)) {
-            acts.push(Act::HoldEnds(i));
+            acts.push(Move::HoldEnds(i));
         }
         if world.errands > 0 && up(i) && world.primaries().is_empty() {
-            acts.push(Act::Errand(i));
+            acts.push(Move::Errand(i));
         }
         if world.may_force && up(i) && node.data.is_some() && world.leaders.is_empty() {
-            acts.push(Act::Force(i));
+            acts.push(Move::Force(i));
         }
         let idle = node.server == Server::Down && node.data.is_some() && node.hold.is_none();
         // Beside one that lives, or is about to be started, Galera itself would merge both, whatever they have.
         let quiet = world.nodes.iter().all(|n| n.server == Server::Down)
             && world.leaders.iter().all(|l| l.leading.beginning().is_none());
         if world.may_begin_by_hand && up(i) && idle && quiet {
-            acts.push(Act::ByHand(i));
+            acts.push(Move::ByHand(i));
         }
     }
     if world.faults == 0 {
@@ -151,89 +153,93 @@ pub fn possible(world: &World, acts: &mut Vec<Act>) {
         return or_break_off(world, acts);
     }
     if world.members().any(up) {
-        acts.extend([Act::PowerLoss { loses: false }, Act::PowerLoss { loses: true }]);
+        acts.extend([Move::PowerLoss { loses: false }, Move::PowerLoss { loses: true }]);
     }
     for leader in 0..world.leaders.len() {
-        acts.push(Act::LeaderDies(leader));
+        acts.push(Move::LeaderDies(leader));
         if matches!(world.leaders[leader].leading.next(), Ok(Deed::Hold(_) | Deed::Tell(..))) {
-            acts.extend([true, false].map(|arrives| Act::Lost { leader, arrives }));
+            acts.extend([true, false].map(|arrives| Move::Lost { leader, arrives }));
         }
     }
     for i in world.members() {
         let node = &world.nodes[i];
         if up(i) {
-            acts.extend([Act::Off { member: i, loses: false }, Act::Stop(i)]);
+            acts.extend([Move::Off { member: i, loses: false }, Move::Stop(i)]);
             if !node.flushed {
-                acts.push(Act::Off { member: i, loses: true });
+                acts.push(Move::Off { member: i, loses: true });
             }
             if world.network_fails && world.isolated.is_none() {
-                acts.push(Act::Isolate(i));
+                acts.push(Move::Isolate(i));
             }
             if world.agents_fail && world.mute.is_none() {
-                acts.push(Act::Mute(i));
+                acts.push(Move::Mute(i));
+            }
+            if world.agents_fail && matches!(node.server, Server::Restoring | Server::Joining { .. }) {
+                acts.push(Move::Adopt(i));
             }
             if matches!(node.server, Server::Joining { .. }) {
-                acts.push(Act::Off { member: i, loses: true });
+                acts.push(Move::Off { member: i, loses: true });
                 if node.life.incremental {
-                    acts.push(Act::Overwrite(i));
+                    acts.push(Move::Overwrite(i));
                 }
             }
         } else {
-            acts.push(Act::Recreate(i));
+            acts.push(Move::Recreate(i));
             if node.saved.is_some() {
-                acts.push(Act::ForgetView(i));
+                acts.push(Move::ForgetView(i));
             }
             if world.tears && node.memory.damaged.is_none() {
-                acts.extend([true, false].map(|copy| Act::Tear(i, copy)));
+                acts.extend([true, false].map(|copy| Move::Tear(i, copy)));
             }
         }
         if node.hold.as_ref().is_some_and(|h| orders.contains(&h.order)) {
-            acts.push(Act::HoldEnds(i));
+            acts.push(Move::HoldEnds(i));
         }
     }
     if world.breaks_off {
         or_break_off(world, acts);
     }
     if world.at_once && world.faults > 1 {
-        let ends = |act: &Act| matches!(act, Act::Off { .. } | Act::PowerLoss { .. });
-        let changes_a_view = |act: &Act| ends(act) || matches!(act, Act::Stop(_) | Act::Isolate(_) | Act::Decide(_));
+        let ends = |act: &Move| matches!(act, Move::Off { .. } | Move::PowerLoss { .. });
+        let changes_a_view =
+            |act: &Move| ends(act) || matches!(act, Move::Stop(_) | Move::Isolate(_) | Move::Decide(_));
         let up: Vec<usize> = world.members().filter(|i| up(*i)).collect();
-        let mut pairs: Vec<Act> =
-            up.iter().flat_map(|i| up.iter().filter(move |j| i < j).map(|j| Act::StopBoth(*i, *j))).collect();
+        let mut pairs: Vec<Move> =
+            up.iter().flat_map(|i| up.iter().filter(move |j| i < j).map(|j| Move::StopBoth(*i, *j))).collect();
         for first in acts.iter().filter(|act| changes_a_view(act)) {
             let then = acts.iter().filter(|then| ends(then) && *then != first);
-            pairs.extend(then.map(|then| Act::AtOnce(Box::new([first.clone(), then.clone()]))));
+            pairs.extend(then.map(|then| Move::AtOnce(Box::new([first.clone(), then.clone()]))));
         }
         acts.extend(pairs);
     }
 }
 
 /// Each of these may also break off, anywhere.
-fn or_break_off(world: &World, acts: &mut Vec<Act>) {
-    let breaks: Vec<Act> = acts.iter().filter_map(|act| Some((act, who_acts(world, act)?))).flat_map(breaks).collect();
+fn or_break_off(world: &World, acts: &mut Vec<Move>) {
+    let breaks: Vec<Move> = acts.iter().filter_map(|act| Some((act, who_acts(world, act)?))).flat_map(breaks).collect();
     acts.extend(breaks);
 }
 
 /// The member whose disk is written to by an act, and how many effects that has at most.
-fn who_acts(world: &World, act: &Act) -> Option<(usize, u8)> {
+fn who_acts(world: &World, act: &Move) -> Option<(usize, u8)> {
     match act {
-        Act::Decide(i) => Some((*i, 6)),
-        Act::Lead(at) => match world.leaders[*at].leading.next() {
+        Move::Decide(i) => Some((*i, 6)),
+        Move::Lead(at) => match world.leaders[*at].leading.next() {
             Ok(Deed::Tell(i, Message::Begin(..))) => Some((i, 8)),
             Ok(Deed::Tell(i, Message::Stop | Message::Part)) => Some((i, 3)),
             _ => None,
         },
-        Act::Boot(i) | Act::GiveUp(i) | Act::Stop(i) => Some((*i, 3)),
-        Act::Settle(i) => Some((*i, 1)),
+        Move::Boot(i) | Move::GiveUp(i) | Move::Stop(i) => Some((*i, 3)),
+        Move::Settle(i) => Some((*i, 1)),
         _ => None,
     }
 }
 
-fn breaks((act, (member, effects)): (&Act, (usize, u8))) -> impl Iterator<Item = Act> {
+fn breaks((act, (member, effects)): (&Move, (usize, u8))) -> impl Iterator<Item = Move> {
     // A disk that takes no more is found out while a member is about to start; power goes at any moment.
-    let starts = matches!(act, Act::Decide(_) | Act::Lead(_));
+    let starts = matches!(act, Move::Decide(_) | Move::Lead(_));
     let ways = if starts { &[true, false][..] } else { &[true] };
-    (0..=effects).flat_map(|after| ways.iter().map(move |off| (after, *off))).map(move |(after, off)| Act::Breaks {
+    (0..=effects).flat_map(|after| ways.iter().map(move |off| (after, *off))).map(move |(after, off)| Move::Breaks {
         act: Box::new(act.clone()),
         member,
         after,
@@ -252,8 +258,8 @@ fn price(world: &mut World) {
 }
 
 /// Lets it happen, and supervisors see what came of it.
-pub fn happen(rules: &Rules, world: &mut World, act: &Act) {
-    if let Act::Breaks { act, member, after, off: power } = act {
+pub fn happen(rules: &Rules, world: &mut World, act: &Move) {
+    if let Move::Breaks { act, member, after, off: power } = act {
         let before = world.clone();
         world.cut = Some(Cut { member: *member, left: *after, hit: false });
         happens(rules, world, act);
@@ -285,15 +291,15 @@ pub fn happen(rules: &Rules, world: &mut World, act: &Act) {
     }
 }
 
-fn happens(rules: &Rules, world: &mut World, act: &Act) {
+fn happens(rules: &Rules, world: &mut World, act: &Move) {
     match *act {
-        Act::AtOnce(ref acts) => acts.iter().for_each(|act| happens(rules, world, act)),
-        Act::Write => write(world),
-        Act::Off { member, loses } => {
+        Move::AtOnce(ref acts) => acts.iter().for_each(|act| happens(rules, world, act)),
+        Move::Write => write(world),
+        Move::Off { member, loses } => {
             price(world);
             off(world, member, loses);
         }
-        Act::PowerLoss { loses } => {
+        Move::PowerLoss { loses } => {
             price(world);
             world.power_lost = true;
             // All at the same moment: nobody is left to form another view.
@@ -309,23 +315,23 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
                 .into_iter()
                 .for_each(|i| off(world, i, loses));
         }
-        Act::Stop(i) => {
+        Move::Stop(i) => {
             price(world);
             world.leaders.retain(|l| l.home != i);
             world.stop(i, &StopReason::Leave(String::new()));
             world.nodes[i].vm = Vm::Stopped;
         }
-        Act::StopBoth(i, j) => {
+        Move::StopBoth(i, j) => {
             let view = world.nodes[j].saved.clone();
-            happens(rules, world, &Act::Stop(i));
+            happens(rules, world, &Move::Stop(i));
             world.nodes[j].saved = view;
-            happens(rules, world, &Act::Stop(j));
+            happens(rules, world, &Move::Stop(j));
         }
-        Act::Boot(i) => {
+        Move::Boot(i) => {
             world.nodes[i].vm = Vm::Up;
             world.rest(i);
         }
-        Act::Recreate(i) => {
+        Move::Recreate(i) => {
             price(world);
             let node = &mut world.nodes[i];
             world.lost_disk |= node.data.is_some();
@@ -336,49 +342,49 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
                 world.acknowledged.clear();
             }
         }
-        Act::ForgetView(i) => {
+        Move::ForgetView(i) => {
             price(world);
             world.nodes[i].saved = None;
             // Beside a member that is empty nothing else tells what that one had.
             world.lost_disk |= world.nodes.iter().any(|n| n.data.is_none());
         }
-        Act::Isolate(i) => {
+        Move::Isolate(i) => {
             price(world);
             world.isolated = Some(i);
             world.network_changed();
         }
-        Act::Overhear => {
+        Move::Overhear => {
             world.overheard = true;
             world.network_changed();
         }
-        Act::Heal => {
+        Move::Heal => {
             (world.isolated, world.overheard) = (None, false);
             world.network_changed();
         }
-        Act::Decide(i) => {
+        Move::Decide(i) => {
             let (decision, others) = rules.decide(world, i);
             world.begun_in_maintenance |= world.maintained && !decision.stands();
             let effects = world.machine(i).starts(&decision, &world.ground(i), &others);
             world.begin(i, effects);
         }
-        Act::Receive(i) => world.receive(i),
-        Act::Overwrite(i) => {
+        Move::Receive(i) => world.receive(i),
+        Move::Overwrite(i) => {
             price(world);
             let node = &mut world.nodes[i];
             (node.life.incremental, node.life.copied) = (false, true);
             (node.data, node.mixture) = (Some(Vec::new()), true);
         }
-        Act::Promote(i) => promote(world, i),
-        Act::Live(i) => {
+        Move::Promote(i) => promote(world, i),
+        Move::Live(i) => {
             let (found, others) = rules.without_primary(world, i);
             world.begun_in_maintenance |= world.maintained && !matches!(found, ByItself::Wait(_));
             let effects = world.machine(i).lives_on(&found, &others);
             world.carry_out(i, effects);
         }
         // Whatever it is that tells so: it may be concluded at any moment.
-        Act::GiveUp(i) => world.stop(i, &StopReason::GivenUp(Hopeless::NothingToJoin)),
-        Act::Settle(i) => world.settle(i),
-        Act::Apply => {
+        Move::GiveUp(i) => world.stop(i, &StopReason::GivenUp(Hopeless::NothingToJoin)),
+        Move::Settle(i) => world.settle(i),
+        Move::Apply => {
             let late: Vec<usize> = world.members().filter(|i| lags(&world.nodes[*i])).collect();
             for i in late {
                 world.nodes[i].flushed = true;
@@ -388,13 +394,13 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
                 }
             }
         }
-        Act::Lead(at) => step(rules, world, at),
-        Act::LeaderDies(at) => {
+        Move::Lead(at) => step(rules, world, at),
+        Move::LeaderDies(at) => {
             price(world);
             world.leaders.remove(at);
         }
         // It gives up, and releases whom it knows to be held.
-        Act::Lost { leader: at, arrives } => {
+        Move::Lost { leader: at, arrives } => {
             price(world);
             let leader = world.leaders[at].clone();
             if arrives && let Ok(deed) = leader.leading.next() {
@@ -402,24 +408,24 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
             }
             goes_on_leading(rules, world, &leader, Came::Refused(String::new()));
         }
-        Act::HoldEnds(i) => {
+        Move::HoldEnds(i) => {
             if world.leaders.iter().any(|l| world.nodes[i].hold.as_ref().is_some_and(|h| h.order == l.leading.order()))
             {
                 price(world);
             }
             world.nodes[i].hold = None;
         }
-        Act::Errand(i) => {
+        Move::Errand(i) => {
             world.errands -= 1;
             world.lead(i, None);
         }
-        Act::Force(i) => {
+        Move::Force(i) => {
             world.may_force = false;
             if let Some(force) = rules.suggested(world, i) {
                 world.lead(i, Some(force));
             }
         }
-        Act::ByHand(i) => {
+        Move::ByHand(i) => {
             world.may_begin_by_hand = false;
             decided(world, i, &[]);
             // Nobody else knows, nor is asked; what is promised is that nothing is overwritten by it.
@@ -432,8 +438,8 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
             let launch = Launch { mode: StartMode::Bootstrap, position, group: None, donors: Vec::new(), print: None };
             world.start(i, &launch);
         }
-        Act::Notice(i) => world.nodes[i].late = None,
-        Act::LooksBack(at) => {
+        Move::Notice(i) => world.nodes[i].late = None,
+        Move::LooksBack(at) => {
             let leader = world.leaders[at].clone();
             let before = World { nodes: leader.before.clone(), ..world.clone() };
             goes_on_leading(rules, world, &leader, Came::Seen(rules.seen_by(&before, &leader)));
@@ -442,18 +448,25 @@ fn happens(rules: &Rules, world: &mut World, act: &Act) {
             let was_held = |i: &usize| before.nodes[*i].hold.as_ref().is_some_and(|hold| hold.order == order);
             world.read_before_fence |= begins && !leader.leading.held().iter().all(was_held);
         }
-        Act::Tear(i, copy) => {
+        Move::Tear(i, copy) => {
             price(world);
             let node = &mut world.nodes[i];
             let before = std::mem::replace(&mut node.memory, Memory::torn(String::new()));
             node.earlier = Some(before).filter(|_| copy);
         }
-        Act::Mute(i) => {
+        Move::Mute(i) => {
             price(world);
             world.mute = Some(i);
         }
-        Act::Unmute => world.mute = None,
-        Act::Breaks { .. } => {}
+        Move::Adopt(i) => {
+            price(world);
+            world.leaders.retain(|leader| leader.home != i);
+            let node = &world.nodes[i];
+            let from = node.memory.joining.as_ref().map_or(node.length(), |joining| joining.from);
+            world.nodes[i].restored = world.machine(i).adopts(from, node.server != Server::Restoring);
+        }
+        Move::Unmute => world.mute = None,
+        Move::Breaks { .. } => {}
     }
     if !rules.fences {
         // Whoever decides orders at once.

@@ -3,7 +3,7 @@ use std::time::{Duration, Instant};
 
 use stateright::{Checker, HasDiscoveries, Path};
 
-use super::protocol::{Act, happen};
+use super::protocol::{Move, happen};
 use super::world::Weak;
 use super::*;
 use crate::cluster::memory::{CaughtUp, Remembered};
@@ -32,7 +32,7 @@ fn broken_among(worlds: usize, begin: World, rules: Rules) -> Vec<String> {
 
 fn failures(checker: &impl Checker<Protocol>) -> Vec<String> {
     let failures = checker.discoveries().into_iter().filter(|(name, _)| *name != A_PRIMARY_COMES);
-    let told = |(name, path): (&str, Path<World, Act>)| {
+    let told = |(name, path): (&str, Path<World, Move>)| {
         let (rules, end) = (&checker.model().rules, path.last_state().clone());
         let decided =
             || end.members().map(|i| (end.nodes[i].server, rules.decide(&end, i).0, rules.without_primary(&end, i).0));
@@ -69,7 +69,7 @@ fn walked(begin: &World, ways: u64) -> Option<String> {
 }
 
 /// A world in which this has happened, at no price.
-pub fn after(mut world: World, acts: &[Act]) -> World {
+pub fn after(mut world: World, acts: &[Move]) -> World {
     let faults = world.faults;
     for act in acts {
         world.faults += 1;
@@ -79,47 +79,47 @@ pub fn after(mut world: World, acts: &[Act]) -> World {
     world
 }
 
-fn off(member: usize) -> Act {
-    Act::Off { member, loses: false }
+fn off(member: usize) -> Move {
+    Move::Off { member, loses: false }
 }
 
-pub fn powered_on() -> Vec<Act> {
+pub fn powered_on() -> Vec<Move> {
     let mut acts = vec![POWER_LOSS];
-    acts.extend((0..3).flat_map(|i| [Act::ForgetView(i), Act::Boot(i)]));
+    acts.extend((0..3).flat_map(|i| [Move::ForgetView(i), Move::Boot(i)]));
     acts
 }
 
 /// mysql/0 was alone in the last primary component, and its host is gone; mysql/2 has a new disk.
-fn left_last_and_lost() -> Vec<Act> {
-    vec![Act::Stop(1), Act::Stop(2), Act::Apply, off(0), Act::Boot(1), Act::Recreate(2), Act::Boot(2)]
+fn left_last_and_lost() -> Vec<Move> {
+    vec![Move::Stop(1), Move::Stop(2), Move::Apply, off(0), Move::Boot(1), Move::Recreate(2), Move::Boot(2)]
 }
 
 /// mysql/0 asks mysql/2 for its state, which alone has all of it.
 fn one_joins() -> World {
-    let acts = [Act::Stop(0), Act::Stop(1), Act::Write, Act::Boot(0), Act::Decide(0)];
+    let acts = [Move::Stop(0), Move::Stop(1), Move::Write, Move::Boot(0), Move::Decide(0)];
     after(World::healthy(3, 2, 2).with_transfers(), &acts)
 }
 
 /// mysql/2 lives, cut off from the two that went on and lost power.
 fn heard_late() -> World {
-    let parted = [Act::Isolate(2), Act::Settle(0), Act::Settle(1), Act::Write, Act::Apply];
-    let acts = [&parted[..], &[off(0), off(1), Act::Boot(0), Act::Boot(1)]].concat();
+    let parted = [Move::Isolate(2), Move::Settle(0), Move::Settle(1), Move::Write, Move::Apply];
+    let acts = [&parted[..], &[off(0), off(1), Move::Boot(0), Move::Boot(1)]].concat();
     after(World::healthy(3, 0, 2).healing_in_parts(), &acts)
 }
 
 /// An errand's order to mysql/0 is on its way when all holds of it end.
-fn late_order() -> Vec<Act> {
-    let mut acts = vec![Act::Errand(2)];
+fn late_order() -> Vec<Move> {
+    let mut acts = vec![Move::Errand(2)];
     // Three are held, looked at twice, and two are told.
-    acts.extend((0..7).map(|_| Act::Lead(0)));
-    acts.extend((0..3).map(Act::HoldEnds));
+    acts.extend((0..7).map(|_| Move::Lead(0)));
+    acts.extend((0..3).map(Move::HoldEnds));
     // What was ordered happens without it.
-    acts.push(Act::Decide(0));
-    acts.extend((0..8).map(|_| Act::Lead(1)));
+    acts.push(Move::Decide(0));
+    acts.extend((0..8).map(|_| Move::Lead(1)));
     acts
 }
 
-const POWER_LOSS: Act = Act::PowerLoss { loses: false };
+const POWER_LOSS: Move = Move::PowerLoss { loses: false };
 
 #[test]
 fn g9_h12_h13_two_faults_and_whatever_follows_break_nothing() {
@@ -177,23 +177,24 @@ fn q11_g14_nor_does_a_forced_bootstrap_with_a_fault_before_or_after() {
 fn a1_a3_a4_nor_does_one_with_agents_that_fail() {
     let forced = || World::healthy(3, 0, 1).with_force();
     for acts in [
-        vec![Act::Stop(1), Act::Write, Act::Boot(1), Act::Mute(0)],
-        vec![Act::Stop(1), Act::Write, Act::Stop(2), Act::Boot(1), Act::Mute(0)],
-        vec![Act::Write, POWER_LOSS, Act::Boot(0), Act::Boot(1), Act::Mute(0)],
+        vec![Move::Stop(1), Move::Write, Move::Boot(1), Move::Mute(0)],
+        vec![Move::Stop(1), Move::Write, Move::Stop(2), Move::Boot(1), Move::Mute(0)],
+        vec![Move::Write, POWER_LOSS, Move::Boot(0), Move::Boot(1), Move::Mute(0)],
     ] {
         assert_eq!(broken(after(forced().with_mute_agents(), &acts), Rules::PRODUCTION), [""; 0]);
     }
-    let joined = [Act::Stop(1), Act::Stop(2), Act::Write, Act::Boot(2), Act::Decide(2)];
-    for comes in [vec![], vec![Act::Overwrite(2)]] {
-        let fails = Act::Off { member: 2, loses: true };
-        let acts: Vec<Act> = joined.iter().cloned().chain(comes).chain([fails, Act::Boot(2), off(0)]).collect();
+    let joined = [Move::Stop(1), Move::Stop(2), Move::Write, Move::Boot(2), Move::Decide(2)];
+    for comes in [vec![], vec![Move::Overwrite(2)]] {
+        let fails = Move::Off { member: 2, loses: true };
+        let acts: Vec<Move> = joined.iter().cloned().chain(comes).chain([fails, Move::Boot(2), off(0)]).collect();
         assert_eq!(broken(after(forced().with_transfers(), &acts), Rules::PRODUCTION), [""; 0]);
     }
 }
 
 /// mysql/0 left last, and is off; the other two are up, and a person goes on from one of them.
 pub fn forced_without_the_last_to_leave(begin: World) -> World {
-    let stopped = [Act::Stop(2), Act::Stop(1), Act::Write, Act::Stop(0), Act::Boot(1), Act::Boot(2), Act::Force(1)];
+    let stopped =
+        [Move::Stop(2), Move::Stop(1), Move::Write, Move::Stop(0), Move::Boot(1), Move::Boot(2), Move::Force(1)];
     after(begin.with_force(), &stopped)
 }
 
@@ -208,16 +209,17 @@ fn nor_does_one_that_begins_alone_and_is_lost() {
 #[test]
 // T2, T18: a component that a person begins by hand, by whatever means, is told from what grew.
 fn t2_t18_nor_does_a_person_who_begins_one_by_hand() {
-    let begin = after(World::healthy(3, 0, 2).with_hands(), &[Act::Write, Act::PowerLoss { loses: true }]);
+    let begin = after(World::healthy(3, 0, 2).with_hands(), &[Move::Write, Move::PowerLoss { loses: true }]);
     assert_eq!(broken(begin, Rules::PRODUCTION), [""; 0]);
-    let begin = after(World::healthy(3, 0, 2).with_hands(), &[Act::Stop(0), Act::Write, Act::Stop(1), Act::Stop(2)]);
+    let begin =
+        after(World::healthy(3, 0, 2).with_hands(), &[Move::Stop(0), Move::Write, Move::Stop(1), Move::Stop(2)]);
     assert_eq!(broken(begin, Rules::PRODUCTION), [""; 0]);
 }
 
 #[test]
 // T2: mysql/1 is behind, and was offered a view of which nothing came.
 fn t2_nor_does_one_who_begins_by_hand_after_members_did_not_find_each_other() {
-    use Act::*;
+    use Move::*;
     let down =
         [Write, PowerLoss { loses: true }, Boot(2), Boot(0), Boot(1), Decide(2), Decide(1), GiveUp(2), GiveUp(1)];
     let parted = [HoldEnds(2), Lead(0), Decide(1), Lead(0), Lead(0), Lead(0)];
@@ -247,7 +249,7 @@ fn g9_h12_h13_five_members_walked_at_random_break_nothing() {
 #[test]
 #[ignore = "takes long; ci/model runs it"]
 fn g9_h12_h13_more_faults_break_nothing() {
-    let by_hand = after(World::healthy(3, 1, 2).with_hands(), &[Act::Write, Act::PowerLoss { loses: true }]);
+    let by_hand = after(World::healthy(3, 1, 2).with_hands(), &[Move::Write, Move::PowerLoss { loses: true }]);
     let worlds = [
         ("3 members, 2 faults, whatever is done breaks off", World::healthy(3, 2, 1).with_breaks()),
         ("3 members, forced, 1 fault, whatever is done breaks off", World::healthy(3, 1, 1).with_breaks().with_force()),
@@ -302,8 +304,8 @@ const MISSED_AMONG: usize = 3_000_000;
 fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
     let whole = || World::healthy(3, 2, 2);
     let forced = || World::healthy(3, 1, 2).with_force();
-    let left_out = [Act::Isolate(2), Act::Write, POWER_LOSS, Act::Boot(2), Act::Force(2)];
-    let parted = [Act::Isolate(0), Act::Write];
+    let left_out = [Move::Isolate(2), Move::Write, POWER_LOSS, Move::Boot(2), Move::Force(2)];
+    let parted = [Move::Isolate(0), Move::Write];
     let (rules, mut not_missed) = (Rules::PRODUCTION, Vec::new());
     for (rule, rules, begin, breaks) in [
         (
@@ -317,7 +319,7 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
             Rules { sees: empty_is_behind, ..rules.clone() },
             after(
                 World::healthy(3, 1, 2),
-                &[&parted[..], &[Act::PowerLoss { loses: true }, Act::Heal, Act::Boot(0), Act::Boot(2)]].concat(),
+                &[&parted[..], &[Move::PowerLoss { loses: true }, Move::Heal, Move::Boot(0), Move::Boot(2)]].concat(),
             ),
             &[BEHIND][..],
         ),
@@ -330,13 +332,13 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
         (
             "a closed port is no empty disk",
             Rules { sees: refused_is_empty, ..rules.clone() },
-            after(whole(), &[Act::Stop(0), Act::Stop(1), Act::Stop(2)]),
+            after(whole(), &[Move::Stop(0), Move::Stop(1), Move::Stop(2)]),
             &[BEHIND][..],
         ),
         (
             "lineage before a join",
             Rules { sees: no_lineage, ..rules.clone() },
-            after(forced(), &[&left_out[..], &[const { Act::Lead(0) }; 4], &[Act::Heal, Act::Boot(0)]].concat()),
+            after(forced(), &[&left_out[..], &[const { Move::Lead(0) }; 4], &[Move::Heal, Move::Boot(0)]].concat()),
             &[WIPED][..],
         ),
         (
@@ -366,7 +368,7 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
         (
             "what was left out is kept out",
             Rules { own_group: false, ..rules.clone() },
-            after(forced(), &[Act::Isolate(2), Act::Write, off(0)]),
+            after(forced(), &[Move::Isolate(2), Move::Write, off(0)]),
             &[WIPED][..],
         ),
         (
@@ -391,13 +393,16 @@ fn g9_h12_h13_q10_each_rule_that_is_taken_away_is_missed() {
         (
             "A3: an open port is a member that lives",
             Rules { sees: silence_is_absence, ..rules.clone() },
-            after(forced().with_mute_agents(), &[Act::Stop(1), Act::Stop(2), Act::Apply, Act::Boot(1), Act::Mute(0)]),
+            after(
+                forced().with_mute_agents(),
+                &[Move::Stop(1), Move::Stop(2), Move::Apply, Move::Boot(1), Move::Mute(0)],
+            ),
             &[TWO][..],
         ),
         (
             "T2: a component that nobody explains was begun by hand",
             Rules { sees: all_is_explained, ..rules.clone() },
-            after(whole().with_hands(), &[Act::Stop(1), Act::Write, POWER_LOSS, Act::Boot(1)]),
+            after(whole().with_hands(), &[Move::Stop(1), Move::Write, POWER_LOSS, Move::Boot(1)]),
             &[WIPED][..],
         ),
     ] {

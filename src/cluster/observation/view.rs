@@ -36,12 +36,12 @@ pub enum Sight {
 impl MemberView {
     /// What a member has of itself.
     pub fn own(member: &Member, observation: Observation) -> MemberView {
-        MemberView {
-            member: member.clone(),
-            sight: Sight::Seen(Arc::new(observation)),
-            galera_port: None,
-            relayed_by: None,
-        }
+        MemberView::of(member, Sight::Seen(Arc::new(observation)))
+    }
+
+    /// This, and nothing else is known of it.
+    pub fn of(member: &Member, sight: Sight) -> MemberView {
+        MemberView { member: member.clone(), sight, galera_port: None, relayed_by: None }
     }
 
     /// Whether the VM answers, and nothing of ours listens on it: neither agent nor `mariadbd`. That tells nothing of

@@ -5,13 +5,13 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result};
 
 use super::{refused, usage};
-use crate::cluster::diagnosis::{MemberCode, diagnose};
+use crate::cluster::diagnosis::diagnose;
+use crate::cluster::diagnosis::is_well;
 use crate::cluster::hold::LONGEST_HOLD;
-use crate::cluster::maintenance::{
-    Act, By, Mode, Notice, Notices, Says, Scope, Undone, may, plan, ready_to_end, under_way,
-};
+use crate::cluster::maintenance::{Act, By, Mode, Notice, Notices, Says, Scope, Undone, may, under_way};
 use crate::cluster::member::{Member, listed as names};
 use crate::cluster::observation::MemberView;
+use crate::cluster::resuming::{plan, ready_to_end};
 use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::clock::seconds_since_epoch;
@@ -136,7 +136,7 @@ impl<'a> Switch<'a> {
         if let (Err(why), false) = (ready_to_end(&scope, &found, &planned), force) {
             return Ok(refused(&Refusal::NotReady(&why)));
         }
-        let well = |name: &str| found.members.iter().any(|m| m.name == name && m.code == MemberCode::MemberOk);
+        let well = |name: &str| is_well(&found.members, name);
         let undone = known.map(|n| n.undone.iter().filter(|u| !well(&u.member)).cloned().collect()).unwrap_or_default();
         let says = Says::Off { by: by.to_owned(), at: now };
         let notice = Notice { epoch: mode.notices().next_epoch(&scope), says, scope, undone };

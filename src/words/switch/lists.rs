@@ -1,9 +1,10 @@
 //! Maintenance, member by member.
 
 use crate::cluster::diagnosis::{WarningCode, diagnose};
-use crate::cluster::maintenance::{Mode, Notice, Planned, Undone};
+use crate::cluster::maintenance::{Mode, Notice, Undone};
 use crate::cluster::member::Cluster;
 use crate::cluster::observation::MemberView;
+use crate::cluster::resuming::Planned;
 use crate::text::wrapped;
 
 /// Whether a member has it on its disk.

@@ -1,7 +1,8 @@
 //! How maintenance ends: what would happen by itself then, and whether that is nothing (H9).
 
-use super::{Mode, Notice, Notices, Says, Scope, all_with};
+use super::maintenance::{Mode, Notice, Notices, Says, Scope, all_with};
 use crate::cluster::bootstrap::Proof;
+use crate::cluster::diagnosis::is_well;
 use crate::cluster::diagnosis::{ClusterCode, ClusterFinding, Diagnosis, MemberCode, MemberDiagnosis, diagnose};
 use crate::cluster::member::{Cluster, Member};
 use crate::cluster::observation::{MemberView, Observation};
@@ -119,7 +120,7 @@ pub fn tidied(cluster: &Cluster, auto: AutoRecovery, views: &[MemberView], now: 
         return None;
     }
     let found = diagnose(cluster, views);
-    let well = |name: &str| found.members.iter().any(|m| m.name == name && m.code == MemberCode::MemberOk);
+    let well = |name: &str| is_well(&found.members, name);
     let after = mode.notices().all().fold(mode.notices().clone(), |notices, notice| {
         let mut after = notice.clone();
         after.undone.retain(|u| !well(&u.member));

@@ -149,6 +149,61 @@ fn verdicts_are_worded_in_words() {
     assert_eq!(wrong, [""; 0]);
 }
 
+/// The literals in the arguments of a call; `rest` begins after its opening bracket.
+fn literals(rest: &str) -> Vec<String> {
+    let (mut found, mut depth, mut letters) = (Vec::new(), 1, rest.chars());
+    while depth > 0 {
+        match letters.next().unwrap() {
+            '(' => depth += 1,
+            ')' => depth -= 1,
+            '"' => {
+                let mut text = String::new();
+                loop {
+                    match letters.next().unwrap() {
+                        '"' => break,
+                        // Escapes and placeholders are no words.
+                        '\\' => _ = letters.next(),
+                        '{' => _ = letters.find(|c| *c == '}'),
+                        letter => text.push(letter),
+                    }
+                }
+                found.push(text);
+            }
+            _ => {}
+        }
+    }
+    found
+}
+
+#[test]
+fn what_is_said_is_worded_in_words() {
+    const SPEAKS: [&str; 9] = [
+        "say!(",
+        "println!(",
+        "progress.line(",
+        "progress.show(",
+        "progress.finish(",
+        "note(",
+        " tell(&",
+        ".missing(",
+        "problem(",
+    ];
+    /// What is wrong with an input, and the context of an error.
+    const STAYS: [&str; 4] = ["expected ", "write : ", "SQL: ", "/dev/kmsg: "];
+    let mut all = Vec::new();
+    sources(Path::new(env!("CARGO_MANIFEST_DIR")), &mut all);
+    let is_prose = |text: &String| text.contains(' ') && text.contains(char::is_alphabetic);
+    let mut wrong = Vec::new();
+    for source in all.iter().filter(|s| s.room != "words" && !s.path.ends_with("agent/compatible.rs")) {
+        let code: String = source.production().lines().filter(|line| !line.trim_start().starts_with("//")).collect();
+        let calls = SPEAKS.iter().flat_map(|call| code.match_indices(call));
+        let texts = calls.flat_map(|(at, call)| literals(code.split_at(at + call.len()).1));
+        let told = texts.filter(is_prose).filter(|text| !STAYS.iter().any(|stays| text.starts_with(stays)));
+        wrong.extend(told.map(|text| format!("{}: {text}", source.path.display())));
+    }
+    assert_eq!(wrong, [""; 0]);
+}
+
 #[test]
 fn the_diagram_of_the_supervisor_has_its_phases() {
     let between = |text: &'static str, from, to| text.split_once(from).unwrap().1.split_once(to).unwrap().0;

@@ -24,6 +24,7 @@ use crate::log;
 use crate::peers::answers::problem;
 use crate::peers::api::{self, Accepted, MaintenanceBody, PermitBody};
 use crate::peers::client::Client;
+use crate::words::agent::{Answer, Origin};
 
 /// How often the others are asked what they know.
 const ASK_EVERY: Duration = Duration::from_secs(4);
@@ -92,7 +93,7 @@ impl Keeper {
         }
         if let Some(why) = &kept.unreadable {
             if !body.set_unreadable_aside {
-                return Err(NotTaken::Refused(format!("what this member knows of maintenance cannot be read: {why}")));
+                return Err(NotTaken::Refused(Answer::Unreadable(&why).to_string()));
             }
             log::warn("maintenance.set_aside", &[("why", why)]);
             self.journal.record("maintenance.set_aside", json!({ "why": why }));
@@ -101,10 +102,10 @@ impl Keeper {
         }
         let newer = body.notices.all().find_map(|n| kept.notices.of(&n.scope).filter(|known| *known > n));
         if let Some(known) = newer {
-            return Err(NotTaken::Refused(format!("there is a newer notice (epoch {}): {known}", known.epoch)));
+            return Err(NotTaken::Refused(Answer::NewerNotice(known).to_string()));
         }
         let after = kept.notices.clone().merged(&body.notices);
-        self.keep(&kept.notices, &after, "a person").map_err(NotTaken::Failed)?;
+        self.keep(&kept.notices, &after, &Origin::Person.to_string()).map_err(NotTaken::Failed)?;
         let told: Vec<String> = body.notices.all().map(Notice::to_string).collect();
         Ok(told.join("; "))
     }
@@ -139,7 +140,7 @@ impl Keeper {
             }
             let theirs = heard.notices.only(|name| self.is_member(name));
             let after = kept.notices.clone().merged(&theirs);
-            self.keep_and_tell(&kept.notices, &after, &format!("the agent of {}", member.name));
+            self.keep_and_tell(&kept.notices, &after, &Origin::Agent(&member.name).to_string());
         }
     }
 
@@ -169,7 +170,7 @@ impl Keeper {
             let _one_at_a_time = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
             let before = self.kept();
             let merged = before.notices.clone().merged(&after);
-            self.keep_and_tell(&before.notices, &merged, "its time being over");
+            self.keep_and_tell(&before.notices, &merged, &Origin::Expiry.to_string());
         }
         let still = self.kept().notices.all().any(|n| n.expired(now));
         if still && nagged.is_none_or(|at| at.elapsed() > NAG_EVERY) {

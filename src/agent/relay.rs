@@ -13,6 +13,7 @@ use crate::cluster::observation::MemberView;
 use crate::peers::answers::{json_bytes, problem};
 use crate::peers::api::relay_query;
 use crate::peers::client::Client;
+use crate::words::agent::Answer;
 
 /// Less than whoever asks has left, after it found out that it does not reach the member itself.
 const LIMIT: Duration = Duration::from_millis(1500);
@@ -31,7 +32,7 @@ pub(super) async fn relay(State(agent): State<Arc<Agent>>, RawQuery(query): RawQ
         (Some(observation), _) => json_bytes(observation),
         (None, why) => problem(
             StatusCode::SERVICE_UNAVAILABLE,
-            format!("{} is not reached from {} either: {}", member.name, config.instance, why.unwrap_or_default()),
+            Answer::NotRelayed(&member.name, &config.instance, &why.unwrap_or_default()),
         ),
     }
 }

@@ -22,6 +22,7 @@ use crate::galera::moment::Moment;
 use crate::peers::answers::problem;
 use crate::peers::api;
 use crate::report::part::{Enough, LARGEST_PART, Part, Piece, USUAL_WINDOW, Wanted};
+use crate::words::agent::Answer;
 
 /// A part that takes longer than this ends where it is.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -65,7 +66,7 @@ async fn report(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery) -> R
         Err(why) => return problem(StatusCode::BAD_REQUEST, why),
     };
     let Ok(place) = PLACES.try_acquire() else {
-        return problem(StatusCode::SERVICE_UNAVAILABLE, "two reports are being collected here already; ask again");
+        return problem(StatusCode::SERVICE_UNAVAILABLE, Answer::Busy);
     };
     let now = Moment::from(std::time::SystemTime::now());
     let to = asked.to.map_or(now, Moment);
@@ -93,7 +94,7 @@ async fn report(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery) -> R
         });
     });
     if let Err(e) = collecting {
-        return problem(StatusCode::SERVICE_UNAVAILABLE, format!("no thread for a report: {e}"));
+        return problem(StatusCode::SERVICE_UNAVAILABLE, Answer::NoThread(&e));
     }
     let stream = futures_util::stream::unfold(queue, move |mut queue| async move {
         let piece = timeout_at(end, queue.recv()).await.ok().flatten()?;

@@ -39,6 +39,7 @@ use crate::peers::connections::accept;
 use crate::peers::credentials::Credentials;
 use crate::peers::observer::Observer;
 use crate::peers::tls::Acceptor;
+use crate::words::agent::Answer;
 
 /// An observation is taken at least so often.
 const OBSERVE_EVERY: Duration = Duration::from_secs(1);
@@ -145,13 +146,13 @@ fn routes(agent: Arc<Agent>) -> Router {
 }
 
 async fn nothing_here() -> Response {
-    problem(StatusCode::NOT_FOUND, "there is no such route; docs/openapi.yaml lists them")
+    problem(StatusCode::NOT_FOUND, Answer::NoRoute)
 }
 
 async fn bounded(request: Request, next: Next) -> Response {
     match timeout(REQUEST_LIMIT, next.run(request)).await {
         Ok(response) => response,
-        Err(_) => problem(StatusCode::SERVICE_UNAVAILABLE, "the request took too long"),
+        Err(_) => problem(StatusCode::SERVICE_UNAVAILABLE, Answer::TooSlow),
     }
 }
 
@@ -270,8 +271,9 @@ async fn healthy(State(agent): State<Arc<Agent>>, headers: HeaderMap) -> Respons
         return (status, health.condition.word()).into_response();
     }
     // The word stays the true one; only a member that does not serve says more than it.
-    let maintained = if health.fit || !agent.maintained() { "" } else { "; maintenance is on" };
-    (status, format!("{health}{maintained}")).into_response()
+    let said =
+        if health.fit || !agent.maintained() { health.to_string() } else { Answer::Maintained(&health).to_string() };
+    (status, said).into_response()
 }
 
 async fn observation(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery) -> Response {
@@ -280,7 +282,7 @@ async fn observation(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery)
     match found {
         Some(snapshot) if applied => json_bytes(&Observation { applied_all: true, ..snapshot.seen.clone() }),
         Some(snapshot) => json_bytes(&snapshot.seen),
-        None => problem(StatusCode::SERVICE_UNAVAILABLE, "the observation takes too long; something on this VM hangs"),
+        None => problem(StatusCode::SERVICE_UNAVAILABLE, Answer::NoObservation),
     }
 }
 
@@ -342,10 +344,8 @@ pub(super) fn no_supervisor(e: &anyhow::Error) -> String {
     use std::io::ErrorKind::{ConnectionRefused, NotFound};
     match e.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
         // What one leaves that has ended, or was never started.
-        Some(NotFound | ConnectionRefused) => {
-            "galera-start does not run; see galera-start.log, and start it: monit start mariadb".into()
-        }
-        _ => format!("galera-start does not answer: {}; see galera-start.log", e.root_cause()),
+        Some(NotFound | ConnectionRefused) => Answer::NoSupervisor.to_string(),
+        _ => Answer::SupervisorSilent(&e.root_cause()).to_string(),
     }
 }
 

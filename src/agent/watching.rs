@@ -18,6 +18,7 @@ use crate::host::journal::Journal;
 use crate::host::operator_hooks::{self, Hook};
 use crate::log;
 use crate::peers::client::Client;
+use crate::words::agent::Unheard;
 
 /// Pause between two looks.
 const EVERY: Duration = Duration::from_secs(10);
@@ -98,7 +99,7 @@ impl Watcher {
         views.push(match own() {
             Some(own) => MemberView::own(me, own.seen.clone()),
             None => {
-                let why = "this very agent has no recent observation of it".to_owned();
+                let why = Unheard::Stale.to_string();
                 MemberView { member: me.clone(), sight: Sight::Unusable(why), galera_port: None, relayed_by: None }
             }
         });

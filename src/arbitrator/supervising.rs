@@ -14,6 +14,7 @@ use crate::cluster::observation::MemberView;
 use crate::cluster::waiting::again::back_off;
 use crate::log;
 use crate::peers::client::Client;
+use crate::words::arbitration::Arbitrator;
 
 /// What garbd says is looked at so often.
 const ROUND: Duration = Duration::from_secs(1);
@@ -62,7 +63,7 @@ pub fn run(config: ArbitratorConfig, told: Told, stop: &Receiver<()>) -> Result<
         }
         match stop.recv_timeout(ROUND) {
             Err(RecvTimeoutError::Timeout) => {}
-            Ok(()) | Err(RecvTimeoutError::Disconnected) => return arbitrating.leave("it was told to stop"),
+            Ok(()) | Err(RecvTimeoutError::Disconnected) => return arbitrating.leave(&Arbitrator::Stopped.to_string()),
         }
     }
 }
@@ -81,8 +82,7 @@ impl Arbitrating {
             }
             Arbitration::Join { .. } => {
                 let patience = back_off(self.deaths);
-                let why =
-                    format!("wait {patience:?}: garbd ended {} times without staying; then {decision}", self.deaths);
+                let why = Arbitrator::Patient(patience, self.deaths, &decision).to_string();
                 self.tell("arbitrator.decided", &why, None);
                 return Ok(());
             }

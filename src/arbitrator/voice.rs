@@ -20,6 +20,7 @@ use crate::peers::api::ARBITRATOR;
 use crate::peers::connections::accept;
 use crate::peers::credentials::Credentials;
 use crate::peers::tls::Acceptor;
+use crate::words::arbitration::Arbitrator;
 
 struct Voice {
     credentials: Credentials,
@@ -74,6 +75,6 @@ async fn health(State(voice): State<Arc<Voice>>, headers: HeaderMap) -> Response
 async fn arbitrator(State(voice): State<Arc<Voice>>) -> Response {
     match voice.seen() {
         Some(seen) => json_bytes(&seen),
-        None => problem(StatusCode::SERVICE_UNAVAILABLE, "nothing is known of garbd"),
+        None => problem(StatusCode::SERVICE_UNAVAILABLE, Arbitrator::Unknown),
     }
 }

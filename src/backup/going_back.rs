@@ -85,7 +85,7 @@ fn replace(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf, backup: 
     }
     let parent = restored.parent().context("the data directory has no parent")?;
     room_for(backup, parent)?;
-    say!("Restoring ...");
+    say!("{}", Told::Restores);
     unpack(config, shelf, backup, &restored, member.timeouts.recover_stall)?;
     fs::remove_file(restored.join(OPTIONS)).context("remove what is no data")?;
     // The storage engine's word alone is not believed: another database may have been put there.

@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::host::files::{read_if_there, rename_durably, write_atomically};
-use crate::words::backup::Told;
+use crate::words::backup::{Told, row};
 use crate::{log, say};
 
 /// The compressed stream of `mariadb-backup`.
@@ -166,10 +166,8 @@ pub fn list(shelf: &Shelf) -> Result<Exit> {
         say!("{}", Told::NoneKept(&shelf.cluster, &shelf.dir));
     }
     for Kept { backup, proven } in all.iter().rev() {
-        let proven =
-            proven.as_ref().map_or("not proven yet".to_owned(), |p| format!("proven {}, in {} s", p.at, p.seconds));
-        say!("{}", backup.name);
-        say!("  up to {}, from {}; {} MiB; {proven}", backup.position, backup.taken_from, backup.stored_bytes >> 20);
+        let proven = proven.as_ref().map(|p| (p.at.as_str(), p.seconds));
+        say!("{}", row(&backup.name, backup.position, &backup.taken_from, backup.stored_bytes, proven));
     }
     Ok(Exit::Done)
 }

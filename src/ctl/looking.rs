@@ -127,7 +127,7 @@ fn cut(text: &str, rows: usize) -> String {
         return text.to_owned();
     }
     let shown: Vec<&str> = text.lines().take(room - 1).collect();
-    format!("{}\n({} lines more: look without --watch)", shown.join("\n"), all + 1 - room)
+    format!("{}\n{}", shown.join("\n"), short::cut_off(all + 1 - room))
 }
 
 fn paint() -> Paint {

@@ -16,6 +16,7 @@ use crate::peers::client::Client;
 use crate::report::part::{LARGEST_PART, Masking, Wanted};
 use crate::report::{BESIDE, Report, incidents};
 use crate::say;
+use crate::words::report::Told;
 
 /// How long a member may take for its part.
 const MEMBER_LIMIT: Duration = Duration::from_secs(60);
@@ -74,20 +75,20 @@ impl Wants {
             client: &client,
             wanted: Wanted { from, to: later(to), largest: largest << 20 },
             limit: MEMBER_LIMIT,
-            asked_by: format!("galera-ctl report on {}", config.instance),
+            asked_by: Told::AskedBy(&config.instance).to_string(),
             own: Some(config),
             masking: Masking::of(config.agents.passwords()),
         };
         let parent = self.directory.clone().unwrap_or_else(|| config.paths.state_dir.join("reports"));
         let dir = incidents::begin(&parent)?;
-        eprintln!("collecting from {} members, {from} to {to} UTC ...", members.len());
+        eprintln!("{}", Told::Collects(members.len(), from, to));
         let collected = report.collect(&dir, client.observe(&members))?;
         let summary = report.conclude(&collected)?;
         let bundle = incidents::pack(&dir, &BESIDE);
         let bundle =
             bundle.with_context(|| format!("pack the report; what was collected stays in {}", dir.display()))?;
         incidents::finish(&dir)?;
-        say!("{summary}\nEverything:\n  {}\nTimeline:\n  {}/timeline.html", bundle.display(), dir.display());
+        say!("{}", Told::Done(&summary, &bundle, &dir));
         Ok(Exit::Done)
     }
 }

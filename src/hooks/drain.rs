@@ -1,5 +1,6 @@
 //! `drain`: asks whether this member may leave, and stops `mariadbd` through `galera-start`, bounded.
 
+use std::fmt::Display;
 use std::fs::OpenOptions;
 use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
@@ -18,7 +19,8 @@ use crate::host::next_state::NextState;
 use crate::host::processes::{Handle, find_mariadbd};
 use crate::host::socket::{Reply, Request, ask};
 use crate::log;
-use crate::words::hooks::refusal;
+use crate::words::drain::{Drain, Grastate};
+use crate::words::hooks::{Told, refusal};
 
 /// In the log directory; BOSH keeps nothing of what a drain says.
 const LOG: &str = "drain.log";
@@ -32,13 +34,13 @@ pub fn run(config: &MemberConfig, hook: &[String]) -> Result<Exit> {
         .filter(|(name, _)| name.starts_with("BOSH_"))
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    note(config, &format!("begun: {} {}", hook.join(" "), environment.join(" ")));
+    note(config, Drain::Begun(hook, &environment));
     let result = ask_and_leave(config);
     let seconds = begun.elapsed().as_secs_f64();
     match &result {
-        Ok(Drained::Left(how)) => note(config, &format!("done after {seconds:.1} s: {how}")),
-        Ok(Drained::Refused(why)) => note(config, &format!("refused after {seconds:.1} s: {why}")),
-        Err(e) => note(config, &format!("failed after {seconds:.1} s: {e:#}")),
+        Ok(Drained::Left(how)) => note(config, Drain::Done(seconds, how)),
+        Ok(Drained::Refused(why)) => note(config, Drain::Refused(seconds, why)),
+        Err(e) => note(config, Drain::Failed(seconds, e)),
     }
     result.map(|drained| match drained {
         Drained::Left(_) => Exit::Done,
@@ -57,7 +59,7 @@ fn ask_and_leave(config: &MemberConfig) -> Result<Drained> {
     let intent = NextState::left(&config.paths).intent();
     let drained = match gate::wait_to_leave(config, intent, config.timeouts.drain, |what| note(config, what))? {
         Ok(free) => {
-            note(config, &format!("may leave: {free}"));
+            note(config, Told::MayLeave(&free));
             // However long that took, there is time to leave.
             leave(config, Instant::now()).map(Drained::Left)
         }
@@ -95,40 +97,40 @@ fn leave(config: &MemberConfig, begun: Instant) -> Result<String> {
         std::thread::sleep(Duration::from_millis(50));
     }
     match find_mariadbd(&config.mariadb.defaults_file) {
-        None => Ok(format!("galera-start and mariadbd have ended; {}", standing(config))),
+        None => Ok(Drain::Ended(standing(config)).to_string()),
         Some(_) => stop_orphan(config, for_stop.saturating_sub(begun.elapsed())),
     }
 }
 
 fn by_signal(config: &MemberConfig, supervisor: Handle, why: &str) -> Result<()> {
-    note(config, &format!("asking galera-start by SIGTERM, because: {why}"));
+    note(config, Drain::BySignal(why));
     supervisor.signal(Signal::SIGTERM)
 }
 
 /// Stops a `mariadbd` that has no supervisor: SIGTERM, and SIGKILL at the bound.
 fn stop_orphan(config: &MemberConfig, bound: Duration) -> Result<String> {
     let Some((handle, _)) = find_mariadbd(&config.mariadb.defaults_file) else {
-        return Ok(format!("nothing runs; {}", standing(config)));
+        return Ok(Drain::NothingRuns(standing(config)).to_string());
     };
     handle.signal(Signal::SIGTERM)?;
     if wait_gone(handle, bound).is_err() {
-        note(config, &format!("mariadbd (process {}) did not end after SIGTERM; SIGKILL", handle.pid));
+        note(config, Drain::Killed(&handle.pid));
         handle.signal_group(Signal::SIGKILL)?;
         wait_gone(handle, RESERVE)?;
     }
-    Ok(format!("mariadbd (process {}) had no supervisor, and has ended; {}", handle.pid, standing(config)))
+    Ok(Drain::OrphanEnded(&handle.pid, standing(config)).to_string())
 }
 
-fn standing(config: &MemberConfig) -> String {
+fn standing(config: &MemberConfig) -> Grastate {
     let state = DataDir::at(&config.mariadb.data_dir).look().grastate;
     match state.present().and_then(|g| g.clean_position()) {
-        Some(position) => format!("grastate.dat is clean at {position}"),
-        None => "grastate.dat has no position; it is recovered at the next start".into(),
+        Some(position) => Grastate::Clean(position),
+        None => Grastate::Unclean,
     }
 }
 
 /// One line in drain.log, and on stderr, which BOSH's agent keeps in its own log only.
-fn note(config: &MemberConfig, what: &str) {
+fn note(config: &MemberConfig, what: impl Display) {
     let line = format!("{} {} {what}\n", log::now(), config.instance);
     eprint!("{line}");
     let path = config.paths.log_dir.join(LOG);

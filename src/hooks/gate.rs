@@ -10,6 +10,7 @@ use crate::cluster::observation::MemberView;
 use crate::config::MemberConfig;
 use crate::host::observe;
 use crate::peers::client::Client;
+use crate::words::hooks::Told;
 
 /// Waits until this member may leave. A state transfer is waited for until nothing has come of it for `bound`. Anything
 /// else is looked at for `timeouts.gate`, longer than Galera takes to notice that a member is gone, and refused then.
@@ -34,7 +35,7 @@ pub fn wait_to_leave(
             return Ok(Err(no));
         }
         if told.as_ref() != Some(&no) {
-            tell(&format!("waiting, because {no}"));
+            tell(&Told::MayNotLeave(&no).to_string());
             told = Some(no);
         }
         std::thread::sleep(LOOK_EVERY);

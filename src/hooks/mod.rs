@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use crate::cluster::leading::Climb;
 use crate::cluster::observation::Observation;
 use crate::say;
+use crate::words::hooks::Told;
 
 /// Pause between two looks.
 const LOOK_EVERY: Duration = Duration::from_secs(1);
@@ -62,10 +63,11 @@ impl Teller {
         Teller { last: String::new(), told: Instant::now() }
     }
 
-    fn tell(&mut self, instance: &str, what: &str) {
+    fn tell(&mut self, instance: &str, what: Told) {
+        let what = what.to_string();
         if self.last != what || self.told.elapsed() >= TELL_EVERY {
             say!("{} {instance} {what}", crate::log::now());
-            (self.last, self.told) = (what.to_owned(), Instant::now());
+            (self.last, self.told) = (what, Instant::now());
         }
     }
 }

@@ -14,7 +14,7 @@ use crate::host::observe;
 use crate::peers::client::Client;
 use crate::recovery::write_is_seen;
 use crate::say;
-use crate::words::hooks::Ended;
+use crate::words::hooks::{Ended, Told};
 use crate::words::table;
 
 /// Waits until every member serves, but for those that were stopped in order; then one writes, and all
@@ -31,7 +31,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
         let views: Vec<MemberView> = std::iter::once(MemberView::own(me, own)).chain(others).collect();
         if serves && company.well() {
             verify(config, &client, &views)?;
-            say!("{} {} serves; {company}", crate::log::now(), config.instance);
+            say!("{} {}", crate::log::now(), Told::AllServe(&config.instance, &company));
             return Ok(Exit::Done);
         }
         headway.look(views.iter().filter_map(MemberView::seen));
@@ -40,8 +40,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
             say!("{}\n{diagnosis}", table::of(&views));
             bail!("{}", Ended::NotWhole(config.timeouts.post_deploy, diagnosis.code))
         }
-        let own = if serves { "" } else { "this member does not serve; " };
-        teller.tell(&config.instance, &format!("waiting: {own}{company}"));
+        teller.tell(&config.instance, Told::NotAllServe(serves, &company));
         std::thread::sleep(LOOK_EVERY);
     }
 }
@@ -56,7 +55,7 @@ fn verify(config: &MemberConfig, client: &Client, views: &[MemberView]) -> Resul
     if primary.synced.first() == Some(&config.instance) {
         let members: Vec<_> = primary.synced.iter().filter_map(|name| config.cluster.member(name)).collect();
         write_is_seen(client, &members)?;
-        say!("{} a write on {} was seen on {}", crate::log::now(), config.instance, primary.synced.join(", "));
+        say!("{} {}", crate::log::now(), Told::WriteSeen(&config.instance, &primary.synced));
     }
     Ok(())
 }

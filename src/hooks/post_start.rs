@@ -12,7 +12,7 @@ use crate::exit::Exit;
 use crate::host::observe;
 use crate::peers::client::Client;
 use crate::say;
-use crate::words::hooks::Ended;
+use crate::words::hooks::{Ended, Told};
 
 /// Waits until this member serves, as long as there is progress.
 pub fn run(config: &MemberConfig) -> Result<Exit> {
@@ -31,7 +31,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
         let name = &config.instance;
         match started(&own, &others, changed.elapsed(), config.timeouts.join_stall) {
             Started::Ready => {
-                say!("{} {name} serves, after {:.1} s", crate::log::now(), begun.elapsed().as_secs_f64());
+                say!("{} {}", crate::log::now(), Told::Serves(name, begun.elapsed()));
                 return Ok(Exit::Done);
             }
             Started::ColdStart(away, waits) => {
@@ -42,7 +42,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
             Started::Wait(what) if begun.elapsed() >= config.timeouts.post_start => {
                 anyhow::bail!("{}", Ended::TooSlow(name, config.timeouts.post_start, &what))
             }
-            Started::Wait(what) => teller.tell(name, &format!("waiting: {what}")),
+            Started::Wait(what) => teller.tell(name, Told::Waits(&what)),
         }
         std::thread::sleep(LOOK_EVERY);
     }

@@ -10,7 +10,7 @@ use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::detach::Daemon;
 use crate::host::processes::find_mariadbd;
-use crate::words::hooks::Ended;
+use crate::words::hooks::{Ended, Told};
 
 /// How long what is ending may take.
 const LIMIT: Duration = Duration::from_secs(60);
@@ -30,7 +30,7 @@ pub fn run(config: &MemberConfig) -> Result<Exit> {
         if begun.elapsed() >= LIMIT {
             bail!("{}", Ended::StillRuns(&alive, &config.instance));
         }
-        teller.tell(&config.instance, &format!("waiting for {alive} to end"));
+        teller.tell(&config.instance, Told::WaitsForEnd(&alive));
         std::thread::sleep(LOOK_EVERY);
     }
 }

@@ -12,6 +12,7 @@ use serde::Serialize;
 use super::api::Problem;
 use super::connections::Trust;
 use super::credentials::Credentials;
+use crate::words::agent::Answer;
 
 /// Lets a request pass that shows the password.
 pub(crate) async fn admitted(credentials: &Credentials, request: Request, next: Next) -> Response {
@@ -26,7 +27,7 @@ pub(crate) async fn admitted(credentials: &Credentials, request: Request, next: 
 
 /// The answer to whoever shows no password, or a wrong one.
 fn unauthorized() -> Response {
-    let mut response = problem(StatusCode::UNAUTHORIZED, "user name and password are needed");
+    let mut response = problem(StatusCode::UNAUTHORIZED, Answer::Unauthorized);
     response
         .headers_mut()
         .insert(WWW_AUTHENTICATE, axum::http::HeaderValue::from_static("Basic realm=\"galera-agent\""));
@@ -34,8 +35,8 @@ fn unauthorized() -> Response {
 }
 
 /// An error as every route tells it.
-pub(crate) fn problem(status: StatusCode, error: impl Into<String>) -> Response {
-    (status, Json(Problem { error: error.into() })).into_response()
+pub(crate) fn problem(status: StatusCode, error: impl ToString) -> Response {
+    (status, Json(Problem { error: error.to_string() })).into_response()
 }
 
 /// A value as JSON.

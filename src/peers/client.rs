@@ -19,6 +19,7 @@ use crate::cluster::observation::{MemberView, Observation, PortAnswer, Sight, id
 use crate::config::{Agents, AgentsTls, MemberConfig, Secret};
 use crate::host::ports::knock_async;
 use crate::host::resolving::{self, Unresolved};
+use crate::words::agent::Unheard;
 
 /// How long a connect may take, whatever the answer may. A VM that is off would otherwise hold up each round by
 /// the whole limit; one that is only slow is asked again in the next.
@@ -159,7 +160,7 @@ impl Client {
                     // To a VM that is off, connecting times out now, and a second later there is no route: that is no
                     // news.
                     Some(e) if e.is_connect() => {
-                        Sight::Silent(format!("{}:{} is not reached", member.address, self.agents.port))
+                        Sight::Silent(Unheard::NotReached(&member.address, self.agents.port).to_string())
                     }
                     Some(e) if e.is_timeout() => Sight::Silent(why),
                     None if e.is::<Unresolved>() => Sight::Silent(why),
@@ -186,7 +187,7 @@ impl Client {
         let asked = self.get::<ArbitratorSeen>(&of.asked_as_member(), ARBITRATOR, self.limit).await;
         let (seen, why_unseen) = match asked {
             Ok(seen) if seen.id == of.id => (Some(seen), None),
-            Ok(other) => (None, Some(format!("instance {} answered at {}", other.id, of.address))),
+            Ok(other) => (None, Some(Unheard::Stranger(&other.id, &of.address).to_string())),
             Err(e) => (None, Some(format!("{}:{}: {}", of.address, self.agents.port, cause(&e)))),
         };
         ArbitratorWord { name: of.name.clone(), seen, why_unseen }
@@ -350,7 +351,7 @@ fn shook_hands(error: &anyhow::Error) -> bool {
 
 /// Why an agent did not do what it was told, for a person.
 pub fn in_words(error: &anyhow::Error) -> String {
-    if not_reached(error) { format!("its agent does not answer: {}", cause(error)) } else { format!("{error:#}") }
+    if not_reached(error) { Unheard::Silent(&cause(error)).to_string() } else { format!("{error:#}") }
 }
 
 /// What was met, without the library's words for how it got there.
@@ -358,13 +359,13 @@ fn cause(error: &anyhow::Error) -> String {
     let late = error.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind)
         == Some(std::io::ErrorKind::TimedOut);
     if late || error.downcast_ref::<reqwest::Error>().is_some_and(reqwest::Error::is_timeout) {
-        return "timed out".into();
+        return Unheard::TimedOut.to_string();
     }
     if speaks_no_tls(error) {
-        return "it speaks HTTP, and is asked by HTTPS: see tls.mode of job galera-agent".into();
+        return Unheard::NoTls.to_string();
     }
     if error.chain().any(|e| e.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse)) {
-        return "what it speaks is no HTTP; it may be HTTPS: see tls.mode of job galera-agent".into();
+        return Unheard::NoHttp.to_string();
     }
     error.root_cause().to_string()
 }

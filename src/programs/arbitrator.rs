@@ -17,6 +17,7 @@ use mariadb_galera::host::detach::Daemon;
 use mariadb_galera::host::prepare::{self, Needs};
 use mariadb_galera::host::signals;
 use mariadb_galera::log;
+use mariadb_galera::words::arbitration::Arbitrator;
 
 /// Votes in a Galera cluster without having data, so that an even number of members survives the loss of one.
 ///
@@ -84,7 +85,7 @@ fn arbitrate(config: ArbitratorConfig) -> Result<()> {
         id: me.id.clone(),
         component: None,
         group: None,
-        detail: "it has just begun".into(),
+        detail: Arbitrator::Begun.to_string(),
     }));
     let (voice, heard) = (config.clone(), Arc::clone(&told));
     std::thread::Builder::new().name("agent".into()).spawn(move || {

@@ -14,6 +14,7 @@ use mariadb_galera::host::next_state::NextState;
 use mariadb_galera::host::{prepare, upgrade};
 use mariadb_galera::say;
 use mariadb_galera::supervisor;
+use mariadb_galera::words::hooks::Told;
 
 /// What BOSH runs before and after starts, stops and deployments of a member.
 ///
@@ -79,7 +80,7 @@ fn pre_stop(config: &MemberConfig) -> Result<Exit> {
     let tell = |what: &str| say!("{} {} {what}", mariadb_galera::log::now(), config.instance);
     match gate::wait_to_leave(config, next.intent(), config.timeouts.drain, tell)? {
         Ok(free) => {
-            say!("{} may leave: {free}", config.instance);
+            say!("{} {}", config.instance, Told::MayLeave(&free));
             Ok(Exit::Done)
         }
         Err(no) => {

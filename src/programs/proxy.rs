@@ -15,6 +15,7 @@ use mariadb_galera::log;
 use mariadb_galera::proxy::admitted::Admitted;
 use mariadb_galera::proxy::config::ProxyConfig;
 use mariadb_galera::proxy::{haproxy, leaving, supervising};
+use mariadb_galera::words::proxy::Told;
 
 /// How long a stop may take: HAProxy's own end, by SIGKILL at last.
 const STOP_LIMIT: Duration = Duration::from_secs(15);
@@ -116,11 +117,11 @@ fn stop(config: &ProxyConfig, daemon: &Daemon) -> Result<Exit> {
 }
 
 fn drain(config: &ProxyConfig, from_bosh: &[String]) -> Result<Exit> {
-    leaving::note(config, &format!("drain begins ({})", from_bosh.join(" ")));
+    leaving::note(config, Told::DrainBegins(&from_bosh.join(" ")));
     let how = leaving::drain(config);
     match &how {
         Ok(told) => leaving::note(config, told),
-        Err(e) => leaving::note(config, &format!("drain failed: {e:#}")),
+        Err(e) => leaving::note(config, Told::DrainFailed(&e)),
     }
     how?;
     // BOSH's agent takes exactly one integer for success, whatever the exit status is.

@@ -1,5 +1,6 @@
 //! Drain, reload, the wait after a start, and whether it serves: what BOSH and people ask of a proxy that runs.
 
+use std::fmt::Display;
 use std::fs::OpenOptions;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -13,6 +14,7 @@ use super::config::ProxyConfig;
 use super::haproxy;
 use super::supervising::{end, gone, remember, remembered};
 use crate::log;
+use crate::words::proxy::Told;
 
 /// What HAProxy may take beyond `hard-stop-after`, which is `drain.timeout`.
 const RESERVE: Duration = Duration::from_secs(5);
@@ -23,21 +25,21 @@ const START_LIMIT: Duration = Duration::from_secs(20);
 /// Nothing is refused: a proxy holds no data.
 pub fn drain(config: &ProxyConfig) -> Result<String> {
     let Some(master) = haproxy::running(config) else {
-        return Ok("HAProxy does not run".into());
+        return Ok(Told::NothingRuns.to_string());
     };
     let begun = Instant::now();
     // Where it does not answer, clients are not asked to wait.
     match haproxy::tell(config, "disable frontend health") {
         Ok(_) => std::thread::sleep(config.timeouts.drain_delay),
-        Err(e) => note(config, &format!("the health port could not be closed: {e:#}")),
+        Err(e) => note(config, Told::HealthPortOpen(&e)),
     }
-    note(config, "no new clients; those that are connected may go on");
+    note(config, Told::Closes);
     master.signal(Signal::SIGUSR1)?;
     if !gone(master, config.timeouts.drain + RESERVE) {
-        note(config, "HAProxy did not end by itself, and is stopped");
+        note(config, Told::Stopped);
         end(master)?;
     }
-    Ok(format!("HAProxy has ended after {} s", begun.elapsed().as_secs()))
+    Ok(Told::Ended(begun.elapsed().as_secs()).to_string())
 }
 
 /// Has HAProxy read its configuration anew. Clients stay connected, for `drain.timeout` at most.
@@ -52,7 +54,7 @@ pub fn reload(config: &ProxyConfig) -> Result<String> {
     let begun = Instant::now();
     while begun.elapsed() < START_LIMIT {
         if worker(config).is_some_and(|now| Some(now) != before) {
-            return Ok("reloaded".into());
+            return Ok(Told::Reloaded.to_string());
         }
         std::thread::sleep(Duration::from_millis(100));
     }
@@ -105,7 +107,7 @@ fn health(port: u16) -> Option<String> {
 }
 
 /// One line in drain.log, and on stderr, which BOSH's agent keeps in its own log only.
-pub fn note(config: &ProxyConfig, what: &str) {
+pub fn note(config: &ProxyConfig, what: impl Display) {
     let line = format!("{} {} {what}\n", log::now(), config.runs_on);
     eprint!("{line}");
     let path = config.log_dir.join("drain.log");

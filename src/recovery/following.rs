@@ -9,7 +9,7 @@ use super::{Errand, Verdict};
 use crate::cluster::leading::Leader;
 use crate::cluster::observation::MemberView;
 use crate::exit::Exit;
-use crate::words::recovery::Outcome;
+use crate::words::recovery::{BrokeOff, Outcome, Step};
 
 /// Pause between two looks. BOSH reports the errand as done once the last of its runs has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(250);
@@ -30,7 +30,7 @@ pub(super) fn leader(views: &[MemberView]) -> Option<Leader> {
 impl Errand {
     /// Waits for the end of the leader's run. Bounded by the leader's holds, which end by themselves.
     pub(super) fn follow(&mut self, leader: &Leader) -> Result<Followed> {
-        self.progress.line(&format!("{} (order {}) leads; following it", leader.owner, leader.order));
+        self.progress.line(Step::Follows(leader));
         loop {
             let views = self.look();
             let outcome = views
@@ -52,7 +52,7 @@ impl Errand {
                     }));
                 }
                 (None, false) => {
-                    return Ok(Followed::LeaderGone(format!("{} is gone and left no result", leader.owner)));
+                    return Ok(Followed::LeaderGone(BrokeOff::LeaderGone(&leader.owner).to_string()));
                 }
                 (_, true) => std::thread::sleep(LOOK_EVERY),
             }

@@ -10,6 +10,7 @@ use crate::cluster::observation::{MemberView, Supervisor};
 use crate::galera::uuid::Uuid;
 use crate::peers::api::{self, HoldBody, OutcomeBody, ReleaseBody};
 use crate::peers::client::Client;
+use crate::words::recovery::{BrokeOff, Held};
 
 /// The run of the errand that holds this member.
 pub(super) fn leader_of(view: &MemberView) -> Option<Leader> {
@@ -56,7 +57,7 @@ impl Holder<'_> {
             order: self.order,
             owner: self.owner.to_owned(),
             leads: true,
-            reason: "recovery of the cluster".into(),
+            reason: Held::ForRecovery.to_string(),
             seconds: LEASE.as_secs(),
             renews,
         };
@@ -81,7 +82,7 @@ impl Holder<'_> {
                 Some(false) => anyhow::anyhow!("it has ended"),
                 None => self.ask(&view.member, true).err()?,
             };
-            Some(format!("the hold on {} could not be renewed: {why:#}", view.member.name))
+            Some(BrokeOff::NotRenewed(&view.member.name, &why).to_string())
         });
         match lost.collect::<Vec<String>>() {
             lost if lost.is_empty() => Ok(()),

@@ -20,7 +20,7 @@ use crate::host::operator_hooks::{self, Hook};
 use crate::log;
 use crate::report::part::{Masking, USUAL_WINDOW, Wanted};
 use crate::report::{BESIDE, Report, incidents};
-use crate::words::recovery::Outcome;
+use crate::words::recovery::{Keeping, Outcome};
 
 /// How long each member may take for its part.
 const MEMBER_LIMIT: Duration = Duration::from_millis(2000);
@@ -85,18 +85,16 @@ impl Errand {
                 if let Some(journal) = &self.journal {
                     journal.record("incident.kept", json!({ "directory": dir, "milliseconds": took }));
                 }
-                format!("evidence of how it was is kept in {} ({took} ms)", dir.display())
+                Keeping::Kept(&dir, took).to_string()
             }
-            (Ok(Err(RecvTimeoutError::Timeout)), took) => {
-                format!("evidence is not complete after {took} ms; going on without waiting")
-            }
+            (Ok(Err(RecvTimeoutError::Timeout)), took) => Keeping::Late(took).to_string(),
             (Ok(Err(RecvTimeoutError::Disconnected)), _) => match packing.recv() {
                 Ok(Err(e)) => {
-                    return self.progress.line(&format!("evidence could not be kept, going on without: {e:#}"));
+                    return self.progress.line(Keeping::Failed(&e));
                 }
-                _ => "evidence could not be kept; going on without".into(),
+                _ => Keeping::Lost.to_string(),
             },
-            (Err(e), _) => format!("evidence could not be kept, going on without: {e}"),
+            (Err(e), _) => Keeping::Failed(&e).to_string(),
         };
         self.progress.line(&told);
         self.packing = Some(Packing(packing));
@@ -106,9 +104,9 @@ impl Errand {
     pub(super) fn wait_for_evidence(&mut self) {
         let Some(Packing(packing)) = self.packing.take() else { return };
         match packing.recv_timeout(PACK_LIMIT) {
-            Ok(Ok(dir)) => self.progress.show(&format!("Evidence of before:\n  {}/bundle.tar.gz", dir.display())),
-            Ok(Err(e)) => self.progress.show(&format!("Evidence of before could not be kept whole: {e:#}")),
-            Err(_) => self.progress.show("Evidence of before was not packed in time; it is not whole."),
+            Ok(Ok(dir)) => self.progress.show(&Keeping::Packed(&dir).to_string()),
+            Ok(Err(e)) => self.progress.show(&Keeping::NotPacked(&e).to_string()),
+            Err(_) => self.progress.show(&Keeping::PackedLate.to_string()),
         }
     }
 

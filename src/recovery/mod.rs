@@ -37,7 +37,7 @@ use crate::exit::Exit;
 use crate::host::journal::Journal;
 use crate::peers::api::{self, PermitBody};
 use crate::peers::client::Client;
-use crate::words::recovery::{Outcome, doing};
+use crate::words::recovery::{Held, Outcome, Step, doing};
 use crate::words::table;
 
 /// A recovery under way.
@@ -92,7 +92,7 @@ pub fn run(config: BootstrapConfig, dry_run: bool, force: Option<Force>, during_
     let mut errand = Errand {
         client: Client::new(&config.agents, config.timeouts.ask, config.galera_port),
         progress: Progress::begin(&config.log_dir, &config.runs_on),
-        owner: format!("bootstrap errand on {}", config.runs_on),
+        owner: Held::ByErrand(&config.runs_on).to_string(),
         cluster: config.cluster,
         timeouts: config.timeouts,
         force,
@@ -117,7 +117,7 @@ pub fn by_itself(config: &MemberConfig, seen: &[Member], again: bool) -> Result<
     let mut errand = Errand {
         client: Client::of(config),
         progress: Progress::in_log(),
-        owner: format!("automatic recovery by {}", config.instance),
+        owner: Held::ByMember(&config.instance).to_string(),
         cluster: config.cluster.clone(),
         timeouts: config.timeouts.of_recovery(),
         force: None,
@@ -190,7 +190,7 @@ impl Errand {
     fn try_to_recover(&mut self, dry_run: bool, attempts: &mut Attempts) -> Result<Verdict> {
         let (mut begun, mut has_looked) = (Instant::now(), 0);
         loop {
-            self.progress.step(1, "looking at all members");
+            self.progress.step(1, Step::Looking);
             let views = self.look();
             // A storage engine may have an hour of log to recover.
             if looked(&views) > has_looked {
@@ -228,18 +228,18 @@ impl Errand {
             let taken = self.taken_in_hand(&views);
             match recovery(&self.cluster, &taken) {
                 Recovery::UnderWay(what) if !dry_run && begun.elapsed() < self.timeouts.stop => {
-                    self.progress.line(&format!("waiting: {what}"));
+                    self.progress.line(Step::Waits(&what));
                     std::thread::sleep(LOOK_EVERY);
                     continue;
                 }
                 // One that was just started has its socket in a moment.
                 Recovery::Refuse(no @ NoProof::NoSupervisor(_)) if !dry_run && begun.elapsed() < SUPERVISOR_GRACE => {
-                    self.progress.line(&format!("waiting: {no}"));
+                    self.progress.line(Step::Waits(&no));
                     std::thread::sleep(LOOK_EVERY);
                     continue;
                 }
                 _ if !dry_run && begun.elapsed() < SUPERVISOR_GRACE && self.chosen_is_silent(&views) => {
-                    self.progress.line("waiting: the agent of the member that was chosen does not answer yet");
+                    self.progress.line(Step::ChosenIsSilent);
                     std::thread::sleep(LOOK_EVERY);
                     continue;
                 }
@@ -254,7 +254,7 @@ impl Errand {
             }
             let to_hold = self.to_hold(&views);
             self.let_obey(&views, &to_hold)?;
-            self.progress.step(2, "holding all reachable members");
+            self.progress.step(2, Step::Holding);
             let over = match self.lead(&to_hold, attempts.broken > 0)? {
                 Led::Ended(verdict) => Some(verdict),
                 Led::Fell(why) | Led::Overtaken(why) => self.begins_anew(&why, attempts),
@@ -341,9 +341,9 @@ impl Errand {
         attempts.broken += 1;
         if attempts.broken >= ATTEMPTS {
             attempts.given_up = Some(Verdict::failed(Outcome::GivenUp(why, ATTEMPTS)));
-            self.progress.line(&format!("{why}; looking once more"));
+            self.progress.line(Step::LastLook(why));
         } else {
-            self.progress.line(&format!("{why}; starting over"));
+            self.progress.line(Step::StartsOver(why));
         }
         None
     }
@@ -358,10 +358,10 @@ impl Errand {
             return Waited::ForNobody;
         };
         if views.iter().filter(|view| coming.contains(&view.member.name)).all(arrived) {
-            self.progress.line(&format!("waiting: in the primary component as a donor: {}", coming.join(", ")));
+            self.progress.line(Step::Donors(&coming));
             return Waited::Gives;
         }
-        self.progress.line(&format!("a primary component exists; {} join it automatically", coming.join(", ")));
+        self.progress.line(Step::Joiners(&coming));
         let place = |name: &String| self.cluster.members.iter().position(|m| m.name == *name);
         let coming: Vec<usize> = coming.iter().filter_map(place).collect();
         let in_it: Vec<usize> = primary.members.iter().filter_map(place).filter(|i| !coming.contains(i)).collect();
@@ -377,8 +377,7 @@ impl Errand {
             }
             let awaited = self.named(&arrivals.awaited().collect::<Vec<usize>>());
             let told = views.iter().filter(|view| awaited.contains(&&view.member)).map(doing);
-            let told = told.collect::<Vec<String>>().join("; ");
-            self.progress.line(&format!("waiting for {told}"));
+            self.progress.line(Step::WaitsFor(&told.collect::<Vec<_>>()));
             std::thread::sleep(steps::LOOK_EVERY);
         }
     }

@@ -1,11 +1,13 @@
 //! Telling what is going on: a bar on a terminal, plain lines otherwise, and everything in the log.
 
+use std::fmt::Display;
 use std::fs::{File, OpenOptions};
 use std::io::{IsTerminal, Write, stdout};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use crate::text::wrapped;
+use crate::words::recovery::Step;
 use crate::{log, say};
 
 /// How many steps a recovery has.
@@ -49,13 +51,13 @@ impl Progress {
             last: String::new(),
         };
         if progress.log.is_none() {
-            eprintln!("galera-bootstrap: {} cannot be written; going on without it", path.display());
+            eprintln!("{}", Step::NoLog(&path));
         }
         progress
     }
 
     /// Begins a step, where it is not under way.
-    pub(super) fn step(&mut self, step: usize, what: &str) {
+    pub(super) fn step(&mut self, step: usize, what: Step) {
         if step != self.step {
             self.step = step;
             self.line(what);
@@ -63,18 +65,19 @@ impl Progress {
     }
 
     /// Begins a step, where it is not under way, nor over.
-    pub(super) fn reach(&mut self, step: usize, what: &str) {
+    pub(super) fn reach(&mut self, step: usize, what: Step) {
         if step > self.step {
             self.step(step, what);
         }
     }
 
     /// Tells what is going on within a step; the same again is not told again.
-    pub(super) fn line(&mut self, what: &str) {
+    pub(super) fn line(&mut self, what: impl Display) {
+        let what = what.to_string();
         if self.last == what {
             return;
         }
-        self.last = what.to_owned();
+        self.last.clone_from(&what);
         match self.voice {
             Voice::Terminal => {
                 let done = "#".repeat(self.step);
@@ -87,7 +90,7 @@ impl Progress {
             Voice::Lines => say!("{}", wrapped("", &format!("[{}/{STEPS}] {what}", self.step))),
             Voice::Log => log::info("recovery.step", &[("step", &self.step), ("what", &what)]),
         }
-        self.note(what);
+        self.note(&what);
     }
 
     /// Shows a table, above the bar.

@@ -6,7 +6,6 @@ use anyhow::{Context, Result, bail};
 
 use super::hold::Holder;
 use super::{Errand, Led};
-use crate::cluster::bootstrap::Way;
 use crate::cluster::leading::{Came, Circumstances, Deed, Leading, Message, Patience, Whom};
 use crate::cluster::machine::Fresh;
 use crate::cluster::member::Member;
@@ -16,7 +15,7 @@ use crate::log;
 use crate::peers::api::{self, CheckAnswer, CheckBody};
 use crate::peers::client::Client;
 use crate::peers::messages::tell;
-use crate::words::recovery::doing;
+use crate::words::recovery::{Step, doing};
 use crate::words::table;
 
 /// Pause between two looks.
@@ -59,7 +58,7 @@ impl Errand {
             let together = leading.parted().is_none();
             leading.came(came, &of());
             if let Some(why) = leading.parted().filter(|_| together) {
-                self.progress.line(&format!("{}; they are stopped, and one begins alone", self.told().parted(why)));
+                self.progress.line(Step::Parted(&self.told().parted(why)));
             }
             let waits_for = leading.waits_for();
             if looked && !waits_for.is_empty() {
@@ -111,29 +110,27 @@ impl Errand {
 
     fn tell_step(&mut self, leading: &Leading, deed: &Deed) {
         let (step, what) = match deed {
-            Deed::Hold(_) => (2, "holding all reachable members".to_owned()),
-            Deed::Tell(_, Message::Stop) => (3, "stopping what runs, finding positions".to_owned()),
+            Deed::Hold(_) => (2, Step::Holding),
+            Deed::Tell(_, Message::Stop) => (3, Step::Stopping),
             Deed::Tell(_, Message::Begin(way, begin)) => {
-                let how = if *way == Way::Promote { "promoting in place" } else { "bootstrapping" };
                 self.progress.show(&table::of(&self.seen));
-                (4, format!("{how}: {}", begin.proof))
+                (4, Step::Beginning(*way, &begin.proof))
             }
             // Those that begin together wait for the one that begins.
             Deed::Tell(_, Message::Join) if leading.beginning().is_some() => return,
-            Deed::Tell(_, Message::Join) => (5, "joining the others".to_owned()),
-            Deed::Write(_) => (6, "verifying".to_owned()),
+            Deed::Tell(_, Message::Join) => (5, Step::Joining),
+            Deed::Write(_) => (6, Step::Verifying),
             Deed::Prepare(_) | Deed::Renew | Deed::Look(_) | Deed::Tell(_, Message::Announce(_) | Message::Part) => {
                 return;
             }
         };
-        self.progress.reach(step, &what);
+        self.progress.reach(step, what);
     }
 
     fn tell_waiting(&mut self, members: &[usize]) {
         let names = self.named(members);
         let waited_for = self.seen.iter().filter(|view| names.contains(&&view.member)).map(doing);
-        let told = format!("waiting for {}", waited_for.collect::<Vec<_>>().join("; "));
-        self.progress.line(&told);
+        self.progress.line(Step::WaitsFor(&waited_for.collect::<Vec<_>>()));
     }
 }
 

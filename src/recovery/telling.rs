@@ -6,7 +6,7 @@ use crate::cluster::bootstrap::NoProof;
 use crate::cluster::leading::{Ending, Leading};
 use crate::exit::Exit;
 use crate::host::operator_hooks::Hook;
-use crate::words::recovery::{Members, Outcome};
+use crate::words::recovery::{BrokeOff, Members, Outcome, Step};
 use crate::words::table;
 
 impl Errand {
@@ -35,13 +35,13 @@ impl Errand {
             // Whether the others join that is looked at anew.
             Ending::NotCalledFor(members) => {
                 release(self, None);
-                return Led::Overtaken(format!("{} became primary meanwhile", members.join(", ")));
+                return Led::Overtaken(BrokeOff::Overtaken(&members).to_string());
             }
             // It may have gone since it was looked at: the next look shows that. A member that leads by itself tries
             // again.
             Ending::NotHeld(member, why) if self.journal.is_none() => {
                 release(self, None);
-                return Led::Fell(format!("{} cannot be held: {why}", self.told().name(member)));
+                return Led::Fell(BrokeOff::NotHeld(self.told().name(member), &why).to_string());
             }
             // Nothing was changed: whoever follows may have more luck.
             Ending::NotHeld(..) | Ending::HoldLost(_) => {
@@ -49,7 +49,7 @@ impl Errand {
                 return Led::Ended(self.not_recovered(ending));
             }
             Ending::Recovered(begun) => {
-                self.progress.reach(STEPS, "done");
+                self.progress.reach(STEPS, Step::Done);
                 let text = self.told().recovered(&begun);
                 (if begun.unjoined.is_empty() { Verdict::done(text) } else { Verdict::failed(text) }, Some(begun))
             }

@@ -11,6 +11,7 @@ use super::part::{Piece, Wanted};
 use crate::cluster::member::Member;
 use crate::peers::api;
 use crate::peers::client::{Client, run};
+use crate::words::agent::Unheard;
 
 /// A line of an answer is one piece; a longer one is not ours.
 const LONGEST_LINE: usize = 4 * 1024 * 1024;
@@ -78,8 +79,8 @@ impl Client {
 /// The library's own words repeat the URL; the root cause says what was met.
 fn words(e: &anyhow::Error) -> String {
     match e.downcast_ref::<reqwest::Error>() {
-        Some(request) if request.is_timeout() => "its agent did not answer to the end in time".into(),
-        Some(_) => format!("its agent does not answer: {}", e.root_cause()),
+        Some(request) if request.is_timeout() => Unheard::Unfinished.to_string(),
+        Some(_) => Unheard::Silent(&e.root_cause()).to_string(),
         None => format!("{e:#}"),
     }
 }

@@ -21,14 +21,13 @@ use self::part::{Enough, Masking, Part, Wanted};
 use self::writing::{Writer, slug};
 use crate::cluster::diagnosis::{Diagnosis, diagnose};
 use crate::cluster::member::{Cluster, Member};
-use crate::cluster::observation::{MemberView, PortAnswer};
+use crate::cluster::observation::MemberView;
 use crate::config::MemberConfig;
 use crate::galera::moment::Moment;
 use crate::peers::client::Client;
 use crate::peers::observer::Observer;
-use crate::text::wrapped;
 use crate::timeline::{Known, Source, SourceKind, Timeline};
-use crate::words::table;
+use crate::words::report::{Gap, Summary, matrix, timeline_heading};
 
 /// Clocks that differ by less are not worth a word, in milliseconds.
 const CLOCKS_APART: u64 = 2000;
@@ -73,14 +72,14 @@ impl Report<'_> {
             self.client.collect(&members, &self.wanted, self.limit, &mut |m, piece| writer.take(&m.name, piece));
         for (name, why) in failed {
             let own = self.own.filter(|own| own.instance == name);
-            writer.note(&name, format!("its agent's part: {why}"));
+            writer.note(&name, Gap::Part(&why).to_string());
             if let Some(own) = own {
                 self.look_here(own, &mut writer, &mut views);
             }
         }
         for view in &views {
             if let Some(why) = view.why_unseen() {
-                writer.note(&view.member.name, format!("its observation: {why}"));
+                writer.note(&view.member.name, Gap::Observation(&why).to_string());
             }
         }
         Ok(Collected { dir: dir.to_owned(), views, missing: writer.missing, asked_at })
@@ -99,8 +98,8 @@ impl Report<'_> {
             })
         });
         match (told, fault) {
-            (Ok(()), _) => writer.note(&name, "so this VM was looked at without it".into()),
-            (Err(Enough), fault) => writer.note(&name, fault.unwrap_or_else(|| "it was cut".into())),
+            (Ok(()), _) => writer.note(&name, Gap::LookedHere.to_string()),
+            (Err(Enough), fault) => writer.note(&name, fault.unwrap_or_else(|| Gap::Cut.to_string())),
         }
         if let (Some(view), Some(seen)) =
             (views.iter_mut().find(|v| v.member.name == name && v.seen().is_none()), observed)
@@ -146,15 +145,17 @@ impl Report<'_> {
         missing: &str,
         timeline: &str,
     ) -> String {
-        let (from, to) = (self.wanted.from, self.wanted.to);
-        let mut out = format!(
-            "Incident report of cluster {}, {} UTC\n{}\n\n{}\n\n{diagnosis}\n\nWho reaches whom\n{matrix}\nWhat could not be had\n{}\n",
-            self.cluster.name,
-            collected.asked_at,
-            wrapped("", &format!("asked for by {}; window {from} to {to} UTC", self.asked_by)),
-            table::of(&collected.views),
-            missing.lines().map(|line| wrapped("", line) + "\n").collect::<String>(),
-        );
+        let mut out = Summary {
+            cluster: &self.cluster.name,
+            at: collected.asked_at,
+            asked_by: &self.asked_by,
+            window: (self.wanted.from, self.wanted.to),
+            views: &collected.views,
+            diagnosis,
+            matrix,
+            missing,
+        }
+        .to_string();
         let events: Vec<&str> = timeline.lines().collect();
         let room = LARGEST_SUMMARY.saturating_sub(out.len());
         let mut size = 0;
@@ -164,11 +165,7 @@ impl Report<'_> {
         });
         let shown = last.count();
         let cut = events.len() - shown;
-        let _ = writeln!(
-            out,
-            "Timeline{}",
-            if cut > 0 { format!(" (its first {cut} lines are in timeline.txt)") } else { String::new() }
-        );
+        let _ = writeln!(out, "{}", timeline_heading(cut));
         for line in events.get(cut..).unwrap_or_default() {
             let _ = writeln!(out, "{line}");
         }
@@ -209,10 +206,8 @@ impl Collected {
         let clocks = self.views.iter().filter_map(|view| {
             let theirs = Moment::parse(&view.seen()?.at)?;
             let apart = theirs.0.abs_diff(self.asked_at.0);
-            let way = if theirs > self.asked_at { "ahead of" } else { "behind" };
-            let name = &view.member.name;
-            let seconds = apart / 1000;
-            (apart > CLOCKS_APART).then(|| format!("the clock of {name} is about {seconds} s {way} the one of this VM"))
+            let clock = Gap::Clock(&view.member.name, apart / 1000, theirs > self.asked_at);
+            (apart > CLOCKS_APART).then(|| clock.to_string())
         });
         let missing = self.missing.iter().flat_map(|(name, whys)| whys.iter().map(move |why| format!("{name}: {why}")));
         clocks.chain(missing).collect()
@@ -220,7 +215,7 @@ impl Collected {
 
     fn missing_text(&self) -> String {
         let notes = self.notes();
-        if notes.is_empty() { "everything was had\n".into() } else { notes.iter().map(|n| format!("{n}\n")).collect() }
+        if notes.is_empty() { format!("{}\n", Gap::Nothing) } else { notes.iter().map(|n| format!("{n}\n")).collect() }
     }
 }
 
@@ -233,30 +228,6 @@ fn identifiers(views: &[MemberView]) -> Vec<(String, String)> {
         found.extend(saved.into_iter().chain(live).map(|id| (seen.member.name.clone(), id.to_string())));
     }
     found
-}
-
-/// Who reaches whom, agent port and group port.
-fn matrix(cluster: &Cluster, views: &[MemberView]) -> String {
-    let word = |answer: PortAnswer| match answer {
-        PortAnswer::Open => "open",
-        PortAnswer::Refused => "refused",
-        PortAnswer::Silent => "silent",
-    };
-    let wide = cluster.members.iter().map(|m| m.name.chars().count()).max().unwrap_or_default().max(8);
-    let mut out = format!("{:wide$}  (agent/group port)\n", "from");
-    for view in views {
-        let _ = write!(out, "{:wide$}", view.member.name);
-        match view.seen() {
-            None => out.push_str("  not seen"),
-            Some(seen) => {
-                for peer in &seen.peers {
-                    let _ = write!(out, "  {} {}/{}", peer.name, word(peer.agent), word(peer.galera));
-                }
-            }
-        }
-        out.push('\n');
-    }
-    out
 }
 
 #[cfg(test)]

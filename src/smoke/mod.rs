@@ -11,6 +11,7 @@ use crate::exit::Exit;
 use crate::host::random::random_uuid;
 use crate::say;
 use crate::text::folded;
+use crate::words::smoke::Told;
 use client::Session;
 use config::{Address, SmokeConfig};
 
@@ -30,12 +31,7 @@ pub fn run(config: &SmokeConfig) -> Result<Exit> {
             entries * (members + 1)
         );
     }
-    say!(
-        "{}",
-        folded(&format!(
-            "The cluster serves: written through {written} of {entries}, and each write read on {members} of {members}."
-        ))
-    );
+    say!("{}", folded(&Told::Serves(written, entries, members).to_string()));
     Ok(Exit::Done)
 }
 
@@ -44,23 +40,23 @@ fn try_entry(config: &SmokeConfig, entry: &Address) -> (Vec<String>, usize) {
     let begun = Instant::now();
     let mut session = match write(config, entry) {
         Ok(session) => session,
-        Err(e) => return (vec![format!("{entry}: FAILED: {e:#}")], 1 + config.members.len()),
+        Err(e) => return (vec![Told::Failed(entry, &e).to_string()], 1 + config.members.len()),
     };
     let (by, took) = (session.served_by.clone(), begun.elapsed().as_millis());
-    let mut told = vec![format!("{entry}: written and read back on {by} in {took} ms")];
+    let mut told = vec![Told::Written(entry, &by, took).to_string()];
     let mut failed = 0;
     for member in &config.members {
         told.push(match read(config, member, &session) {
-            Ok(()) => format!("  {member}: has it"),
+            Ok(()) => format!("  {}", Told::Read(member)),
             Err(e) => {
                 failed += 1;
-                format!("  {member}: FAILED: {e:#}")
+                format!("  {}", Told::Failed(member, &e))
             }
         });
     }
     if let Err(e) = session.drop_table() {
         failed += 1;
-        told.push(format!("{entry}: FAILED: {e:#}"));
+        told.push(Told::Failed(entry, &e).to_string());
     }
     (told, failed)
 }

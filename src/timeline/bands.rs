@@ -3,6 +3,7 @@
 use super::{Event, Line, Mark};
 use crate::galera::log_events::Happening;
 use crate::galera::moment::Moment;
+use crate::words::timeline::Inferred;
 
 /// What a member was at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -63,7 +64,7 @@ pub(super) fn note_unclean_ends(events: &mut Vec<Event>, lanes: usize) {
             }
         }
         for (at, when, evidence) in found.into_iter().rev() {
-            let text = "ended uncleanly before this: a start follows, and no shutdown".to_owned();
+            let text = Inferred::UncleanEnd.to_string();
             let what = Some(Happening::Crashed(String::new()));
             events.insert(at, Event { at: when, lane, mark: Mark::Crash, text, evidence, what });
         }

@@ -16,6 +16,7 @@ use crate::cluster::standing::{Provenance, Standing, Unknown};
 use crate::galera::log_events::{Happening, LogEvent};
 use crate::galera::log_lines::evidence;
 use crate::galera::wsrep::Wsrep;
+use crate::words::timeline::Inferred;
 
 /// What the end of a log says.
 #[derive(Default)]
@@ -40,7 +41,7 @@ pub(super) fn verdict(read: &[Read], names: &Names, expected: Option<&Cluster>) 
         Some(one) => MemberView::own(member, observed(member, &cluster, one, names)),
         None => MemberView {
             member: member.clone(),
-            sight: Sight::Silent("there is no log of it".into()),
+            sight: Sight::Silent(Inferred::NoLog.to_string()),
             galera_port: None,
             relayed_by: None,
         },
@@ -100,7 +101,7 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
     let from = if end.stopped { Provenance::CleanStop } else { Provenance::Recovered };
     let position = match end.position.as_ref().and_then(|p| p.parse().ok()) {
         Some(position) => Standing::At { position, from },
-        None => Standing::unknown(Unknown::NotLookedYet, "its log does not tell"),
+        None => Standing::unknown(Unknown::NotLookedYet, Inferred::NoPosition.to_string()),
     };
     Observation {
         member: Identity {
@@ -114,13 +115,13 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
             auto_recovery: None,
         },
         at: one.events.last().map(|e| e.at.rfc3339()).unwrap_or_default(),
-        supervisor: SupervisorSight::Absent { why: "only its log is there".into() },
+        supervisor: SupervisorSight::Absent { why: Inferred::NoSupervisor.to_string() },
         process_seconds: None,
         process,
         deaths: Deaths::default(),
         log: evidence(&one.source.text),
         ports: Ports { galera: end.runs, sql: end.open, ..Ports::default() },
-        sql: if end.open { Sql::Open { milliseconds: 0 } } else { Sql::Closed { why: "not opened yet".into() } },
+        sql: if end.open { Sql::Open { milliseconds: 0 } } else { Sql::Closed { why: Inferred::NoSql.to_string() } },
         stalled: None,
         missing_tables: Vec::new(),
         schema: None,

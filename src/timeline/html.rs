@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use super::page::{SCRIPT, STYLE};
 use super::picture::shape;
 use super::{Event, Mark, Timeline};
+use crate::words::timeline::{Caption, title, window};
 
 /// More rows than this are not shown; the text has them all.
 const MOST_ROWS: usize = 4000;
@@ -14,10 +15,7 @@ const MOST_LINES: usize = 12;
 impl Timeline {
     /// As a page.
     pub fn html(&self) -> String {
-        let title = match self.cluster.as_str() {
-            "" => "Timeline".to_owned(),
-            name => format!("Timeline of cluster {}", escaped(name)),
-        };
+        let title = title(&escaped(&self.cluster));
         let mut page = format!(
             "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
              <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'\">\n\
@@ -26,13 +24,13 @@ impl Timeline {
         );
         self.write_verdict(&mut page);
         if !self.notes.is_empty() {
-            page.push_str("<section class=\"notes\">\n<h2>To be known</h2>\n<ul>\n");
+            let _ = writeln!(page, "<section class=\"notes\">\n<h2>{}</h2>\n<ul>", Caption::Notes);
             for note in &self.notes {
                 let _ = writeln!(page, "<li>{}</li>", escaped(note));
             }
             page.push_str("</ul>\n</section>\n");
         }
-        page.push_str("<section>\n<h2>What each member was at</h2>\n<div class=\"picture\">\n");
+        let _ = writeln!(page, "<section>\n<h2>{}</h2>\n<div class=\"picture\">", Caption::Picture);
         page.push_str(&self.picture());
         let _ = write!(page, "</div>\n{}</section>\n", legend());
         self.write_table(&mut page);
@@ -42,19 +40,8 @@ impl Timeline {
 
     fn window(&self) -> String {
         match (self.events.first(), self.events.last()) {
-            (Some(first), Some(last)) => {
-                let members = match self.lanes.len() {
-                    1 => "one member".to_owned(),
-                    n => format!("{n} members"),
-                };
-                format!(
-                    "{} to {} UTC, {members}, {} events. Times are by each member's clock.",
-                    first.at,
-                    last.at,
-                    self.events.len()
-                )
-            }
-            _ => "Nothing happened in this time that the logs tell of.".into(),
+            (Some(first), Some(last)) => window(first.at, last.at, self.lanes.len(), self.events.len()),
+            _ => Caption::Empty.to_string(),
         }
     }
 
@@ -96,7 +83,7 @@ impl Timeline {
         }
         page.push_str("</tbody>\n</table>\n");
         if let Some(more) = self.events.len().checked_sub(MOST_ROWS).filter(|more| *more > 0) {
-            let _ = writeln!(page, "<p>{more} later events are left out here; the timeline as text has them.</p>");
+            let _ = writeln!(page, "<p>{}</p>", Caption::MoreEvents(more));
         }
         page.push_str("</section>\n");
     }
@@ -121,7 +108,7 @@ impl Timeline {
             let _ = writeln!(page, "<i>{}</i> {}", escaped(&line.at), escaped(&line.text));
         }
         if let Some(more) = event.evidence.len().checked_sub(MOST_LINES).filter(|more| *more > 0) {
-            let _ = writeln!(page, "and {more} lines more like these");
+            let _ = writeln!(page, "{}", Caption::MoreEvidence(more));
         }
         page.push_str("</pre></details></td></tr>\n");
     }
@@ -149,7 +136,7 @@ fn legend() -> String {
             shape(mark, 0.0, 0.0)
         );
     }
-    out.push_str("<span>A grey gap: a long silence, cut short. A sign leads to its row.</span></p>\n");
+    let _ = writeln!(out, "<span>{}</span></p>", Caption::Legend);
     out
 }
 

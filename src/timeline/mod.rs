@@ -30,6 +30,7 @@ use crate::galera::client_words::told_apart;
 use crate::galera::log_events::{Happening, LogEvent, log_events};
 use crate::galera::log_identities::Identities;
 use crate::galera::moment::Moment;
+use crate::words::timeline::{Inferred, view};
 
 /// A text that tells of one member.
 #[derive(Debug, Clone)]
@@ -179,11 +180,8 @@ impl Timeline {
         bands::note_unclean_ends(&mut events, lanes.len());
         let bands = bands::of(&events, lanes.len(), shown_until(&events, known.to));
         let (verdict, verdict_of) = match known.verdict {
-            Some(verdict) => (Some(verdict), "what the agents and processes showed when this was collected".to_owned()),
-            None => (
-                from_logs::verdict(&read, &names, known.cluster.as_ref()),
-                "what the logs alone say of the members at their end".to_owned(),
-            ),
+            Some(verdict) => (Some(verdict), Inferred::FromAgents.to_string()),
+            None => (from_logs::verdict(&read, &names, known.cluster.as_ref()), Inferred::FromLogs.to_string()),
         };
         let cluster = known.cluster.map(|c| c.name).unwrap_or_default();
         Timeline { cluster, lanes, events, bands, notes: known.notes, verdict, verdict_of }
@@ -225,9 +223,7 @@ fn lane_events<'a>(
         let text = match &log.what {
             Happening::View { primary, by, seq, members } => {
                 let who: Vec<String> = members.iter().map(|m| names.translated(m)).collect();
-                let who = if who.is_empty() { String::new() } else { format!(": {}", who.join(", ")) };
-                let kind = if *primary { "primary" } else { "non-primary" };
-                format!("{kind} view {seq} of {}{who}", names.translated(by))
+                view(*primary, seq, &names.translated(by), &who)
             }
             _ => names.translated(&log.text),
         };

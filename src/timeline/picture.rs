@@ -6,6 +6,7 @@ use super::bands::State;
 use super::html::escaped;
 use super::{Event, Mark, Timeline};
 use crate::galera::moment::{Moment, in_words};
+use crate::words::timeline::Caption;
 
 const WIDTH: f64 = 1160.0;
 const LEFT: f64 = 132.0;
@@ -71,7 +72,8 @@ impl Timeline {
         let bottom = TOP + LANE * self.lanes.len() as f64;
         let height = bottom + 12.0;
         let mut svg = format!(
-            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"A lane for each member, from left to right in time\">\n{DEFINITIONS}"
+            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"{}\">\n{DEFINITIONS}",
+            Caption::Lanes
         );
         self.draw_axis(&mut svg, &scale, bottom);
         for (number, lane) in self.lanes.iter().enumerate() {
@@ -127,8 +129,9 @@ impl Timeline {
         if !self.events.iter().any(|e| e.lane == number) {
             let _ = writeln!(
                 svg,
-                "<text class=\"none\" x=\"{LEFT}\" y=\"{:.1}\">nothing of this member is known in this time</text>",
-                band + 14.0
+                "<text class=\"none\" x=\"{LEFT}\" y=\"{:.1}\">{}</text>",
+                band + 14.0,
+                Caption::EmptyLane
             );
         }
         for one in self.bands.iter().filter(|b| b.lane == number) {

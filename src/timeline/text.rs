@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 
 use super::{Mark, Timeline};
 use crate::text::{beside, wrapped};
+use crate::words::timeline::Caption;
 
 impl Timeline {
     /// As text, on 80 columns: the verdict, then the events.
@@ -16,7 +17,7 @@ impl Timeline {
             let _ = writeln!(out, "{}", wrapped("", &format!("note: {note}")));
         }
         if self.events.is_empty() {
-            out.push_str("Nothing happened in this time that the logs tell of.\n");
+            let _ = writeln!(out, "{}", Caption::Empty);
         }
         harmless(&out) + &self.events_text()
     }
@@ -31,11 +32,11 @@ impl Timeline {
             let (date, clock) = when.split_once(' ').unwrap_or_default();
             if day != date {
                 date.clone_into(&mut day);
-                let _ = writeln!(out, "{date} (UTC, by each member's clock)");
+                let _ = writeln!(out, "{}", Caption::Day(date));
             }
             let lane = self.lane(event.lane);
             let more = event.evidence.len().saturating_sub(1);
-            let times = if more > 1 { format!(" (and {more} lines more)") } else { String::new() };
+            let times = if more > 1 { Caption::MoreLines(more).to_string() } else { String::new() };
             let lead = format!("  {clock}  {lane:wide$}  {} ", event.mark.sign());
             let _ = writeln!(out, "{}", beside(&lead, &format!("{}{times}", one_line(&event.text))));
         }

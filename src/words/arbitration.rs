@@ -1,6 +1,7 @@
 //! What an arbitrator does, and why.
 
 use std::fmt;
+use std::time::Duration;
 
 use super::names;
 use crate::cluster::arbitration::{Arbitration, Gone, Inside, Outside};
@@ -60,6 +61,31 @@ impl fmt::Display for Gone {
                 "it has been outside of the primary component of {} for {seconds} s, and restarts",
                 names(members)
             ),
+        }
+    }
+}
+
+/// What it is at, where no judgement says so.
+pub enum Arbitrator<'a> {
+    /// It has not looked yet.
+    Begun,
+    /// It waits so long, after so many deaths of garbd, before it does that.
+    Patient(Duration, u32, &'a Arbitration),
+    /// It ends.
+    Stopped,
+    /// Its state cannot be read.
+    Unknown,
+}
+
+impl fmt::Display for Arbitrator<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Begun => write!(f, "it has just begun"),
+            Self::Patient(patience, deaths, decision) => {
+                write!(f, "wait {patience:?}: garbd ended {deaths} times without staying; then {decision}")
+            }
+            Self::Stopped => write!(f, "it was told to stop"),
+            Self::Unknown => write!(f, "nothing is known of garbd"),
         }
     }
 }

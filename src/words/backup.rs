@@ -34,6 +34,8 @@ pub enum Told<'a> {
     Origin(&'a str, &'a str, &'a str, Position),
     /// Where the data of before a restore is.
     KeptAside(&'a Path),
+    /// The restore begins.
+    Restores,
 }
 
 impl fmt::Display for Told<'_> {
@@ -68,6 +70,7 @@ impl fmt::Display for Told<'_> {
                 write!(f, "{backup} was taken from {from} at {at}, and has all up to {position}.")
             }
             Self::KeptAside(folder) => write!(f, "What it had is kept in {}.", folder.display()),
+            Self::Restores => write!(f, "Restoring ..."),
         }
     }
 }
@@ -81,4 +84,10 @@ fn nobody(why: &NobodyTakes) -> String {
             format!("no member of the primary component ({members}) serves without a fault")
         }
     }
+}
+
+/// A backup in the list. If it is `proven`: when, and in how many seconds.
+pub fn row(name: &str, position: Position, from: &str, bytes: u64, proven: Option<(&str, u64)>) -> String {
+    let proven = proven.map_or("not proven yet".to_owned(), |(at, seconds)| format!("proven {at}, in {seconds} s"));
+    format!("{name}\n  up to {position}, from {from}; {} MiB; {proven}", bytes >> 20)
 }

@@ -65,3 +65,40 @@ pub fn refusal(instance: &str, no: &NotNow) -> String {
          which still stops mariadbd gracefully"
     )
 }
+
+/// What a hook waits for, and what it has seen.
+pub enum Told<'a> {
+    /// The member must stay for now.
+    MayNotLeave(&'a NotNow),
+    /// The member is free to go; why.
+    MayLeave(&'a dyn fmt::Display),
+    /// The member is on its way up.
+    Waits(&'a dyn fmt::Display),
+    /// This member came up in that time.
+    Serves(&'a str, Duration),
+    /// Whether this member serves, and how the others are.
+    NotAllServe(bool, &'a dyn fmt::Display),
+    /// This member is well, and so are the others.
+    AllServe(&'a str, &'a dyn fmt::Display),
+    /// This member wrote, and those have read it.
+    WriteSeen(&'a str, &'a [String]),
+    /// These processes still run.
+    WaitsForEnd(&'a str),
+}
+
+impl fmt::Display for Told<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::MayNotLeave(no) => write!(f, "waiting, because {no}"),
+            Self::MayLeave(free) => write!(f, "may leave: {free}"),
+            Self::Waits(what) => write!(f, "waiting: {what}"),
+            Self::Serves(name, time) => write!(f, "{name} serves, after {:.1} s", time.as_secs_f64()),
+            Self::NotAllServe(serves, others) => {
+                write!(f, "waiting: {}{others}", if *serves { "" } else { "this member does not serve; " })
+            }
+            Self::AllServe(name, others) => write!(f, "{name} serves; {others}"),
+            Self::WriteSeen(name, readers) => write!(f, "a write on {name} was seen on {}", readers.join(", ")),
+            Self::WaitsForEnd(alive) => write!(f, "waiting for {alive} to end"),
+        }
+    }
+}

@@ -1,41 +1,49 @@
 //! WORDS: what an operator reads of what was judged. Judgement gives values that carry their evidence, and this is the
 //! only place that makes sentences of them.
 //!
-//! Verdicts, advice and pages are worded here. What only describes the line of code beside it stays there: the context
-//! of an error, what is wrong with an input, `--help`, the help of a metric, and lines of a log or of progress.
-//! `tree.rs` holds that.
+//! Verdicts, advice, pages, lines of progress, an agent's answers and the prose of a timeline are worded here. What
+//! only describes the line of code beside it stays there: the context of an error, what is wrong with an input,
+//! `--help`, the help of a metric, the fields of a log line, markup with its labels, and the answers that Cloud
+//! Foundry's protocol prescribes. `tree.rs` holds that for judgement, for verdicts, and for the calls that speak.
 //!
 //! Whoever reads this was woken, and may be no native speaker: the subject first, one thing a sentence, a command on
 //! its own, in the words of `docs/glossary.md`.
 
 mod advice;
-mod arbitration;
+pub mod agent;
+pub mod arbitration;
 pub mod backup;
 mod bootstrap;
 mod cluster;
 mod codes;
 pub mod commands;
+pub mod drain;
 pub mod going_back;
 mod health;
 pub mod hooks;
 mod join;
+pub mod journal;
 mod json;
 mod leave;
 mod maintenance;
 mod member;
 pub mod page;
+pub mod proxy;
 pub mod recovery;
 pub mod rejoin;
 pub mod replies;
+pub mod report;
 mod restore;
 mod settling;
 pub mod short;
+pub mod smoke;
 mod standing;
 mod start;
 mod started;
 mod supervisor;
 pub mod switch;
 pub mod table;
+pub mod timeline;
 mod warning;
 
 use crate::cluster::member::listed;

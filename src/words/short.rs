@@ -82,3 +82,8 @@ impl Diagnosis {
         members.chain(self.warnings.iter().map(|w| wrapped("", &format!("warning {}: {w}", w.code())))).collect()
     }
 }
+
+/// The last line of a watched page that is too long for the terminal.
+pub fn cut_off(lines: usize) -> String {
+    format!("({lines} lines more: look without --watch)")
+}

@@ -176,7 +176,7 @@ impl<'a> Switch<'a> {
         let unseen: Vec<&str> = views.iter().filter(|v| v.seen().is_none()).map(|v| v.member.name.as_str()).collect();
         if !unseen.is_empty() {
             let limit = TELL_LIMIT.as_secs();
-            let waiting = format!("not reachable: {}; told again and again, for up to {limit} s ...", names(unseen));
+            let waiting = Told::Unreached(&names(unseen), limit).to_string();
             eprintln!("{}", wrapped("", &waiting));
         }
         let begun = Instant::now();

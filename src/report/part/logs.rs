@@ -9,6 +9,7 @@ use flate2::read::MultiGzDecoder;
 use super::{Enough, PIECE, Teller, Wanted};
 use crate::galera::log_lines::own_words;
 use crate::galera::moment::Moment;
+use crate::words::report::Gap;
 
 /// A longer line is cut.
 const LONGEST_LINE: u64 = 16 * 1024;
@@ -29,7 +30,7 @@ pub(super) fn tell(to: &mut Teller, name: &str, path: &Path, wanted: &Wanted, mo
             // One that nothing was ever written into; the server always writes.
             Err(e) if e.kind() == io::ErrorKind::NotFound && !name.ends_with(".err.log") => continue,
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
-                to.missing(name, "there is no such file")?;
+                to.missing(name, &Gap::NoFile.to_string())?;
                 continue;
             }
             Err(e) => {
@@ -54,7 +55,7 @@ pub(super) fn tell(to: &mut Teller, name: &str, path: &Path, wanted: &Wanted, mo
         }
     }
     if cut {
-        to.missing(name, &format!("only its newest {most} bytes of this time are here"))?;
+        to.missing(name, &Gap::OnlyNewest(&most).to_string())?;
     }
     for (file, begin, end) in parts.into_iter().rev() {
         let packed = file.extension().is_some_and(|e| e == "gz");
@@ -168,7 +169,7 @@ fn unpack(to: &mut Teller, name: &str, path: &Path, wanted: &Wanted, most: u64) 
         }),
     );
     if told.is_ok() && left < LONGEST_LINE {
-        return Ok(to.missing(name, &format!("{} was cut", path.display())));
+        return Ok(to.missing(name, &Gap::FileCut(path).to_string()));
     }
     Ok(told)
 }

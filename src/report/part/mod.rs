@@ -15,6 +15,7 @@ pub use self::masking::Masking;
 use crate::config::{self, MemberConfig, SeedConfig};
 use crate::galera::moment::Moment;
 use crate::host::sql;
+use crate::words::report::Gap;
 
 /// What is wanted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -85,7 +86,7 @@ impl Part<'_> {
             Ok(()) => (teller.take)(Piece::End),
             // The reader learns that there was more, if it still listens.
             Err(Enough) if teller.left == 0 => {
-                let why = format!("the report of this member was cut at {} bytes", self.wanted.largest);
+                let why = Gap::PartCut(self.wanted.largest).to_string();
                 (teller.take)(Piece::Missing { file: "the rest".into(), why })?;
                 (teller.take)(Piece::End)
             }
@@ -141,7 +142,7 @@ impl Part<'_> {
         });
         let (status, variables, connections) = match asked {
             Ok(answers) => answers,
-            Err(e) => return to.missing("sql", &format!("SQL does not answer: {}", sql::in_words(e))),
+            Err(e) => return to.missing("sql", &Gap::NoSql(&sql::in_words(e)).to_string()),
         };
         let options = variables.iter().find(|(name, _)| name == "wsrep_provider_options").map(|(_, v)| v.clone());
         let options = options.unwrap_or_default();

@@ -1,10 +1,14 @@
-//! How a recovery ended.
+//! What a recovery is at, and how it ended.
 
+mod evidence;
 mod members;
+mod progress;
 
 use std::fmt;
 
+pub use self::evidence::Keeping;
 pub use self::members::{Members, doing};
+pub use self::progress::{BrokeOff, Held, Step};
 use super::names;
 use crate::cluster::bootstrap::{Force, NoProof, Proof, Way};
 use crate::cluster::last_resort::LastResort;
@@ -100,7 +104,7 @@ impl fmt::Display for Outcome<'_> {
                 "Refused by a pre-bootstrap hook: {said}. Nothing was changed. Fix what the hook reports, or remove the hook."
             ),
             Self::HoldLost(why) => write!(f, "Refused: while the hooks ran, {why}. Nothing was changed."),
-            Self::NotHeld(name, why) => write!(f, "Failed: {name} cannot be held: {why}. Nothing was changed."),
+            Self::NotHeld(name, why) => write!(f, "Failed: {}. Nothing was changed.", BrokeOff::NotHeld(name, why)),
             Self::Failed(why, errand) => {
                 let again = if *errand { " Fix that, and run the errand again: that is safe." } else { "" };
                 write!(f, "Failed: {why}.{again}")

@@ -22,6 +22,8 @@ pub enum Told<'a> {
     NotKept(&'a str),
     /// A member may start, and said this.
     Permitted(&'a str),
+    /// These are not seen, and are tried for so many seconds.
+    Unreached(&'a str, u64),
 }
 
 impl fmt::Display for Told<'_> {
@@ -46,6 +48,9 @@ impl fmt::Display for Told<'_> {
             ),
             Self::Permitted(said) => {
                 write!(f, "{said}. What it does is in its galera-start.log; `galera-ctl status` tells too.")
+            }
+            Self::Unreached(members, limit) => {
+                write!(f, "not reachable: {members}; told again and again, for up to {limit} s ...")
             }
         }
     }

@@ -43,7 +43,7 @@ pub fn address() -> SocketAddr {
         };
         socket::serve(disk::folder(), answer).expect("serve as the supervisor");
         let (agent, member) = configs(free.port());
-        std::thread::spawn(move || server::serve(&agent, member).expect("serve"));
+        std::thread::spawn(move || server::serve(&agent, member, Vec::new()).expect("serve"));
         let begun = Instant::now();
         while TcpStream::connect(free).is_err() {
             assert!(begun.elapsed() < Duration::from_secs(10), "the agent does not listen");

@@ -33,6 +33,8 @@ class Lab
 
   def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true)
     raise Failed, "lab #{name} is there already; `down` removes it" if File.exist?(state_file)
+    # For whoever clears up after a run, however that ends.
+    File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
     FileUtils.mkdir_p(dir)
     save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'instances' => [])
     deploy(start: deploy)

@@ -6,7 +6,7 @@ require_relative 'client'
 RSpec.describe 'a deployment under load', :aggregate_failures, type: :cluster do
   ClusterSpec.with_lab_under_load(self, 'cycle', nodes: 1, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')])
 
-  it 'grows from 1 to 3 to 5, is updated as 5, and shrinks to 3 (Q5, Q6, S6)' do
+  it 'grows from 1 to 3 to 5, is updated as 5, begins in one view as 5, and shrinks to 3 (Q5, Q6, S6)' do
     under_load_of_client('1 to 3') { lab.deploy(nodes: 3) }
     # It was the whole cluster, and does not wait for those that are deployed after it.
     expect(log(0)).to include('LastToLeave')
@@ -15,6 +15,7 @@ RSpec.describe 'a deployment under load', :aggregate_failures, type: :cluster do
     expect(lab.members.map { |i| wsrep(i, 'cluster_size') }).to eq(%w[5 5 5 5 5])
     figures = under_load_of_client('a rolling update of 5') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 55)) }
     expect(figures.longest).to be < ClusterSpec::TAKE_OVER
+    under_load_of_client('all 5 are killed') { begin_in_one_view }
     figures = under_load_of_client('5 to 3') { lab.deploy(nodes: 3) }
     expect(figures.longest).to be < ClusterSpec::TAKE_OVER
   end

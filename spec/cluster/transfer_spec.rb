@@ -88,26 +88,23 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lab.heal
   end
 
-  # A donor gives nothing before it has applied what was ordered before.
-  it 'T7: a copy that is asked for while a large table is altered: it is waited for, however long that takes' do
-    write(0, 'before a large table is altered')
-    hash = 'SHA2(REPEAT(id, 100000), 512)'
-    begun = Time.now
-    expect(lab.sql(0, "USE ledger; SELECT MAX(#{hash.sub('id', '10000 + seq')}) FROM seq_1_to_500", limit: 60)).to be_ok
-    # As many as take longer than nothing may come of a start.
-    rows = (70 * 500 / (Time.now - begun)).to_i
-    expect(lab.sql(0, "USE ledger; CREATE TABLE large (id INT PRIMARY KEY); INSERT INTO large SELECT 10000 + seq FROM seq_1_to_#{rows}", limit: 60)).to be_ok
+  # A donor gives nothing before it has applied what was ordered before. This DDL reads a pipe, so it takes as long as is wanted,
+  # whatever else the machine does.
+  it 'T7: a copy that is asked for during a long DDL: it is waited for, however long that takes' do
+    write(0, 'before a long DDL')
     starts = -> { log(2).scan('mariadbd.started').size }
     before = starts.call
     lab.stop(2)
     lab.vm(2).power_off
     lab.vm(2).remove_disk
-    altering = Thread.new { lab.sql(0, "ALTER TABLE ledger.large ADD COLUMN hash CHAR(128) AS (#{hash}) PERSISTENT", limit: 900) }
+    [0, 1].each { |i| expect(lab.exec(i, 'mkfifo', '-m', '666', data(i, 'ledger/slow.frm'))).to be_ok }
+    ddl = Thread.new { lab.sql(0, 'DROP VIEW IF EXISTS ledger.slow', limit: 900) }
+    wait('both to be in it') { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
     lab.recreate(2, await: false)
-    wait('mysql/2 to ask for its state') { log(2, 'mariadb/mariadb.err.log').include?('requested state transfer') || receiving?(2) }
-    asked = Time.now
-    expect(altering.value).to be_ok
-    expect(Time.now - asked).to be > 45, 'this shows nothing'
+    wait_saying(2, /first ends the DDL/)
+    expect(ddl.join(45)).to be_nil, 'it must take longer than nothing may come of a start'
+    [0, 1].each { |i| lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data(i, 'ledger/slow.frm')) }
+    expect(ddl.value).to be_ok
     wait_healthy(limit: 240)
     expect(starts.call).to eq(before + 1)
   end

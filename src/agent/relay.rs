@@ -27,7 +27,7 @@ pub(super) async fn relay(State(agent): State<Arc<Agent>>, RawQuery(query): RawQ
     };
     // Not a fresh one: whoever asks has spent most of its time-out on asking directly.
     let sight = Client::new(&config.agents, LIMIT, config.mariadb.galera_port).latest(member).await;
-    let view = MemberView { member: member.clone(), sight, galera_port: None, relayed_by: None };
+    let view = MemberView::of(member, sight);
     match (view.seen(), view.why_unseen()) {
         (Some(observation), _) => json_bytes(observation),
         (None, why) => problem(

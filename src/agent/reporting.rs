@@ -2,7 +2,6 @@
 //! reader in a short queue, so that the agent stays small whatever the size of the logs.
 
 use std::convert::Infallible;
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -80,8 +79,7 @@ async fn report(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery) -> R
     let collecting = std::thread::Builder::new().name("report".into()).spawn(move || {
         let _place = place;
         let observation = agent.latest().and_then(|s| serde_json::to_value(&s.seen).ok());
-        let own = PathBuf::from("/var/vcap/jobs/galera-agent/config");
-        let part = Part { config: &agent.member, observation, config_dirs: vec![own], wanted };
+        let part = Part { config: &agent.member, observation, config_dirs: agent.config_dirs.clone(), wanted };
         let _ = part.tell(&mut |piece: Piece| {
             let mut line = serde_json::to_vec(&piece).map_err(|_| Enough)?;
             line.push(b'\n');

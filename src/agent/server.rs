@@ -2,6 +2,7 @@
 //! `mariadbd`: health is answered from the last observation, whose age is checked.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
@@ -79,6 +80,7 @@ impl Snapshot {
 #[derive(Debug)]
 pub(super) struct Agent {
     pub(super) member: MemberConfig,
+    pub(super) config_dirs: Vec<PathBuf>,
     pub(super) maintenance: Arc<Keeper>,
     credentials: Credentials,
     nudge: SyncSender<()>,
@@ -86,14 +88,14 @@ pub(super) struct Agent {
     watched: watching::Shared,
 }
 
-/// Serves until the process ends.
-pub fn serve(config: &AgentConfig, member: MemberConfig) -> Result<()> {
+/// Serves until the process ends. Reports show what is in `config_dirs` too, masked.
+pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<()> {
     let acceptor = config.tls.as_ref().map(Acceptor::with).transpose()?;
     let address = SocketAddr::new(config.listen.address, config.listen.port);
     // Bound before anything else, so that a port that is taken ends the program at once.
     let listener = std::net::TcpListener::bind(address).with_context(|| format!("listen on {address}"))?;
     listener.set_nonblocking(true).context("prepare the listener")?;
-    let agent = Agent::begin(config, member)?;
+    let agent = Agent::begin(config, member, config_dirs)?;
     log::info("agent.listening", &[("address", &address), ("tls", &acceptor.is_some())]);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -161,7 +163,7 @@ async fn authorized(State(agent): State<Arc<Agent>>, request: Request, next: Nex
 }
 
 impl Agent {
-    fn begin(config: &AgentConfig, member: MemberConfig) -> Result<Arc<Agent>> {
+    fn begin(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<Arc<Agent>> {
         let observer = Observer::of(member.clone())?;
         let maintenance = Keeper::begin(&member)?;
         let (nudge, nudged) = sync_channel::<()>(1);
@@ -196,7 +198,7 @@ impl Agent {
             }
         })?;
         let credentials = Credentials::of(&config.username, &config.password, config.previous_password.as_ref());
-        Ok(Arc::new(Agent { member, maintenance, credentials, nudge, snapshot, watched }))
+        Ok(Arc::new(Agent { member, config_dirs, maintenance, credentials, nudge, snapshot, watched }))
     }
 
     /// What the last look at the whole cluster found.

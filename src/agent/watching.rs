@@ -100,7 +100,7 @@ impl Watcher {
             Some(own) => MemberView::own(me, own.seen.clone()),
             None => {
                 let why = Unheard::Stale.to_string();
-                MemberView { member: me.clone(), sight: Sight::Unusable(why), galera_port: None, relayed_by: None }
+                MemberView::of(me, Sight::Unusable(why))
             }
         });
         // In the order of the configuration.

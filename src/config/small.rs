@@ -120,8 +120,23 @@ impl Default for Server {
     }
 }
 
+/// The defaults of job `mariadb`.
+const USUAL: Timeouts = Timeouts {
+    ask: Duration::from_secs(3),
+    recover_stall: Duration::from_secs(600),
+    restore: Duration::from_secs(60),
+    start: Duration::from_secs(600),
+    join_stall: Duration::from_secs(600),
+    stop: Duration::from_secs(240),
+    drain: Duration::from_secs(600),
+    leave_grace: Duration::from_secs(10),
+    gate: Duration::from_secs(20),
+    post_start: Duration::from_secs(24 * 3600),
+    post_deploy: Duration::from_secs(300),
+};
+
 fn ask() -> Duration {
-    Duration::from_secs(3)
+    USUAL.ask
 }
 
 fn galera_port() -> u16 {
@@ -214,7 +229,7 @@ impl Either {
         }
     }
 
-    /// This machine's member. What only `galera-start` uses is filled with what harms nobody.
+    /// This machine's member. What `galera-ctl.yml` does not say is as distributions and the job have it.
     pub fn member(self) -> Result<MemberConfig, BadConfig> {
         match self {
             Either::Member(config) => Ok(*config),
@@ -232,7 +247,6 @@ impl SmallConfig {
         let server = self.mariadb;
         // No supervisor is to be found there.
         let nowhere = self.state_dir.join("no-galera-start");
-        let none = Duration::ZERO;
         Ok(MemberConfig {
             instance,
             cluster: self.cluster.whole(),
@@ -240,8 +254,8 @@ impl SmallConfig {
             mariadb: MariaDb {
                 admin_user: server.admin_user.unwrap_or_else(|| server.user.clone()),
                 user: server.user,
-                install_program: PathBuf::new(),
-                upgrade_program: PathBuf::new(),
+                install_program: "/usr/bin/mariadb-install-db".into(),
+                upgrade_program: "/usr/bin/mariadb-upgrade".into(),
                 initial_bytes: 0,
                 buffer_pool: None,
                 program: server.program,
@@ -266,19 +280,7 @@ impl SmallConfig {
             hooks: None,
             auto_recovery: AutoRecovery::Errand,
             open_files: 0,
-            timeouts: Timeouts {
-                ask: self.ask_timeout,
-                recover_stall: Duration::from_secs(600),
-                restore: none,
-                start: none,
-                join_stall: none,
-                stop: none,
-                drain: none,
-                leave_grace: none,
-                gate: none,
-                post_start: none,
-                post_deploy: none,
-            },
+            timeouts: Timeouts { ask: self.ask_timeout, ..USUAL },
         })
     }
 }
@@ -340,5 +342,11 @@ mod tests {
             let error = loaded(&text).map(|_| ()).unwrap_err().to_string();
             assert!(error.contains(words), "{words}: {error}");
         }
+    }
+
+    #[test]
+    fn bounds_that_are_not_said_are_those_of_the_job() {
+        let rendered: MemberConfig = config::parse(include_str!("../../spec/golden/member.json")).unwrap();
+        assert_eq!(format!("{USUAL:?}"), format!("{:?}", rendered.timeouts));
     }
 }

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-/// The end of a log as text: from byte `since` on, and `most` bytes at most. One that is shorter was rotated, and is read
-/// from its beginning.
+/// The end of a log as text: from byte `since` on, and `most` bytes at most. One that is shorter was rotated, and is
+/// read from its beginning.
 pub fn tail(path: &Path, since: u64, most: u64) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();

@@ -75,12 +75,7 @@ impl Client {
     fn observe_by(&self, members: &[&Member], route: &str) -> Vec<MemberView> {
         let asked = run(join_all(members.iter().map(|member| self.view(member, route))));
         asked.unwrap_or_else(|e| {
-            let unusable = |member: &&Member| MemberView {
-                member: (*member).clone(),
-                sight: Sight::Unusable(format!("{e:#}")),
-                galera_port: None,
-                relayed_by: None,
-            };
+            let unusable = |member: &&Member| MemberView::of(member, Sight::Unusable(format!("{e:#}")));
             members.iter().map(unusable).collect()
         })
     }

@@ -73,5 +73,8 @@ fn run(arguments: &Arguments) -> Result<Exit> {
         daemon.detach()?;
         return Ok(Exit::Done);
     }
-    daemon.run("agent", || server::serve(&config, member).map(|()| Exit::Done))
+    // Only a job has a folder of its own: another file may lie in /etc itself.
+    let config_dirs =
+        arguments.daemon.config.parent().filter(|_| looked_after).map(Path::to_path_buf).into_iter().collect();
+    daemon.run("agent", || server::serve(&config, member, config_dirs).map(|()| Exit::Done))
 }

@@ -14,6 +14,7 @@ use crate::exit::Exit;
 use crate::host::operator_hooks::{self, Hook};
 use crate::log;
 use crate::recovery::{self, Verdict};
+use crate::words::recovery::Held;
 
 impl Supervising {
     /// Holds the others, looks again, and begins if the proof still holds then.
@@ -52,7 +53,7 @@ impl Supervising {
     /// The operator's hooks learn that it failed; nothing waits for them.
     fn tell_failed(&self, why: &str) {
         let Some(hooks) = self.config.hooks.clone() else { return };
-        let facts = json!({ "cluster": self.config.cluster.name, "by": format!("automatic recovery by {}", self.me.name), "result": why });
+        let facts = json!({ "cluster": self.config.cluster.name, "by": Held::ByMember(&self.me.name).to_string(), "result": why });
         std::thread::spawn(move || operator_hooks::run(&hooks, Hook::OnFailed, &facts, &mut || ()));
     }
 }

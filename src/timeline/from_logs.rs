@@ -39,12 +39,7 @@ pub(super) fn verdict(read: &[Read], names: &Names, expected: Option<&Cluster>) 
     let cluster = expected.cloned().unwrap_or_else(|| met(&newest, names));
     let view = |member: &Member| match newest.get(&member.name) {
         Some(one) => MemberView::own(member, observed(member, &cluster, one, names)),
-        None => MemberView {
-            member: member.clone(),
-            sight: Sight::Silent(Inferred::NoLog.to_string()),
-            galera_port: None,
-            relayed_by: None,
-        },
+        None => MemberView::of(member, Sight::Silent(Inferred::NoLog.to_string())),
     };
     let views: Vec<MemberView> = cluster.members.iter().map(view).collect();
     let mut found = diagnose(&cluster, &views);

@@ -58,7 +58,7 @@ RSpec.describe 'job proxy', type: :rendering do
 
   it 'is accepted by HAProxy in every form' do
     named = links.tap { |l| l.slice('mariadb', 'proxy').each_value { |link| link['instances'].each { |i| i['address'] = "q-#{i['index']}.mysql.default.x.bosh" } } }
-    six = links.tap { |l| l.slice('mariadb', 'proxy').each_value { |link| link['instances'].each { |i| i['address'] = "fd00::#{i['index'] + 1}" } } }
+    six = links.tap { |l| l['mariadb']['instances'].each { |i| i['address'] = "fd00::#{i['index'] + 1}" } }
     stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307 }
     [[{}, {}], [stats, {}], [stats, { links: links(agent: agent_tls) }], [{}, { links: links(count: 1) }], [stats, { links: links(count: 9) }],
      [{ 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }, {}], [{ 'log_level' => 'info', 'inactive_port' => 3307 }, { links: named }], [{}, { links: six }], [{}, { links: links.merge('proxy' => proxy_link(1)) }]].each do |properties, options|

@@ -117,6 +117,10 @@ RSpec.describe 'templates/', type: :rendering do
     expect(group['jobs'].map { |j| j['name'] }).to include('mariadb', 'galera-agent', 'bootstrap', 'diagnose', 'maintenance', 'rejoin', 'report')
   end
 
+  it 'names noble, and jammy with its ops file' do
+    expect([tree_with, tree_with('jammy')].map { |tree| tree['stemcells'].map { |s| s['os'] } }).to eq([['ubuntu-noble'], ['ubuntu-jammy']])
+  end
+
   it 'holds no secret: passwords and keys are variables' do
     Dir[File.join(directory, '**/*.yml')].each { |f| expect(File.read(f)).not_to match(/password: (?!\(\()|BEGIN|private_key: (?!\(\()/), f }
   end

@@ -83,6 +83,12 @@ RSpec.describe 'The release', type: :rendering do
         expect(files_of(job).slice('bin/start', 'bin/stop').values).to all(include(log))
       end
 
+      it "has scripts for #{job} that detach, and need neither monit's API nor runit (jammy) nor systemd (noble)" do
+        scripts = files_of(job).select { |file, _| file.start_with?('bin/') }
+        expect(scripts['bin/start']).to include(' --detach')
+        expect(scripts.values.join.lines.grep_v(/\A#/).grep(/\b(monit|chpst|sv|systemctl|systemd-run)\b/)).to eq([])
+      end
+
       it "does not judge #{job} by a port or by load, so that a slow answer restarts nothing (H6, Q21)" do
         expect(render(job, 'monit')).not_to match(/\bif\b/)
       end

@@ -1,2 +1,6 @@
 ---
 name: mariadb-galera
+blobstore:
+  provider: local
+  options:
+    blobstore_path: .blobstore

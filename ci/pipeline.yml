@@ -1,0 +1,102 @@
+---
+# For Concourse. docs/pipeline.md names the variables, and says what of this was run.
+resources:
+- name: repo
+  type: git
+  source: {uri: ((git_uri)), branch: main, private_key: ((git_private_key))}
+- name: image
+  type: registry-image
+  source: {repository: ((image))}
+- name: night
+  type: time
+  source: {start: '00:00', stop: '01:00'}
+# A task keeps nothing, so the local blobstore lies in a bucket between releases.
+- name: blobstore
+  type: s3
+  source:
+    bucket: ((bucket))
+    region_name: ((region))
+    access_key_id: ((access_key_id))
+    secret_access_key: ((secret_access_key))
+    versioned_file: blobstore.tar
+    initial_version: none
+- name: tarball
+  type: s3
+  source:
+    bucket: ((bucket))
+    region_name: ((region))
+    access_key_id: ((access_key_id))
+    secret_access_key: ((secret_access_key))
+    regexp: mariadb-galera-(.*).tgz
+
+jobs:
+- name: test
+  serial: true
+  plan:
+  - {get: repo, trigger: true}
+  - {get: image}
+  - task: test
+    image: image
+    privileged: true
+    timeout: 2h
+    config:
+      platform: linux
+      inputs: [{name: repo}]
+      run: {dir: repo, path: bash, args: [-euc, ci/test]}
+
+- name: campaigns
+  serial: true
+  plan:
+  - {get: night, trigger: true}
+  - {get: repo, passed: [test]}
+  - {get: image}
+  - task: campaign
+    # One after the other; one that fails does not end the others.
+    across:
+    - var: command
+      values:
+      - ci/deny
+      - cargo build --locked --release; ci/storm 100
+      - ci/model 600
+      - cargo install --locked cargo-mutants; ci/mutants
+      - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/fuzz 10
+    image: image
+    privileged: true
+    timeout: 8h
+    config:
+      platform: linux
+      inputs: [{name: repo}]
+      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; ((.:command))']}
+
+- name: final-release
+  serial: true
+  plan:
+  - {get: repo, passed: [test]}
+  - {get: image}
+  - {get: blobstore}
+  - task: release
+    image: image
+    timeout: 1h
+    config:
+      platform: linux
+      inputs: [{name: repo}, {name: blobstore}]
+      outputs: [{name: repo}, {name: made}]
+      params: {NAME: ((git_name)), EMAIL: ((git_email))}
+      run:
+        dir: repo
+        path: bash
+        args:
+        - -euc
+        - |
+          ci/setup
+          version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
+          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar
+          ci/release --final "$version" "../made/mariadb-galera-$version.tgz"
+          tar cf ../made/blobstore.tar .blobstore
+          git add CHANGELOG.md releases .final_builds
+          git -c user.name="$NAME" -c user.email="$EMAIL" commit -m "Release $version"
+          echo "v$version" >../made/tag
+  # In this order: no commit names files that were not kept, and no tarball is without its commit.
+  - {put: blobstore, params: {file: made/blobstore.tar}}
+  - {put: repo, params: {repository: repo, tag: made/tag}}
+  - {put: tarball, params: {file: made/*.tgz}}

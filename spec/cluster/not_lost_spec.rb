@@ -206,6 +206,29 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     end
   end
 
+  it 'T2: one that is stopped while it waits for its saved view, and is begun and ended by hand, has that written down' do
+    all_down
+    close_group_port(1)
+    start_all
+    wait('mysql/1 to wait for its view') { supervisor(1)&.dig('child', 'mode') == 'restore_view' }
+    position = observation(1).dig('position', 'position')
+    lab.members.each { |i| lab.monit(i, 'stop', 'mariadb') }
+    wait('all to have ended') { lab.members.none? { |i| supervisor(i) || lab.mariadbd(i) } }
+    open_group_port(1)
+    forget_views([1])
+    lab.exec(1, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data(1, 'grastate.dat'))
+    by_hand(1, '--wsrep-new-cluster', "--wsrep_start_position=#{position}")
+    wait('mysql/1 to be primary') { synced?(1) }
+    write(1, 'while no supervisor ran')
+    lab.kill(1, 'TERM')
+    wait('it to have ended') { lab.mariadbd(1).nil? }
+    before = lineage(1).size
+    start_all
+    wait_healthy
+    expect(memory(0)['lineage'][before]).to include('by' => 'mysql/1', 'proof' => /by hand/)
+    expect_nothing_lost
+  end
+
   it 'what one member began alone, and took away with it, is waited for by those that were told' do
     [2, 1, 0].each { |i| lab.stop(i) }
     lab.power_off(0)

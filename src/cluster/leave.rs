@@ -193,9 +193,20 @@ pub fn may_leave(own: &Observation, others: &[MemberView], intent: Intent) -> Re
     Ok(if others.serving.is_empty() { Free::LastOfAll } else { Free::Others(others.serving) })
 }
 
+/// Whether a member with its state cuts itself off from its component before it ends. `only_state`: whether its log
+/// says that nobody else has one. What clients write may get into the log, so the `others` are asked too. Where the log
+/// does not reach back so far, it must be seen of each of them: one that does not answer may serve.
+pub fn withdraws_first(only_state: Option<bool>, others: impl FnOnce() -> Vec<MemberView>) -> bool {
+    if only_state == Some(false) {
+        return false;
+    }
+    let others = others();
+    (only_state.is_some() || others.iter().all(tells_whether_it_serves)) && leaves_only_joiners(&others)
+}
+
 /// Whether whoever stays behind has nothing of what this member has, given that Galera says so: no other member is seen
 /// with its state, and one is, or may be, still to receive it.
-pub fn leaves_only_joiners(others: &[MemberView]) -> bool {
+fn leaves_only_joiners(others: &[MemberView]) -> bool {
     let may_join = |view: &MemberView| match view.seen() {
         None => true,
         Some(o) => match &o.wsrep {
@@ -207,7 +218,7 @@ pub fn leaves_only_joiners(others: &[MemberView]) -> bool {
 }
 
 /// Whether it is seen of this member whether it has its state.
-pub fn tells_whether_it_serves(view: &MemberView) -> bool {
+fn tells_whether_it_serves(view: &MemberView) -> bool {
     let tells = |o: &Observation| o.wsrep.is_some() || o.process.is_none() || matches!(o.sql, Sql::Closed { .. });
     view.seen().is_some_and(tells)
 }
@@ -580,5 +591,17 @@ mod tests {
             (listens, true, "its group port answers"),
         ];
         every(rows, |(new, counts, why)| assert_eq!(Others::seen_by(&own, &[new]).left.is_empty(), counts, "{why}"));
+    }
+
+    #[test]
+    fn t2_the_log_and_the_others_tell_who_withdraws_first() {
+        let rows = [
+            (Some(true), silent(1), true, "the log says so"),
+            (Some(true), seen(primary(1, 9, &[0, 1])), false, "the log is wrong"),
+            (Some(false), silent(1), false, "another one has its state"),
+            (None, silent(1), false, "nothing tells"),
+            (None, seen(running(1, 9)), true, "the other one is seen to join"),
+        ];
+        every(rows, |(log, other, first, why)| assert_eq!(withdraws_first(log, || vec![other]), first, "{why}"));
     }
 }

@@ -299,11 +299,12 @@ pub fn begun_unseen(disk: &Disk, memory: &Memory, trace: &Trace) -> bool {
     // Galera removes the view on a stop in order; what was seen of it before stays so.
     let seen_before = memory.last_view.as_ref().filter(|_| memory.strange.is_some());
     let view = disk.saved_view.present().or(seen_before);
-    memory.is_witness()
-        && disk.has_data()
-        && !memory.begun
-        && !memory.founding
-        && (view.is_some_and(alone) || trace.began && !view.is_some_and(|v| memory.explains_saved(v)))
+    let unexplained = match memory.begun {
+        // That is said of the process that was started from here, and of no later one.
+        true => trace.began && memory.started.is_some(),
+        false => view.is_some_and(alone) || trace.began && !view.is_some_and(|v| memory.explains_saved(v)),
+    };
+    memory.is_witness() && disk.has_data() && !memory.founding && unexplained
 }
 
 /// Where a stopped member stands by its files alone, or that recovery is needed (G5, G6).

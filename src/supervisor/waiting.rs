@@ -31,6 +31,9 @@ impl Supervising {
     /// A `mariadbd` that runs already is taken over as it is (H17): this process may be a successor. How it came to its
     /// component is asked once it is Synced, and again until that is known.
     pub(super) fn adopt(&mut self, process: Handle, seen: &Process) -> Result<()> {
+        if seen.new_cluster {
+            self.carry_out(self.machine().adopts_a_first())?;
+        }
         log::info("mariadbd.adopted", &[("pid", &process.pid)]);
         self.journal.record("mariadbd.adopted", json!({ "process": seen }));
         // What an earlier life said of its own transfer is not true of this one.

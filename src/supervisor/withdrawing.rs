@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
-use crate::cluster::leave::{leaves_only_joiners, tells_whether_it_serves};
+use crate::cluster::leave::withdraws_first;
 use crate::cluster::observation::{ProcessMark, Sql};
 use crate::config::MemberConfig;
 use crate::galera::log_lines::has_the_only_state;
@@ -76,13 +76,10 @@ impl LastLook {
     pub(super) fn take(&self) -> (Sql, Option<Wsrep>) {
         let (met, seen) = self.look();
         let has_state = |w: &Wsrep| w.is_primary() && w.cluster_size > 1 && w.local_state.has_data();
-        let told = self.has_the_only_state();
-        if !seen.as_ref().is_some_and(has_state) || told == Some(false) {
-            return (met, seen);
-        }
-        // What clients write may get into the log, so it is not believed where another one is seen with the state.
-        self.farewell.asks.store(true, Ordering::Relaxed);
-        if !self.leaves_only_joiners(told) || self.farewell.over.load(Ordering::Relaxed) {
+        if !seen.as_ref().is_some_and(has_state)
+            || !self.withdraws_first(self.has_the_only_state())
+            || self.farewell.over.load(Ordering::Relaxed)
+        {
             return (met, seen);
         }
         self.farewell.withdraws.store(true, Ordering::Relaxed);
@@ -133,7 +130,7 @@ impl LastLook {
         self.set(OUTWEIGHS_ALL)?;
         // One of them may have got its state meanwhile.
         let told = self.has_the_only_state();
-        if told.unwrap_or_else(|| self.leaves_only_joiners(told)) {
+        if told.unwrap_or_else(|| self.withdraws_first(told)) {
             self.set("gmcast.isolate=1")?;
             return Ok(true);
         }
@@ -142,11 +139,11 @@ impl LastLook {
         Ok(false)
     }
 
-    /// Whether that is so as the others are seen. Where the log does not reach back so far (`told`), it must be seen of
-    /// each of them: one that does not answer a question of ours may serve.
-    fn leaves_only_joiners(&self, told: Option<bool>) -> bool {
-        let others = Client::ask_others(&self.config, false);
-        (told.is_some() || others.iter().all(tells_whether_it_serves)) && leaves_only_joiners(&others)
+    fn withdraws_first(&self, told: Option<bool>) -> bool {
+        withdraws_first(told, || {
+            self.farewell.asks.store(true, Ordering::Relaxed);
+            Client::ask_others(&self.config, false)
+        })
     }
 
     fn has_the_only_state(&self) -> Option<bool> {

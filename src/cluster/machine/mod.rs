@@ -233,6 +233,11 @@ impl Machine<'_> {
         (self.memory.restores() && !copied).then_some(Restored { from, print: None })
     }
 
+    /// What it takes over was started with `--wsrep-new-cluster`.
+    pub fn adopts_a_first(&self) -> Vec<Effect> {
+        self.notes(Memory::loses_seat)
+    }
+
     /// Nobody asks Galera any more to make it primary. It may have been so for a moment.
     pub fn is_promoted_no_more(&self, saved: Option<&SavedView>) -> Vec<Effect> {
         self.notes(|memory| memory.rested(saved))
@@ -268,6 +273,9 @@ impl Machine<'_> {
             }
             if let Some(print) = found.print {
                 memory.reprint(print);
+            }
+            if found.trace.began {
+                memory.loses_seat();
             }
             match found.unentered {
                 true => memory.entered_nothing(),

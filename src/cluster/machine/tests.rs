@@ -40,6 +40,13 @@ fn beginning(begun: bool) -> Memory {
     with(plain(), |m| (m.beginning, m.begun) = (Some(m.lineage.next(NEW, H, 9, "mysql/0")), begun))
 }
 
+/// It was started to begin [`NEW`] together with another one.
+fn seated() -> Memory {
+    let together = Some(Together { order: ORDER, at: String::new(), seats: Vec::new() });
+    let by = Companion { name: "mysql/1".into(), id: String::new() };
+    with(plain(), |m| m.enters(&Announced { id: NEW, by, known_as: None, lineage: Lineage::default(), together }))
+}
+
 fn hold(started: bool, bootstrapped: bool) -> Hold {
     Hold { order: ORDER, owner: "alice".into(), leads: true, reason: String::new(), seconds: 60, bootstrapped, started }
 }
@@ -314,6 +321,10 @@ fn what_is_found_at_rest_is_remembered() {
         (joining(), found(|f| f.print = Some(DataPrint(1))), false, "[joining]", "the look touched its files"),
         (beginning(true), found(|_| ()), false, "[beginning begun incarnation lineage]", "it may have been primary"),
         (beginning(true), found(|f| f.unentered = true), false, "[beginning begun] KeepHold", "over before a retry"),
+        (seated(), found(|_| ()), false, "", "it may have been in that view"),
+        (seated(), found(|f| f.unentered = true), false, "[announced] KeepHold", "it was not"),
+        (seated(), found(|f| f.trace.began = true), false, "[announced]", "somebody began it under that name"),
+        (joining(), by_hand(), false, "Tell [incarnation joining lineage]", "what it has did not come by the join"),
         (was_in(), by_hand(), true, "Tell [explained explained_as incarnation lineage]", "begun by hand"),
         (with(was_in(), |m| m.explained = Some(saved(&[0, 1]).id())), by_hand(), true, "", "that is known"),
     ];
@@ -403,4 +414,20 @@ fn an_incarnation_that_nobody_ordered_says_how_it_came_about() {
         let new = kept(&settles(&memory, &origin).unwrap()).lineage.newest().cloned().unwrap();
         assert_eq!(((new.id, new.proof, new.group.as_deref()), new.at), (expected, fresh().at), "{why}");
     });
+}
+
+#[test]
+fn h17_what_is_taken_over_may_restore_its_view() {
+    let restores = |memory| with(memory, |m: &mut Memory| m.starts(true));
+    let copied = || restores(with(joining(), |m| m.overwritten(BOOT)));
+    let rows = [
+        (plain(), false, false, "it was not started for that"),
+        (restores(plain()), true, true, "it was, and is behind"),
+        (copied(), true, false, "that a copy writes stays known"),
+        (copied(), false, true, "that was an earlier one"),
+    ];
+    every(rows, |(memory, asks, expected, why)| {
+        assert_eq!(free(&memory).adopts(None, asks).is_some(), expected, "{why}")
+    });
+    assert_eq!(named(&seated(), &free(&seated()).adopts_a_first()), "[announced]");
 }

@@ -76,10 +76,15 @@ impl Memory {
         self.0.announced.push(beginning);
     }
 
-    /// Nothing came of the view that it was offered. Galera's file still has its name in that view: what somebody
-    /// begins by hand under that name is not what was announced.
+    /// Nothing came of the view that it was offered.
     pub fn entered_nothing(&mut self) {
         self.desist();
+        self.loses_seat();
+    }
+
+    /// Galera's file may still have its name in a view that it was offered: what somebody begins by hand under that
+    /// name is not what was announced.
+    pub fn loses_seat(&mut self) {
         for known in &mut self.0.announced {
             known.together.take_if(|together| together.order.is_nil());
         }
@@ -94,6 +99,8 @@ impl Memory {
     /// written down.
     pub fn record(&mut self, incarnation: Incarnation, process: Option<i32>, saved: Option<&SavedView>) {
         self.0.incarnation = Some(incarnation.id);
+        // What it has more than before a join that broke off did not come by that. The doubts about its files stay.
+        self.0.joining.iter_mut().for_each(|joining| joining.incarnation = Some(incarnation.id));
         (self.0.accounted, self.0.strange) = (process, None);
         if let Some(view) = saved {
             (self.0.explained, self.0.explained_as) = (Some(view.id()), Some(view.my_uuid));

@@ -68,6 +68,11 @@ pub enum Move {
     Force(usize),
     /// A person starts the server of this member alone, as the first of a component, behind its supervisor's back.
     ByHand(usize),
+    /// The same where no supervisor runs. A client writes, and the server is stopped, or dies, before one does.
+    Unwatched {
+        member: usize,
+        dies: bool,
+    },
     /// Galera notices on this member who is lost.
     Notice(usize),
     /// This leader's next look is answered with what was seen before.
@@ -142,8 +147,11 @@ pub fn possible(world: &World, acts: &mut Vec<Move>) {
         // Beside one that lives, or is about to be started, Galera itself would merge both, whatever they have.
         let quiet = world.nodes.iter().all(|n| n.server == Server::Down)
             && world.leaders.iter().all(|l| l.leading.beginning().is_none());
-        if world.may_begin_by_hand && up(i) && idle && quiet {
+        if world.may_begin_by_hand && (up(i) || node.vm == Vm::Stopped) && idle && quiet {
             acts.push(Move::ByHand(i));
+            if !up(i) && world.writes > 0 {
+                acts.extend([true, false].map(|dies| Move::Unwatched { member: i, dies }));
+            }
         }
     }
     if world.faults == 0 {
@@ -251,6 +259,20 @@ fn breaks((act, (member, effects)): (&Move, (usize, u8))) -> impl Iterator<Item 
 fn lags(node: &Node) -> bool {
     let told = node.memory.caught_up.map(|c| c.view) == node.saved.as_ref().map(|v| v.id());
     matches!(node.server, Server::Live { primary: true, .. }) && !(node.flushed && told)
+}
+
+fn by_hand(world: &mut World, i: usize) {
+    world.may_begin_by_hand = false;
+    decided(world, i, &[]);
+    // Nobody else knows, nor is asked; what is promised is that nothing is overwritten by it.
+    world.second = true;
+    let node = &mut world.nodes[i];
+    // Its connection to the group is another one, and its process none of ours.
+    node.memory.explained_as = Some(Uuid::NIL);
+    (node.vm, node.state.known, node.state.safe) = (Vm::Up, true, true);
+    let position = node.length();
+    let launch = Launch { mode: StartMode::Bootstrap, position, group: None, donors: Vec::new(), print: None };
+    world.start(i, &launch);
 }
 
 fn price(world: &mut World) {
@@ -426,17 +448,16 @@ fn happens(rules: &Rules, world: &mut World, act: &Move) {
             }
         }
         Move::ByHand(i) => {
-            world.may_begin_by_hand = false;
-            decided(world, i, &[]);
-            // Nobody else knows, nor is asked; what is promised is that nothing is overwritten by it.
-            world.second = true;
-            let node = &mut world.nodes[i];
-            // Its connection to the group is another one, and its process none of ours.
-            node.memory.explained_as = Some(Uuid::NIL);
-            node.state.safe = true;
-            let position = node.length();
-            let launch = Launch { mode: StartMode::Bootstrap, position, group: None, donors: Vec::new(), print: None };
-            world.start(i, &launch);
+            by_hand(world, i);
+            world.carry_out(i, world.machine(i).adopts_a_first());
+        }
+        Move::Unwatched { member: i, dies } => {
+            by_hand(world, i);
+            write(world);
+            if dies || !world.end(i) {
+                world.crash(i, false);
+            }
+            world.nodes[i].vm = Vm::Stopped;
         }
         Move::Notice(i) => world.nodes[i].late = None,
         Move::LooksBack(at) => {

@@ -6,12 +6,12 @@ use std::sync::Arc;
 use super::orders::swapped;
 use super::sight::{self, file, found, observation, print};
 use super::world::{Node, Server, State, Vm, Weak, World, companion, in_set, mark};
-use crate::cluster::leave::leaves_only_joiners;
+use crate::cluster::leave::withdraws_first;
 use crate::cluster::machine::ending::{Ended, Farewell, LastSeen, Left, StopReason};
 use crate::cluster::machine::settling::ByHand;
 use crate::cluster::machine::{Arrival, Effect, Fresh, Glance, Ground, Machine, Restored};
 use crate::cluster::memory::{CaughtUp, CleanStop, Memory, Settled};
-use crate::cluster::observation::{File, MemberView, Observation, StartMode};
+use crate::cluster::observation::{File, Observation, StartMode};
 use crate::cluster::origin::{company, origin};
 use crate::cluster::standing::fell_back;
 use crate::galera::position::Position;
@@ -233,7 +233,8 @@ impl World {
         let node = &self.nodes[i];
         let end = Ended { why: Some(why), mode, copied: None, refused: false, stop, saved: node.saved.as_ref() };
         let effects = self.machine(i).ended(&end);
-        if self.carry_out(i, effects) {
+        // A supervisor that leaves looks at nothing any more.
+        if self.carry_out(i, effects) && !matches!(why, StopReason::Leave(_)) {
             self.rest(i);
         }
     }
@@ -242,12 +243,11 @@ impl World {
     fn leave_joiners(&mut self, i: usize) {
         let Server::Live { group, primary: true, .. } = self.nodes[i].server else { return };
         let has_the_only_state = in_set(group & !(1 << i)).all(|j| !self.nodes[j].is_live());
-        if !has_the_only_state || self.weak == Some(Weak::LeavesJoiners) {
+        if self.weak == Some(Weak::LeavesJoiners) {
             return;
         }
-        let others: Vec<MemberView> =
-            sight::all(self, i).into_iter().filter(|view| view.member.name != NAMES[i]).collect();
-        if leaves_only_joiners(&others) {
+        let others = || sight::all(self, i).into_iter().filter(|view| view.member.name != NAMES[i]).collect();
+        if withdraws_first(Some(has_the_only_state), others) {
             self.withdraw(i);
         }
     }

@@ -217,14 +217,24 @@ fn t2_t18_nor_does_a_person_who_begins_one_by_hand() {
 }
 
 #[test]
-// T2: mysql/1 is behind, and was offered a view of which nothing came.
-fn t2_nor_does_one_who_begins_by_hand_after_members_did_not_find_each_other() {
+// T2: what is remembered of a start that led nowhere explains no later one. mysql/1 is behind.
+fn t2_nor_does_one_who_begins_a_member_by_hand_that_was_on_its_way_up() {
     use Move::*;
-    let down =
-        [Write, PowerLoss { loses: true }, Boot(2), Boot(0), Boot(1), Decide(2), Decide(1), GiveUp(2), GiveUp(1)];
-    let parted = [HoldEnds(2), Lead(0), Decide(1), Lead(0), Lead(0), Lead(0)];
-    let acts = [&down[..], &[Decide(0)], &[const { Lead(0) }; 7], &parted].concat();
-    assert_eq!(broken(after(World::healthy(3, 0, 2).with_hands(), &acts), Rules::PRODUCTION), [""; 0]);
+    let whole = || World::healthy(3, 0, 3).with_hands();
+    let restores = after(whole(), &[Write, PowerLoss { loses: true }, Boot(2), Boot(0), Boot(1), Decide(2), Decide(1)]);
+    let led = after(restores.clone(), &[GiveUp(2), GiveUp(1), Decide(0)]);
+    let let_start = |world: &World| world.nodes[1].hold.as_ref().is_some_and(|hold| hold.started);
+    let led = std::iter::successors(Some(led), |world| Some(after(world.clone(), &[Lead(0)]))).find(let_start).unwrap();
+    let enters = after(led, &[Decide(1), LeaderDies(0)]);
+    assert!(enters.nodes[1].is_offered_a_view());
+    let joins = after(whole().with_transfers(), &[Stop(1), Write, Boot(1), Decide(1)]);
+    let rows = [
+        (after(restores, &[Stop(1)]), "it restored its view"),
+        (after(enters.clone(), &[GiveUp(1)]), "it did not find those with which it was to begin"),
+        (after(enters, &[Stop(1)]), "it waited for them"),
+        (after(joins, &[Stop(1), Stop(2), Stop(0)]), "it joined"),
+    ];
+    crate::rows::every(rows, |(world, why)| assert_eq!(broken(world, Rules::PRODUCTION), [""; 0], "{why}"));
 }
 
 #[test]

@@ -56,6 +56,22 @@ fn of_several_that_were_made_primary_by_hand_one_records_it() {
 }
 
 #[test]
+fn t2_what_was_begun_from_here_explains_no_later_process() {
+    let ours = Some(crate::cluster::observation::ProcessMark { pid: 7, started: 1 });
+    let rows = [
+        (ours, true, true, "another process began alone"),
+        (ours, false, false, "none did"),
+        (None, true, false, "it may be ours: its number was not written down"),
+    ];
+    every(rows, |(started, began, expected, why)| {
+        let mut memory = remembering(&[(1, 0)]);
+        (memory.begun, memory.started) = (true, started);
+        let trace = Trace { began, ..Trace::default() };
+        assert_eq!(begun_unseen(&disk(grastate(H, -1), Some(H)), &memory, &trace), expected, "{why}");
+    });
+}
+
+#[test]
 fn data_that_was_put_there_is_believed_only_as_it_was_left() {
     let rows = [
         (13, Some(13), false, "moved away and back"),

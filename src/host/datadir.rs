@@ -156,7 +156,9 @@ impl DataDir {
             let entry = entry?;
             let (path, meta) = (entry.path(), entry.metadata()?);
             let name = entry.file_name().to_string_lossy().into_owned();
-            if folder == self.path && NO_DATA.iter().any(|mark| name.contains(mark)) {
+            // A database may have any name without a dot.
+            let database = meta.is_dir() && !name.contains('.');
+            if folder == self.path && !database && NO_DATA.iter().any(|mark| name.contains(mark)) {
                 continue;
             }
             if meta.is_dir() {

@@ -11,11 +11,14 @@ use super::sql;
 use crate::cluster::memory::DataPrint;
 use crate::cluster::schema::Schema;
 use crate::config::MariaDb;
+use crate::log;
 
 /// The shortest pause between two looks.
 const EVERY: Duration = Duration::from_secs(10);
 /// A pause is so many times as long as the look before it.
 const RESTS: u32 = 50;
+/// The longest pause.
+const AT_LEAST_EVERY: Duration = Duration::from_secs(3600);
 /// From InnoDB's own dictionary, which locks no table. Never from `information_schema.COLUMNS`: that prepares each
 /// view, and runs a client's functions in it with the rights of whoever asks. The tables behind a full-text index have
 /// numbers in their names that differ between members.
@@ -54,7 +57,7 @@ impl SchemaWatch {
                 let begun = Instant::now();
                 let found = look(&server, seqno, before);
                 if let Ok(mut known) = watch.0.lock() {
-                    *known = (found, Some(Instant::now() + EVERY.max(begun.elapsed() * RESTS)));
+                    *known = (found, Some(Instant::now() + (begun.elapsed() * RESTS).clamp(EVERY, AT_LEAST_EVERY)));
                 }
             });
             next.take_if(|_| looks.is_ok());
@@ -72,7 +75,10 @@ fn look(server: &MariaDb, to: u64, before: Option<Found>) -> Option<Found> {
         return Some((Schema { to, ..schema }, files));
     }
     let mut connection = sql::connect_patiently(&server.socket, &server.admin_user).ok()?;
-    let (version, print) = connection.query_first(PRINT).ok()??;
+    let (version, print) = connection
+        .query_first(PRINT)
+        .map_err(|e| log::warn("schema.not_read", &[("why", &sql::in_words(e))]))
+        .ok()??;
     let (_, from): (String, String) =
         connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
     (definitions()? == files).then_some((Schema { print, server: version, from: from.parse().ok()?, to }, files))

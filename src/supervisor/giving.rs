@@ -34,7 +34,7 @@ impl Supervising {
         log::warn("transfer.given_up", &[("scripts", &scripts), ("why", &why)]);
         self.journal.record("transfer.given_up", json!({ "why": why }));
         if let Stage::Running(running) = &mut self.stage {
-            running.life.giving.look(None, now);
+            (running.life.giving, running.gives) = Default::default();
         }
     }
 }

@@ -34,24 +34,14 @@ fn under(lead: &str, indent: usize, text: &str) -> String {
     out
 }
 
-/// What is not broken: words, what stands between backticks, and commands of this release with their arguments.
-/// Commands are found in the text because sentences also come from other VMs and versions, as strings.
+/// What is not broken: words, and what stands between backticks, as each command in a sentence does.
 fn pieces(text: &str) -> Vec<String> {
-    /// Options that take the word after them.
-    const VALUED: [&str; 4] = ["--node", "--accept-missing", "--accept-alive", "--member"];
     let words: Vec<&str> = text.split_whitespace().collect();
     let mut rest = words.as_slice();
     let mut pieces = Vec::new();
     while let Some((first, others)) = rest.split_first() {
         let more = if first.starts_with('`') && !first.trim_start_matches('`').contains('`') {
             others.iter().position(|w| w.contains('`')).filter(|at| *at < LONGEST_QUOTE).map_or(0, |at| at + 1)
-        } else if first.starts_with("/var/vcap/") {
-            let belongs = |pair: &&[&str]| {
-                let [after, word] = pair else { return false };
-                let ended = after.ends_with(['.', ',', ';', ')', '`']);
-                !ended && (after.ends_with("/galera-ctl") || word.starts_with("--") || VALUED.contains(after))
-            };
-            rest.windows(2).take_while(belongs).count()
         } else {
             0
         };
@@ -102,10 +92,8 @@ mod tests {
     #[test]
     fn a_command_is_copied_in_one_piece() {
         let force =
-            "/var/vcap/jobs/bootstrap/bin/run --node mysql/1 --accept-missing mysql/0 --accept-missing mysql/2.";
-        let give_up = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin --abandon-data";
-        let alive = "/var/vcap/jobs/bootstrap/bin/run --node mysql/1 --accept-alive mysql/0";
-        for whole in [force, give_up, alive, "`monit start mariadb`"] {
+            "`/var/vcap/jobs/bootstrap/bin/run --node mysql/1 --accept-missing mysql/0 --accept-missing mysql/2`.";
+        for whole in [force, "`monit start mariadb`"] {
             for before in 0..78 {
                 let text = wrapped("  ", &format!("{} {whole} Then more.", "x".repeat(before)));
                 assert!(text.lines().any(|l| l.contains(whole)), "{text}");

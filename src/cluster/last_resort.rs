@@ -155,7 +155,7 @@ mod tests {
                 "The cluster loses from mysql/2: whatever it committed",
                 "not seen",
             ),
-            (vec![seen(torn), silent(0), silent(2)], "Note: a full copy may have left torn files", "torn"),
+            (vec![seen(torn), silent(0), silent(2)], "Note: a full copy (SST) may have left torn files", "torn"),
         ];
         every(rows, |(views, told, why)| {
             let found = last_resort(&cluster(3), &views, &NoProof::NoData).unwrap().to_string();

@@ -182,7 +182,7 @@ mod tests {
             (
                 stray(1, &[0, 1]).saved(view(1, 3, &[0, 1])),
                 vec![stray(0, &[0, 1])],
-                "unknown: this component was begun by hand",
+                "unknown: this component was bootstrapped by hand",
                 "all by hand: the other one records it",
             ),
             (promoted(one(0, &[0]), 0, &[0]), vec![], "by hand: made primary with pc.bootstrap", "promoted"),
@@ -201,7 +201,7 @@ mod tests {
             (
                 promoted(one(1, &[0, 1]), 1, &[0, 1]),
                 vec![promoted(one(0, &[0, 1]), 0, &[0, 1])],
-                "unknown: this component was begun by hand",
+                "unknown: this component was bootstrapped by hand",
                 "A6: whoever is in it knows that nobody told of it",
             ),
         ];

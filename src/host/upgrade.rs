@@ -18,6 +18,7 @@ use super::write_stalls::{Session, client_moves, held_up_applier};
 use crate::config::MemberConfig;
 use crate::galera::series::{NOTED_IN, Series};
 use crate::log;
+use crate::words::cannot::Cannot;
 
 /// Pause between two looks at whether it has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -49,10 +50,7 @@ pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
     let noted = |name: &&str| Series::named_in(&fs::read_to_string(config.mariadb.data_dir.join(name)).ok()?);
     let Some(data) = NOTED_IN.iter().filter_map(noted).max() else { return Ok(()) };
     match Series::named_in(&version(config, Duration::from_secs(30))?) {
-        Some(server) if server < data => bail!(
-            "the data was written by MariaDB {data}, and this server is MariaDB {server}. A downgrade would damage it. \
-             The data was not touched: deploy MariaDB {data} again"
-        ),
+        Some(server) if server < data => bail!(Cannot::Downgrade { data, server }),
         _ => Ok(()),
     }
 }

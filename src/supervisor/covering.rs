@@ -15,7 +15,7 @@ use crate::cluster::waiting;
 use crate::host::datadir::DataDir;
 use crate::host::observe::free_bytes;
 use crate::log;
-use crate::words::commands::GIVE_UP;
+use crate::words::cannot::Cannot;
 
 impl Supervising {
     /// Sets the data aside; measuring it may take long. This member decides anew without it.
@@ -56,12 +56,6 @@ impl Supervising {
 fn set_aside(datadir: &DataDir, free: u64) -> Result<PathBuf> {
     let size = datadir.size()?;
     // A copy of the cluster's data is about as large as this one.
-    anyhow::ensure!(
-        free > size + size / 10,
-        "this member's data is kept aside before a full copy replaces it, since it is not known that the cluster has all \
-         of it; it takes {} MiB, and {} MiB are free. Make room; or give it up without keeping it: `{GIVE_UP} --delete`",
-        size >> 20,
-        free >> 20
-    );
+    anyhow::ensure!(free > size + size / 10, Cannot::KeepAside { size, free });
     datadir.set_aside(&format!("{KEPT}{}", log::now().replace([':', '.'], "-")))
 }

@@ -5,7 +5,7 @@ use std::fmt;
 
 use super::commands::Command;
 use super::{alike, capital, names};
-use crate::cluster::bootstrap::{NoProof, Reason};
+use crate::cluster::bootstrap::{NoProof, Reason, Way};
 use crate::cluster::diagnosis::advice::{Automatic, Awaited, Never, Prevented, Step};
 use crate::cluster::diagnosis::{Advice, ClusterCode, MemberCode};
 use crate::cluster::last_resort::LastResort;
@@ -136,7 +136,11 @@ impl Automatic {
             Automatic::UnderWay(what @ UnderWay::Busy(_)) => format!("the members decide once this has ended: {what}"),
             Automatic::UnderWay(what) => what.to_string(),
             Automatic::Begins(proof) => {
-                format!("{} is bootstrapped, and the others join it ({proof})", proof.member())
+                let how = match proof.way() {
+                    Way::Bootstrap => "bootstrapped",
+                    Way::Promote => "promoted without a restart",
+                };
+                format!("{} is {how}, and the others join it ({proof})", proof.member())
             }
             Automatic::Joins { stay, join, left_out } => {
                 let mut told = joins(stay, join);

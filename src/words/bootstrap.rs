@@ -59,7 +59,7 @@ impl fmt::Display for NoProof {
             NoProof::Running(members) => write!(f, "mariadbd runs on {}", names(members)),
             NoProof::Apart(members) => write!(
                 f,
-                "AllNonPrimaryPartitioned: {} run without quorum, and not in one component; repair the network, Galera then merges them",
+                "{} run without quorum, and not in one component; repair the network, Galera then merges them",
                 names(members)
             ),
             NoProof::NotHeld(members) => write!(f, "not held: {}", names(members)),
@@ -149,7 +149,7 @@ impl fmt::Display for Reason {
                 f.write_str("its galera-start does not run; what its mariadbd committed and the others have not")
             }
             Reason::Forgetful(damage) => write!(f, "what it remembers cannot be read ({damage}); {REST}"),
-            Reason::Busy(with) => write!(f, "{with}; {REST}"),
+            Reason::Busy(with) => write!(f, "{REST} ({with})"),
             Reason::Invisible => write!(f, "{REST} (it is not reachable)"),
             Reason::Tail(transactions, position) => {
                 write!(f, "its last {transactions} transactions (it stands at {position})")
@@ -157,8 +157,8 @@ impl fmt::Display for Reason {
             Reason::OtherHistory(position) => {
                 write!(f, "all of its data, which is of another history ({position})")
             }
-            Reason::EarlierDisk => f.write_str("it is empty; whatever its earlier disk had and the others have not"),
-            Reason::Vague(standing) => write!(f, "its position is {standing}; {REST}"),
+            Reason::EarlierDisk => f.write_str("whatever its earlier disk had and the others have not (it is empty)"),
+            Reason::Vague(standing) => write!(f, "{REST} (its position is {standing})"),
             Reason::PartedByHand(node, standing) => write!(
                 f,
                 "{node} was made primary by hand, and where both parted is not recorded; it stands at {standing}"
@@ -234,7 +234,7 @@ impl fmt::Display for Note {
                 "most members cannot be told of this: where they run and reach none that was told, they may bootstrap automatically. Start them only where they reach this one",
             ),
             Note::MayBeTorn => f.write_str(
-                "a full copy may have left torn files on that member: check its tables before clients write: `/var/vcap/packages/mariadb/bin/mariadb-check --all-databases --socket=/var/vcap/sys/run/mariadb/mysqld.sock`",
+                "a full copy (SST) may have left torn files on that member: check its tables before clients write: `/var/vcap/packages/mariadb/bin/mariadb-check --all-databases --socket=/var/vcap/sys/run/mariadb/mysqld.sock`",
             ),
         }
     }

@@ -35,22 +35,31 @@ impl fmt::Display for MayNotJoin {
             | MayNotJoin::BootstrapUnrecorded(_)
             | MayNotJoin::Branches(_) => "",
         })?;
-        f.write_str(&reason(self))
+        f.write_str(&reason(self))?;
+        match self {
+            MayNotJoin::AheadOfCluster { .. }
+            | MayNotJoin::OtherHistory { .. }
+            | MayNotJoin::WentBack { .. }
+            | MayNotJoin::OwnPositionUnknown(_) => {
+                write!(f, ". This shows the choices, and changes nothing: `{REJOIN}`")
+            }
+            _ => Ok(()),
+        }
     }
 }
 
-/// The same without the name of its code.
+/// The same without the name of its code and the command: a page has those elsewhere.
 pub(super) fn reason(no: &MayNotJoin) -> String {
     match no {
         MayNotJoin::AheadOfCluster { position, transactions, parted_at } => format!(
-            "this member stands at {position}, and its last {transactions} transactions (after {parted_at}) are not in the running cluster; joining would discard them. Its data is kept until an operator decides. This shows the choices, and changes nothing: `{REJOIN}`"
+            "this member stands at {position}, and its last {transactions} transactions (after {parted_at}) are not in the running cluster; joining would discard them. Its data is kept until an operator decides"
         ),
         MayNotJoin::OtherHistory { position, cluster } => format!(
-            "this member's data is of history {}, the running cluster's is {cluster}; joining would discard all of it. Its data is kept until an operator decides. This shows the choices, and changes nothing: `{REJOIN}`",
+            "this member's data is of history {}, the running cluster's is {cluster}; joining would discard all of it. Its data is kept until an operator decides",
             position.history()
         ),
         MayNotJoin::WentBack { position, backup } => format!(
-            "this member was brought back to backup {backup} and stands at {position}, and the running cluster was not bootstrapped from there; joining would bring back what was given up. Its data is kept until an operator decides. This shows the choices, and changes nothing: `{REJOIN}`"
+            "this member was brought back to backup {backup} and stands at {position}, and the running cluster was not bootstrapped from there; joining would bring back what was given up. Its data is kept until an operator decides"
         ),
         MayNotJoin::ClusterUnknown => {
             "the running cluster reports no history (nil, or its members disagree); no member joins that".into()
@@ -66,9 +75,7 @@ pub(super) fn reason(no: &MayNotJoin) -> String {
             names(members)
         ),
         MayNotJoin::OwnPositionUnknown(why) => {
-            format!(
-                "{why}; what a join would discard cannot be told. Its data is kept until an operator decides. This shows the choices, and changes nothing: `{REJOIN}`"
-            )
+            format!("{why}; what a join would discard cannot be told. Its data is kept until an operator decides")
         }
     }
 }

@@ -5,6 +5,8 @@ use std::fmt;
 use super::join::reason;
 use super::{names, size};
 use crate::cluster::diagnosis::{DiskFault, EvictedMember, Looked, MemberDiagnosis, MemberFinding, MemberGround};
+use crate::cluster::doing::Running;
+use crate::cluster::observation::StartMode;
 use crate::cluster::observation::{Copying, PortAnswer, Standstill, WriteStall};
 
 impl MemberDiagnosis {
@@ -29,6 +31,10 @@ impl MemberFinding {
     fn says(&self, ground: &MemberGround) -> bool {
         match (self, ground) {
             (MemberFinding::Down(Looked::After(detail)), MemberGround::Supervisor(same)) => detail == same,
+            (MemberFinding::VotedOut { .. }, MemberGround::Supervisor(said)) => *said == Running::VotedOut.to_string(),
+            (MemberFinding::OpeningSql { .. }, MemberGround::Supervisor(said)) => {
+                *said == Running::Starts(StartMode::Join).to_string()
+            }
             (MemberFinding::Another(why), MemberGround::Unseen(same)) => why == same,
             (MemberFinding::TlsFailure(line) | MemberFinding::Reversed(line), MemberGround::Log(same, _)) => {
                 line == same
@@ -222,7 +228,7 @@ fn queued(queue: u64) -> String {
 
 fn voted_out(f: &mut fmt::Formatter<'_>, succeeded_alone: bool, unsupervised: bool) -> fmt::Result {
     f.write_str(
-        "the others voted it out: its data differs from theirs, and the minority may be right; its data is kept until an operator decides (/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin)",
+        "the others voted it out: its data differs from theirs, and the minority may be right; its data is kept until an operator decides",
     )?;
     // Galera counts members, and not what they say.
     if succeeded_alone {

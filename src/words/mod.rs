@@ -14,6 +14,7 @@ pub mod agent;
 pub mod arbitration;
 pub mod backup;
 mod bootstrap;
+pub mod cannot;
 mod cluster;
 mod codes;
 pub mod commands;

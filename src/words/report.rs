@@ -59,7 +59,7 @@ pub fn matrix(cluster: &Cluster, views: &[MemberView]) -> String {
     for view in views {
         let _ = write!(out, "{:wide$}", view.member.name);
         match view.seen() {
-            None => out.push_str("  not seen"),
+            None => out.push_str("  not reachable"),
             Some(seen) => {
                 for peer in &seen.peers {
                     let _ = write!(out, "  {} {}/{}", peer.name, word(peer.agent), word(peer.galera));

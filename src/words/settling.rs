@@ -43,7 +43,7 @@ impl fmt::Display for Untold {
                 "this member does not know how its component came about, and not all members of it are reachable to tell"
             }
             Untold::NotRecorded => {
-                "this component was begun by hand, and the member that represents it has not recorded that"
+                "this component was bootstrapped by hand, and the member that represents it has not recorded that"
             }
         })
     }

@@ -29,7 +29,7 @@ impl fmt::Display for Standing {
 impl fmt::Display for Detail<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const TORN: &str =
-            "a full copy into this member was not on disk yet when its VM went down, and its files may be torn";
+            "a full copy (SST) into this member was not on disk yet when its VM went down, and its files may be torn";
         match self {
             Detail::Unreadable(why) => write!(f, "data directory: {why}"),
             Detail::Gone => f.write_str(
@@ -37,7 +37,7 @@ impl fmt::Display for Detail<'_> {
             ),
             Detail::Forgotten(damage) => write!(f, "what this member remembers cannot be read ({damage})"),
             Detail::HalfACopy => {
-                f.write_str("a full copy into this member was interrupted; its data directory may be incomplete")
+                f.write_str("a full copy (SST) into this member was interrupted; its data directory may be incomplete")
             }
             Detail::NoPosition => f.write_str("there is data, and the storage engine knows no position for it"),
             Detail::VotedOut(kept) => {
@@ -46,7 +46,7 @@ impl fmt::Display for Detail<'_> {
             }
             Detail::JoinBroke(position) => write!(
                 f,
-                "a join of this member broke off, and a full copy may have written over its data; what the storage engine has goes to {position}"
+                "a join of this member broke off, and a full copy (SST) may have written over its data; what the storage engine has goes to {position}"
             ),
             Detail::PutThere(position) => write!(
                 f,

@@ -121,7 +121,7 @@ impl<'a> Members<'a> {
 }
 
 fn stalled(of: Stalled) -> String {
-    let begun = of.starts.map_or(String::new(), |starts| format!(", begun {starts} times"));
+    let begun = of.starts.map_or(String::new(), |starts| format!(", started {starts} times"));
     format!("no progress for {} s{begun}", of.time.as_secs())
 }
 

@@ -79,7 +79,7 @@ impl fmt::Display for Outcome<'_> {
                 let ends: Vec<String> = mode.on().iter().map(|scope| format!("`{}`", scope.ends_by())).collect();
                 write!(
                     f,
-                    "Refused: {why}, so nothing is begun. Nothing was changed. End it with {}, or go on all the same: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
+                    "Refused: {why}, so nothing is bootstrapped. Nothing was changed. End it with {}, or go on all the same: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
                     ends.join(" and ")
                 )
             }

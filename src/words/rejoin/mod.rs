@@ -76,10 +76,10 @@ impl fmt::Display for Refusal<'_> {
             ),
             Self::Unnamed(at) => write!(
                 f,
-                "nothing tells which data this is, and a decision in a manifest may be an old one. Delete it on its VM: {GIVE_UP}={at} --delete"
+                "nothing tells which data this is, and a decision in a manifest may be an old one. Delete it on its VM: `{GIVE_UP}={at} --delete`"
             ),
             Self::NoRoom(at, errand) => {
-                let way = if *errand { "rejoin.delete: true".into() } else { format!("{GIVE_UP}={at} --delete") };
+                let way = if *errand { "rejoin.delete: true".into() } else { format!("`{GIVE_UP}={at} --delete`") };
                 write!(f, "there is no room to keep it aside; make room, or delete it: {way}")
             }
         }

@@ -288,7 +288,7 @@ fn k1_k7_k12_q3_q17_g1_g2_g12_nobody_is_primary_and_all_are_seen() {
             "h13: both were bootstrapped after a common past",
         ),
         (
-            all([non_primary(0, 9, 3), non_primary(1, 9, 3), non_primary(2, 9, 3)]),
+            all([0, 1, 2].map(|n| primary(n, 9, &[0, 1, 2]).state(ClusterStatus::NonPrimary, LocalState::Initialized))),
             AllNonPrimaryRuntime,
             "k1 q3: all live",
         ),
@@ -362,7 +362,11 @@ fn k12_g2_g12_g13_the_action_says_what_brings_it_back() {
         (views([9, 10, 8]), "Automatic: mysql/1 is bootstrapped, and the others join it", "9 against 10, as numbers"),
         (views([9, 9, 9]), "Automatic: mysql/0 is bootstrapped", "g13: a tie"),
         (all([alone(8), down(1, 9), down(2, 9)]), "Automatic: mysql/1 is bootstrapped", "a survivor that is behind"),
-        (all([alone(10), down(1, 9), down(2, 9)]), "Automatic: mysql/0 is bootstrapped", "a survivor that is ahead"),
+        (
+            all([alone(10), down(1, 9), down(2, 9)]),
+            "Automatic: mysql/0 is promoted without a restart",
+            "a survivor that is ahead",
+        ),
         (
             all([down(0, 9), down(1, 9).unknown(Why::NoPosition), down(2, 9)]),
             "--node mysql/0 --accept-missing mysql/1",

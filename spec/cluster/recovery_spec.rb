@@ -49,25 +49,31 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
       wait_healthy
     end
 
-    [%w[mysql/0 mysql/1 mysql/2], %w[mysql/2 mysql/1 mysql/0]].each do |order|
-      it "recovers all three from the most advanced, here #{order.last}, run on all instances at once (K7, G2, G12)" do
-        die_one_after_the_other(order)
-        seqnos = lab.instances.to_h { |i| [i, observation(i).dig('position', 'position').split(':').last.to_i] }
-        expect(seqnos.max_by(&:last).first).to eq(order.last), seqnos.inspect
+    # Tells how the members were started.
+    def recovers_from_the_last_of(order)
+      die_one_after_the_other(order)
+      seqnos = lab.instances.to_h { |i| [i, observation(i).dig('position', 'position').split(':').last.to_i] }
+      expect(seqnos.max_by(&:last).first).to eq(order.last), seqnos.inspect
 
-        dry = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--dry-run')
-        expect([dry.status, dry.words]).to match([0, a_string_including("bootstrap #{order.last}")])
-        lab.instances.each { |i| expect(lab.mariadbd(i)).to be_nil }
+      dry = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--dry-run')
+      expect([dry.status, dry.words]).to match([0, a_string_including("bootstrap #{order.last}")])
+      lab.instances.each { |i| expect(lab.mariadbd(i)).to be_nil }
 
-        results = errand
-        expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
-        expect(results.values.map(&:words)).to all(include("Recovered: #{order.last} was bootstrapped", 'a write was seen on each'))
-        expect(results.values.map(&:words).grep(/leads; following it/).size).to eq(2), told(results)
-        wait_healthy
-        expect_nothing_lost
-        expect(lineage(0).last).to eq([order.last, 'EveryMemberSeen'])
-        expect(lab.instances.map { |i| memory(i)['lineage'] }.uniq.size).to eq(1)
-        expect(lab.instances.map { |i| supervisor(i)['hold'] }).to all(be_nil)
+      results = nil
+      modes = modes_of_starts { results = errand }
+      expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
+      expect(results.values.map(&:words)).to all(include("Recovered: #{order.last} was bootstrapped", 'a write was seen on each'))
+      expect(results.values.map(&:words).grep(/leads; following it/).size).to eq(2), told(results)
+      wait_healthy
+      expect(lineage(0).last).to eq([order.last, 'EveryMemberSeen'])
+      expect(lab.instances.map { |i| memory(i)['lineage'] }.uniq.size).to eq(1)
+      expect(lab.instances.map { |i| supervisor(i)['hold'] }).to all(be_nil)
+      modes
+    end
+
+    [%w[mysql/0 mysql/1 mysql/2], %w[mysql/0 mysql/2 mysql/1], %w[mysql/2 mysql/1 mysql/0]].each do |order|
+      it "recovers all three in one view from the most advanced, here #{order.last}, run on all instances at once (K7, G2, G12)" do
+        in_one_view { recovers_from_the_last_of(order) }
       end
     end
 

@@ -259,22 +259,30 @@ module ClusterSpec
     modes.call.flat_map { |i, all| all.drop(before[i].size) }
   end
 
-  # All positions are known, and no saved view is left. So a new view is made for them, and they restore that one. Where they do not
-  # find each other in time, one begins alone: once that may be for want of processors. Tells how often it was tried.
-  def begin_in_one_view
+  # The block recovers the cluster, and tells how members were started: each once, with a view that was made for them. Where they do
+  # not find each other in time, one begins alone: once that may be for want of processors. Tells how often it was tried.
+  def in_one_view
     seen = []
     until seen.last == ['RestoreView'] * lab.members.size
       expect(seen.size).to be < 2, seen.inspect
+      break if seen.size == 2 # where failures are gathered
+      seen << yield
+    end
+    expect_nothing_lost
+    seen.size
+  end
+
+  # All positions are known, and no saved view is left.
+  def begin_in_one_view
+    in_one_view do
       all_down
       forget_views
       yield if block_given?
-      seen << modes_of_starts do
+      modes_of_starts do
         start_all
         wait_healthy
       end
     end
-    expect_nothing_lost
-    seen.size
   end
 
   # Whatever an example left behind, the next one begins with all members up.

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative 'ambush'
 require_relative 'disk'
 
 module Storm
@@ -79,6 +80,7 @@ module Storm
     # --- processes
 
     def kill(item) = each(item) { |i| sh(i, "pkill -KILL -x #{item.how}") }
+    def ambush(item) = @log.call(Ambush.new(@lab, item.how).lie(item.for))
     def terminate(item) = each(item) { |i| sh(i, "pkill -TERM -x #{item.how}") }
 
     def kill_both(item)

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require 'json'
+require_relative 'ambush'
 
 module Storm
   # What breaks, when, and for how long: drawn from a seed, and always the same for it.
@@ -52,7 +53,7 @@ module Storm
       'out-of-memory' => [4, :few, nil, 2..6]
     }.freeze
     # From which seed on it is drawn: a seed stays the schedule that it was when it found something.
-    SINCE = { 'out-of-memory' => 3000 }.freeze
+    SINCE = { 'out-of-memory' => 3000, 'ambush' => 17_000 }.freeze
     # What must not overlap on one member: each takes its disk or its VM away.
     WHOLE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all deploy scale].freeze
     # What takes data away for good; two of them could take all copies of it.
@@ -75,6 +76,7 @@ module Storm
         items << item
         at = (at + [0.1, 0.3, 1.0, 2.5, 5.0].sample(random: random)).round(1)
       end
+      items += ambushed(random, options.members, items.map(&:ends).max) if seed >= SINCE['ambush'] && random.rand < 0.75
       new(items)
     end
 
@@ -90,6 +92,14 @@ module Storm
         fault = drawn(random, kinds)
         _, whom, how, seconds = KINDS.fetch(fault)
         Item.new(at: at, fault: fault, on: whom(random, whom, members), how: how&.sample(random: random), for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
+      end
+
+      # One more outage, and a fault in the middle of what follows.
+      def ambushed(random, members, at)
+        fault, how = [%w[kill mariadbd], %w[no-view removed]].sample(random: random)
+        on = whom(random, %i[one few all all].sample(random: random), members).sort
+        [Item.new(at: at, fault: fault, on: on, how: how, for: 0),
+         Item.new(at: (at + 0.3).round(1), fault: 'ambush', on: [*0...members], how: Ambush::WAYS.sample(random: random), for: 15)]
       end
 
       def drawn(random, kinds)

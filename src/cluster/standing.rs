@@ -237,7 +237,9 @@ pub struct Trace {
     pub joined: bool,
     /// Its process, where it tells.
     pub process: Option<i32>,
-    /// It says that the server was told to begin a component, and nobody has written down that of its process.
+    /// It says that the server was told to begin a component.
+    pub first: bool,
+    /// The same, and nobody has written down that of its process.
     pub began: bool,
     /// It is the life of a join that was started from here, and nothing says that it began a component. Members that
     /// leave in order leave a joiner alone in the primary component, also one that has not received its state yet.
@@ -277,6 +279,7 @@ impl Trace {
             process,
             voted_out: says(LogKind::Inconsistent),
             joined: says(LogKind::StateComplete) && of_this_join,
+            first: says(LogKind::BegunAlone),
             began: says(LogKind::BegunAlone) && process.is_some_and(|process| !memory.accounts_for(process)),
             joined_from_here: memory.joining.is_some() && of_this_join && !says(LogKind::BegunAlone),
             incremental: says(LogKind::Incremental) && of_this_join,

@@ -10,10 +10,15 @@ use crate::cluster::observation::Disk;
 use crate::cluster::standing::{Doubt, Found, Standing, Trace, Unknown, begun_unseen, stands_at_rest, unentered};
 use crate::config::MemberConfig;
 use crate::galera::log_lines::begun_at;
+use crate::log;
 
 /// Looks; this may take as long as the storage engine's recovery. Ends early once `work` is given up.
 pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) -> Found {
     let datadir = DataDir::at(&config.mariadb.data_dir);
+    // After a power loss no earlier life may be the last one in the log than that which is judged here.
+    if let Err(e) = mariadbd::sync_error_log(config) {
+        log::warn("error_log.not_on_disk", &[("why", &format!("{e:#}"))]);
+    }
     // Only a join that has not ended needs to know whether its data was touched; it may be many files.
     let joins = memory.joining.is_some();
     let trace = Trace {

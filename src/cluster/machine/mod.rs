@@ -277,6 +277,9 @@ impl Machine<'_> {
             if found.trace.began {
                 memory.loses_seat();
             }
+            if found.trace.first && found.begun_unseen.is_none() {
+                memory.account_for(found.trace.process);
+            }
             match found.unentered {
                 true => memory.entered_nothing(),
                 false => memory.rested(saved.present()),

@@ -309,6 +309,7 @@ fn a_look_keeps_what_galera_forgets() {
 fn what_is_found_at_rest_is_remembered() {
     let was_in = || with(plain(), |m| m.was_in(saved(&[0, 1])));
     let clean = || found(|f| f.standing = down(0, 9).stopped().position);
+    let first = |f: &mut Found| (f.trace.first, f.trace.process) = (true, Some(7));
     let by_hand = || found(|f| f.begun_unseen = Some(Some(at(5))));
     let rows = [
         (was_in(), clean(), false, "[left]", "stopped behind its back: the others may have gone on"),
@@ -321,6 +322,8 @@ fn what_is_found_at_rest_is_remembered() {
         (joining(), found(|f| f.print = Some(DataPrint(1))), false, "[joining]", "the look touched its files"),
         (beginning(true), found(|_| ()), false, "[beginning begun incarnation lineage]", "it may have been primary"),
         (beginning(true), found(|f| f.unentered = true), false, "[beginning begun] KeepHold", "over before a retry"),
+        (plain(), found(first), false, "[accounted]", "the next life may be lost from the log"),
+        (plain(), found(|f| f.trace.process = Some(7)), false, "", "it began nothing"),
         (seated(), found(|_| ()), false, "", "it may have been in that view"),
         (seated(), found(|f| f.unentered = true), false, "[announced] KeepHold", "it was not"),
         (seated(), found(|f| f.trace.began = true), false, "[announced]", "somebody began it under that name"),

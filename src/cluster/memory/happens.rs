@@ -108,6 +108,12 @@ impl Memory {
         self.0.lineage = self.0.lineage.with(incarnation);
     }
 
+    /// How this process began its component is known. Where the power takes the next one's lines from the log, it is
+    /// the last one there once more, and must not pass for a later one.
+    pub fn account_for(&mut self, process: Option<i32>) {
+        self.0.accounted = process.or(self.0.accounted);
+    }
+
     /// This member is primary by its own beginning, in a view in which it is known by this UUID.
     pub fn began_in(&mut self, view: Option<&SavedView>, known_as: Option<Uuid>) {
         if self.0.beginning.is_some() {

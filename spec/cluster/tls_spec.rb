@@ -7,7 +7,8 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
   proxies = %w[colocated-proxy smoke-tests].map { |o| File.join(RELEASE_DIR, "templates/ops/#{o}.yml") }
   # The errand is to find a cluster that waits for it.
   ClusterSpec.with_lab(self, 'tls', ops: ClusterSpec::SMALL + proxies + ClusterSpec::TLS,
-                                    properties: { 'mariadb.tls.required' => true, 'mariadb.auto_recovery' => 'errand' })
+                                    properties: { 'mariadb.tls.required' => true, 'mariadb.auto_recovery' => 'errand',
+                                                  'proxy.healthcheck.timeout' => '10s' })
 
   def agent_tls(name) = "/var/vcap/jobs/galera-agent/config/tls/#{name}"
 
@@ -67,5 +68,74 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect(modes).to eq(%w[RestoreView RestoreView Join])
     wait_healthy
     expect_nothing_lost
+  end
+
+  describe 'whose certificates are replaced on its VMs' do
+    let(:earlier) { YAML.load_file(File.join(lab.dir, 'variables.yml')).select { |_, it| it.is_a?(Hash) } }
+    let(:later) do
+      file = File.join(lab.dir, 'later.yml')
+      LabParts::Variables.new(file, YAML.load(File.read(ClusterSpec::TLS.first).sub('galera-ca', 'next-ca')).map { |op| op['value'] }.select { |it| it['type'] })
+      YAML.load_file(file)
+    end
+
+    def logs = lab.members.product(%w[mariadb/galera-start.log galera-agent/galera-agent.log proxy/galera-proxy.log]).map { |of| log(*of) }
+    def leaves(part) = later.except('galera_ca').to_h { |name, it| [earlier[name][part], it[part]] }
+    def processes = lab.vms.map { |vm| %w[mariadbd galera-start galera-agent galera-proxy].map { |name| vm.exec('pgrep', '-ox', name).out } }
+    def failed_handshakes = lab.members.map { |i| log(i, 'proxy/haproxy.log').lines.grep(/SSL handshake/) }
+
+    # In all files, until each program has told of it.
+    def replace(texts, event)
+      told = -> { logs.map { |said| said.scan("certificates.#{event}").size } }
+      before = told.call
+      lab.vms.each do |vm|
+        vm.exec('sh', '-c', 'realpath /var/vcap/jobs/*/config/tls/*').out.split.map { |file| vm.path(file) }.each do |file|
+          File.write(file, File.read(file).gsub(Regexp.union(texts.keys), texts))
+        end
+      end
+      wait("all to say #{event}") { told.call.zip(before).all? { |now, then_| now > then_ } }
+    end
+
+    def expect_shown(variables)
+      { 'galera_agent_server' => '9200', 'galera_replication' => '4567', 'mariadb_server' => '3306 -starttls mysql' }.each do |name, port|
+        shown = lab.exec(0, 'sh', '-c', "openssl s_client -connect #{lab.address(1)}:#{port} </dev/null").out
+        expect(shown).to include(variables[name]['certificate'])
+      end
+    end
+
+    it 'takes none that its authority has not signed' do
+      put = lambda do |variables|
+        { 'pem' => 'certificate', 'key' => 'private_key' }.each do |ending, part|
+          lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication.#{ending}", stdin: variables['galera_replication'][part])
+        end
+      end
+      put.call(later)
+      wait('it to say why') { log(1).match?(/certificates.not_renewed .*UnknownIssuer/) }
+      expect_shown(earlier)
+      put.call(earlier)
+      wait('it to be content') { log(1).scan(/certificates\.\w+/).last == 'certificates.renewed' }
+    end
+
+    it 'goes to another authority under load without any restart, and takes no key that does not fit (C3)' do
+      old, new = [earlier, later].map { |it| it['galera_ca']['certificate'] }
+      before = [processes, failed_handshakes]
+      under_load(0) do
+        replace({ old => old + new }, 'renewed')
+        replace(leaves('private_key'), 'not_renewed')
+        expect_shown(earlier)
+        expect(logs.join).not_to include('PRIVATE KEY')
+        replace(leaves('certificate'), 'renewed')
+        replace({ old => '' }, 'renewed')
+        written = value(0, 'SELECT COUNT(*) FROM ledger.entries')
+        wait('the client to write still') { value(0, 'SELECT COUNT(*) FROM ledger.entries') != written }
+      end
+      expect_shown(later)
+      wait('the proxies to serve') { lab.run_errand('smoke-tests').values.all?(&:ok?) }
+      expect([processes, failed_handshakes]).to eq(before)
+      # It knows the new authority alone, and the others let it in.
+      lab.monit(2, 'restart', 'mariadb')
+      wait('it to be restarted') { processes.last.first != before.first.last.first }
+      wait_healthy
+      expect_nothing_lost
+    end
   end
 end

@@ -30,9 +30,9 @@ RSpec.describe 'job mariadb', type: :rendering do
   end
 
   # Signed by nobody: only when it ends is looked at.
-  def certificate(ends)
+  def certificate(ends, subject = '/CN=x')
     it = OpenSSL::X509::Certificate.new
-    it.subject = it.issuer = OpenSSL::X509::Name.parse('/CN=x')
+    it.subject = it.issuer = OpenSSL::X509::Name.parse(subject)
     it.not_before, it.not_after = Time.at(0), Time.at(ends)
     key = OpenSSL::PKey::EC.generate('prime256v1')
     it.public_key = key
@@ -43,6 +43,12 @@ RSpec.describe 'job mariadb', type: :rendering do
     tls = { 'tls' => { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } } }
     needed = [{}, tls, { 'sst_method' => 'rsync' }, tls.merge('sst_method' => 'rsync')].map { |given| member(given)['transfer_programs'] }
     expect(needed).to eq([nil, nil, nil, ['stunnel']])
+  end
+
+  it 'refuses a certificate without a common name, with which mariabackup copies nothing' do
+    tls = ->(subject) { { 'tls' => { 'replication' => { 'ca' => 'CA', 'certificate' => certificate(9, subject), 'private_key' => 'K' } } } }
+    expect { member(tls['/O=x']) }.to raise_error(/tls.replication.certificate: expected a common name/)
+    expect(member(tls['/CN=x']).dig('mariadb', 'tls')).to match([include('private_key' => end_with('/replication.key'))])
   end
 
   it 'tells when certificates end: the first of a chain, and the last of several authorities' do

@@ -256,6 +256,9 @@ pub struct MariaDb {
     pub galera_port: u16,
     /// The local administrator, authenticated by the socket.
     pub admin_user: String,
+    /// What `my.cnf` names for clients and for replication.
+    #[serde(default)]
+    pub tls: Vec<ListenTls>,
 }
 
 /// A part of the VM's memory.
@@ -481,11 +484,11 @@ pub struct Listen {
     pub port: u16,
 }
 
-/// The agent's HTTPS.
+/// TLS of a port that is listened on.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListenTls {
-    /// The agent's certificate chain.
+    /// The certificate chain.
     pub certificate: PathBuf,
     /// Its key.
     pub private_key: PathBuf,
@@ -495,6 +498,13 @@ pub struct ListenTls {
     /// HTTP too, and HTTPS without a client's certificate, while a deployment switches to HTTPS.
     #[serde(default)]
     pub also_plain: bool,
+}
+
+impl ListenTls {
+    /// All that is read.
+    pub fn files(&self) -> Vec<PathBuf> {
+        [&self.certificate, &self.private_key].into_iter().chain(&self.client_ca).cloned().collect()
+    }
 }
 
 impl Config for AgentConfig {

@@ -19,6 +19,7 @@ pub mod prepare;
 pub mod processes;
 pub mod random;
 pub mod reaching;
+pub mod renewal;
 pub mod resolving;
 pub mod resting;
 pub mod schema_watch;

@@ -27,6 +27,9 @@ pub struct ProxyConfig {
     pub data_dir: PathBuf,
     /// Files that nobody else may read.
     pub private_files: Vec<PathBuf>,
+    /// Certificates, keys and authorities that HAProxy may have read.
+    #[serde(default)]
+    pub tls_files: Vec<PathBuf>,
     /// The members, as HAProxy knows them.
     pub members: Vec<Backend>,
     /// The other proxies.

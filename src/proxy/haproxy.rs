@@ -27,7 +27,7 @@ pub fn running(config: &ProxyConfig) -> Option<Handle> {
 /// Has HAProxy read its configuration, and says what is wrong with it.
 pub fn check(config: &ProxyConfig) -> Result<()> {
     let output = Command::new(&config.program)
-        .args(["-c", "-q", "-f"])
+        .args(["-c", "-f"])
         .arg(&config.haproxy_config)
         .stdin(Stdio::null())
         .output()

@@ -10,11 +10,12 @@ use nix::sys::signal::Signal;
 
 use super::admitted::Admitted;
 use super::config::{OtherProxy, ProxyConfig};
-use super::haproxy;
 use super::writer::{self, Sight};
+use super::{haproxy, leaving};
 use crate::exit::Exit;
 use crate::host::files::{read_if_there, write_atomically};
 use crate::host::processes::Handle;
+use crate::host::renewal::Renewal;
 use crate::host::signals;
 use crate::log;
 use crate::peers::tls::use_ring;
@@ -30,6 +31,10 @@ const STOP_LIMIT: Duration = Duration::from_secs(5);
 pub fn run(config: &ProxyConfig) -> Result<Exit> {
     let (tell, told_to_end) = channel();
     signals::catch(move || tell.send(()).is_ok())?;
+    // By a reload: HAProxy 2.6 dies of a second `commit ssl ca-file` over its socket. That cuts the clients that stay
+    // for long, so one that is adopted is taken to have what is there.
+    let again = config.clone();
+    Renewal::of(config.tls_files.clone(), false).watch(move || leaving::reload(&again).map(drop))?;
     let (master, admitted) = match haproxy::running(config) {
         Some(master) => {
             log::info("proxy.adopted", &[("pid", &master.pid)]);

@@ -16,6 +16,7 @@
 
 mod ascent;
 mod asked;
+mod certificates;
 mod child;
 mod copied;
 mod covering;
@@ -237,7 +238,9 @@ impl Supervising {
     }
 
     fn run(&mut self, inbox: &Receiver<Event>) -> Result<Exit> {
-        match find_mariadbd(&self.config.mariadb.defaults_file).filter(|(_, p)| !p.recovering) {
+        let runs = find_mariadbd(&self.config.mariadb.defaults_file).filter(|(_, p)| !p.recovering);
+        certificates::watch(Arc::clone(&self.config), runs.is_some())?;
+        match runs {
             Some((handle, process)) => self.adopt(handle, &process)?,
             None => self.prepare(),
         }

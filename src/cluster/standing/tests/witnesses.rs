@@ -72,6 +72,14 @@ fn t2_what_was_begun_from_here_explains_no_later_process() {
 }
 
 #[test]
+fn a_beginning_that_is_accounted_for_is_nobodys_by_hand() {
+    let mut memory = Memory::default();
+    memory.account_for(Some(7));
+    let traces = [7, 8].map(|process| Trace::of(Some(process), |kind| kind == LogKind::BegunAlone, &memory));
+    assert_eq!(traces.map(|trace| (trace.first, trace.began)), [(true, false), (true, true)]);
+}
+
+#[test]
 fn data_that_was_put_there_is_believed_only_as_it_was_left() {
     let rows = [
         (13, Some(13), false, "moved away and back"),

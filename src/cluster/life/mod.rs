@@ -38,7 +38,7 @@ use crate::galera::wsrep::{ClusterStatus, LocalState, Wsrep};
 /// Pause between two looks by SQL, at the log, or at the others.
 pub const LOOK_EVERY: Duration = Duration::from_secs(1);
 /// The same while the next thing is about to happen: others wait for what this member then says, and remembers.
-const LOOK_CLOSELY: Duration = Duration::from_millis(250);
+pub const LOOK_CLOSELY: Duration = Duration::from_millis(250);
 /// That is so for this long after a start, or a change of view.
 const EVENTFUL: Duration = Duration::from_secs(10);
 /// Pause before a promotion is asked for again. Galera promotes within some milliseconds, or not at all: while its view

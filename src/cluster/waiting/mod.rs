@@ -15,13 +15,15 @@ mod tests;
 use std::time::{Duration, Instant};
 
 use self::again::{back_off, position_again};
-use super::life::LOOK_EVERY;
 use super::life::ascent::Hopeless;
 use super::life::pending::Pending;
+use super::life::{LOOK_CLOSELY, LOOK_EVERY};
 use super::start::Start;
 
 /// Pause after something that could not be done on this VM.
 pub const AFTER_A_FAILURE: Duration = Duration::from_secs(30);
+/// Members that come back together find their positions within so long of each other.
+const TOGETHER: Duration = Duration::from_secs(1);
 
 /// What happens to a member that waits.
 #[derive(Debug, Clone)]
@@ -107,7 +109,8 @@ impl Waiting {
         match event {
             Event::Time => {
                 let again = self.looks_again(around).find(|(at, _)| now >= *at).map(|(_, duty)| duty);
-                return again.or_else(|| self.asking.begin(now, LOOK_EVERY).then_some(Duty::AskOthers));
+                let pause = if now < self.since + TOGETHER { LOOK_CLOSELY } else { LOOK_EVERY };
+                return again.or_else(|| self.asking.begin(now, pause).then_some(Duty::AskOthers));
             }
             Event::Looked { in_vain } => self.unfound = if in_vain { self.unfound.saturating_add(1) } else { 0 },
             Event::Waits => (self.since, self.asking) = (now, Pending::from(now)),

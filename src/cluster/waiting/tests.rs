@@ -27,7 +27,6 @@ fn after(deaths: u32, events: Vec<Event>) -> Waiting {
 fn s3_whatever_has_happened_something_is_due() {
     let rows = [
         (vec![Waits], FREE, (1, AskOthers), "at once"),
-        (vec![Waits, Time, Answered], FREE, (2, AskOthers), "each second"),
         (vec![Waits, Time], FREE, (91, AskOthers), "no answer ever comes"),
         (vec![Failed], FREE, (31, AskOthers), "the disk took no write"),
         (vec![IN_VAIN, Waits, Time], FREE, (5, Prepare), "no position"),
@@ -43,6 +42,17 @@ fn s3_whatever_has_happened_something_is_due() {
         assert_eq!(first, Some((at, duty)), "{why}");
     });
     assert_eq!(after(0, vec![IN_VAIN; 2]).unfound(), 2);
+}
+
+#[test]
+fn the_others_are_asked_closely_at_first_and_then_each_second() {
+    let mut waiting = after(0, vec![Waits]);
+    let asked = [(); 6].map(|()| {
+        let now = waiting.due(FREE);
+        assert_eq!([Time, Answered].map(|event| waiting.step(event, FREE, now)), [Some(AskOthers), None]);
+        now
+    });
+    assert_eq!(asked, [1.0, 1.25, 1.5, 1.75, 2.0, 3.0].map(second));
 }
 
 #[test]

@@ -6,24 +6,36 @@ require 'tmpdir'
 require_relative 'package'
 
 module Release
+  # Runs a command whose mounts and processes end with it, also where the caller is interrupted. Tells whether it succeeded.
+  def self.unshare(*command, log:, environment: ENV.to_h)
+    pid = Process.spawn(environment, 'unshare', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child', *command,
+                        in: '/dev/null', %i[out err] => [log, 'w'], unsetenv_others: true, chdir: '/')
+    status = Process.wait2(pid).last
+    status.success?
+  ensure
+    if pid && !status
+      Process.kill('KILL', pid)
+      Process.wait(pid)
+    end
+  end
+
   # Compiles a package as bosh-agent does on a compilation VM: `bash -x packaging` in the compile directory, the
   # declared dependencies in /var/vcap/packages, and, which BOSH does not promise otherwise, no network.
   #
   # A result is kept outside the checkout under a key of everything it was made from, so the next run finds it.
   class Compile
     CACHE = ENV.fetch('COMPILE_CACHE', '/var/tmp/mariadb-galera-compiled')
-    # What a compiler of another release of the system makes is another package, as it is for BOSH's stemcells.
-    SYSTEM = File.read('/etc/os-release')[/^PRETTY_NAME="?([^"\n]+)/, 1]
 
     attr_reader :package
 
-    def initialize(package, cache: CACHE, progress: ->(line) { warn line })
-      @package, @cache, @progress = package, cache, progress
+    # `stemcell` is the root of the system that compiles: this machine's, or a chroot.
+    def initialize(package, cache: CACHE, stemcell: '/', progress: ->(line) { warn line })
+      @package, @cache, @stemcell, @progress = package, cache, stemcell, progress
     end
 
     def key
       @key ||= begin
-        Digest::SHA256.hexdigest([SYSTEM, package.fingerprint, *dependencies.map(&:key)].join(' '))[0, 40]
+        Digest::SHA256.hexdigest([system_name, package.fingerprint, *dependencies.map(&:key)].join(' '))[0, 40]
       end
     end
 
@@ -49,7 +61,11 @@ module Release
 
     private
 
-    def dependencies = @dependencies ||= package.dependencies.map { |d| Compile.new(d, cache: @cache, progress: @progress) }
+    # What a compiler of another release of the system makes is another package, as it is for BOSH's stemcells.
+    def system_name = File.read(File.join(@stemcell, 'etc/os-release'))[/^PRETTY_NAME="?([^"\n]+)/, 1]
+    # On a VM, BOSH_INSTALL_TARGET is a link to this place below /var/vcap.
+    def installed = File.join('data/packages', package.name, package.fingerprint)
+    def dependencies = @dependencies ||= package.dependencies.map { |d| Compile.new(d, cache: @cache, stemcell: @stemcell, progress: @progress) }
 
     def compile(compiled)
       @progress.call("compiling #{package.name} (#{package.fingerprint[0, 12]}); its output goes to #{log}")
@@ -58,14 +74,18 @@ module Release
         File.chmod(0o755, vcap)
         prepare(vcap, compiled)
         run(vcap, compiled)
-        File.rename(File.join(vcap, 'packages', package.name), directory)
+        unless File.symlink?(File.join(vcap, 'packages', package.name))
+          raise Failed, "package #{package.name} replaced the link BOSH_INSTALL_TARGET: BOSH packs only where that link led"
+        end
+        File.rename(File.join(vcap, installed), directory)
       end
       @progress.call("compiled #{package.name} in #{(Process.clock_gettime(Process::CLOCK_MONOTONIC) - began).round} s")
     end
 
     def prepare(vcap, compiled)
       target = File.join(vcap, 'data/compile', package.name)
-      FileUtils.mkdir_p([target, *[package.name, *compiled.keys].map { |p| File.join(vcap, 'packages', p) }])
+      FileUtils.mkdir_p([target, File.join(vcap, installed), File.join(vcap, 'packages'), *compiled.keys.map { |p| File.join(vcap, 'packages', p) }])
+      File.symlink(File.join('/var/vcap', installed), File.join(vcap, 'packages', package.name))
       package.files.each do |path, file|
         FileUtils.mkdir_p(File.dirname(File.join(target, path)))
         FileUtils.copy_entry(file, File.join(target, path))
@@ -78,10 +98,10 @@ module Release
                       'BOSH_COMPILE_TARGET' => "/var/vcap/data/compile/#{package.name}",
                       'BOSH_INSTALL_TARGET' => "/var/vcap/packages/#{package.name}",
                       'BOSH_PACKAGE_NAME' => package.name, 'BOSH_PACKAGE_VERSION' => package.fingerprint }
-      command = ['unshare', '--net', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child',
-                 File.join(__dir__, 'compile.sh'), vcap, *compiled.flatten]
-      output = { in: '/dev/null', %i[out err] => [log, 'w'], unsetenv_others: true, chdir: '/' }
-      return if system(environment, *command, **output)
+      # nproc obeys it, so it bounds the jobs of make.
+      environment.merge!(ENV.slice('OMP_NUM_THREADS'))
+      command = ['--net', File.join(__dir__, 'compile.sh'), @stemcell, vcap, *compiled.flatten]
+      return if Release.unshare(*command, log: log, environment: environment)
       raise Failed, "package #{package.name} does not compile; the end of #{log}:\n#{File.readlines(log).last(25).join}"
     end
   end

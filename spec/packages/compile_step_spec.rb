@@ -47,6 +47,16 @@ RSpec.describe 'ci/compile' do
     expect(product('look', 'flags')).to include('x')
   end
 
+  it 'gives it a link to install into, and refuses a script that replaces the link' do
+    package('look', 'rm "$BOSH_INSTALL_TARGET"; mkdir "$BOSH_INSTALL_TARGET"')
+    expect { step('look').call }.to raise_error(Release::Failed, /package look replaced the link/)
+  end
+
+  # uutils 0.7 puts a directory in the place of that link (uutils/coreutils, issue 11469). GNU's install, which runs here, does not.
+  it 'is given no script of this release that uses `install -D`' do
+    expect(Release::Package.all.reject(&:vendored?).select { |p| p.packaging.match?(/\binstall\b.* -D/) }.map(&:name)).to eq([])
+  end
+
   it 'gives it no network' do
     package('look', 'ip -brief link >"$BOSH_INSTALL_TARGET/link"; if (exec 3<>/dev/tcp/127.0.0.1/9) 2>"$BOSH_INSTALL_TARGET/error"; then exit 1; fi')
     expect(product('look', 'link')).to match(/\Alo\s+DOWN/)

@@ -106,6 +106,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     write_many(0, 400)
     wait('flow control') { wsrep(2, 'flow_control_requested') == 'true' }
     told = ctl(0, 'diagnose')
+    # The first look fell between two pauses: the verdict is the same, and not sure yet.
+    told = ctl(0, 'diagnose') if told.status == 10 && told.out.include?('s earlier it was')
     expect([told.status, told.out]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*all wait for mysql/2.*two looks, 5 s apart.*paused for \d\d %}m)])
   ensure
     lab.sql(2, "SET SESSION wsrep_on=OFF; DROP TRIGGER IF EXISTS x.slow; SET GLOBAL slave_run_triggers_for_rbr='NO'")

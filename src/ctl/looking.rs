@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result};
 use clap::Args;
 
-use crate::cluster::diagnosis::{ClusterCode, Diagnosis, confirmed, diagnose};
+use crate::cluster::diagnosis::{ClusterCode, Diagnosis, confirmed, diagnose, with_pauses};
 use crate::cluster::member::Member;
 use crate::cluster::observation::MemberView;
 use crate::config::small::Whom;
@@ -86,7 +86,8 @@ fn again(whom: &Whom, client: &Client, before: &Looked) -> Looked {
     if apart + Duration::from_millis(100) < APART {
         return now;
     }
-    let found = confirmed((&before.found, &before.views), now.found, &now.views, apart.as_secs());
+    let second = diagnose(&whom.cluster, &with_pauses(&before.views, &now.views, apart.as_secs()));
+    let found = confirmed((&before.found, &before.views), second, &now.views, apart.as_secs());
     Looked { found, ..now }
 }
 

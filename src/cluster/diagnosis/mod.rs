@@ -46,7 +46,7 @@ pub use self::codes::{ClusterCode, Confidence, MemberCode, WarningCode};
 use self::facts::Look;
 pub use self::grounds::{Cut, Differing, Ground, MemberGround};
 pub use self::member_finding::{DiskFault, EvictedMember, Looked, MemberFinding};
-pub use self::second_look::confirmed;
+pub use self::second_look::{confirmed, with_pauses};
 pub use self::warning::{Absence, Warning};
 use super::member::Cluster;
 use super::observation::MemberView;

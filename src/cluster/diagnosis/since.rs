@@ -79,6 +79,8 @@ pub(super) fn needs_second_look(look: &Look, code: ClusterCode, members: &[Membe
             | ClusterCode::AllNonPrimaryPartitioned
             | ClusterCode::Unknown
     );
-    let mixed = code == ClusterCode::Healthy && !look.views_disagree().is_empty();
+    // Between two pauses of flow control the queue is still near `gcs.fc_limit`, which is 16 unless it was raised.
+    let queued = look.primary_members().any(|(_, w)| w.local_recv_queue >= 10);
+    let mixed = code == ClusterCode::Healthy && (queued || !look.views_disagree().is_empty());
     verdict || mixed || members.iter().any(momentary) || (members.iter().any(lost) && !settled(look))
 }

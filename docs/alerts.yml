@@ -124,6 +124,30 @@ groups:
       summary: A certificate of {{ $labels.instance }} ends in {{ $value }} days
       description: Members, agents and proxies refuse each other after that. `galera-ctl diagnose` names it.
 
+  - alert: GaleraNoProvenBackup
+    expr: max by (job) (mariadb_galera_backup_proven) == 0
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: No backup that is young enough was restored for a test
+      description: Run `bosh run-errand backup`, then `bosh run-errand verify`.
+
+  - alert: GaleraBackupFailing
+    expr: mariadb_galera_backup_failing == 1
+    for: 15m
+    labels: {severity: warning}
+    annotations:
+      summary: Backups fail on {{ $labels.instance }}
+      description: A backup was not taken or not verified. `galera-ctl status` says why.
+
+  - alert: GaleraLogShippingBehind
+    expr: min by (job) (mariadb_galera_backup_logs_behind) == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: No member ships binary logs
+      description: A restore would lack the newest commits. `galera-ctl status` says why.
+
   - alert: GaleraMemberUnreachableByPeers
     expr: min by (job, peer) (mariadb_galera_peer_reachable{port="galera"}) == 0 and on (job) mariadb_galera_primary == 1
     for: 5m

@@ -232,7 +232,8 @@ class Lab
   def kill_leftovers
     Dir['/proc/[0-9]*/cmdline'].each do |file|
       words = File.read(file).split("\0") rescue next
-      Process.kill('KILL', file[/\d+/].to_i) if words.include?(File.join(__dir__, 'init.sh')) && words.any? { |w| w.start_with?("#{dir}/") }
+      ours = words.include?(File.join(__dir__, 'init.sh')) || words.last&.end_with?('/ceph.conf')
+      Process.kill('KILL', file[/\d+/].to_i) if ours && words.any? { |w| w.start_with?("#{dir}/") }
     rescue Errno::ESRCH
       next
     end

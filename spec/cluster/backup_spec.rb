@@ -1,88 +1,147 @@
 # frozen_string_literal: true
 
-require_relative 'support'
+require_relative 'backups'
 
-RSpec.describe 'backups', type: :cluster do
-  ClusterSpec.with_lab(self, 'backup', anew: false, ops: ClusterSpec::SMALL + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')])
+RSpec.describe 'backups into a directory', type: :cluster do
+  include Backups
+  by_hand = { 'backup.schedule' => '', 'backup.verify_schedule' => '', 'backup.interval' => '1s', 'backup.bbr.enabled' => true }
+  ClusterSpec.with_lab(self, 'backup', ops: Backups::OPS, properties: by_hand)
 
-  def backup(instance, *words, limit: 120) = lab.exec(instance, '/var/vcap/jobs/backup/bin/run', *words, limit: limit)
-  def stored = Dir[File.join(lab.vm(2).vcap('store/backups'), '*', '*')]
-  def about(folder = stored.max) = JSON.parse(File.read(File.join(folder, 'backup.json')))
-  def count(instance) = value(instance, 'SELECT COUNT(*) FROM shop.orders').to_i
-  def client = 'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
+  def stored(instance = 2) = Dir[lab.vm(instance).vcap('store/backups/*/full/*')]
+  def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
 
-  # One row after the other, each committed before the next one is begun: what a backup has must be the first so many.
-  def while_clients_write(instance)
-    lab.sql(instance, 'CREATE DATABASE IF NOT EXISTS shop; CREATE TABLE IF NOT EXISTS shop.orders (number INT PRIMARY KEY)')
-    from = count(instance)
-    orders = "for n in $(seq #{from + 1} #{from + 200_000}); do echo \"INSERT INTO shop.orders VALUES ($n);\"; done | #{client}"
-    lab.exec(instance, 'sh', '-c', "(#{orders}) >/dev/null 2>&1 &")
-    wait('clients to write') { count(instance) > from + 50 }
-    before = count(instance)
+  # A slow backup that is under way on mysql/2 while the block runs. Returns how it ended.
+  def during_a_backup
+    run = Thread.new { backup(2, 'take') }
+    wait('the copy to be under way') { lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? && log(2, 'backup/mariadb-backup.log').include?('Streaming') }
     yield
-    (before..count(instance))
-  ensure
-    lab.exec(instance, 'pkill', '-x', 'mariadb')
+    run.value
   end
 
-  it 'are taken by one member while clients write, and proven by another run' do
+  it 'are taken by one member while clients write, and proven by another errand' do
+    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2); DO SLEEP(2)')
+    wait('all jobs to run, with a warning') { lab.members.all? { |i| said(i).any? } && warnings.include?('NoProvenBackup') }
     results = nil
-    written = while_clients_write(0) { results = lab.run_errand('backup') }
-    expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
-    expect(results.transform_values(&:out)).to match(
-      'mysql/0' => /\Amysql.2 is to take the backup/, 'mysql/1' => /\Amysql.2 is to take the backup/, 'mysql/2' => /Taken: /
-    )
-    expect(about).to include('cluster' => 'galera', 'taken_from' => 'mysql/2')
+    under_load(0) { results = lab.run_errand('backup') }
+    expect(results.values.map { |it| done(it).out }).to match([/\Amysql.2 is to take the backup/, /\Amysql.2 is to take the backup/, /Taken: /])
+    about = JSON.parse(File.read(File.join(stored.max, 'backup.json')))
+    expect(about).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'), 'sample' => [include('table' => 'prices', 'rows' => 2)])
+    expect(log(0, 'mariadb/mariadb.err.log')).to match(%r{\(mysql/2\) desyncs itself})
     wait_healthy
-    proven = backup(2, 'prove')
-    expect(proven.status).to eq(0), proven.to_s
-    expect(backup(2, 'list').out).to match(/#{about['name']}\n.*proven/)
-    expect(written.size).to be > 1
-    # Nothing of that is left beside the data.
-    expect(Dir.children(lab.vm(2).vcap('store/mariadb'))).to match_array(%w[data galera])
+    expect(lab.run_errand('verify').values.map { |it| done(it).out }).to match([/is to verify/, /is to verify/, /Proven: /])
+    expect(backup(2, 'list').out).to match(/#{about['name']}\n.*Proven +20/m)
+    expect(beside_data(2)).to eq([])
+    wait('the warning to go') { warnings.grep(/Backup/).empty? }
+    expect(ctl(0, 'status').words).to include("The newest proven backup is #{about['name']}")
+    expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_proven 1/)
   end
 
-  it 'are refused that are not what was written, and leave nothing where they were killed' do
-    killed = '/var/vcap/jobs/backup/bin/run >/dev/null 2>&1 & until pgrep -x mariadb-backup; do sleep 0.01; done; pkill -KILL -x galera-backup'
-    expect(lab.exec(2, 'sh', '-c', killed)).to be_ok
-    expect(stored.grep(/partial/).size).to eq(1)
+  it 'keep BOSH from stopping their member, and leave nothing where the run or the server is killed' do
+    before, stop = stored, nil
+    configure([2], speed_limit: 1)
+    during_a_backup do
+      lab.exec(2, 'pkill', '-STOP', '-x', 'mariadb-backup')
+      stop = Thread.new { lab.exec(2, '/var/vcap/jobs/backup/bin/pre-stop') }
+      expect(backup(2, 'take').status).to eq(3)
+      expect(stop.join(2)).to be_nil
+      lab.exec(2, 'pkill', '-KILL', '-f', 'galera-backup.yml take')
+    end
+    done(stop.value)
     wait('mariadb-backup to end with it') { !lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? }
+    wait('that to be told') { ctl(0, 'status').words.include?('BackupFailing: mysql/2: failed to take the backup: the run was killed') }
+    died = during_a_backup { lab.kill(2) }
+    expect([died.status, died.err]).to match([1, /mariadb-backup ended with/])
+    expect(stored).to eq(before)
+    configure([2], speed_limit: 0)
     wait_healthy
-    expect(backup(2).out).to include('Taken: ')
-    expect(stored.grep(/partial/)).to eq([])
-    newest = stored.max
-    data = File.join(newest, 'data.mbstream.zst')
-    File.open(data, 'r+b') { |file| file.seek(File.size(data) / 2) && file.write('x' * 64) }
-    torn = backup(2, 'prove')
-    expect([torn.status, torn.err]).to match([1, a_string_including('is not what was written')])
-    FileUtils.rm_r(newest)
+    take(2)
+    wait('the warning to go') { !warnings.include?('BackupFailing') }
   end
 
-  it 'bring the whole cluster back to what it had then' do
-    written = while_clients_write(0) { expect(backup(2).status).to eq(0) }
-    # It came after the backup: were it still there, the highest number would not be the count.
-    expect(lab.sql(0, 'INSERT INTO shop.orders VALUES (1000000)')).to be_ok
-    name = about['name']
-    refused = backup(2, 'restore', '--give-up-what-came-since', 'galera')
-    expect([refused.status, refused.words]).to match([3, a_string_including('Stop all members first')])
-    lab.stop
-    plan = backup(2, 'restore')
-    expect([plan.status, plan.words]).to match([0, a_string_including("restore #{name} --give-up-what-came-since galera")])
-    expect(backup(2, 'restore', '--give-up-what-came-since', 'other').status).to eq(3)
-    done = backup(2, 'restore', name, '--give-up-what-came-since', 'galera')
-    expect(done.status).to eq(0), done.to_s
-    # As its last words say: here, then on each of the others.
-    lab.monit(2, 'start', 'all')
-    wait('mysql/2 to have found its position') { supervisor(2)&.dig('phase') == 'waiting' }
-    begun = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', *done.out[%r{bootstrap/bin/run (.*)}, 1].split, limit: 120)
-    expect(begun.words).to include('mysql/2 was bootstrapped')
-    [0, 1].each { |i| lab.monit(i, 'start', 'all') }
-    wait('the others to keep what they have') { [0, 1].all? { |i| supervisor(i)&.dig('refused') } }
-    [0, 1].each { |i| expect(ctl(i, 'rejoin', '--abandon-data')).to be_ok }
+  it 'are found damaged where bytes or rows differ, and push out no proven one' do
+    configure([2], keep: 1, keep_for: '0s')
+    proven = stored.select { |folder| Dir["#{folder}/verified-*"].any? }
+    take(2)
+    expect(stored).to eq([*proven, stored.max])
+    about, data = %w[backup.json data.mbstream.zst].map { |file| File.join(stored.max, file) }
+    File.write(about, File.read(about).sub(/"checksum": \d+/, '"checksum": 1'))
+    expect(backup(2, 'verify').then { |it| [it.status, it.err] }).to match([1, /has other rows than the member had/])
+    File.open(data, 'r+b') { |file| file.seek(File.size(data) / 2) && file.write('x' * 64) }
+    expect(backup(2, 'verify').then { |it| [it.status, it.err] }).to match([1, /is not what was written/])
+    expect(backup(2, 'list').out).to include('DAMAGED')
+    expect(command_of(backup(2, 'restore'))).to include(File.basename(proven.last))
+  end
+
+  it 'are not restored without the right word, and a restore that is killed is undone, or run again' do
+    name, kept = take(2), ledger.dup
+    write(0, 'after the backup')
+    plan = ctl(2, 'restore')
+    expect(plan.out.lines.map { |line| line.chomp.size }.max).to be <= 80
+    expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: 3 transactions})
+    command = command_of(plan)
+    expect([command - [name], command - ['--stop-the-cluster'], [*command[..-2], 'other']].map { |words| backup(2, *words).status }).to eq([2, 3, 3])
+
+    kill_at('Stopping all members', 2, *command)
+    wait('what it unpacked to be removed') { beside_data(2).empty? }
+    wait('its holds to end') { lab.members.none? { |i| supervisor(i)['hold'] } }
+    expect_exactly(ledger.dup)
+
+    kill_at('Beginning the cluster', 2, *command)
+    wait('a person to be asked, who is told of backups') { ctl(0, 'status').then { |it| it.status == 12 && it.words.include?("#{Backups::RUN} restore") } }
+    lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2', limit: 120)
+    wait('mysql/2 to keep what it has') { supervisor(2)&.dig('refused') }
+    done(ctl(2, 'rejoin', '--abandon-data'))
+    expect_exactly(ledger.dup)
+
+    kill_at('Beginning the cluster', 2, *command)
+    wait('its holds to end') { lab.members.none? { |i| supervisor(i)['hold'] } }
+    done(backup(2, *command))
+    expect_exactly(kept)
+    expect(lineage(0)).to include(['mysql/2', 'Restored'])
+    expect(lab.members.map { |i| beside_data(i) }).to all(include(/\Adata\.(kept|abandoned)-/))
+  end
+
+  it 'are one artifact for BOSH Backup and Restore' do
+    expect(lab.members.map { |i| YAML.safe_load(done(bbr(i, 'metadata')).out)['skip_bbr_scripts'] }).to eq([true, true, false])
+    done(lab.exec(2, 'sh', '-c', 'umask 077; mkdir -p /var/vcap/store/bbr-backup/backup'))
+    %w[pre-backup-lock backup post-backup-unlock].each { |script| done(bbr(2, script)) }
+    kept = ledger.dup
+    write(0, 'after the artifact')
+    done(lab.exec(2, 'sh', '-ec', 'cd /var/vcap/store/bbr-backup; tar -C backup -cf ../artifact .; rm -r backup; mkdir backup; tar -C backup -xf ../artifact'))
+    %w[pre-restore-lock restore post-restore-unlock].each { |script| done(bbr(2, script)) }
+    expect_exactly(kept)
+  end
+
+  it 'G14: and snapshots of disks are told apart: one of before a restore, and all of different moments' do
+    store = ->(i) { lab.vm(i).vcap('store/mariadb') }
+    snapshot = ->(i) { LabParts.run!('cp', '-a', store.(i), "#{store.(i)}.snapshot") }
+    roll_back = ->(i) { FileUtils.rm_r(store.(i)) && FileUtils.mv("#{store.(i)}.snapshot", store.(i)) }
+    lab.members.each { |i| FileUtils.rm_r(Dir["#{store.(i)}/data.*"]) }
+    lab.power_off(0)
+    snapshot.(0)
+    wait_healthy_among([1, 2])
+    write(1, 'mysql/0 is only behind')
+    take(2)
+    command = command_of(backup(2, 'restore'))
+    expect(backup(2, *(command - %w[--accept-missing mysql/0])).status).to eq(3)
+    done(backup(2, *command))
+    lab.power_on(0)
+    expect(wait('the old VM to keep what it has') { supervisor(0)&.dig('refused') }).to include('OtherHistory')
+    expect(done(ctl(0, 'rejoin', '--abandon-data')).words).to include('The newest proven backup is')
+    expect_exactly(ledger.dup)
+
+    lab.power_off(1)
+    snapshot.(1)
+    lab.power_on(1)
     wait_healthy
-    kept = lab.instances.map { |i| [count(i), value(i, 'SELECT MAX(number) FROM shop.orders').to_i] }.uniq
-    expect(kept.size).to eq(1)
-    expect(kept.first.uniq.size).to eq(1)
-    expect(written).to cover(kept.first.first)
+    write(2, 'only the last snapshot has it')
+    lab.power_off(0, 1, 2)
+    [0, 1].each(&roll_back)
+    lab.power_on(0, 1, 2)
+    page = wait('a person to be asked') { ctl(2, 'status').then { |it| it.words if it.words.match?(/DivergentHistories.*bootstrap.bin.run --node/) } }
+    lab.exec(2, *page[%r{/var/vcap/jobs/bootstrap/bin/run --node mysql/2( --accept-missing \S+)*}].split, limit: 120)
+    wait_healthy_among([1, 2])
+    expect_nothing_lost([1, 2])
+    expect(wait('mysql/0 to keep what it has') { supervisor(0)&.dig('refused') }).to include('OtherHistory')
   end
 end

@@ -37,6 +37,7 @@ RSpec.describe 'templates/', type: :rendering do
   # The steps towards TLS go after the file that describes it.
   steps = %w[tls-dynamic tls-offered tls-used]
   combinations.reject! { |names| (names & steps).any? && !names.include?('tls') }
+  combinations.reject! { |names| names.include?('backup-logs') && !names.include?('backup') }
   combinations.each do |names|
     describe "deployment.yml with #{names.empty? ? 'no ops file' : names.join(', ')}" do
       it 'has jobs of this release, with properties that they declare' do

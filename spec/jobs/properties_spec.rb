@@ -12,7 +12,9 @@ RSpec.describe 'properties', type: :rendering do
   # What else must be set for a property to count.
   context_of = lambda do |job, property|
     next { 'stats' => { 'password' => 'x', 'tls' => { 'certificate' => 'C', 'private_key' => 'K' } } } if property.start_with?('stats.tls.')
-    next { 'binlog' => { 'enabled' => true } } if property == 'binlog.expire_days'
+    next { 'binlog' => { 'enabled' => true } } if %w[binlog.expire_days binlog.gtid_mode].include?(property)
+    next { 's3' => { 'bucket' => 'b' } } if property.start_with?('s3.')
+    next { 'backup' => 'b', 'give_up' => { 'history' => 'h' } } if property == 'give_up.cluster'
     next { 'audit_log' => { 'enabled' => true } } if property.start_with?('audit_log.') && property != 'audit_log.enabled'
     next { 'rejoin' => { 'instance' => 'mysql/1' } } if property == 'rejoin.abandon_position'
     next { 'hooks' => { 'directory' => '/hooks' } } if property == 'hooks.timeout'
@@ -43,7 +45,7 @@ RSpec.describe 'properties', type: :rendering do
           expect(spec['provides'].flat_map { |l| l['properties'] }).to include(property)
           next
         end
-        around = merged(needed.fetch(job), context_of.(job, property))
+        around = merged(needed.fetch(job, {}), context_of.(job, property))
         expect(rendered(job, properties: merged(around, nested(property, other)))).not_to eq(rendered(job, properties: around))
       end
     end

@@ -10,7 +10,7 @@ RSpec.describe 'The release', type: :rendering do
                  'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'rejoin' => {}, 'arbitrator' => {}, 'maintenance' => {}, 'report' => {}, 'backup' => {} }
 
   define_method(:jobs) { jobs }
-  define_method(:files_of) { |name| rendered(name, properties: everything.fetch(name)) }
+  define_method(:files_of) { |name| rendered(name, properties: everything.fetch(name, {})) }
   def read(*path) = File.read(File.join(RELEASE_DIR, *path))
   def packages = Dir.children(File.join(RELEASE_DIR, 'packages'))
 
@@ -70,7 +70,7 @@ RSpec.describe 'The release', type: :rendering do
 
   describe 'monit' do
     { 'mariadb' => 'galera-start', 'galera-agent' => 'galera-agent', 'proxy' => 'galera-proxy',
-      'arbitrator' => 'galera-arbitrator' }.each do |job, program|
+      'arbitrator' => 'galera-arbitrator', 'backup' => 'galera-backup' }.each do |job, program|
       it "watches the pid file of #{program} in group vcap" do
         monit = render(job, 'monit')
         expect(monit).to include("check process #{job}\n", "with pidfile /var/vcap/sys/run/#{job}/#{program}.pid", 'group vcap')

@@ -15,6 +15,7 @@ use axum::routing::get;
 use super::exposition::{Exposition, Kind};
 use super::server::Agent;
 use super::watching::Watched;
+use crate::cluster::backup::protection::Protection;
 use crate::cluster::health::Health;
 use crate::cluster::maintenance::Mode;
 use crate::cluster::observation::{Observation, Phase, PortAnswer, Sql, Supervisor};
@@ -245,6 +246,7 @@ fn of_host(page: &mut Exposition, seen: &Observation) {
         "How many days the first certificate has that ends.",
         host.certificate.as_ref().map(|it| it.days_left as f64),
     );
+    backups(page, seen);
     let fault = [&host.write_fault, &host.tmp_fault, &host.log_fault].iter().any(|fault| fault.is_some());
     page.yes("mariadb_galera_disk_fault", "Whether a write hangs or fails: of data, temporary files, logs.", fault);
     for peer in &seen.peers {
@@ -316,6 +318,26 @@ fn own_process(page: &mut Exposition) {
         .rsplit_once(')')
         .map(|(_, rest)| rest.split_whitespace().skip(11).take(2).filter_map(|t| t.parse::<f64>().ok()).sum());
     page.number(Kind::Counter, "process_cpu_seconds_total", "CPU time of the agent.", ticks.map(|t| t / 100.0));
+}
+
+/// As this member's job `backup` sees them. The best of all members is the cluster's.
+fn backups(page: &mut Exposition, seen: &Observation) {
+    let all = Protection::of(std::iter::once(seen));
+    let mut gauge = |name, help, value: fn(&Protection) -> Option<u64>| {
+        page.number(Kind::Gauge, name, help, all.as_ref().and_then(value).map(|value| value as f64));
+    };
+    gauge("mariadb_galera_backup_age_seconds", "Age of the newest backup.", |all| Some(all.newest(false)?.1.seconds));
+    gauge("mariadb_galera_backup_proven_age_seconds", "Age of the newest proven one.", |all| all.proven_seconds());
+    gauge("mariadb_galera_backup_proven", "Whether that is young enough.", |all| Some(all.is_proven().into()));
+    gauge("mariadb_galera_backup_failing", "Whether taking, verifying or listing has failed here.", |all| {
+        Some(all.said.iter().any(|(_, it)| !it.failures.is_empty()).into())
+    });
+    gauge("mariadb_galera_backup_logs_age_seconds", "Since this member last shipped all logs.", |all| {
+        all.shipped_seconds()
+    });
+    gauge("mariadb_galera_backup_logs_behind", "Whether that is too long ago.", |all| {
+        all.serves_at.map(|_| all.logs_behind().is_some().into())
+    });
 }
 
 #[cfg(test)]

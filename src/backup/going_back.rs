@@ -1,125 +1,92 @@
-//! Goes back to a backup: this member's data is set aside, and what the backup has takes its place.
+//! Takes the whole cluster back to a moment.
 //!
-//! That is a new incarnation, which begins where the backup ends. So no rule takes this member for one that is only
-//! behind, and brings back what a person gave up; and no other member that has more joins it, or is joined, without a
-//! person's word.
+//! All that takes long or can fail comes first, beside the member's data, while the cluster serves. Only then are the
+//! members stopped ([`crate::recovery::going_back`]).
 
-use std::fs;
+use anyhow::Result;
+use clap::Args;
 
-use anyhow::{Context, Result};
-use serde_json::json;
-
-use super::config::BackupConfig;
-use super::kept::{Backup, Shelf};
-use super::unpacking::{OPTIONS, room_for, unpack};
-use crate::cluster::lineage::{Incarnation, Lineage};
-use crate::cluster::observation::{ABANDONED, MemberView};
-use crate::cluster::primary::{Primaries, primaries};
-use crate::config::MemberConfig;
+use super::job::Job;
+use super::salvaging::data_of;
+use super::scratch::begin_history;
+use super::source::{Source, Wanted};
+use super::unpacking::fits_server;
+use crate::cluster::backup::going_back::{Consent, may_go_back};
+use crate::cluster::backup::protection::Task;
 use crate::exit::Exit;
-use crate::galera::grastate::{self, Grastate};
 use crate::galera::uuid::Uuid;
 use crate::host::datadir::DataDir;
-use crate::host::detach::Daemon;
-use crate::host::files::{rename_durably, sync_disk_of, write_atomically};
-use crate::host::journal::Journal;
-use crate::host::observe;
-use crate::host::random::random_uuid;
-use crate::host::store::Store;
-use crate::peers::client::Client;
-use crate::text::wrapped;
-use crate::words::backup::Told;
-use crate::words::going_back::{Refusal, plan, what_follows};
-use crate::words::rejoin::Told::StandsAt;
-use crate::{log, say, words};
+use crate::host::files::sync_disk_of;
+use crate::recovery::going_back::{Restored, go_back};
+use crate::words::backup::restore::{Plan, Step, proof};
+use crate::{say, words};
 
-/// Tells what that would give up; with the cluster's name as a person's word, does it.
-pub fn run(
-    config: &BackupConfig,
-    member: &MemberConfig,
-    shelf: &Shelf,
-    name: Option<&str>,
-    word: Option<&str>,
-) -> Result<Exit> {
-    let backup = shelf.find(name)?.backup;
-    let own = observe::own(member)?;
-    tell(&format!(
-        "{} {}",
-        Told::Origin(&backup.name, &backup.taken_from, &backup.at, backup.position),
-        StandsAt(&member.instance, &own.position)
-    ));
-    let refused = |why: &Refusal| {
-        say!("{}", words::refused(why));
-        Ok(Exit::Refused)
-    };
-    if own.supervisor.present().is_some() || own.process.is_some() {
-        return refused(&Refusal::RunsHere(&member.instance));
-    }
-    let others = Client::ask_others(member, false);
-    if primaries(others.iter().filter_map(MemberView::seen)) != Primaries::None {
-        return refused(&Refusal::OthersServe(&member.instance));
-    }
-    let cluster = &member.cluster.name;
-    match word {
-        None => {
-            say!("{}", plan(&backup.name, cluster));
-            return Ok(Exit::Done);
+/// What a person asks for, and agrees to.
+#[derive(Debug, Clone, Args)]
+pub struct Restore {
+    #[command(flatten)]
+    wanted: Wanted,
+    /// Your word: the cluster's name
+    #[arg(long, value_name = "CLUSTER", requires = "backup")]
+    give_up_what_came_since: Option<String>,
+    /// Also while members serve clients
+    #[arg(long)]
+    stop_the_cluster: bool,
+    /// A member that is not reachable, and is left out; each must be named
+    #[arg(long, value_name = "INSTANCE")]
+    accept_missing: Vec<String>,
+    /// Only while the cluster has this history, which a restore ends
+    #[arg(long, value_name = "UUID", value_parser = |text: &str| text.parse::<Uuid>().map_err(|_| "expected a UUID"))]
+    only_history: Option<Uuid>,
+}
+
+impl Restore {
+    /// Tells the plan; with a person's word, carries it out. `options` are those that the next command needs too.
+    pub fn run(&self, job: &Job, options: &[String]) -> Result<Exit> {
+        let (source, views, cluster) = (self.wanted.source(&job.shelf)?, job.look(), &job.member.cluster.name);
+        fits_server(job, &source.kept.backup)?;
+        let plan =
+            Plan { cluster, me: &job.member.instance, kept: &source.kept, replay: &source.replay, views: &views };
+        say!("{plan}\n");
+        match &self.give_up_what_came_since {
+            None => {
+                say!("{}", plan.command(self.wanted.target(), options));
+                Ok(Exit::Done)
+            }
+            Some(given) if given != cluster => Ok(refused(&Step::OtherCluster(cluster, given))),
+            Some(_) => {
+                let accept_missing = self.accept_missing.clone();
+                carry_out(
+                    job,
+                    &source,
+                    &Consent { stop: self.stop_the_cluster, accept_missing, history: self.only_history },
+                )
+            }
         }
-        Some(given) if given != cluster => return refused(&Refusal::OtherCluster(cluster, given)),
-        Some(_) => {}
-    }
-    // Nobody starts this member meanwhile.
-    let start = Daemon::named("galera-start", &member.paths.run_dir, &member.paths.log_dir);
-    let Some(nobody_else) = start.only_one()? else { return refused(&Refusal::JustStarted) };
-    replace(config, member, shelf, &backup)?;
-    drop(nobody_else);
-    say!("{}", what_follows(&member.cluster, &member.instance));
-    Ok(Exit::Done)
-}
-
-fn replace(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf, backup: &Backup) -> Result<()> {
-    let data = DataDir::at(&member.mariadb.data_dir);
-    let restored = member.mariadb.data_dir.with_extension("restoring");
-    if restored.exists() {
-        fs::remove_dir_all(&restored).with_context(|| format!("remove {}", restored.display()))?;
-    }
-    let parent = restored.parent().context("the data directory has no parent")?;
-    room_for(backup, parent)?;
-    say!("{}", Told::Restores);
-    unpack(config, shelf, backup, &restored, member.timeouts.recover_stall)?;
-    fs::remove_file(restored.join(OPTIONS)).context("remove what is no data")?;
-    // The storage engine's word alone is not believed: another database may have been put there.
-    let history =
-        Grastate { version: "2.1".into(), uuid: backup.position.history(), seqno: -1, safe_to_bootstrap: false };
-    write_atomically(&restored.join(grastate::FILE_NAME), history.render().as_bytes(), 0o640)?;
-    sync_disk_of(&restored)?;
-    let store = Store::in_dir(&member.paths.state_dir);
-    // From here on each step can be done again by another run: without data, this member begins nothing.
-    if member.mariadb.data_dir.exists() {
-        // With what it remembers, in one step: so a person can take all of this back, wherever it is interrupted.
-        store.copy_memory(&member.mariadb.data_dir)?;
-        let aside = data.set_aside(&format!("{ABANDONED}{}", log::now().replace([':', '.'], "-")))?;
-        say!("{}", Told::KeptAside(&aside));
-    }
-    store.set_damaged_memory_aside()?;
-    let mut memory = store.memory();
-    let incarnation = begun_by(backup, member, &memory.lineage, random_uuid()?);
-    Journal::in_dir(&member.paths.state_dir).record("data.restored", json!({ "backup": backup, "as": incarnation }));
-    memory.go_back(incarnation);
-    store.keep_memory(&memory)?;
-    rename_durably(&restored, &member.mariadb.data_dir)
-}
-
-fn begun_by(backup: &Backup, member: &MemberConfig, past: &Lineage, id: Uuid) -> Incarnation {
-    let position = backup.position;
-    Incarnation {
-        at: log::now(),
-        proof: format!("Restored: {}", backup.name),
-        restored: Some(backup.name.clone()),
-        ..past.next(id, position.history(), position.seqno(), &member.instance)
     }
 }
 
-fn tell(what: &str) {
-    say!("{}", wrapped("", what));
+pub(super) fn carry_out(job: &Job, source: &Source, consent: &Consent) -> Result<Exit> {
+    let backup = &source.kept.backup;
+    if let Err(why) = may_go_back(&job.look(), &job.member.instance, consent, backup.data_bytes) {
+        return Ok(refused(&why));
+    }
+    job.alone(Task::Restore, || {
+        say!("{}", Step::Unpacks);
+        let data = data_of(job, source)?;
+        let (position, events) = begin_history(job, &data)?;
+        sync_disk_of(&data.folder)?;
+        let bytes = DataDir::at(&data.folder).size()?;
+        let restored = Restored { backup: &backup.name, proof: proof(backup, &source.replay), position, bytes };
+        let ended = go_back(&job.member, &job.config.log_dir, &restored, consent);
+        if !events.is_empty() {
+            say!("{}", Step::EventsOff(&events));
+        }
+        ended
+    })
+}
+
+pub(super) fn refused(why: &impl std::fmt::Display) -> Exit {
+    say!("{}", words::refused(why));
+    Exit::Refused
 }

@@ -3,13 +3,11 @@
 
 use std::io::{self, Read, Write};
 use std::path::Path;
-use std::process::{Child, Command};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::process::{Child, Command, Stdio};
 use std::sync::mpsc::{RecvTimeoutError, sync_channel};
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use sha2::{Digest, Sha256};
 
 /// Does this on a thread, for as long as `moved` grows. What hangs is left behind on its thread.
@@ -38,15 +36,44 @@ pub(super) fn while_it_moves<T: Send + 'static>(
     }
 }
 
-/// A program that the kernel ends with this one, however that ends. What it is called with follows.
+/// Fails once the member's disk is nearly full: a backup must not be what stops the server.
+pub(super) fn leaves_room(folder: &Path) -> Result<()> {
+    /// Bytes; or a twentieth of the disk, if that is less.
+    const RESERVE: u64 = 2 << 30;
+    let disk = nix::sys::statvfs::statvfs(folder).with_context(|| format!("look at {}", folder.display()))?;
+    let (free, all) = (disk.blocks_available() * disk.fragment_size(), disk.blocks() * disk.fragment_size());
+    ensure!(
+        free > RESERVE.min(all / 20),
+        io::Error::new(io::ErrorKind::StorageFull, "the member's own disk is nearly full")
+    );
+    Ok(())
+}
+
+/// So that both ends of a pipe work at the same time. It works without that too.
+pub(super) fn widen(pipe: impl std::os::fd::AsFd) {
+    let _ = nix::fcntl::fcntl(pipe, nix::fcntl::FcntlArg::F_SETPIPE_SZ(1 << 20));
+}
+
+/// A program that the kernel ends with this thread, however that ends. What it is called with follows.
 pub(super) fn tied(program: &Path) -> Command {
     let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "--"]).arg(program);
+    command.args(["--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
     command
 }
 
 /// A program that ends once nobody waits for it any more.
 pub(super) struct Running(pub(super) Child);
+
+impl Running {
+    pub(super) fn start(command: &mut Command) -> Result<Running> {
+        command.spawn().map(Running).context("start setpriv")
+    }
+
+    /// Grows while it reads or writes.
+    pub(super) fn moved(&self) -> u64 {
+        i32::try_from(self.0.id()).map_or(0, crate::host::processes::moved)
+    }
+}
 
 impl Drop for Running {
     fn drop(&mut self) {
@@ -62,13 +89,20 @@ pub(super) struct Counted<S> {
     stream: S,
     bytes: u64,
     sum: Sha256,
-    shared: Arc<AtomicU64>,
+    /// What follows an error is not what comes next, and its end is not the end.
+    failed: Option<String>,
 }
 
 impl<S> Counted<S> {
-    /// `shared` grows with it, for whoever watches.
-    pub(super) fn new(stream: S, shared: Arc<AtomicU64>) -> Counted<S> {
-        Counted { stream, bytes: 0, sum: Sha256::new(), shared }
+    pub(super) fn new(stream: S) -> Counted<S> {
+        Counted { stream, bytes: 0, sum: Sha256::new(), failed: None }
+    }
+
+    fn unless_failed(&mut self, call: impl FnOnce(&mut S) -> io::Result<usize>) -> io::Result<usize> {
+        if let Some(why) = &self.failed {
+            return Err(io::Error::other(why.clone()));
+        }
+        call(&mut self.stream).inspect_err(|e| self.failed = Some(e.to_string()))
     }
 
     /// The stream, with its length in bytes and its SHA-256.
@@ -80,13 +114,12 @@ impl<S> Counted<S> {
     fn passed(&mut self, bytes: &[u8]) {
         self.sum.update(bytes);
         self.bytes += bytes.len() as u64;
-        self.shared.fetch_add(bytes.len() as u64, Ordering::Relaxed);
     }
 }
 
 impl<S: Write> Write for Counted<S> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let written = self.stream.write(bytes)?;
+        let written = self.unless_failed(|stream| stream.write(bytes))?;
         self.passed(bytes.get(..written).unwrap_or_default());
         Ok(written)
     }
@@ -98,7 +131,7 @@ impl<S: Write> Write for Counted<S> {
 
 impl<S: Read> Read for Counted<S> {
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let read = self.stream.read(into)?;
+        let read = self.unless_failed(|stream| stream.read(into))?;
         self.passed(into.get(..read).unwrap_or_default());
         Ok(read)
     }
@@ -129,11 +162,11 @@ mod tests {
 
     #[test]
     fn both_ends_of_a_stream_have_one_sum() {
-        let mut written = Counted::new(Vec::new(), Arc::default());
+        let mut written = Counted::new(Vec::new());
         written.write_all(b"abc").unwrap();
         let (stored, bytes, sum) = written.end();
         assert_eq!((bytes, sum.as_str()), (3, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"));
-        let mut read = Counted::new(&*stored, Arc::default());
+        let mut read = Counted::new(&*stored);
         io::copy(&mut read, &mut io::sink()).unwrap();
         assert_eq!(read.end().2, sum);
     }

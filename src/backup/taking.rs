@@ -1,146 +1,214 @@
 //! Takes a backup: `mariadb-backup` streams the data of a running server, and nothing of it is written twice.
+//!
+//! For the seconds in which it blocks DDL and commits, the server desyncs itself, so that no other member waits. That
+//! ends with the program's session, however the run ends. `wsrep_desync` would outlive a run that is killed.
 
-use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::Path;
-use std::process::{Child, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
+use mysql::Conn;
 use mysql::prelude::Queryable;
 
-use super::config::BackupConfig;
-use super::kept::{Backup, DATA, Shelf, Unfinished};
-use super::moving::{Counted, Running, tied, while_it_moves};
-use crate::cluster::backup::taker;
-use crate::config::MemberConfig;
+use super::job::Job;
+use super::moving::{Running, while_it_moves, widen};
+use super::own_log::{OwnLog, Stretch};
+use super::sample::Sample;
+use super::shelf::{CHUNK, data_key};
+use super::unpacking::completed;
+use crate::cluster::backup::duty::{is_read, taker};
+use crate::cluster::backup::kept::{Backup, Kept, surplus};
+use crate::cluster::backup::line::{Point, end_of};
+use crate::cluster::backup::protection::Task;
 use crate::exit::Exit;
-use crate::galera::backup_words::told;
-use crate::galera::position::Position;
+use crate::galera::backup_words;
+use crate::galera::binlog::LOCAL_DOMAIN;
+use crate::galera::moment::Moment;
 use crate::host::datadir::DataDir;
 use crate::host::store::Store;
-use crate::host::{observe, sql};
-use crate::peers::client::Client;
+use crate::host::{backups, clock, seed};
+use crate::say;
 use crate::words::backup::Told;
-use crate::{log, say};
-
-/// How hard the data is compressed: this keeps up with most disks.
-const LEVEL: i32 = 3;
-/// So much is read at once.
-const CHUNK: usize = 256 * 1024;
 
 /// Takes a backup if it is this member that is to. An errand runs on all instances, and all come to the same answer.
-pub fn run(config: &BackupConfig, member: &MemberConfig, shelf: &Shelf) -> Result<Exit> {
-    // All ask the same agents, the own one too.
-    let views = Client::of(member).observe(&member.cluster.members.iter().collect::<Vec<_>>());
-    match taker(&member.cluster, &views) {
-        Ok(other) if other.name != member.instance => {
-            say!("{}", Told::AnotherTakes(&other.name));
-            return Ok(Exit::Done);
+pub fn if_chosen(job: &Job) -> Result<Exit> {
+    match taker(&job.look()) {
+        Ok(chosen) if chosen == job.member.instance => here(job),
+        Ok(other) => {
+            say!("{}", Told::Another(other, Task::Take));
+            Ok(Exit::Done)
         }
-        Ok(_) => {}
         Err(why) => {
             say!("{}", Told::NobodyTakes(&why));
-            return Ok(Exit::Refused);
+            Ok(Exit::Refused)
         }
     }
-    let began = Instant::now();
-    say!("{}", Told::Takes(&member.instance, &member.cluster.name));
-    let unfinished = shelf.begin(&member.instance)?;
-    let mut connection = sql::connect(&member.mariadb.socket, &member.mariadb.admin_user).map_err(sql::in_words)?;
-    let server: Option<String> = connection.query_first("SELECT VERSION()").map_err(sql::in_words)?;
-    drop(connection);
-    let (data_bytes, stored_bytes, sha256, position) = copy(config, member, &unfinished)?;
-    let backup = Backup {
-        name: unfinished.name.clone(),
-        cluster: member.cluster.name.clone(),
-        taken_from: member.instance.clone(),
-        at: log::now(),
-        position,
-        incarnation: Store::in_dir(&member.paths.state_dir).memory().incarnation,
-        server: server.unwrap_or_default(),
-        data_bytes,
-        stored_bytes,
-        sha256,
+}
+
+/// Takes one from this member, and removes those that are too many then.
+pub fn here(job: &Job) -> Result<Exit> {
+    job.watched(Task::Take, || {
+        let (began, me) = (Instant::now(), &job.member.instance);
+        say!("{}", Told::Takes(me, &job.member.cluster.name, &job.shelf));
+        remove_unfinished(job)?;
+        let backup = take(job, format!("{}-{}", stamp(clock::now()), me.replace('/', "-")))?;
+        job.shelf.finish(&backup)?;
+        say!("{}", Told::Taken(&backup, began.elapsed()));
+        if is_read(&job.look()) {
+            return Ok(());
+        }
+        for Kept { backup, .. } in surplus(&job.shelf.stock()?.kept, job.config.keep, job.config.keep_for, clock::now())
+        {
+            job.shelf.remove(&backup.name)?;
+            say!("{}", Told::Removed(&backup.name));
+        }
+        job.shelf.remove_unneeded_logs()
+    })
+}
+
+fn stamp(time: Moment) -> String {
+    format!("{}Z", time.to_string().replace(['-', ':'], "").replace(' ', "T"))
+}
+
+/// What this member left half done; and what others did so long ago that they are not at it any more.
+fn remove_unfinished(job: &Job) -> Result<()> {
+    let long_ago = stamp(clock::now().before(Duration::from_secs(7 * 24 * 3600)));
+    let me = job.member.instance.replace('/', "-");
+    let left = |name: &&String| {
+        name.split_once('-').is_some_and(|(time, by)| time.len() == long_ago.len() && (by == me || *time < *long_ago))
     };
-    unfinished.finish(&backup)?;
-    say!("{}", Told::Taken(&backup.name, position, data_bytes, stored_bytes, began.elapsed()));
-    let gone = shelf.thin_out(config.keep)?;
-    if !gone.is_empty() {
-        say!("{}", Told::Removed(config.keep, &gone));
-    }
-    Ok(Exit::Done)
+    job.shelf.stock()?.unfinished.iter().filter(left).try_for_each(|name| job.shelf.remove(name))
 }
 
-/// Returns how many bytes came, how many were stored, their sum, and where the data stands.
-fn copy(config: &BackupConfig, member: &MemberConfig, unfinished: &Unfinished) -> Result<(u64, u64, String, Position)> {
-    // Not with the backup: that may lie where everything hangs.
-    let said = config.log_dir.join("mariadb-backup.log");
-    let path = unfinished.file(DATA);
-    // It has all that the database has.
-    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&path);
-    let file = file.with_context(|| format!("make {}", path.display()))?;
-    // So much stays free where it is written to: that may be the disk of the data.
-    let reserve = DataDir::at(&member.mariadb.data_dir).size()? / 10;
-    let mut child = Running(start(config, member, &said)?);
+fn take(job: &Job, name: String) -> Result<Backup> {
+    ensure!(job.shelf.stock()?.kept.iter().all(|it| it.backup.name != name), "{name} exists already");
+    let (sample, log_from) = asking(job, |_, server| {
+        let from = OwnLog::of(server)?.and_then(|log| log.end());
+        if from.is_some() {
+            seed::leave_mark(server).context("commit a mark")?;
+        }
+        Ok((Sample::before(server)?, from))
+    })?;
+    let (told, data_bytes, (stored_bytes, sha256)) = copy(job, &name)?;
+    let at = clock::now();
+    asking(job, move |job, server| {
+        // A causal read. It fails where this member was cut off or voted out meanwhile.
+        seed::read_token(server).context("ask whether this member is still in the primary component")?;
+        let settings = server.query_first("SELECT VERSION(), @@lower_case_table_names")?;
+        let (version, lower_case_table_names) = settings.context("the server tells no version")?;
+        let mut databases: Vec<String> = server.query("SHOW DATABASES")?;
+        databases.retain(|it| {
+            !["information_schema", "mariadb_galera", "mysql", "performance_schema", "sys"].contains(&&**it)
+        });
+        let kept = job.shelf.stock()?.kept;
+        let point = match log_from.zip(told.binlog) {
+            Some((from, (file, length))) => {
+                let line = continued(job, server, &kept)?.unwrap_or_else(|| name.clone());
+                OwnLog::of(server)?.and_then(|log| point(&log.until(&file, length)?, &from, line))
+            }
+            None => None,
+        };
+        Ok(Backup {
+            name,
+            number: kept.last().map_or(1, |newest| newest.backup.number.saturating_add(1)),
+            cluster: job.member.cluster.name.clone(),
+            taken_from: job.member.instance.clone(),
+            at,
+            position: told.position.context("mariadb-backup told no position")?,
+            incarnation: Store::in_dir(&job.member.paths.state_dir).memory().incarnation,
+            point,
+            server: version,
+            tool: env!("CARGO_PKG_VERSION").into(),
+            lower_case_table_names,
+            databases,
+            sample: sample.unchanged(server),
+            recipients: job.config.recipients.clone(),
+            data_bytes,
+            stored_bytes,
+            sha256,
+        })
+    })
+}
+
+/// Asks the member's server, which may wait for a DDL or hang.
+fn asking<T: Send + 'static>(job: &Job, ask: impl FnOnce(&Job, &mut Conn) -> Result<T> + Send + 'static) -> Result<T> {
+    let (stall, job) = (job.member.timeouts.join_stall, job.clone());
+    while_it_moves("the server", stall, || 0, move || ask(&job, &mut job.server()?))
+}
+
+/// The line of the newest backup, if this member's log goes on from its end without a gap.
+fn continued(job: &Job, server: &mut Conn, kept: &[Kept]) -> Result<Option<String>> {
+    let said = backups::told(&job.member.paths.run_dir).unwrap_or_default();
+    let newest = kept
+        .last()
+        .filter(|newest| !said.shipping.is_altered_since(&newest.backup))
+        .and_then(|newest| newest.backup.point.as_ref());
+    let Some(Point { line, .. }) = newest.filter(|_| job.config.ship_logs) else { return Ok(None) };
+    let end = end_of(line, kept, &job.shelf.segments(Some(line))?);
+    // What another member has shipped is applied here first.
+    seed::read_token(server)?;
+    let goes_on = |(log, end): (OwnLog, _)| log.find(end, None).is_some_and(|at| log.walk(&at, |_, _| true).is_none());
+    Ok(OwnLog::of(server)?.zip(end).is_some_and(goes_on).then(|| line.clone()))
+}
+
+/// Where this log ends. A backup is worth having also where that cannot be told.
+fn point(log: &OwnLog, from: &Stretch, line: String) -> Option<Point> {
+    let (mut mark, mut beyond, mut gtid, mut time) = (None, 0, None, Moment(0));
+    log.each(from, |it, _, _| {
+        if it.gtid.domain == LOCAL_DOMAIN {
+            return true;
+        }
+        beyond = if it.seqno.is_some() { 0 } else { beyond + 1 };
+        (mark, gtid, time) = (it.mark().or(mark), Some(it.gtid), time.max(it.time));
+        true
+    })
+    .ok()?;
+    Some(Point { line, mark: mark?, beyond, gtid: gtid?, time })
+}
+
+/// Returns what the program told, how many bytes came, how many were stored, and their sum.
+fn copy(job: &Job, name: &str) -> Result<(backup_words::Told, u64, (u64, String))> {
+    let (member, (log, said)) = (&job.member, job.log_for("mariadb-backup")?);
+    let expected = DataDir::at(&member.mariadb.data_dir).size()?;
+    // Where this gives up, the program is killed: while that holds its lock, the server applies nothing.
+    let mut child = Running::start(
+        job.program("mariadb-backup")
+            .arg(format!("--defaults-file={}", member.mariadb.defaults_file.display()))
+            .args(["--backup", "--stream=mbstream", "--galera-info"])
+            // Where it would write to; with a stream nothing is.
+            .arg(format!("--target-dir={}", member.paths.tmp_dir.display()))
+            .arg(format!("--user={}", member.mariadb.admin_user))
+            .arg(format!("--socket={}", member.mariadb.socket.display()))
+            .stdout(Stdio::piped())
+            .stderr(log),
+    )?;
     let stream = child.0.stdout.take().context("its output")?;
-    let moved = Arc::new(AtomicU64::new(0));
-    let counts = Arc::clone(&moved);
-    let copied = while_it_moves(
-        "the backup",
-        member.timeouts.join_stall,
-        || moved.load(Ordering::Relaxed),
-        move || compress(stream, file, counts, || observe::free_bytes(&path).is_none_or(|free| free > reserve)),
-    );
-    // Where this gives up, the program is killed: while that holds the server's lock for backups, the server applies
-    // nothing.
-    let (data_bytes, stored_bytes, sha256) = copied?;
-    let status = child.0.wait().context("wait for mariadb-backup")?;
-    let output = std::fs::read(&said).with_context(|| format!("read {}", said.display()))?;
-    let told = told(&String::from_utf8_lossy(&output));
-    if !status.success() || !told.completed {
-        let why = told.error.unwrap_or_else(|| "it names no error".into());
-        bail!("mariadb-backup ended with {status}: {why}; see {}", said.display());
-    }
-    Ok((data_bytes, stored_bytes, sha256, told.position.context("mariadb-backup told no position")?))
+    widen(&stream);
+    let came = Arc::new(AtomicU64::new(0));
+    let (shelf, counts, limit) = (job.shelf.clone(), Arc::clone(&came), job.config.speed_limit);
+    let key = data_key(name, shelf.keys.seal());
+    let store = move || shelf.store(&key, expected, |into| pump(stream, into, &counts, limit));
+    let stored = while_it_moves("the backup", member.timeouts.join_stall, || came.load(Ordering::Relaxed), store)?;
+    let told = completed(job, &mut child, &said).inspect_err(|_| drop(job.shelf.remove(name)))?;
+    Ok((told, came.load(Ordering::Relaxed), stored))
 }
 
-fn start(config: &BackupConfig, member: &MemberConfig, said: &Path) -> Result<Child> {
-    let log = OpenOptions::new().create(true).truncate(true).write(true).mode(0o640).open(said);
-    tied(&config.program)
-        .arg(format!("--defaults-file={}", member.mariadb.defaults_file.display()))
-        .args(["--backup", "--stream=mbstream", "--galera-info"])
-        // Where it would write to; with a stream nothing is.
-        .arg(format!("--target-dir={}", member.paths.tmp_dir.display()))
-        .arg(format!("--user={}", member.mariadb.admin_user))
-        .arg(format!("--socket={}", member.mariadb.socket.display()))
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .stderr(log.with_context(|| format!("make {}", said.display()))?)
-        .spawn()
-        .with_context(|| format!("start {}", config.program.display()))
-}
-
-/// Returns how many bytes came, how many were stored, and their sum.
-fn compress(
-    mut from: impl Read,
-    into: File,
-    moved: Arc<AtomicU64>,
-    has_room: impl Fn() -> bool,
-) -> Result<(u64, u64, String)> {
-    let mut encoder = zstd::Encoder::new(Counted::new(into, moved), LEVEL).context("prepare to compress")?;
-    let (mut chunk, mut came) = (vec![0; CHUNK], 0_u64);
+/// `limit` is in MiB a second.
+fn pump(mut from: impl Read, into: &mut dyn Write, came: &AtomicU64, limit: u32) -> Result<()> {
+    let mut chunk = Vec::with_capacity(CHUNK);
     loop {
-        let read = from.read(&mut chunk).context("read what mariadb-backup sends")?;
-        let Some(bytes) = chunk.get(..read).filter(|bytes| !bytes.is_empty()) else { break };
-        ensure!(has_room(), "the disk that it is written to is nearly full");
-        encoder.write_all(bytes).context("write the backup")?;
-        came += read as u64;
+        let begun = Instant::now();
+        chunk.clear();
+        if (&mut from).take(CHUNK as u64).read_to_end(&mut chunk).context("read what mariadb-backup sends")? == 0 {
+            return Ok(());
+        }
+        into.write_all(&chunk)?;
+        came.fetch_add(chunk.len() as u64, Ordering::Relaxed);
+        std::thread::sleep(
+            Duration::from_secs(1).checked_div(limit).unwrap_or_default().saturating_sub(begun.elapsed()),
+        );
     }
-    let (file, stored, sum) = encoder.finish().context("write the backup")?.end();
-    file.sync_all().context("write the backup to disk")?;
-    Ok((came, stored, sum))
 }

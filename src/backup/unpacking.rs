@@ -1,106 +1,159 @@
 //! Makes a data directory of a backup, and believes nothing of it that was not found out on the way.
 
-use std::fs::{self, File, OpenOptions};
-use std::io;
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
-use std::path::Path;
+use std::fs;
+use std::io::{Read, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 
-use super::config::BackupConfig;
-use super::kept::{Backup, Shelf};
-use super::moving::{Counted, Running, tied, while_it_moves};
-use crate::galera::backup_words::told;
-use crate::host::mariadbd::{Work, wait_while_it_works};
+use super::job::Job;
+use super::moving::{Running, leaves_room, while_it_moves, widen};
+use super::shelf::{CHUNK, Damaged, data_of};
+use crate::cluster::backup::going_back::room_for;
+use crate::cluster::backup::kept::Backup;
+use crate::galera::backup_words::{Told, told};
+use crate::host::datadir::RESTORING;
+use crate::host::mariadbd::{self, Work, wait_while_it_works};
 use crate::host::observe::free_bytes;
 
-/// The options that the server had which this data is from, as far as the data needs them.
-pub(super) const OPTIONS: &str = "backup-my.cnf";
+/// The options that the server had which this data is from.
+const OPTIONS: &str = "backup-my.cnf";
+/// Those of them that the data needs. Others could load a plugin, or name a folder of the member's.
+const NEEDED: [&str; 4] =
+    ["innodb_page_size=", "innodb_data_file_path=", "innodb_undo_tablespaces=", "innodb_log_file_size="];
 /// What `mariadb-backup` leaves beside the data, and nobody needs any more.
-const LEFT: [&str; 3] = ["xtrabackup_", "mariadb_backup_", "donor_galera_info"];
+const LEFT: [&str; 5] = ["xtrabackup_", "mariadb_backup_", "donor_galera_info", "mysql-bin.", OPTIONS];
 
-/// Whether the data of this backup has room in this folder, with what preparing it takes.
-pub(super) fn room_for(backup: &Backup, folder: &Path) -> Result<()> {
-    let (free, needed) = (free_bytes(folder).unwrap_or(u64::MAX), backup.data_bytes + backup.data_bytes / 10);
-    let mib = |bytes: u64| bytes >> 20;
-    ensure!(free > needed, "{} has {} MiB free, and the data takes {} MiB", folder.display(), mib(free), mib(needed));
+/// What ends the name of unpacked data that is being removed.
+const GOING: &str = "removing";
+
+/// A data directory beside the member's. It is removed unless it was moved away.
+pub(super) struct Unpacked {
+    pub folder: PathBuf,
+    /// What a server needs to be told to run on it.
+    pub options: Vec<String>,
+}
+
+impl Drop for Unpacked {
+    fn drop(&mut self) {
+        let _ = remove(&self.folder);
+    }
+}
+
+fn folder(job: &Job) -> PathBuf {
+    job.member.mariadb.data_dir.with_extension(RESTORING)
+}
+
+/// Whether something lies there.
+pub(super) fn is_left(job: &Job) -> bool {
+    folder(job).exists() || folder(job).with_extension(GOING).exists()
+}
+
+/// Removes what a run left that was killed. Only who has the lock may.
+pub(super) fn clear(job: &Job) -> Result<()> {
+    remove(&folder(job)).context("remove what an earlier run has unpacked")
+}
+
+/// Under another name: a supervisor that takes it at this moment gets all of it, or nothing.
+fn remove(folder: &Path) -> std::io::Result<()> {
+    let going = folder.with_extension(GOING);
+    if going.exists() {
+        fs::remove_dir_all(&going)?;
+    }
+    if folder.exists() { fs::rename(folder, &going).and_then(|()| fs::remove_dir_all(&going)) } else { Ok(()) }
+}
+
+/// Unpacks a backup, and applies the redo log that was copied with it.
+pub(super) fn unpack(job: &Job, backup: &Backup) -> Result<Unpacked> {
+    fits_server(job, backup)?;
+    clear(job)?;
+    let (free, needed) = (free_bytes(&job.member.paths.state_dir).unwrap_or(u64::MAX), room_for(backup.data_bytes));
+    ensure!(free > needed, "this member's disk has {} MiB free, and the data takes {} MiB", free >> 20, needed >> 20);
+    let mut data = Unpacked { folder: folder(job), options: Vec::new() };
+    fs::DirBuilder::new()
+        .mode(0o750)
+        .create(&data.folder)
+        .with_context(|| format!("make {}", data.folder.display()))?;
+    extract(job, backup, &data.folder)?;
+    let options = fs::read_to_string(data.folder.join(OPTIONS)).with_context(|| format!("read {OPTIONS}"))?;
+    let needed = |line: &&str| NEEDED.iter().any(|name| line.starts_with(name)) && !line.contains('/');
+    let options: Vec<&str> = options.lines().filter(needed).collect();
+    // mariadb-backup reads this file, whatever it is told.
+    fs::write(data.folder.join(OPTIONS), format!("[mysqld]\n{}\n", options.join("\n")))?;
+    data.options.extend(options.iter().map(|line| format!("--{line}")));
+    data.options.push(format!("--lower-case-table-names={}", backup.lower_case_table_names));
+    prepare(job, backup, &data.folder)?;
+    Ok(data)
+}
+
+/// Whether the programs of this VM can restore it.
+pub(super) fn fits_server(job: &Job, backup: &Backup) -> Result<()> {
+    let version = server_version(job)?;
+    ensure!(backup.is_of_series(&version), "MariaDB {version} cannot restore a backup of {}", backup.server);
     Ok(())
 }
 
-/// Unpacks a backup into a new folder, and makes it a data directory. `stall`: given up where nothing moves for so
-/// long.
-pub(super) fn unpack(
-    config: &BackupConfig,
-    shelf: &Shelf,
-    backup: &Backup,
-    into: &Path,
-    stall: Duration,
-) -> Result<()> {
-    let made = fs::DirBuilder::new().mode(0o750).create(into);
-    made.with_context(|| format!("make {}", into.display()))?;
-    let path = shelf.data_of(backup);
-    let stored = File::open(&path).with_context(|| format!("open {}", path.display()))?;
-    let unpacker = tied(&config.unpack_program).arg("-x").arg("-C").arg(into).stdin(Stdio::piped()).spawn();
-    let mut unpacker = Running(unpacker.with_context(|| format!("start {}", config.unpack_program.display()))?);
-    let mut stream = unpacker.0.stdin.take().context("its input")?;
-    let moved = Arc::new(AtomicU64::new(0));
-    let counts = Arc::clone(&moved);
-    let (unpacked, sum) = while_it_moves(
-        "the backup",
-        stall,
-        || moved.load(Ordering::Relaxed),
-        move || {
-            let mut decoder = zstd::Decoder::new(Counted::new(stored, counts)).context("read the backup")?;
-            let unpacked = io::copy(&mut decoder, &mut stream);
-            // All of it has a sum, wherever the decoder stopped.
-            let mut rest = decoder.finish();
-            io::copy(&mut rest, &mut io::sink()).context("read the backup")?;
-            Ok((unpacked, rest.into_inner().end().2))
-        },
-    )?;
-    ensure!(sum == backup.sha256, "{} is not what was written: its SHA-256 is {sum}", path.display());
-    unpacked.context("unpack the backup")?;
-    let status = wait_while_it_works(&mut unpacker.0, "mbstream", stall, &Work::default())?;
-    ensure!(status.success(), "mbstream ended with {status}");
-    prepare(config, backup, into, stall)
+/// As `SELECT VERSION()` begins.
+pub(super) fn server_version(job: &Job) -> Result<String> {
+    let said = mariadbd::version(&job.member, job.member.timeouts.recover_stall)?;
+    let version = said.split_whitespace().find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
+    Ok(version.context("mariadbd tells no version")?.to_owned())
 }
 
-/// Applies the redo log that was copied with the data.
-fn prepare(config: &BackupConfig, backup: &Backup, data: &Path, stall: Duration) -> Result<()> {
-    let said = config.log_dir.join("mariadb-backup-prepare.log");
-    let log = OpenOptions::new().create(true).truncate(true).write(true).mode(0o640).open(&said);
-    let log = log.with_context(|| format!("make {}", said.display()))?;
-    let mut child = tied(&config.program)
-        .arg(format!("--defaults-file={}", data.join(OPTIONS).display()))
-        .arg("--prepare")
-        .arg(format!("--target-dir={}", data.display()))
-        .stdin(Stdio::null())
-        .stdout(log.try_clone().context("share a log")?)
-        .stderr(log)
-        .spawn()
-        .with_context(|| format!("start {}", config.program.display()))?;
-    let status = wait_while_it_works(&mut child, "preparing the backup", stall, &Work::default())?;
-    let output = fs::read(&said).with_context(|| format!("read {}", said.display()))?;
-    let told = told(&String::from_utf8_lossy(&output));
-    if !status.success() || !told.completed {
-        let why = told.error.unwrap_or_else(|| "it names no error".into());
-        bail!("mariadb-backup --prepare ended with {status}: {why}; see {}", said.display());
+fn extract(job: &Job, backup: &Backup, into: &Path) -> Result<()> {
+    let stall = job.member.timeouts.recover_stall;
+    let mut unpacker = Running::start(job.program("mbstream").args(["-x", "-C"]).arg(into).stdin(Stdio::piped()))?;
+    let mut stream = unpacker.0.stdin.take().context("its input")?;
+    widen(&stream);
+    job.shelf.fetch(&data_of(backup), Some(&backup.sha256), move |from| {
+        loop {
+            let mut chunk = Vec::with_capacity(CHUNK);
+            if from.take(CHUNK as u64).read_to_end(&mut chunk)? == 0 {
+                return Ok(());
+            }
+            leaves_room(into)?;
+            let give = move || stream.write_all(&chunk).map(|()| stream).context("give it to mbstream");
+            stream = while_it_moves("mbstream", stall, || 0, give)?;
+        }
+    })?;
+    let status = wait_while_it_works(&mut unpacker.0, "mbstream", stall, &Work::default())?;
+    ensure!(status.success(), "mbstream ended with {status}");
+    Ok(())
+}
+
+fn prepare(job: &Job, backup: &Backup, data: &Path) -> Result<()> {
+    let (log, said) = job.log_for("mariadb-backup-prepare")?;
+    let mut child = Running::start(
+        job.program("mariadb-backup")
+            .arg(format!("--defaults-file={}", data.join(OPTIONS).display()))
+            .arg("--prepare")
+            .arg(format!("--target-dir={}", data.display()))
+            .stdout(log.try_clone().context("share a log")?)
+            .stderr(log),
+    )?;
+    let found = completed(job, &mut child, &said)?.position;
+    if found != Some(backup.position) {
+        let found = found.map_or("no position".into(), |at| at.to_string());
+        bail!(Damaged(format!("its data stands at {found}, and it was taken at {}", backup.position)));
     }
-    ensure!(
-        told.position == Some(backup.position),
-        "its data stands at {}, and it was taken at {}",
-        told.position.map_or("no position".into(), |p| p.to_string()),
-        backup.position
-    );
     for entry in fs::read_dir(data).with_context(|| format!("read {}", data.display()))? {
         let entry = entry?;
-        if LEFT.iter().any(|name| entry.file_name().to_string_lossy().starts_with(name)) {
+        if entry.file_type()?.is_file() && LEFT.iter().any(|name| entry.file_name().to_string_lossy().starts_with(name))
+        {
             fs::remove_file(entry.path()).with_context(|| format!("remove {}", entry.path().display()))?;
         }
     }
     Ok(())
+}
+
+/// Waits for `mariadb-backup`, and reads what it `said`.
+pub(super) fn completed(job: &Job, child: &mut Running, said: &Path) -> Result<Told> {
+    let stall = job.member.timeouts.recover_stall;
+    let status = wait_while_it_works(&mut child.0, "mariadb-backup", stall, &Work::default())?;
+    let told = told(&String::from_utf8_lossy(&fs::read(said).with_context(|| format!("read {}", said.display()))?));
+    let why = told.error.as_deref().unwrap_or("it names no error");
+    ensure!(status.success() && told.completed, "mariadb-backup ended with {status}: {why}; see {}", said.display());
+    Ok(told)
 }

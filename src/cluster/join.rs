@@ -34,6 +34,11 @@ pub enum MayJoin {
         /// Where it stands.
         position: Position,
     },
+    /// A person took the cluster back to a backup, and gave up exactly this data. It is set aside.
+    GivenUp {
+        /// Where it stands.
+        position: Position,
+    },
     /// A full copy into it was interrupted; what it had was judged when that one began, and is gone.
     ResumeTransfer,
 }
@@ -44,7 +49,7 @@ impl MayJoin {
     pub fn covered(&self) -> bool {
         match self {
             MayJoin::NoData | MayJoin::Behind { .. } | MayJoin::ResumeTransfer => true,
-            MayJoin::Replaced { .. } | MayJoin::Unremembered { .. } => false,
+            MayJoin::Replaced { .. } | MayJoin::Unremembered { .. } | MayJoin::GivenUp { .. } => false,
         }
     }
 }
@@ -67,13 +72,6 @@ pub enum MayNotJoin {
         position: Position,
         /// The cluster's history.
         cluster: Uuid,
-    },
-    /// A person brought it back to this backup, and the cluster does not go on from there.
-    WentBack {
-        /// Where the member stands.
-        position: Position,
-        /// The backup's name.
-        backup: String,
     },
     /// The cluster's history cannot be told.
     ClusterUnknown,
@@ -99,7 +97,6 @@ impl MayNotJoin {
             MayNotJoin::NotAppliedYet { .. } | MayNotJoin::BootstrapUnrecorded(_) | MayNotJoin::Branches(_) => true,
             MayNotJoin::AheadOfCluster { .. }
             | MayNotJoin::OtherHistory { .. }
-            | MayNotJoin::WentBack { .. }
             | MayNotJoin::ClusterUnknown
             | MayNotJoin::OwnPositionUnknown(_) => false,
         }
@@ -149,10 +146,9 @@ pub fn may_abandon(own: &Observation, of: &Primaries) -> Result<AtStake, NotGive
         Ok(MayJoin::NoData) => Ok(AtStake::NoData),
         Ok(because) => Ok(AtStake::Nothing(because)),
         Err(no) => match no {
-            MayNotJoin::AheadOfCluster { .. }
-            | MayNotJoin::OtherHistory { .. }
-            | MayNotJoin::WentBack { .. }
-            | MayNotJoin::OwnPositionUnknown(_) => Ok(AtStake::Data(no)),
+            MayNotJoin::AheadOfCluster { .. } | MayNotJoin::OtherHistory { .. } | MayNotJoin::OwnPositionUnknown(_) => {
+                Ok(AtStake::Data(no))
+            }
             MayNotJoin::ClusterUnknown
             | MayNotJoin::NotAppliedYet { .. }
             | MayNotJoin::BootstrapUnrecorded(_)
@@ -190,12 +186,13 @@ pub fn may_join(standing: &Standing, memory: &Memory, primary: &Primary) -> Resu
         Standing::At { position, .. } => (*position, memory.strange.is_none()),
     };
     if position.history() != cluster {
-        return Err(MayNotJoin::OtherHistory { position, cluster });
-    }
-    // It would get back what a person gave up with that, and nobody would know.
-    let went_back = memory.lineage.went_back().filter(|went_back| !primary.lineage.has(went_back.id));
-    if let Some(backup) = went_back.and_then(|went_back| went_back.restored.clone()) {
-        return Err(MayNotJoin::WentBack { position, backup });
+        let given_up =
+            primary.lineage.went_back().is_some_and(|it| it.history == cluster && it.gives_up.contains(&position));
+        return if given_up {
+            Ok(MayJoin::GivenUp { position })
+        } else {
+            Err(MayNotJoin::OtherHistory { position, cluster })
+        };
     }
     let ahead = |parted_at: u64| {
         let transactions = position.seqno() - parted_at;
@@ -274,7 +271,7 @@ mod tests {
             Ok(MayJoin::ResumeTransfer) => "resume",
             Err(MayNotJoin::AheadOfCluster { .. }) => "ahead",
             Err(MayNotJoin::OtherHistory { .. }) => "other history",
-            Err(MayNotJoin::WentBack { .. }) => "went back",
+            Ok(MayJoin::GivenUp { .. }) => "given up",
             Err(MayNotJoin::NotAppliedYet { .. }) => "not yet",
             Err(MayNotJoin::Branches(_)) => "branches",
             Err(MayNotJoin::ClusterUnknown) => "cluster unknown",
@@ -314,16 +311,27 @@ mod tests {
         let failed_join: Memory = Remembered { joining, ..known() }.into();
         let damaged = Memory::torn("torn".into());
         let passed: Memory = Remembered { superseded: true, passed_at: Position::new(H, 40), ..known() }.into();
-        let mut went_back = first.clone();
-        let restored = first.lineage.next(Uuid::from_u128(9), H, 30, "mysql/2");
-        went_back.go_back(Incarnation { restored: Some("galera-1".into()), ..restored });
-        let with_it = Primary { lineage: went_back.lineage.clone(), ..primary(100) };
+        let restored = first.lineage.next(Uuid::from_u128(9), Uuid::from_u128(0xdef), 2, "mysql/2");
+        let restored = Incarnation {
+            restored: Some("monday".into()),
+            gives_up: Position::new(H, 37).into_iter().collect(),
+            ..restored
+        };
+        let went_back = |history| Primary {
+            lineage: first.lineage.with(restored.clone()),
+            history: Some(Uuid::from_u128(history)),
+            ..primary(100)
+        };
         let applied = |seqno| Primary { applied: Some(seqno), lineage: lineage(&[(1, 0)]), ..primary(seqno) };
         let grown = |seqno| Primary { lineage: lineage(&[(1, 0)]), ..primary(seqno) };
         let branches = Primary { branches: vec!["mysql/0".into(), "mysql/1".into()], ..primary(100) };
         let rows = [
             (Standing::Empty, &Memory::default(), primary(100), "no data", "a fresh disk"),
             (gone, &remembers_more, primary(100), "no data", "its data directory was emptied: nothing is left to lose"),
+            (at(37), &first, went_back(0xdef), "given up", "it was stopped by the restore"),
+            (at(30), &first, went_back(0xdef), "other history", "an old VM, or a snapshot of its disk"),
+            (at(38), &first, went_back(0xdef), "other history", "it has committed since"),
+            (at(37), &first, went_back(0xaaa), "other history", "the cluster did not go on from that restore"),
             (at(30), &first, primary(100), "behind", "an ordinary restart"),
             (at(34), &first, primary(100), "behind", "exactly where the new incarnation began"),
             (at(37), &first, primary(36), "ahead", "Galera would abort: Reversing history"),
@@ -342,15 +350,6 @@ mod tests {
             (at(37), &lost_power, primary(100), "behind", "its disk has less than it had: the rest comes by IST"),
             (at(30), &first, branches, "branches", "A8: nobody knows which past is the cluster's"),
             (at(40), &failed_join, primary(100), "behind", "a join was interrupted while it caught up by IST"),
-            (
-                at(30),
-                &went_back,
-                primary(100),
-                "went back",
-                "a person gave up what came after it: it is not to come back",
-            ),
-            (at(30), &went_back, with_it.clone(), "behind", "the cluster began with that"),
-            (at(37), &first, with_it, "ahead", "and this one has what was given up"),
             (at(30), &damaged, primary(100), "own position unknown", "its memory is torn"),
             (at(30), &first, by_hand, "unrecorded", "bootstrapped by hand behind our back"),
             (other, &first, primary(100), "other history", "another cluster's data"),
@@ -409,6 +408,7 @@ mod tests {
             (MayJoin::Behind { position }, true),
             (MayJoin::ResumeTransfer, true),
             (MayJoin::Replaced { at_most: position }, false),
+            (MayJoin::GivenUp { position }, false),
             (MayJoin::Unremembered { position }, false),
         ] {
             assert_eq!(may.covered(), covered, "{may:?}");

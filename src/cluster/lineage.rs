@@ -38,6 +38,9 @@ pub struct Incarnation {
     /// The backup that it goes on from, where a person went back to one: what others committed since is given up.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored: Option<String>,
+    /// Where the members stood whose data that person gave up.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub gives_up: Vec<Position>,
 }
 
 /// A member that a person left out, and what may be lost with it. Written as `MEMBER: STAKE`.
@@ -128,6 +131,7 @@ impl Lineage {
             left_out: Vec::new(),
             group: self.group().map(str::to_owned),
             restored: None,
+            gives_up: Vec::new(),
         }
     }
 

@@ -27,7 +27,7 @@
 //! | what brings the cluster back? | [`recovery`] |
 //! | what does whoever brings it back do, step by step? | [`leading`] |
 //! | how do members begin together? | [`together`] |
-//! | who takes the cluster's backup? | [`backup`] |
+//! | who takes a backup, which are kept, and what does a restore apply and discard? | [`backup`] |
 
 pub mod arbitration;
 pub mod backup;

@@ -135,6 +135,7 @@ pub fn lineage(incarnations: &[(u128, u64)]) -> Lineage {
             left_out: Vec::new(),
             group: None,
             restored: None,
+            gives_up: Vec::new(),
         })
     })
 }

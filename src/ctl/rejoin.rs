@@ -119,6 +119,7 @@ impl Rejoin {
             say!("{}", Told::Joins);
             return Ok(Exit::Done);
         }
+        tell(&words::backup::protection::before_abandoning(&others));
         let room = room(config)?;
         match wish {
             Wish::Tell => {

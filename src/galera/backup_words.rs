@@ -7,6 +7,8 @@ use super::position::Position;
 pub struct Told {
     /// Where the copied data stands.
     pub position: Option<Position>,
+    /// The file of the binary log, and the offset in it, at which that is.
+    pub binlog: Option<(String, u64)>,
     /// Whether it did all that it was to do. It says so last, and nothing else proves that.
     pub completed: bool,
     /// The last error that it names.
@@ -22,6 +24,9 @@ pub fn told(output: &str) -> Told {
         let place = POSITION.iter().find_map(|mark| line.split_once(mark)).map(|(_, after)| after);
         if let Some(position) = place.and_then(|after| after.split_whitespace().next()?.parse().ok()) {
             told.position = Some(position);
+        } else if let Some((_, after)) = line.split_once("binlog position: filename '") {
+            let mut quoted = after.split('\'').step_by(2);
+            told.binlog = quoted.next().map(str::to_owned).zip(quoted.next().and_then(|offset| offset.parse().ok()));
         } else if line.contains("[ERROR]") || line.contains(" Error") || line.contains("error:") {
             told.error = Some(line.trim().to_owned());
         }
@@ -47,9 +52,12 @@ mod tests {
             "[00] 2026-12-21 20:57:28 mariabackup: Recovered WSREP position: {AT} domain_id: 0\n\n[00] x completed OK!\n"
         );
         for output in [copied, prepared] {
-            let expected = Told { position: AT.parse().ok(), completed: true, error: None };
+            let expected = Told { position: AT.parse().ok(), completed: true, ..Told::default() };
             assert_eq!(told(&output), expected);
         }
+        let logged =
+            "MySQL binlog position: filename 'mysql-bin.000005', position '401', GTID of the last change '0-1-9'";
+        assert_eq!(told(logged).binlog, Some(("mysql-bin.000005".into(), 401)));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! FACTS: what Galera writes and says. Pure: text and bytes in, values out.
 
 pub mod backup_words;
+pub mod binlog;
 pub mod client_words;
 pub mod garbd_log;
 pub mod grastate;

@@ -16,6 +16,8 @@ use crate::galera::position::Position;
 use crate::galera::recovery::{CACHE_FILE_NAME, cache_history};
 use crate::galera::uuid::Uuid;
 
+/// What ends the name of the folder beside it in which a backup is restored.
+pub const RESTORING: &str = "restoring";
 /// Databases that an initialised server has by itself.
 const OWN_DATABASES: [&str; 4] = ["mysql", "performance_schema", "sys", "test"];
 

@@ -2,6 +2,7 @@
 //! [`crate::cluster`].
 
 pub mod asking;
+pub mod backups;
 pub mod clock;
 pub mod datadir;
 pub mod detach;

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::reaching::reach;
 use crate::cluster::hold::{Begin, Hold, OrderedStart, Outcome};
+use crate::cluster::lineage::Lineage;
 use crate::cluster::memory::Announced;
 use crate::cluster::observation::Supervisor;
 use crate::galera::position::Position;
@@ -80,6 +81,13 @@ pub enum Request {
         expect: Option<Position>,
         /// Whether the data is kept beside; otherwise it is deleted.
         keep: bool,
+    },
+    /// Set this member's data aside, and take the restored data that lies beside it; a person said so.
+    GoBack {
+        /// The order that holds it.
+        order: Uuid,
+        /// With the incarnation that begins there.
+        lineage: Lineage,
     },
     /// Another member has left in order; not to be taken for one that is lost.
     Departed {

@@ -205,6 +205,7 @@ impl Observer {
             tmp_fault: tmp.fault,
             tmp_fault_seconds: tmp.seconds,
             log_fault: log.fault,
+            backups: crate::host::backups::told(&self.config.paths.run_dir),
             certificate: Certificate::first(&self.config.certificates, clock::seconds_since_epoch()),
             load: std::fs::read_to_string("/proc/loadavg").ok().and_then(|l| l.split_whitespace().next()?.parse().ok()),
         }

@@ -1,9 +1,10 @@
 //! `galera-ctl`: for a person on a VM.
 
+use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
 use mariadb_galera::cli;
 use mariadb_galera::config::MemberConfig;
@@ -14,6 +15,7 @@ use mariadb_galera::ctl::rejoin::Rejoin;
 use mariadb_galera::ctl::{events, own, report, timeline};
 use mariadb_galera::exit::Exit;
 use mariadb_galera::host::prepare::{self, Needs};
+use mariadb_galera::words::backup;
 use nix::unistd::Uid;
 
 /// Tells how the cluster and this member are, and carries out what only a person may decide.
@@ -45,6 +47,12 @@ enum What {
     Healthy,
     /// Give this member's data up, so that it gets a copy of the cluster's
     Rejoin(Rejoin),
+    /// Take the whole cluster back to a backup or a moment; needs job backup
+    #[command(disable_help_flag = true)]
+    Restore {
+        #[arg(allow_hyphen_values = true)]
+        words: Vec<String>,
+    },
     Maintenance(maintenance::Arguments),
     /// Collect an incident report from all members that can be reached; changes nothing
     Report(report::Wants),
@@ -61,6 +69,9 @@ pub fn main() -> ExitCode {
 fn run(arguments: Arguments) -> Result<Exit> {
     if let What::Timeline(wanted) = &arguments.what {
         return wanted.run();
+    }
+    if let What::Restore { words } = &arguments.what {
+        return Err(Command::new(backup::RUN).arg("restore").args(words).exec()).context("run job backup on this VM");
     }
     let known = small::load(&arguments.config)?;
     // The local administrator is known by the user that asks over the socket; and nothing here needs root.
@@ -83,6 +94,6 @@ fn run(arguments: Arguments) -> Result<Exit> {
         What::Rejoin(rejoin) => rejoin.run(&config),
         What::Report(wanted) => wanted.run(&config),
         What::Events(wanted) => wanted.run(&config),
-        What::Timeline(_) | What::Status(_) | What::Diagnose(_) => Ok(Exit::Done),
+        What::Restore { .. } | What::Timeline(_) | What::Status(_) | What::Diagnose(_) => Ok(Exit::Done),
     }
 }

@@ -7,6 +7,7 @@
 //! follower to notice takes over.
 
 mod following;
+pub mod going_back;
 mod hold;
 mod incident;
 mod progress;
@@ -114,20 +115,7 @@ pub fn run(config: BootstrapConfig, dry_run: bool, force: Option<Force>, during_
 /// another one leads, or the proof does not hold once all that were `seen` are held, nothing has changed. `again`: the
 /// last one did not come about.
 pub fn by_itself(config: &MemberConfig, seen: &[Member], again: bool) -> Result<Verdict> {
-    let mut errand = Errand {
-        client: Client::of(config),
-        progress: Progress::in_log(),
-        owner: Held::ByMember(&config.instance).to_string(),
-        cluster: config.cluster.clone(),
-        timeouts: config.timeouts.of_recovery(),
-        force: None,
-        during_maintenance: false,
-        incidents: Some(config.paths.state_dir.join("incidents")),
-        packing: None,
-        hooks: config.hooks.clone(),
-        seen: Vec::new(),
-        journal: Some(Journal::in_dir(&config.paths.state_dir)),
-    };
+    let mut errand = Errand::of_member(config);
     Ok(match errand.lead(seen, again)? {
         Led::Ended(verdict) => verdict,
         // Whoever is to begin now finds out with its next look.
@@ -172,6 +160,23 @@ enum Waited {
 }
 
 impl Errand {
+    fn of_member(config: &MemberConfig) -> Errand {
+        Errand {
+            client: Client::of(config),
+            progress: Progress::in_log(),
+            owner: Held::ByMember(&config.instance).to_string(),
+            cluster: config.cluster.clone(),
+            timeouts: config.timeouts.of_recovery(),
+            force: None,
+            during_maintenance: false,
+            incidents: Some(config.paths.state_dir.join("incidents")),
+            packing: None,
+            hooks: config.hooks.clone(),
+            seen: Vec::new(),
+            journal: Some(Journal::in_dir(&config.paths.state_dir)),
+        }
+    }
+
     fn members(&self) -> Vec<&Member> {
         self.cluster.members.iter().collect()
     }

@@ -21,6 +21,7 @@ mod child;
 mod copied;
 mod covering;
 mod giving;
+mod going_back;
 mod hands;
 mod leading;
 mod leaving;

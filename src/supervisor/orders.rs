@@ -39,6 +39,7 @@ impl Supervising {
             Request::Stop { order, unless_found } => self.stop_by_order(order, unless_found),
             Request::Permit { by, reason, seconds } => return self.permit(&by, &reason, seconds),
             Request::Abandon { expect, keep } => self.abandon(expect, keep),
+            Request::GoBack { order, lineage } => self.go_back(order, lineage),
             Request::Departed { member } => self.departed(&member),
         };
         done.unwrap_or_else(|e| {

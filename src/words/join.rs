@@ -19,6 +19,10 @@ impl fmt::Display for MayJoin {
                 f,
                 "it stands at {position} and remembers no incarnation of the cluster, so nothing proves that the cluster has all of it; its data is kept aside, and a full copy (SST) follows"
             ),
+            MayJoin::GivenUp { position } => write!(
+                f,
+                "an operator restored a backup, and gave up its data at {position}; that is kept aside, and a full copy (SST) follows"
+            ),
             MayJoin::ResumeTransfer => f.write_str("its full copy (SST) was interrupted, and starts again"),
         }
     }
@@ -28,7 +32,7 @@ impl fmt::Display for MayNotJoin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             MayNotJoin::AheadOfCluster { .. } => "AheadOfCluster: ",
-            MayNotJoin::OtherHistory { .. } | MayNotJoin::WentBack { .. } => "OtherHistory: ",
+            MayNotJoin::OtherHistory { .. } => "OtherHistory: ",
             MayNotJoin::OwnPositionUnknown(_) => "UnknownPosition: ",
             MayNotJoin::ClusterUnknown
             | MayNotJoin::NotAppliedYet { .. }
@@ -37,10 +41,7 @@ impl fmt::Display for MayNotJoin {
         })?;
         f.write_str(&reason(self))?;
         match self {
-            MayNotJoin::AheadOfCluster { .. }
-            | MayNotJoin::OtherHistory { .. }
-            | MayNotJoin::WentBack { .. }
-            | MayNotJoin::OwnPositionUnknown(_) => {
+            MayNotJoin::AheadOfCluster { .. } | MayNotJoin::OtherHistory { .. } | MayNotJoin::OwnPositionUnknown(_) => {
                 write!(f, ". This shows the choices, and changes nothing: `{REJOIN}`")
             }
             _ => Ok(()),
@@ -57,9 +58,6 @@ pub(super) fn reason(no: &MayNotJoin) -> String {
         MayNotJoin::OtherHistory { position, cluster } => format!(
             "this member's data is of history {}, the running cluster's is {cluster}; joining would discard all of it. Its data is kept until an operator decides",
             position.history()
-        ),
-        MayNotJoin::WentBack { position, backup } => format!(
-            "this member was brought back to backup {backup} and stands at {position}, and the running cluster was not bootstrapped from there; joining would bring back what was given up. Its data is kept until an operator decides"
         ),
         MayNotJoin::ClusterUnknown => {
             "the running cluster reports no history (nil, or its members disagree); no member joins that".into()
@@ -84,15 +82,13 @@ impl fmt::Display for AtStake {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             AtStake::NoData => f.write_str("nothing: it has no data"),
+            AtStake::Nothing(MayJoin::GivenUp { position }) => write!(f, "its data of before the restore, {position}"),
             AtStake::Nothing(because) => write!(f, "nothing that the cluster lacks ({because})"),
             AtStake::Data(MayNotJoin::AheadOfCluster { position, transactions, parted_at }) => {
                 write!(f, "{transactions} transactions that the cluster lacks ({} to {position})", parted_at + 1)
             }
             AtStake::Data(MayNotJoin::OtherHistory { position, .. }) => {
                 write!(f, "a whole database of another history, {position}")
-            }
-            AtStake::Data(MayNotJoin::WentBack { backup, .. }) => {
-                write!(f, "that the cluster goes back to backup {backup}")
             }
             AtStake::Data(MayNotJoin::OwnPositionUnknown(why)) => write!(f, "data that cannot be told ({why})"),
             AtStake::Data(no) => no.fmt(f),

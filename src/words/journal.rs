@@ -54,7 +54,7 @@ pub fn told(event: &str, details: &Value) -> String {
         "recovery.begun" => format!("brings the cluster back: {}", word("/proof")),
         "recovery.ended" => format!("the recovery ended ({}): {}", word("/exit"), word("/text")),
         "data.abandoned" => format!("its data was given up, and moved to data.{}", word("/as")),
-        "data.restored" => format!("was brought back to backup {}", word("/backup/name")),
+        "data.restored" => format!("was brought back to backup {}", word("/as/restored")),
         "diagnosis.changed" => {
             let before = word("/before");
             let before = if before.is_empty() { String::new() } else { format!(" (before: {before})") };

@@ -19,7 +19,6 @@ mod cluster;
 mod codes;
 pub mod commands;
 pub mod drain;
-pub mod going_back;
 mod health;
 pub mod hooks;
 mod join;

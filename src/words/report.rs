@@ -36,6 +36,13 @@ impl fmt::Display for Summary<'_> {
         writeln!(f, "Incident report of cluster {cluster}, {at} UTC")?;
         writeln!(f, "{}\n", wrapped("", &format!("asked for by {asked_by}; window {from} to {to} UTC")))?;
         writeln!(f, "{}\n\n{diagnosis}\n", table::of(views))?;
+        let backups: String = super::backup::protection::section(views, diagnosis.class)
+            .iter()
+            .map(|line| wrapped("", line) + "\n")
+            .collect();
+        if !backups.is_empty() {
+            writeln!(f, "Backups\n{backups}")?;
+        }
         writeln!(f, "Who reaches whom\n{matrix}")?;
         let missing: String = missing.lines().map(|line| wrapped("", line) + "\n").collect();
         writeln!(f, "What could not be had\n{missing}")

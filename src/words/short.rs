@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use super::backup::protection;
 use super::{alike, table};
 use crate::cluster::diagnosis::{
     Class, ClusterCode, Confidence, Diagnosis, Looked, MemberCode, MemberDiagnosis, MemberFinding,
@@ -17,7 +18,9 @@ pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> S
     let table = table::of(views);
     let hint =
         if found.needs_second_look { "\nOne look is not enough for this: galera-ctl diagnose takes two." } else { "" };
-    let whole = format!("{table}\n{found}{hint}");
+    let backups =
+        protection::summary(views, found.class).map(|it| format!("\n{}", wrapped("", &it))).unwrap_or_default();
+    let whole = format!("{table}\n{found}{backups}{hint}");
     // The last row is the prompt's.
     let fits = |text: &String| rows.is_none_or(|rows| height(text) < rows);
     if fits(&whole) {

@@ -2,7 +2,8 @@
 
 use std::fmt;
 
-use super::names;
+use super::backup::protection::age;
+use super::{alike, names};
 use crate::cluster::diagnosis::{Absence, Warning};
 use crate::cluster::maintenance::moment;
 
@@ -103,6 +104,17 @@ impl fmt::Display for Warning {
             Warning::IgnoresQuorum(who) => {
                 write!(f, "pc.ignore_quorum is on at {}: after a cut both halves go on writing", names(who))
             }
+            Warning::NoProvenBackup(seconds) => {
+                match seconds {
+                    Some(seconds) => write!(f, "the newest proven backup is {} old", age(*seconds))?,
+                    None => f.write_str("no backup of this cluster's data was restored for a test")?,
+                }
+                f.write_str(": `bosh run-errand backup`, then `bosh run-errand verify`")
+            }
+            Warning::BackupFailing(all) => f.write_str(&together(all)),
+            Warning::LogShippingBehind(seconds, all) => {
+                write!(f, "a restore may lack the last {}. {}", age(*seconds), together(all))
+            }
             Warning::Evicted => {
                 f.write_str("members were evicted; after an outage such a cluster can fail to form a primary component")
             }
@@ -136,6 +148,13 @@ impl fmt::Display for Warning {
             Warning::Unfinished(undone) => undone.fmt(f),
         }
     }
+}
+
+/// What members say, and each thing once.
+fn together(said: &[(String, impl ToString)]) -> String {
+    each(&alike(said.iter(), |(_, what)| what.to_string()), |(who, what)| {
+        format!("{}: {what}", names(&who.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>()))
+    })
 }
 
 fn kept_aside(f: &mut fmt::Formatter<'_>, member: &str, abandoned: &[String], kept: &[String]) -> fmt::Result {

@@ -193,6 +193,12 @@ pub enum WarningCode {
     LinksCut,
     /// Members are not reached from here, and others passed their word on: our network.
     ObserverCutOff,
+    /// No backup that was restored for a test is young enough.
+    NoProvenBackup,
+    /// A backup was not taken, not verified, or the store cannot be read.
+    BackupFailing,
+    /// Binary logs are not shipped.
+    LogShippingBehind,
     /// `pc.ignore_sb` is on: both halves of a cut cluster go on writing.
     PcIgnoreSbSet,
     /// `pc.ignore_quorum` is on: the same.

@@ -257,7 +257,7 @@ impl MemberFinding {
             Found::Reversed(_) => MemberCode::AheadOfCluster,
             Found::MayNotJoin(no) => match no {
                 MayNotJoin::AheadOfCluster { .. } => MemberCode::AheadOfCluster,
-                MayNotJoin::OtherHistory { .. } | MayNotJoin::WentBack { .. } => MemberCode::OtherHistory,
+                MayNotJoin::OtherHistory { .. } => MemberCode::OtherHistory,
                 MayNotJoin::OwnPositionUnknown(_) => MemberCode::UnknownPosition,
                 MayNotJoin::NotAppliedYet { .. } => MemberCode::Joining,
                 MayNotJoin::ClusterUnknown | MayNotJoin::BootstrapUnrecorded(_) | MayNotJoin::Branches(_) => {

@@ -2,6 +2,7 @@
 
 use super::WarningCode;
 use super::grounds::{Cut, Differing};
+use crate::cluster::backup::protection::{Failure, Shipping};
 use crate::cluster::maintenance::{Notice, Scope, Undone};
 use crate::cluster::observation::{Certificate, Deaths, FellBack};
 
@@ -73,6 +74,12 @@ pub enum Warning {
     IgnoresSplitBrain(Vec<String>),
     /// `pc.ignore_quorum` is on at these.
     IgnoresQuorum(Vec<String>),
+    /// No proven backup of the cluster's history is young enough; the newest is so many seconds old.
+    NoProvenBackup(Option<u64>),
+    /// What these members failed at.
+    BackupFailing(Vec<(String, Failure)>),
+    /// No logs were shipped for so many seconds, and what each member says to that.
+    LogShippingBehind(u64, Vec<(String, Shipping)>),
     /// Members were evicted.
     Evicted,
     /// These are out, and older than what IST can bring.
@@ -141,6 +148,9 @@ impl Warning {
             Warning::LinksCut(_) => WarningCode::LinksCut,
             Warning::IgnoresSplitBrain(_) => WarningCode::PcIgnoreSbSet,
             Warning::IgnoresQuorum(_) => WarningCode::PcIgnoreQuorumSet,
+            Warning::NoProvenBackup(..) => WarningCode::NoProvenBackup,
+            Warning::BackupFailing(..) => WarningCode::BackupFailing,
+            Warning::LogShippingBehind(..) => WarningCode::LogShippingBehind,
             Warning::Evicted => WarningCode::EvictedMembers,
             Warning::BeyondIst(_) => WarningCode::GcacheTooSmallForIst,
             Warning::SafeToBootstrap(_) => WarningCode::SafeToBootstrapSuspicious,

@@ -9,6 +9,7 @@ use super::facts::{Look, disk_fault, said, slow_disk};
 use super::warning::Absence;
 use super::{MemberCode, Warning, maintained};
 use crate::cluster::arbitration::ArbitratorWord;
+use crate::cluster::backup::protection::Protection;
 use crate::cluster::observation::{ABANDONED, File, KEPT, MemberView, Observation};
 use crate::cluster::schema;
 use crate::galera::log_lines::LogKind;
@@ -16,8 +17,16 @@ use crate::galera::moment::Moment;
 use crate::galera::position::OneHistory;
 
 pub(super) fn of(look: &Look, diagnosis: ClusterCode) -> Vec<Warning> {
-    [structure(look), vms(look), servers(look), network(look, diagnosis), galera(look), maintained::warnings(look)]
-        .concat()
+    [
+        structure(look),
+        vms(look),
+        servers(look),
+        network(look, diagnosis),
+        galera(look),
+        backups(look),
+        maintained::warnings(look),
+    ]
+    .concat()
 }
 
 fn structure(look: &Look) -> Vec<Warning> {
@@ -169,6 +178,20 @@ fn galera(look: &Look) -> Vec<Warning> {
     }
     found.extend(look.names(|o| suspicious(look, o)).into_iter().map(Warning::SafeToBootstrap));
     found
+}
+
+/// Nothing where job `backup` is not used: another program may take them.
+fn backups(look: &Look) -> Vec<Warning> {
+    let Some(all) = Protection::of(look.seen.iter().copied()) else { return Vec::new() };
+    let said = || all.said.iter().map(|(name, it)| ((*name).to_owned(), *it));
+    let failures: Vec<_> = said().filter_map(|(name, it)| Some((name, it.failures.first()?.clone()))).collect();
+    let shipping = said().map(|(name, it)| (name, it.shipping.clone())).collect();
+    let found = [
+        (!all.is_proven()).then(|| Warning::NoProvenBackup(all.proven_seconds())),
+        (!failures.is_empty()).then_some(Warning::BackupFailing(failures)),
+        all.logs_behind().map(|seconds| Warning::LogShippingBehind(seconds, shipping)),
+    ];
+    found.into_iter().flatten().collect()
 }
 
 /// A flag on the nil history is what Galera leaves behind; one with a position below another's means that

@@ -357,11 +357,11 @@ impl Memory {
         };
     }
 
-    /// Its data was replaced by that of a backup, on a person's word, and this incarnation goes on from there.
-    pub fn go_back(&mut self, incarnation: Incarnation) {
+    /// Its data was replaced by that of a backup, on a person's word; the newest of these incarnations begins there.
+    pub fn go_back(&mut self, lineage: Lineage) {
         self.abandon();
-        self.0.incarnation = Some(incarnation.id);
-        self.0.lineage = self.0.lineage.with(incarnation);
+        self.0.incarnation = lineage.newest().map(|restored| restored.id);
+        self.0.lineage = lineage;
     }
 
     /// Anew, for one that cannot be read: what an earlier copy of it told of the past is still so. Of how it left, or

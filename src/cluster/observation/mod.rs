@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::view::{Impostor, MemberView, Sight, SignOfLife, identified};
 use super::arbitration::ArbitratorWord;
+use super::backup::protection::Backups;
 use super::hold::{Hold, Outcome};
 use super::maintenance::{Kept, Stance};
 use super::memory::Memory;
@@ -626,6 +627,9 @@ pub struct Host {
     /// The same of the directory of logs: scripts of state transfers end at their first line.
     #[serde(default)]
     pub log_fault: Option<String>,
+    /// What job `backup` says, where that runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub backups: Option<Box<Backups>>,
     /// The certificate that ends first, of those that this member and its agent are given.
     #[serde(default)]
     pub certificate: Option<Certificate>,

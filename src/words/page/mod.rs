@@ -15,6 +15,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 pub use self::document::Document;
 pub use self::paint::Paint;
+use super::backup::protection;
 use super::{alike, capital};
 use crate::cluster::arbitration::ArbitratorWord;
 use crate::cluster::diagnosis::{
@@ -56,6 +57,7 @@ impl Page<'_> {
         section("What to do", &found.advice.lines());
         section("Since when", &self.since());
         section("Who has the newest data", &prose(newest::lines(self.views, &self.apart())));
+        section("Backups", &prose(protection::section(self.views, found.class)));
         section("Members", &indented(tables::running(self.views)));
         section("Arbitrators", &prose(self.arbitrators()));
         section("Disks", &indented(tables::disks(self.views)));

@@ -1,0 +1,97 @@
+# frozen_string_literal: true
+
+require 'fileutils'
+require 'securerandom'
+
+module LabParts
+  # A store that speaks S3, by TLS: Ceph's gateway, on one monitor and one disk in memory. It runs where the lab's clients are, so
+  # it outlives all VMs, and ends with the lab.
+  class ObjectStore
+    KEY, SECRET, BUCKET = 'backups', 'secret-of-the-store', 'shelf'
+
+    def initialize(lab)
+      @dir, @namespace = File.join(lab.dir, 'store'), lab.clients
+      @address = Network.new(lab.name).address(Lab::CLIENTS)
+    end
+
+    def start
+      FileUtils.mkdir_p(File.join(@dir, 'osd'))
+      File.write(File.join(@dir, 'ceph.conf'), configuration)
+      # The gateway's certificate, and its authority.
+      key = %w[openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes]
+      run(*key, *%w[-subj /CN=authority -keyout ca.key -out ca.pem])
+      run(*key, *%W[-subj /CN=store -keyout tls.key -out tls.pem -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:#{@address}])
+      ['ceph-mon -i a --mkfs', 'ceph-mon -i a', 'ceph osd create', 'ceph-osd -i 0 --mkfs', 'ceph-osd -i 0',
+       "radosgw-admin user create --uid #{KEY} --display-name #{KEY} --access-key #{KEY} --secret #{SECRET}", 'radosgw'].each { |command| ceph(command) }
+      request('', '--retry', '120', '--retry-delay', '1', '--retry-all-errors', '-X', 'PUT')
+      self
+    end
+
+    # For job backup.
+    def properties = { 'bucket' => BUCKET, 'endpoint' => url, 'access_key_id' => KEY, 'secret_access_key' => SECRET, 'ca' => File.read(File.join(@dir, 'ca.pem')) }
+
+    def keys = request('?max-keys=10000').scan(%r{<Key>(.*?)</Key>}).flatten
+    def get(key) = request("/#{key}").b
+    def put(key, bytes) = request("/#{key}", '-X', 'PUT', '-H', 'Content-Type: application/octet-stream', '--data-binary', '@-', stdin_data: bytes)
+    def delete(key) = request("/#{key}", '-X', 'DELETE')
+
+    def while_full
+      quota = "--quota-scope bucket --bucket #{BUCKET}"
+      ceph("radosgw-admin quota set #{quota} --max-size 1K")
+      ceph("radosgw-admin quota enable #{quota}")
+      yield
+    ensure
+      ceph("radosgw-admin quota disable #{quota}")
+    end
+
+    # It takes connections, and answers none.
+    def while_it_hangs
+      gateway = `ip netns pids #{@namespace}`.split.find { |pid| File.read("/proc/#{pid}/comm").chomp == 'radosgw' }.then { |pid| Integer(pid) }
+      Process.kill('STOP', gateway)
+      yield
+    ensure
+      Process.kill('CONT', gateway) if gateway
+    end
+
+    private
+
+    def url = "https://#{@address}:7480"
+    def ceph(command) = run(*command.split, '-c', File.join(@dir, 'ceph.conf'))
+    def run(*command, **options) = LabParts.run!('ip', 'netns', 'exec', @namespace, 'timeout', '--foreground', '180', *command, chdir: @dir, binmode: true, **options)
+
+    def request(path, *arguments, **options)
+      run(*%W[curl --silent --fail-with-body --noproxy * --cacert ca.pem --aws-sigv4 aws:amz:us-east-1:s3 --user #{KEY}:#{SECRET}],
+          '-H', 'x-amz-content-sha256: UNSIGNED-PAYLOAD', *arguments, "#{url}/#{BUCKET}#{path}", **options)
+    end
+
+    def configuration = <<~TEXT
+      [global]
+      fsid = #{SecureRandom.uuid}
+      mon host = v2:#{@address}:3300
+      public addr = #{@address}
+      run dir = #{@dir}
+      log file = #{@dir}/$name.log
+      mon cluster log file = /dev/null
+      admin socket =
+      mon data = #{@dir}/mon
+      mon data avail crit = 0
+      paxos propose interval = 0.02
+      paxos min wait = 0.01
+      auth cluster required = none
+      auth service required = none
+      auth client required = none
+      ms mon client mode = crc
+      osd data = #{@dir}/osd
+      osd objectstore = memstore
+      memstore device bytes = 4G
+      osd pool default size = 1
+      osd pool default pg num = 1
+      osd crush chooseleaf type = 0
+      rgw data = #{@dir}
+      rgw frontends = beast ssl_endpoint=#{@address}:7480 ssl_certificate=#{@dir}/tls.pem ssl_private_key=#{@dir}/tls.key
+      rgw thread pool size = 16
+      rgw override bucket index max shards = 1
+      rgw max listing results = 10000
+    TEXT
+  end
+end

@@ -1,0 +1,135 @@
+//! May the whole cluster go back to a backup, and what does each member lose by it?
+
+use super::kept::Backup;
+use crate::cluster::lineage::{Incarnation, Lineage, Tail, one_past};
+use crate::cluster::maintenance::{Act, By, InForce, Mode, may};
+use crate::cluster::observation::{MemberView, Observation};
+use crate::galera::position::Position;
+use crate::galera::uuid::Uuid;
+
+/// What a person has said.
+#[derive(Debug, Clone, Default)]
+pub struct Consent {
+    /// Members that serve are to be stopped.
+    pub stop: bool,
+    /// These cannot be reached, and are left out.
+    pub accept_missing: Vec<String>,
+    /// It holds only while the cluster has this history. A restore begins another one, so that a decision that stays
+    /// in a manifest is carried out once.
+    pub history: Option<Uuid>,
+}
+
+/// Why the cluster does not go back.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MayNotGoBack {
+    /// The decision is about another history than this one.
+    OldDecision(Uuid),
+    /// Maintenance is on.
+    Maintenance(Box<InForce>),
+    /// This member cannot be stopped, and may run.
+    MayRun(String),
+    /// These cannot be given orders.
+    Missing(Vec<String>),
+    /// These serve clients.
+    Serving(Vec<String>),
+    /// This member has so many bytes free, and needs so many.
+    NoRoom(String, u64, u64),
+}
+
+/// Those that can be given orders.
+pub fn obedient(view: &MemberView) -> Option<&Observation> {
+    view.seen().filter(|o| o.supervisor.present().is_some())
+}
+
+/// Those that cannot.
+pub fn missing(views: &[MemberView]) -> Vec<String> {
+    views.iter().filter(|view| obedient(view).is_none()).map(|view| view.member.name.clone()).collect()
+}
+
+/// Those that are in a primary component.
+pub fn serving(views: &[MemberView]) -> Vec<String> {
+    views.iter().filter_map(MemberView::seen).filter(|o| serves(o)).map(|o| o.member.name.clone()).collect()
+}
+
+fn serves(of: &Observation) -> bool {
+    of.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary())
+}
+
+/// The cluster's history: that of who serves, or else of who remembers most. Nil where nobody has one.
+pub fn history(views: &[MemberView]) -> Uuid {
+    let newest =
+        views.iter().filter_map(MemberView::seen).filter_map(|o| Some((serves(o), o.memory.lineage.newest()?)));
+    newest.max_by_key(|(serves, it)| (*serves, it.number)).map_or(Uuid::NIL, |(_, it)| it.history)
+}
+
+/// The bytes that data of this size needs on a disk.
+pub fn room_for(bytes: u64) -> u64 {
+    bytes.saturating_add(bytes / 10)
+}
+
+/// Whether member `me` may take the cluster back. Each other one keeps its data, and gets `bytes` beside it.
+pub fn may_go_back(views: &[MemberView], me: &str, consent: &Consent, bytes: u64) -> Result<(), MayNotGoBack> {
+    if consent.history.is_some_and(|meant| meant != history(views)) {
+        return Err(MayNotGoBack::OldDecision(history(views)));
+    }
+    let mode = Mode::of(views.iter().filter_map(MemberView::seen));
+    may(Act::Begin, By::Itself, "", &mode).map_err(|why| MayNotGoBack::Maintenance(Box::new(why)))?;
+    let runs = |view: &MemberView| view.why_alive().is_some() || view.seen().is_some_and(|o| o.process.is_some());
+    if let Some(view) = views.iter().find(|view| obedient(view).is_none() && runs(view)) {
+        return Err(MayNotGoBack::MayRun(view.member.name.clone()));
+    }
+    let mut unnamed = missing(views);
+    unnamed.retain(|name| name == me || !consent.accept_missing.contains(name));
+    if !unnamed.is_empty() {
+        return Err(MayNotGoBack::Missing(unnamed));
+    }
+    if !consent.stop && !serving(views).is_empty() {
+        return Err(MayNotGoBack::Serving(serving(views)));
+    }
+    let short = views.iter().filter_map(obedient).filter(|o| o.member.name != me).find_map(|o| {
+        let free = o.host.free_bytes.filter(|free| *free <= room_for(bytes))?;
+        Some(MayNotGoBack::NoRoom(o.member.name.clone(), free, room_for(bytes)))
+    });
+    short.map_or(Ok(()), Err)
+}
+
+/// The past of these stopped members, and the incarnation that `me` begins with restored data. It gives up exactly
+/// what they have now: a member that comes later with anything else keeps it, and waits for a person.
+pub fn begun_by(at_rest: &[MemberView], me: &str, id: Uuid, at: Position) -> (Lineage, Incarnation) {
+    let seen = || at_rest.iter().filter_map(MemberView::seen);
+    let own = || seen().find(|o| o.member.name == me).map(|o| o.memory.lineage.clone()).unwrap_or_default();
+    let past = one_past(seen().map(|o| &o.memory.lineage)).unwrap_or_else(|_| own());
+    let gives_up = seen().filter_map(|o| o.position.at_most()).collect();
+    let next = Incarnation { gives_up, ..past.next(id, at.history(), at.seqno(), me) };
+    (past, next)
+}
+
+/// What of a member's data is not in the restored cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Discards {
+    /// It has no more than what is restored.
+    Nothing,
+    /// The seqnos from the first to the second.
+    Seqnos(u64, u64),
+    /// All: it stands here, in another history.
+    All(Position),
+    /// It does not tell where it stands.
+    Unknown,
+}
+
+/// What this member loses where the backup is restored, with logs up to seqno `replayed`.
+pub fn discards(view: &MemberView, backup: &Backup, replayed: Option<u64>) -> Discards {
+    let Some(seen) = view.seen() else { return Discards::Unknown };
+    let Some(at) = seen.position.at_most() else {
+        return if seen.disk.has_data() { Discards::Unknown } else { Discards::Nothing };
+    };
+    if at.history() != backup.position.history() {
+        return Discards::All(at);
+    }
+    // The backup may be of a branch that a forced bootstrap left out.
+    let common = match seen.memory.lineage.tail_of(backup.position, backup.incarnation, &seen.memory.lineage) {
+        Tail::Has { parted_at, .. } => parted_at,
+        Tail::None => replayed.unwrap_or(backup.position.seqno()),
+    };
+    if at.seqno() > common { Discards::Seqnos(common + 1, at.seqno()) } else { Discards::Nothing }
+}

@@ -1,0 +1,157 @@
+//! Has the cluster go on from restored data, which lies ready beside this member's.
+//!
+//! All members are held and stopped. This one takes the restored data, with an incarnation that names the positions
+//! which a person gave up. A forced recovery begins from it, and by the join rule the others set their data aside.
+//! Interrupted before that data is taken, the holds end and the cluster comes back as it was. After that, the members
+//! have two histories, and wait for a person.
+
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail, ensure};
+
+use super::hold::Holder;
+use super::progress::Progress;
+use super::{ATTEMPTS, Errand, LOOK_EVERY, Verdict};
+use crate::cluster::backup::going_back::{Consent, begun_by, history, may_go_back, obedient, serving};
+use crate::cluster::bootstrap::Force;
+use crate::cluster::leading::{Came, Message};
+use crate::cluster::lineage::Incarnation;
+use crate::cluster::member::Member;
+use crate::cluster::observation::{MemberView, Observation, Phase, looked};
+use crate::config::MemberConfig;
+use crate::exit::Exit;
+use crate::galera::position::Position;
+use crate::host::random::random_uuid;
+use crate::host::socket::{Reply, Request, ask};
+use crate::peers::messages::tell;
+use crate::words::backup::restore::Step;
+use crate::words::recovery::doing;
+use crate::{log, say, words};
+
+/// The data that lies ready.
+#[derive(Debug)]
+pub struct Restored<'a> {
+    /// The backup's name.
+    pub backup: &'a str,
+    /// The same with the moment, for the lineage.
+    pub proof: String,
+    /// Where it stands, in a history of its own.
+    pub position: Position,
+    /// Its size.
+    pub bytes: u64,
+}
+
+/// Does it, and tells a person how it goes.
+pub fn go_back(config: &MemberConfig, log_dir: &Path, restored: &Restored, consent: &Consent) -> Result<Exit> {
+    let me = &config.instance;
+    let mut errand = Errand {
+        progress: Progress::begin(log_dir, me),
+        owner: Step::Owner(me).to_string(),
+        journal: None,
+        ..Errand::of_member(config)
+    };
+    // Hours of work would be gone for an agent that misses one look.
+    let since = Instant::now();
+    let views = loop {
+        let views = errand.look();
+        match may_go_back(&views, me, consent, restored.bytes) {
+            Ok(()) => break views,
+            Err(why) if since.elapsed() < errand.timeouts.stop => {
+                errand.progress.line(Step::Waits(&why, errand.timeouts.stop.as_secs()))
+            }
+            Err(why) => {
+                errand.progress.finish(&words::refused(&why));
+                return Ok(Exit::Refused);
+            }
+        }
+        std::thread::sleep(4 * LOOK_EVERY);
+    };
+    say!("{}", Step::Stops);
+    let members: Vec<&Member> = views.iter().filter(|view| obedient(view).is_some()).map(|view| &view.member).collect();
+    let holder = Holder { client: &errand.client, order: random_uuid()?, owner: &errand.owner, by_a_person: true };
+    let taken = errand.stop_all(&holder, &members).and_then(|at_rest| {
+        take(config, &holder, &at_rest, restored)?;
+        // What follows is forced, from whatever this member has.
+        let has_it = |o: &Observation| o.member.name == *me && o.position.position() == Some(restored.position);
+        let at_rest = errand.stop_all(&holder, &members)?;
+        ensure!(
+            at_rest.iter().filter_map(MemberView::seen).any(has_it),
+            "{me} does not stand at {}",
+            restored.position
+        );
+        Ok(())
+    });
+    holder.release(&members, None);
+    taken.context(Step::BrokeOff.to_string())?;
+
+    say!("{}", Step::Begins(me));
+    let others = config.cluster.members.iter().map(|m| &m.name).filter(|name| *name != me);
+    let accept_missing = others.chain(&consent.accept_missing).cloned().collect();
+    errand.force = Some(Force { node: me.clone(), accept_missing, ..Force::default() });
+    let begun = errand.begin_restored(restored.position);
+    errand.wait_for_evidence();
+    let out = begun.context(Step::BrokeOff.to_string())?;
+    errand.progress.finish(&Step::Restored(&restored.proof, &out).to_string());
+    Ok(if out.iter().all(|name| consent.accept_missing.contains(name)) { Exit::Done } else { Exit::Failed })
+}
+
+impl Errand {
+    /// Holds and stops these, and returns how they stand then.
+    fn stop_all(&self, holder: &Holder, members: &[&Member]) -> Result<Vec<MemberView>> {
+        for member in members {
+            match holder.take(member) {
+                Came::HeldBy(leader) => bail!("{} is held by {}", member.name, leader.owner),
+                Came::Refused(why) => bail!(why),
+                _ => {}
+            }
+        }
+        let rests =
+            |o: &Observation| o.process.is_none() && o.supervisor.present().is_some_and(|s| s.phase == Phase::Held);
+        let (mut since, mut progress) = (Instant::now(), (0, 0));
+        loop {
+            holder.renew(members)?;
+            let views = self.client.observe(members);
+            // One after the other, and the proxies' writer last.
+            let Some(next) = views.iter().rfind(|view| !view.seen().is_some_and(rests)) else { return Ok(views) };
+            let told = tell(&self.client, holder.order, &next.member, &Message::Stop);
+            let now = (views.iter().filter_map(MemberView::seen).filter(|o| rests(o)).count(), looked(&views));
+            if now > progress {
+                (since, progress) = (Instant::now(), now);
+            } else if since.elapsed() > self.timeouts.stop {
+                told?;
+                bail!("no progress for {} s: {}", self.timeouts.stop.as_secs(), doing(next));
+            }
+            std::thread::sleep(LOOK_EVERY);
+        }
+    }
+
+    /// Recovers until the restored history serves, and waits for those that join. Returns who does not.
+    fn begin_restored(&mut self, at: Position) -> Result<Vec<String>> {
+        let mut verdict = Verdict::failed("");
+        for _ in 0..ATTEMPTS {
+            verdict = self.recover(false)?;
+            let views = self.look();
+            if !serving(&views).is_empty() && history(&views) == at.history() {
+                self.waited_for_joiners(&views);
+                let serving = serving(&self.look());
+                return Ok(views.into_iter().map(|view| view.member.name).filter(|it| !serving.contains(it)).collect());
+            }
+            std::thread::sleep(4 * LOOK_EVERY);
+        }
+        bail!("the cluster does not serve the restored data. The recovery said: {}", verdict.text)
+    }
+}
+
+fn take(config: &MemberConfig, holder: &Holder, at_rest: &[MemberView], restored: &Restored) -> Result<()> {
+    let (past, next) = begun_by(at_rest, &config.instance, random_uuid()?, restored.position);
+    let (proof, backup) = (restored.proof.clone(), restored.backup.to_owned());
+    let lineage = past.with(Incarnation { at: log::now(), proof, restored: Some(backup), ..next });
+    match ask(&config.paths.run_dir, &Request::GoBack { order: holder.order, lineage })? {
+        // With a slow disk it is still at it.
+        Reply::Done { text } | Reply::UnderWay { text } => say!("{}", Step::Took(&config.instance, &text)),
+        Reply::Refused { why } => bail!(why),
+        other => bail!("galera-start answered {other:?}"),
+    }
+    Ok(())
+}

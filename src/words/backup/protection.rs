@@ -1,0 +1,88 @@
+//! How well the cluster is protected, for pages that are about something else.
+
+use std::fmt::{self, Display};
+
+use super::RUN;
+use crate::cluster::backup::protection::{Brief, Failure, Protection, Shipping};
+use crate::cluster::diagnosis::Class;
+use crate::cluster::observation::MemberView;
+use crate::galera::moment::in_words;
+
+pub(in crate::words) fn age(seconds: u64) -> String {
+    in_words(seconds.max(1).saturating_mul(1000))
+}
+
+fn of(views: &[MemberView]) -> Option<Protection<'_>> {
+    Protection::of(views.iter().filter_map(MemberView::seen))
+}
+
+fn named(all: &Protection, it: &Brief) -> String {
+    let other = if all.is_of_other_history(it) { ", of another history" } else { "" };
+    format!("{} ({} old, seqno {}{other})", it.name, age(it.seconds), it.position.seqno())
+}
+
+fn newest(all: &Protection) -> String {
+    match (all.newest(true), all.newest(false)) {
+        (Some((_, it)), _) => format!("The newest proven backup is {}.", named(all, it)),
+        (None, Some((_, it))) => format!("No backup is proven. The newest is {}.", named(all, it)),
+        (None, None) => "No member sees a backup.".into(),
+    }
+}
+
+fn way_back(all: &Protection) -> Option<String> {
+    let (member, it) = all.newest(true).or(all.newest(false))?;
+    let logs =
+        if it.has_point && all.said.iter().any(|(_, it)| it.shipping != Shipping::Off) { " --to-end" } else { "" };
+    Some(format!(
+        "Restore it only if no member's data is of use. The plan, on {member}: `{RUN} restore {}{logs}`",
+        it.name
+    ))
+}
+
+/// The newest proven backup and the reach of the logs; where a person must decide, the way back too. Nothing where no
+/// job `backup` runs.
+pub fn summary(views: &[MemberView], class: Class) -> Option<String> {
+    let all = of(views)?;
+    let logs = all.shipped_seconds().map(|seconds| format!("Logs were shipped {} ago.", age(seconds)));
+    let back = way_back(&all).filter(|_| class == Class::DownNeedsPerson);
+    Some([Some(newest(&all)), logs, back].into_iter().flatten().collect::<Vec<_>>().join(" "))
+}
+
+/// The same, and the newest backups, a line each.
+pub fn section(views: &[MemberView], class: Class) -> Vec<String> {
+    let Some(all) = of(views) else { return Vec::new() };
+    let mut kept: Vec<&Brief> = all.said.iter().flat_map(|(_, it)| &it.kept).collect();
+    kept.sort_by(|a, b| b.name.cmp(&a.name));
+    kept.dedup_by_key(|it| &it.name);
+    let row = |it: &Brief| format!("- {}: {}", named(&all, it), if it.proven { "proven" } else { "not proven" });
+    summary(views, class).into_iter().chain(kept.into_iter().map(row)).collect()
+}
+
+/// For a person who is about to give data up (G14).
+pub fn before_abandoning(views: &[MemberView]) -> String {
+    summary(views, Class::DownNeedsPerson)
+        .unwrap_or_else(|| "No backup is known: job backup runs on no other member.".into())
+}
+
+impl Display for Failure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let why = if self.why.is_empty() { "the run was killed" } else { &self.why };
+        write!(f, "failed to {}: {why}", self.task)
+    }
+}
+
+impl Display for Shipping {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Off => f.write_str("ship_logs is off"),
+            Self::StandsBy => f.write_str("stands by, or waits for its server or the store"),
+            Self::Ships => f.write_str("ships"),
+            Self::NoBackup => f.write_str("there is no backup yet that logs could follow"),
+            Self::Lacks { backup } => write!(f, "its binary log lacks transactions after backup {backup}"),
+            Self::Altered { backup } => {
+                write!(f, "it has changed a table alone after backup {backup}, and waits for a new one")
+            }
+            Self::Fails { why } => f.write_str(why),
+        }
+    }
+}

@@ -4,7 +4,7 @@ module Storm
   # What must be so once all faults are ended.
   class Judge
     # A VM's own processes, the lab's, and this release's.
-    EXPECTED = %w[init.sh sleep monit galera-start galera-agent galera-proxy galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
+    EXPECTED = %w[init.sh sleep monit galera-start galera-agent galera-backup galera-proxy galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
 
     attr_reader :faults
 

@@ -7,6 +7,7 @@ require_relative 'clients'
 require_relative 'faults'
 require_relative 'person'
 require_relative 'judge'
+require_relative 'restorable'
 require_relative 'results'
 
 module Storm
@@ -27,10 +28,10 @@ module Storm
 
     def failed? = @wrong.any?
 
-    def go
+    def go(backups: false)
       await_health('a cluster to begin with', 90)
       Clients.prepare(@lab)
-      @lineage = lineage
+      @lineage, @restorable = lineage, (Restorable.new(@lab) if backups)
       @clients.start
       sleep 1
       storm
@@ -42,6 +43,7 @@ module Storm
       @clients.stop
       @wrong.concat(@judge.compare(given_up: @person.given_up.any?).faults) if @seconds
       @wrong.concat(@person.refused)
+      @wrong.concat(@restorable.faults) if backups && @wrong.empty?
       self
     rescue Lab::Failed, SystemCallError => e
       @wrong << "the storm itself: #{e.message}"
@@ -175,7 +177,7 @@ module Storm
     def to_s
       return "seed #{@seed}: FAILED\n  #{@wrong.join("\n  ")}\n  #{@options}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  evidence: #{folder}" if failed?
       "seed #{@seed}: ok, #{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery} in #{@seconds} s" \
-        "#{", lost by a person's word: #{@judge.lost}" if @judge.lost.positive?} (#{(Time.now - @begun).round} s in all)"
+        "#{", lost by a person's word: #{@judge.lost}" if @judge.lost.positive?}#{", #{@restorable}" if @restorable} (#{(Time.now - @begun).round} s in all)"
     end
 
     private

@@ -36,7 +36,7 @@ impl fmt::Display for Summary<'_> {
         writeln!(f, "Incident report of cluster {cluster}, {at} UTC")?;
         writeln!(f, "{}\n", wrapped("", &format!("asked for by {asked_by}; window {from} to {to} UTC")))?;
         writeln!(f, "{}\n\n{diagnosis}\n", table::of(views))?;
-        let backups: String = super::backup::protection::section(views, diagnosis.class)
+        let backups: String = super::backup::protection::section(views, diagnosis.code)
             .iter()
             .map(|line| wrapped("", line) + "\n")
             .collect();

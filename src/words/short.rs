@@ -19,7 +19,7 @@ pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> S
     let hint =
         if found.needs_second_look { "\nOne look is not enough for this: galera-ctl diagnose takes two." } else { "" };
     let backups =
-        protection::summary(views, found.class).map(|it| format!("\n{}", wrapped("", &it))).unwrap_or_default();
+        protection::summary(views, found.code).map(|it| format!("\n{}", wrapped("", &it))).unwrap_or_default();
     let whole = format!("{table}\n{found}{backups}{hint}");
     // The last row is the prompt's.
     let fits = |text: &String| rows.is_none_or(|rows| height(text) < rows);

@@ -4,7 +4,9 @@ use std::fmt::{self, Display};
 
 use super::RUN;
 use crate::cluster::backup::protection::{Brief, Failure, Protection, Shipping};
-use crate::cluster::diagnosis::Class;
+use crate::cluster::diagnosis::ClusterCode::{
+    self, DivergentHistories, MinorityOnly, NoRecoverablePosition, PartialKnowledge,
+};
 use crate::cluster::observation::MemberView;
 use crate::galera::moment::in_words;
 
@@ -39,28 +41,29 @@ fn way_back(all: &Protection) -> Option<String> {
     ))
 }
 
-/// The newest proven backup and the reach of the logs; where a person must decide, the way back too. Nothing where no
+/// The newest proven backup and the reach of the logs; where data may be lost, the way back too. Nothing where no
 /// job `backup` runs.
-pub fn summary(views: &[MemberView], class: Class) -> Option<String> {
+pub fn summary(views: &[MemberView], code: ClusterCode) -> Option<String> {
     let all = of(views)?;
     let logs = all.shipped_seconds().map(|seconds| format!("Logs were shipped {} ago.", age(seconds)));
-    let back = way_back(&all).filter(|_| class == Class::DownNeedsPerson);
+    let back = way_back(&all)
+        .filter(|_| matches!(code, NoRecoverablePosition | DivergentHistories | MinorityOnly | PartialKnowledge));
     Some([Some(newest(&all)), logs, back].into_iter().flatten().collect::<Vec<_>>().join(" "))
 }
 
 /// The same, and the newest backups, a line each.
-pub fn section(views: &[MemberView], class: Class) -> Vec<String> {
+pub fn section(views: &[MemberView], code: ClusterCode) -> Vec<String> {
     let Some(all) = of(views) else { return Vec::new() };
     let mut kept: Vec<&Brief> = all.said.iter().flat_map(|(_, it)| &it.kept).collect();
     kept.sort_by(|a, b| b.name.cmp(&a.name));
     kept.dedup_by_key(|it| &it.name);
     let row = |it: &Brief| format!("- {}: {}", named(&all, it), if it.proven { "proven" } else { "not proven" });
-    summary(views, class).into_iter().chain(kept.into_iter().map(row)).collect()
+    summary(views, code).into_iter().chain(kept.into_iter().map(row)).collect()
 }
 
 /// For a person who is about to give data up (G14).
 pub fn before_abandoning(views: &[MemberView]) -> String {
-    summary(views, Class::DownNeedsPerson)
+    summary(views, DivergentHistories)
         .unwrap_or_else(|| "No backup is known: job backup runs on no other member.".into())
 }
 

@@ -57,7 +57,7 @@ impl Page<'_> {
         section("What to do", &found.advice.lines());
         section("Since when", &self.since());
         section("Who has the newest data", &prose(newest::lines(self.views, &self.apart())));
-        section("Backups", &prose(protection::section(self.views, found.class)));
+        section("Backups", &prose(protection::section(self.views, found.code)));
         section("Members", &indented(tables::running(self.views)));
         section("Arbitrators", &prose(self.arbitrators()));
         section("Disks", &indented(tables::disks(self.views)));

@@ -96,7 +96,7 @@ module Storm
     # Until all are Synced. A person who acts begins the time anew.
     def peace
       @peace = Time.now
-      from = now
+      from, deployments = now, 0
       until @judge.healthy?
         if now - from > @within
           @wrong << "not all Synced #{@within} s after #{@person.done.last || 'all faults were ended'}: #{page}"
@@ -104,7 +104,7 @@ module Storm
         end
         from = now if @may_ask && @person.step
         # The members do not agree on who they are until the deployment is done.
-        if @faults.half_deployed? && @person.look&.fetch('code') == 'MembershipConfigMismatch'
+        if @faults.half_deployed? && @person.look&.fetch('code') == 'MembershipConfigMismatch' && (deployments += 1) <= 3
           redeploy(must: false)
           from = now
         end

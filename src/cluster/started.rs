@@ -3,6 +3,7 @@
 //! BOSH starts one instance after the other and waits for each. A member that must wait for members that BOSH
 //! has not started yet would keep them from being started, so such a cold start is let pass, and told.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::observation::{MemberView, Observation, Phase, Sight};
@@ -93,7 +94,7 @@ pub fn started(own: &Observation, others: &[MemberView], idle: Duration, stall: 
     // many.
     let nobody = matches!(primaries(others.iter().filter_map(MemberView::seen)), Primaries::None)
         && others.iter().all(|v| v.why_alive().is_none());
-    let away: Vec<&MemberView> = others.iter().filter(|v| not_started(v)).collect();
+    let away: Vec<&MemberView> = others.iter().filter(|v| not_started(v) || not_updated(v, own)).collect();
     let silent = away.iter().any(|v| v.seen().is_none() && !v.nothing_runs());
     let patience = if silent { COLD_AND_SILENT } else { COLD };
     if waits && nobody && !away.is_empty() && supervisor.phase_seconds >= patience.as_secs() {
@@ -110,6 +111,11 @@ fn not_started(view: &MemberView) -> bool {
         Sight::Seen(seen) => seen.supervisor.present().is_none() && seen.process.is_none(),
         Sight::Another(_) | Sight::Unusable(_) => false,
     }
+}
+
+/// Whether it expects other members than this one does. Nothing is bootstrapped until BOSH has come to it too.
+fn not_updated(view: &MemberView, own: &Observation) -> bool {
+    view.seen().is_some_and(|o| BTreeSet::from_iter(&o.member.expects) != BTreeSet::from_iter(&own.member.expects))
 }
 
 #[cfg(test)]
@@ -174,6 +180,7 @@ mod tests {
                 "Cannot",
                 "all are up, and nothing comes of it",
             ),
+            (waits(5), vec![seen(down(1, 9).of(4))], 5, "ColdStart", "in an outage, a scale-out is taken back"),
             (waits(30), vec![serves(), silent(2)], 30, "Wait", "there is a cluster to join"),
             (waits(30), vec![unusable.clone(), unusable], 30, "Wait", "a wrong password is no cold start"),
             (waits(30).phase(Phase::Recovering), vec![refused(1)], 30, "Wait", "its own recovery may yet fail"),

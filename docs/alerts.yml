@@ -156,6 +156,14 @@ groups:
       summary: A member does not reach {{ $labels.peer }} on the group port
       description: matrix.txt of `galera-ctl report` shows who reaches whom.
 
+  - alert: GaleraOneFailureFromOutage
+    expr: max by (job, failure) (mariadb_galera_forecast{failure=~"vm|az"}) > 0 and on (job) mariadb_galera_expected_members > 1
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: The loss of one {{ $labels.failure }} would stop the cluster
+      description: The errand forecast tells which, and what would make it better.
+
   - alert: GaleraNoSupervisor
     expr: mariadb_galera_supervisor_running == 0
     for: 2m

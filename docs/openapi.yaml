@@ -65,6 +65,7 @@ paths:
                   wsrep: {type: object, nullable: true}
                   disk: {type: object, required: [unreadable, initialised, user_databases, grastate, saved_view, cache_history]}
                   host: {type: object, required: [free_bytes, free_inodes, write_milliseconds, write_fault, write_fault_seconds, tmp_fault, tmp_fault_seconds, log_fault, load]}
+                  reserves: {type: object, required: [syncs_commits, gcache_bytes, written, data_bytes]}
                   peers: {type: array, items: {type: object, required: [name, agent, galera]}}
                   arbitrators: {type: array, items: {type: object, required: [name, seen, why_unseen]}}
                   memory: {type: object, required: [lineage, incarnation, last_position, joining, founding, started, departed, damaged]}

@@ -44,6 +44,7 @@
   - {name: diagnose, release: mariadb-galera}
   - {name: maintenance, release: mariadb-galera}
   - {name: rejoin, release: mariadb-galera}
+  - {name: forecast, release: mariadb-galera}
   - {name: report, release: mariadb-galera}
 - type: replace
   path: /variables/-

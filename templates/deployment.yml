@@ -40,6 +40,9 @@ instance_groups:
   - name: diagnose
     release: mariadb-galera
     properties: {}
+  - name: forecast
+    release: mariadb-galera
+    properties: {}
   - name: maintenance
     release: mariadb-galera
     properties: {}

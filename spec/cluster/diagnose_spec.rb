@@ -57,6 +57,31 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(document['reach'].size).to eq(6)
   end
 
+  # ci/forecast makes all other failures.
+  it 'a forecast: as errand, document and metrics, by the settings of this moment; and a member comes back as it said', acts: true do
+    forecast = -> { JSON.parse(ctl(0, 'forecast', '--json').out)['forecast'] || {} }
+    of = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['of']] == failure } || {} }
+    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
+    wait('writes and data to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
+    page = lab.run_errand('forecast', instance: 1).values.first
+    expect([page.status, page.words]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
+    rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
+    wait('commits to be at risk') { of.call('power').dig('loss', 'is') == 'not_synced' }
+    worst = ['{failure="vm"} 0', '{failure="power"} 1', '{failure="power_and_disk"} 2', '_loses_commits{failure="power"} 1']
+    wait('metrics of that') { http(0, '/metrics').last.then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
+
+    expect(of.call('vm', 'mysql/2')).to include('meanwhile' => { 'is' => 'goes_on' }, 'back' => { 'mysql/2' => { 'is' => 'ist' } })
+    before = log(2, 'mariadb/mariadb.err.log').size
+    lab.power_off(2)
+    wait('the next loss to count') { of.call('vm', 'mysql/1').dig('meanwhile', 'is') == 'waits' }
+    rows(0, 'INSERT INTO x.t VALUES ()')
+    lab.power_on(2)
+    wait_healthy
+    expect(log(2, 'mariadb/mariadb.err.log')[before..]).to include('IST completed on joiner')
+  ensure
+    lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
+  end
+
   it 'in colour on a terminal, in none with NO_COLOR or in a pipe, and again and again in place' do
     on_terminal = ->(env, words) { lab.exec(0, 'sh', '-c', "TERM=xterm #{env} timeout #{words.include?('--watch') ? 20 : 60} script -qec '#{program} #{words}' /dev/null").out }
     expect(on_terminal.call('', 'diagnose')).to include("\e[1;32m")

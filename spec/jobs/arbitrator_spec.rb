@@ -3,7 +3,7 @@
 require_relative 'rendering'
 
 RSpec.describe 'job arbitrator', type: :rendering do
-  arbitrators = { 'instances' => [{ 'name' => 'arbitrator', 'index' => 0, 'id' => 'id-1', 'address' => '10.0.0.9', 'bootstrap' => true, 'properties' => {} }], 'properties' => {} }
+  arbitrators = { 'instances' => [{ 'name' => 'arbitrator', 'index' => 0, 'id' => 'id-1', 'az' => 'z3', 'address' => '10.0.0.9', 'bootstrap' => true, 'properties' => {} }], 'properties' => {} }
   pem = { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }
 
   define_method(:all_links) { |mariadb: {}, agent: {}| links(mariadb: mariadb, agent: agent).merge('arbitrator' => arbitrators) }
@@ -20,7 +20,7 @@ RSpec.describe 'job arbitrator', type: :rendering do
 
   it 'is known to the members, and only where it is deployed' do
     member = ->(given) { JSON.parse(render('mariadb', 'config/member.yml', links: given))['cluster'] }
-    expect(member.call(all_links)['arbitrators']).to eq([{ 'name' => 'arbitrator/0', 'id' => 'id-1', 'address' => '10.0.0.9' }])
+    expect(member.call(all_links)['arbitrators']).to eq([{ 'name' => 'arbitrator/0', 'id' => 'id-1', 'az' => 'z3', 'address' => '10.0.0.9' }])
     expect(member.call(links)).not_to have_key('arbitrators')
   end
 

@@ -7,7 +7,7 @@ require 'open3'
 RSpec.describe 'What people are told to run', type: :rendering do
   def read(path) = File.read(File.join(RELEASE_DIR, path))
 
-  documents = %w[README.md docs/runbook.md docs/interface.md docs/release.md docs/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
+  documents = %w[README.md docs/forecast.md docs/runbook.md docs/interface.md docs/release.md docs/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
   texts = documents + Dir.children(File.join(RELEASE_DIR, 'jobs')).map { |job| "jobs/#{job}/spec" }
   sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR)
 

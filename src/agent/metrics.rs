@@ -16,6 +16,7 @@ use super::exposition::{Exposition, Kind};
 use super::server::Agent;
 use super::watching::Watched;
 use crate::cluster::backup::protection::Protection;
+use crate::cluster::forecast::Forecast;
 use crate::cluster::health::Health;
 use crate::cluster::maintenance::Mode;
 use crate::cluster::observation::{Observation, Phase, PortAnswer, Sql, Supervisor};
@@ -82,6 +83,9 @@ pub(super) fn page(shown: &Shown) -> String {
     of_host(&mut page, shown.seen);
     if let Some(watched) = shown.watched {
         of_cluster(&mut page, shown, watched);
+    }
+    if let Some(forecast) = shown.watched.and_then(|watched| watched.forecast.as_ref()) {
+        of_forecast(&mut page, forecast);
     }
     own_process(&mut page);
     page.text()
@@ -306,6 +310,24 @@ fn of_cluster(page: &mut Exposition, shown: &Shown, watched: &Watched) {
         "Hooks that failed since the agent began.",
         Some(watched.hook_failures as f64),
     );
+}
+
+fn of_forecast(page: &mut Exposition, forecast: &Forecast) {
+    let gauge = Kind::Gauge;
+    for (kind, cases) in forecast.kinds() {
+        let worst = cases.iter().map(|case| case.severity() as u8).max().unwrap_or_default();
+        let help = "The worst of such failures: 0 goes on, 1 stops and returns automatically, 2 needs an operator.";
+        page.sample(gauge, "mariadb_galera_forecast", help, &[("failure", kind.word())], f64::from(worst));
+    }
+    for (kind, cases) in forecast.kinds() {
+        let loses = f64::from(cases.iter().any(|case| case.loss.is_some()));
+        let help = "Whether such a failure may lose acknowledged commits.";
+        page.sample(gauge, "mariadb_galera_forecast_loses_commits", help, &[("failure", kind.word())], loses);
+    }
+    let (ist, sst) = (forecast.transfers.ist_seconds(), forecast.transfers.sst_seconds());
+    let help = "For how long a member may be away and still get an IST.";
+    page.number(gauge, "mariadb_galera_forecast_ist_window_seconds", help, ist.map(|it| it as f64));
+    page.number(gauge, "mariadb_galera_forecast_sst_seconds", "About how long an SST takes.", sst.map(|it| it as f64));
 }
 
 fn own_process(page: &mut Exposition) {

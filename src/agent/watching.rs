@@ -11,6 +11,7 @@ use serde_json::json;
 
 use super::server::Snapshot;
 use crate::cluster::diagnosis::{ClusterCode, Diagnosis, diagnose};
+use crate::cluster::forecast::{Forecast, forecast};
 use crate::cluster::health::{Fitness, unhindered};
 use crate::cluster::observation::{MemberView, Sight};
 use crate::config::MemberConfig;
@@ -31,6 +32,7 @@ const GRACE: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(super) struct Watched {
     pub(super) diagnosis: Diagnosis,
+    pub(super) forecast: Option<Forecast>,
     pub(super) at: Instant,
     /// Whether another member serves clients, and nothing hinders it.
     pub(super) another_serves: bool,
@@ -115,6 +117,7 @@ impl Watcher {
         self.last = Some(code);
         let watched = Watched {
             another_serves,
+            forecast: forecast(&self.config.cluster, &views).ok(),
             seen: views.iter().filter(|v| v.seen().is_some()).count(),
             at: Instant::now(),
             changes: self.changes,

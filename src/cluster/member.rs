@@ -1,5 +1,7 @@
 //! The members that a deployment expects, as the BOSH link lists them.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 
 /// One expected member. A member knows itself by [`Member::name`] and [`Member::id`], never by its
@@ -44,6 +46,9 @@ pub struct Arbitrator {
     pub name: String,
     /// BOSH's instance id.
     pub id: String,
+    /// Availability zone.
+    #[serde(default)]
+    pub az: Option<String>,
     /// IP address or DNS name.
     pub address: String,
 }
@@ -60,6 +65,21 @@ impl Cluster {
     /// The member of this name.
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|m| m.name == name)
+    }
+
+    /// The names of members and arbitrators, each with its availability zone.
+    pub fn placed(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+        let members = self.members.iter().map(|m| (m.name.as_str(), m.az.as_deref()));
+        members.chain(self.arbitrators.iter().map(|a| (a.name.as_str(), a.az.as_deref())))
+    }
+
+    /// The availability zones, each with its members and arbitrators.
+    pub fn zones(&self) -> BTreeMap<String, Vec<String>> {
+        let mut zones: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for (name, zone) in self.placed().filter_map(|(name, zone)| Some((name, zone?))) {
+            zones.entry(zone.to_owned()).or_default().push(name.to_owned());
+        }
+        zones
     }
 
     /// What is wrong with the list, if anything: names and ids must tell members apart.

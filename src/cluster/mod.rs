@@ -24,6 +24,8 @@
 //! | have all members the same tables? | [`schema`] |
 //! | may the arbitrator vote? | [`arbitration`] |
 //! | what does it all mean, and what is to be done? | [`diagnosis`] |
+//! | what has a member in store for the next failure? | [`reserves`] |
+//! | what would happen if something failed now? | [`forecast`] |
 //! | what brings the cluster back? | [`recovery`] |
 //! | what does whoever brings it back do, step by step? | [`leading`] |
 //! | how do members begin together? | [`together`] |
@@ -35,6 +37,7 @@ pub mod bootstrap;
 pub mod diagnosis;
 pub mod doing;
 pub mod donors;
+pub mod forecast;
 pub mod health;
 pub mod hold;
 pub mod join;
@@ -51,6 +54,7 @@ pub mod observation;
 pub mod origin;
 pub mod primary;
 pub mod recovery;
+pub mod reserves;
 pub mod restore;
 pub mod resuming;
 pub mod schema;

@@ -80,7 +80,7 @@ mod tests {
 
     #[test]
     fn a_garbd_that_may_run_would_be_one_too_many() {
-        let expected = Arbitrator { name: "arbitrator/0".into(), id: String::new(), address: String::new() };
+        let expected = Arbitrator { name: "arbitrator/0".into(), id: String::new(), az: None, address: String::new() };
         let cluster = Cluster { arbitrators: vec![expected], ..cluster(2) };
         let says = |name: &str, group: Option<&str>| {
             let (name, group) = (name.to_owned(), group.map(str::to_owned));

@@ -1,6 +1,7 @@
 //! What `galera-ctl` does for a person on a VM, and the errands that only run it.
 
 pub mod events;
+pub mod forecast;
 pub mod looking;
 pub mod maintenance;
 pub mod own;

@@ -3,6 +3,7 @@
 pub mod backup_words;
 pub mod binlog;
 pub mod client_words;
+pub mod figures;
 pub mod garbd_log;
 pub mod grastate;
 pub mod gvwstate;

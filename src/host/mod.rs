@@ -21,6 +21,7 @@ pub mod processes;
 pub mod random;
 pub mod reaching;
 pub mod renewal;
+pub mod reserves_watch;
 pub mod resolving;
 pub mod resting;
 pub mod schema_watch;

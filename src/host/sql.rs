@@ -13,6 +13,7 @@ use mysql::{Conn, OptsBuilder};
 
 use super::write_stalls::Session;
 use crate::cluster::observation::Sql;
+use crate::galera::figures::Figures;
 use crate::galera::wsrep::Wsrep;
 
 /// No single step of a query takes longer.
@@ -118,6 +119,11 @@ impl Looks {
         self.ask(socket, user, sessions).0
     }
 
+    /// Its counts and settings.
+    pub fn figures(&self, socket: &Path, user: &str) -> mysql::Result<Figures> {
+        self.ask(socket, user, figures).0
+    }
+
     /// Makes the component that this server is in primary. Galera ignores it where it is primary already.
     pub fn promote(&self, socket: &Path, user: &str) -> mysql::Result<()> {
         self.set_option(socket, user, "pc.bootstrap=YES")
@@ -177,6 +183,15 @@ fn status(connection: &mut Conn) -> mysql::Result<(Option<Wsrep>, bool)> {
     let full = number("Threads_connected").zip(number("max_connections")).is_some_and(|(taken, places)| taken > places);
     let read_only = rows.get("read_only").is_some_and(|value| value == "ON");
     Ok((Wsrep::from_rows(&rows, read_only), full))
+}
+
+fn figures(connection: &mut Conn) -> mysql::Result<Figures> {
+    let status = pairs(connection, "SHOW GLOBAL STATUS LIKE 'wsrep%bytes'")?;
+    let variables = pairs(
+        connection,
+        "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'wsrep_provider_options')",
+    )?;
+    Ok(Figures::of(variables.into_iter().chain(status)))
 }
 
 /// The rows of a statement that answers with names and values.

@@ -21,6 +21,7 @@ use crate::host::journal::Journal;
 use crate::host::mariadbd::{error_log_length, error_log_since};
 use crate::host::observe::{at_hand, free_bytes, said_in};
 use crate::host::ports;
+use crate::host::reserves_watch::ReservesWatch;
 use crate::host::schema_watch::SchemaWatch;
 use crate::host::sql::Looks;
 use crate::host::write_stalls::WriteStalls;
@@ -61,6 +62,7 @@ pub struct Observer {
     log: Mutex<(u64, LogWords)>,
     ports: Mutex<Option<(Instant, Ports)>>,
     stalls: Mutex<Stalls>,
+    reserves: Mutex<ReservesWatch>,
     schema: Arc<SchemaWatch>,
     /// The last death that was counted, and how many were.
     deaths: Mutex<(Moment, u64)>,
@@ -84,6 +86,7 @@ impl Observer {
             log: Mutex::default(),
             ports: Mutex::default(),
             stalls: Mutex::default(),
+            reserves: Mutex::default(),
             schema: Arc::default(),
             deaths: Mutex::new((clock::now(), 0)),
         })
@@ -107,6 +110,9 @@ impl Observer {
             let datadir = DataDir::at(&self.config.mariadb.data_dir);
             seen.missing_tables = words.missing.into_iter().filter(|table| datadir.lacks(table)).collect();
             seen.stalled = self.stalled(&seen);
+            if let (Some(_), Ok(mut reserves)) = (&seen.wsrep, self.reserves.lock()) {
+                seen.reserves = reserves.ask(&self.looks, server);
+            }
             let synced_at = seen.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
             seen.schema = synced_at.and_then(|seqno| self.schema.ask(server, seqno));
             seen.deaths = self.deaths();

@@ -12,7 +12,7 @@ use mariadb_galera::config::small;
 use mariadb_galera::ctl::looking::{self, Detail, How};
 use mariadb_galera::ctl::maintenance;
 use mariadb_galera::ctl::rejoin::Rejoin;
-use mariadb_galera::ctl::{events, own, report, timeline};
+use mariadb_galera::ctl::{events, forecast, own, report, timeline};
 use mariadb_galera::exit::Exit;
 use mariadb_galera::host::prepare::{self, Needs};
 use mariadb_galera::words::backup;
@@ -39,6 +39,8 @@ enum What {
     Status(How),
     /// Everything: what is wrong, since when, who has the newest data, what to do and never to do
     Diagnose(How),
+    /// What would happen if a VM, a disk, an AZ, the network or all power failed now; changes nothing
+    Forecast(forecast::Wants),
     /// This member's last sequence number; -1 if it is not known
     Seqno,
     /// This member in one word: bootstrapping, running, initiating, locked or stopped
@@ -83,6 +85,7 @@ fn run(arguments: Arguments) -> Result<Exit> {
     match &arguments.what {
         What::Status(how) => return looking::run(&known.whom()?, how, Detail::Short),
         What::Diagnose(how) => return looking::run(&known.whom()?, how, Detail::Whole),
+        What::Forecast(wanted) => return wanted.run(&known.whom()?),
         _ => {}
     }
     let config: MemberConfig = known.member()?;
@@ -94,6 +97,6 @@ fn run(arguments: Arguments) -> Result<Exit> {
         What::Rejoin(rejoin) => rejoin.run(&config),
         What::Report(wanted) => wanted.run(&config),
         What::Events(wanted) => wanted.run(&config),
-        What::Restore { .. } | What::Timeline(_) | What::Status(_) | What::Diagnose(_) => Ok(Exit::Done),
+        What::Restore { .. } | What::Timeline(_) | What::Status(_) | What::Diagnose(_) | What::Forecast(_) => Ok(Exit::Done),
     }
 }

@@ -19,6 +19,7 @@ mod cluster;
 mod codes;
 pub mod commands;
 pub mod drain;
+pub mod forecast;
 mod health;
 pub mod hooks;
 mod join;
@@ -57,6 +58,17 @@ pub fn refused(why: &impl std::fmt::Display) -> String {
 /// So many bytes, as they are said.
 fn size(bytes: u64) -> String {
     if bytes >> 30 >= 10 { format!("{} GiB", bytes >> 30) } else { format!("{} MiB", bytes >> 20) }
+}
+
+/// So many seconds, where they are an estimate: in one unit.
+fn about(seconds: u64) -> String {
+    let (unit, word) = match seconds {
+        0..120 => (1, "s"),
+        120..7_200 => (60, "min"),
+        7_200..172_800 => (3600, "h"),
+        _ => (86_400, "days"),
+    };
+    format!("{} {word}", seconds.saturating_add(unit / 2) / unit)
 }
 
 fn names(of: &[String]) -> String {

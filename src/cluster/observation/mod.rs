@@ -16,6 +16,7 @@ use super::backup::protection::Backups;
 use super::hold::{Hold, Outcome};
 use super::maintenance::{Kept, Stance};
 use super::memory::Memory;
+use super::reserves::Reserves;
 use super::schema::Schema;
 use super::standing::{Standing, Unknown};
 use super::start::AutoRecovery;
@@ -73,6 +74,9 @@ pub struct Observation {
     pub disk: Disk,
     /// The VM.
     pub host: Host,
+    /// What it has in store for the next failure.
+    #[serde(default)]
+    pub reserves: Reserves,
     /// Whom this VM can reach.
     pub peers: Vec<PeerPorts>,
     /// What the expected arbitrators say of themselves.

@@ -32,7 +32,7 @@ fn s4_s12_s19_where_a_warning_begins_and_whom_it_names() {
 #[test]
 fn q13_an_arbitrator_is_one_of_our_votes_and_is_missed() {
     let name = || "arbitrator/0".to_owned();
-    let arbitrators = vec![Arbitrator { name: name(), id: "a".into(), address: "10.0.0.9".into() }];
+    let arbitrators = vec![Arbitrator { name: name(), id: "a".into(), az: None, address: "10.0.0.9".into() }];
     let cluster = Cluster { arbitrators, ..cluster(2) };
     let says = |component| ArbitratorWord {
         name: name(),

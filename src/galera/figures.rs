@@ -1,0 +1,59 @@
+//! Counts and settings of a server, from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
+
+use std::collections::BTreeMap;
+
+/// Names, in small letters, and values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Figures(BTreeMap<String, String>);
+
+impl Figures {
+    /// From the rows of both statements.
+    pub fn of(rows: impl IntoIterator<Item = (String, String)>) -> Figures {
+        Figures(rows.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), value)).collect())
+    }
+
+    /// The one of this name, where it is a number.
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.0.get(name)?.parse().ok()
+    }
+
+    /// With 0 and 2 InnoDB syncs its log once a second.
+    pub fn syncs_commits(&self) -> Option<bool> {
+        self.number("innodb_flush_log_at_trx_commit").map(|how| matches!(how, 1 | 3))
+    }
+
+    /// Bytes of write-sets since the server began: its own, and those of the others. The gcache takes both.
+    pub fn write_set_bytes(&self) -> Option<u64> {
+        self.number("wsrep_replicated_bytes")?.checked_add(self.number("wsrep_received_bytes")?)
+    }
+
+    /// `gcache.size`, which Galera tells as it was given.
+    pub fn gcache_bytes(&self) -> Option<u64> {
+        let mut options = self.0.get("wsrep_provider_options")?.split(';').filter_map(|o| o.split_once('='));
+        let size = options.find(|(name, _)| name.trim() == "gcache.size")?.1.trim().to_ascii_uppercase();
+        let units = [("K", 10), ("M", 20), ("G", 30), ("T", 40), ("", 0)];
+        units.iter().find_map(|(unit, bits)| size.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(1 << bits))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn one(name: &str, value: &str) -> Figures {
+        Figures::of([(name.to_owned(), value.to_owned())])
+    }
+
+    #[test]
+    fn the_size_of_the_gcache_in_any_unit() {
+        let size = |it| one("wsrep_provider_options", &format!("gcache.page_size = 1M; gcache.size = {it}; a = b"));
+        let found = ["512M", "2g", "4096", "many", "99999999999T"].map(|it| size(it).gcache_bytes());
+        assert_eq!(found, [Some(512 << 20), Some(2 << 30), Some(4096), None, None]);
+    }
+
+    #[test]
+    fn which_settings_sync_each_commit() {
+        let found = ["0", "1", "2", "3"].map(|it| one("innodb_flush_log_at_trx_commit", it).syncs_commits());
+        assert_eq!(found, [false, true, false, true].map(Some));
+    }
+}

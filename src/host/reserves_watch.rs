@@ -1,0 +1,56 @@
+//! Measures the [`Reserves`] of this member, from time to time.
+
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use super::datadir::DataDir;
+use super::sql::Looks;
+use crate::cluster::reserves::{Meter, Reserves};
+use crate::config::MariaDb;
+
+/// The pause between two questions to the server.
+const EVERY: Duration = Duration::from_secs(5);
+/// The pause between two walks through the data directory.
+const WALK_EVERY: Duration = Duration::from_secs(300);
+
+/// What was last found.
+#[derive(Debug, Default)]
+pub struct ReservesWatch {
+    found: Reserves,
+    meter: Meter,
+    asked: Option<Instant>,
+    walked: Option<Instant>,
+    /// On a thread: there may be very many files, and the disk may hang.
+    walk: Option<JoinHandle<Option<u64>>>,
+}
+
+impl ReservesWatch {
+    /// What is known. The server has just answered; where it does not now, what was known stays.
+    pub fn ask(&mut self, looks: &Looks, server: &MariaDb) -> Reserves {
+        if due(&mut self.asked, EVERY)
+            && let Ok(figures) = looks.figures(&server.socket, &server.admin_user)
+        {
+            self.found.syncs_commits = figures.syncs_commits();
+            self.found.gcache_bytes = figures.gcache_bytes();
+            self.found.written = figures.write_set_bytes().and_then(|count| self.meter.read(Instant::now(), count));
+        }
+        if let Some(walk) = self.walk.take_if(|walk| walk.is_finished()) {
+            self.found.data_bytes = walk.join().ok().flatten().or(self.found.data_bytes);
+        }
+        if self.walk.is_none() && due(&mut self.walked, WALK_EVERY) {
+            let datadir = DataDir::at(&server.data_dir);
+            self.walk =
+                std::thread::Builder::new().name("size".into()).spawn(move || datadir.bytes_to_copy().ok()).ok();
+        }
+        self.found.clone()
+    }
+}
+
+/// Whether it is time again; then the pause begins anew.
+fn due(last: &mut Option<Instant>, pause: Duration) -> bool {
+    let due = last.is_none_or(|at| at.elapsed() >= pause);
+    if due {
+        *last = Some(Instant::now());
+    }
+    due
+}

@@ -1,0 +1,115 @@
+//! A forecast on one screen: failures of one kind with the same outcome share a row.
+
+use crate::cluster::forecast::{Back, Case, Course, Forecast, Kind, SST_PACE, Transfers};
+use crate::text::{beside, wrapped};
+use crate::words::{about, alike, names, size};
+
+/// The last row of a screen of 40 is the prompt's.
+const ROWS: usize = 39;
+/// The width of the first column.
+const FAILS: usize = 29;
+
+/// The page.
+pub fn page(cluster: &str, of: &Forecast) -> String {
+    let out = if of.out.is_empty() { String::new() } else { format!(" Out: {}.", names(&of.out)) };
+    let all = of.voters.len() + of.out.len();
+    let head = format!("{cluster}: what a failure would do now. Votes: {} of {all}.{out}", of.voters.len());
+    let (rows, mut notes) = table(of);
+    if of.cases.iter().any(|case| matches!(case.meanwhile, Course::Waits(_))) {
+        notes.push("STOPS: until the repair, or until an operator decides to go on without it.".into());
+    }
+    let mut parts = vec![vec![wrapped("", &head)], rows, notes];
+    if !of.better.is_empty() {
+        let each = of.better.iter().zip(1..).map(|(what, n)| beside(&format!("  {n}. "), &what.to_string()));
+        parts.push(["Better, the most effective first".to_owned()].into_iter().chain(each).collect());
+    }
+    if all > 1 {
+        parts.push(vec![beside("IST  ", &ist(&of.transfers)), beside("SST  ", &sst(&of.transfers))]);
+    }
+    parts.push(vec!["Times are estimates. Add the boot of a VM, and InnoDB's recovery.".into()]);
+    let text = parts.iter().map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n");
+    if text.lines().count() <= ROWS {
+        return text;
+    }
+    let shown = text.lines().filter(|line| !line.is_empty()).take(ROWS - 1);
+    shown.chain(["Everything: galera-ctl forecast --json"]).collect::<Vec<_>>().join("\n")
+}
+
+/// The rows, and the notes to which they point.
+fn table(of: &Forecast) -> (Vec<String>, Vec<String>) {
+    let row = |[a, b, c, d]: [&str; 4]| format!("{a:FAILS$} {b:10}  {c:23} {d}");
+    let mut rows = vec![row(["what fails", "meanwhile", "after the repair", "commits"])];
+    let mut notes: Vec<String> = Vec::new();
+    let mut noted = |text: &str, note: String| {
+        let at = notes.iter().position(|known| *known == note).unwrap_or(notes.len());
+        notes.extend((at == notes.len()).then_some(note));
+        format!("{text} [{}]", at + 1)
+    };
+    for (kind, cases) in of.kinds() {
+        let told = |c: &Case| (meanwhile(c), repaired(c), c.obstacle().map(ToString::to_string), c.loss);
+        for (those, (meanwhile, repaired, obstacle, loss)) in alike(cases.iter(), told) {
+            let repaired = obstacle.map_or(repaired.clone(), |why| noted(&repaired, why));
+            let commits = loss.map_or("safe".into(), |loss| noted("AT RISK", loss.to_string()));
+            rows.push(row([&fails(kind, &those, cases.len()), meanwhile, &repaired, &commits]));
+        }
+    }
+    (rows, notes.iter().zip(1..).map(|(note, n)| beside(&format!("[{n}] "), note)).collect())
+}
+
+/// These, of so many of their kind: by their names where there is room.
+fn fails(kind: Kind, those: &[&Case], of: usize) -> String {
+    let (any, some) = match kind {
+        Kind::Vm => ("one VM", "VM"),
+        Kind::Disk => ("one disk", "disk"),
+        Kind::Zone => ("one AZ", "AZ"),
+        Kind::ZoneCut => ("the network to one AZ", "the network to AZ"),
+        Kind::Pair => ("two VMs at once", "two VMs"),
+        Kind::Network => ("the whole network", ""),
+        Kind::Power => ("all power", ""),
+        Kind::PowerAndDisk => ("all power, and one disk", "all power, and disk"),
+    };
+    let each: Vec<String> = those.iter().map(|case| case.failure.of.join("+")).collect();
+    match format!("{some} {}", names(&each)) {
+        _ if those.len() == of => any.into(),
+        named if named.chars().count() <= FAILS => named,
+        _ => format!("{some}: {} of {of}", those.len()),
+    }
+}
+
+fn meanwhile(case: &Case) -> &'static str {
+    match case.meanwhile {
+        Course::GoesOn if case.behind_the_cut => "ONLY THERE",
+        Course::GoesOn => "goes on",
+        Course::Returns(_) => "returns",
+        Course::Waits(_) | Course::BeginsEmpty => "STOPS",
+    }
+}
+
+fn repaired(case: &Case) -> String {
+    match case.repaired {
+        Course::Returns(way) => format!("automatic, about {}", about(way.seconds())),
+        Course::Waits(_) => "NEEDS AN OPERATOR".into(),
+        Course::BeginsEmpty => "STARTS EMPTY".into(),
+        Course::GoesOn if case.obstacle().is_some() => "does not join".into(),
+        Course::GoesOn if case.back.is_empty() => "no transfer needed".into(),
+        Course::GoesOn if case.back.iter().any(|(_, back)| *back == Back::Sst) => "joins by SST".into(),
+        Course::GoesOn => "joins by IST".into(),
+    }
+}
+
+fn ist(of: &Transfers) -> String {
+    const MONTH: u64 = 30 * 24 * 3600;
+    let Some((written, gcache)) = of.written.zip(of.gcache_bytes) else { return "Not measured yet.".into() };
+    let window = match of.ist_seconds().filter(|seconds| *seconds < MONTH) {
+        Some(seconds) => format!("about {}. After that it needs an SST", about(seconds)),
+        None => "a month or more, at this pace".into(),
+    };
+    let bytes = if written.bytes >> 20 == 0 { "less than 1 MiB".into() } else { size(written.bytes) };
+    let (gcache, time) = (size(gcache), about(written.seconds));
+    format!("A member may be away for {window}. The gcache has {gcache}. Clients wrote {bytes} in the last {time}.")
+}
+
+fn sst(of: &Transfers) -> String {
+    let Some((seconds, bytes)) = of.sst_seconds().zip(of.data_bytes) else { return "Not measured yet.".into() };
+    format!("About {} for {}, if {} are copied each second.", about(seconds), size(bytes), size(SST_PACE))
+}

@@ -59,12 +59,12 @@ paths:
                   ports: {type: object, required: [sql, galera, ist, sst]}
                   sql: {type: object, required: [is]}
                   stalled: {type: object, nullable: true, required: [seconds, waits, behind, before]}
-                  schema: {type: object, nullable: true, required: [print, server, from, to]}
+                  schema: {type: object, nullable: true, required: [print, server, from, to, odd]}
                   missing_tables: {type: array, items: {type: string}}
                   kept_aside: {type: array, items: {type: string}}
                   wsrep: {type: object, nullable: true}
                   disk: {type: object, required: [unreadable, initialised, user_databases, grastate, saved_view, cache_history]}
-                  host: {type: object, required: [free_bytes, free_inodes, write_milliseconds, write_fault, write_fault_seconds, tmp_fault, tmp_fault_seconds, log_fault, load]}
+                  host: {type: object, required: [free_bytes, free_inodes, write_milliseconds, write_fault, write_fault_seconds, tmp_fault, tmp_fault_seconds, log_fault, ephemeral_free_bytes, clock, load]}
                   reserves: {type: object, required: [syncs_commits, gcache_bytes, written, data_bytes]}
                   peers: {type: array, items: {type: object, required: [name, agent, galera]}}
                   arbitrators: {type: array, items: {type: object, required: [name, seen, why_unseen]}}

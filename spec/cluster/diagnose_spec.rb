@@ -82,6 +82,67 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
   end
 
+  # code => sentence
+  def warnings(*options) = JSON.parse(ctl(0, *options, 'status', '--json').out).dig('diagnosis', 'warnings').to_h { |w| w.values_at('code', 'sentence') }
+  def warned(code) = wait("the warning #{code}") { warnings[code] }
+
+  it 'warns of tables that Galera replicates badly or not at all, and of no others' do
+    expect(warnings.keys.grep(/Tables/)).to eq([])
+    parts = 'PARTITION BY HASH (a) PARTITIONS 2'
+    fit = ['TABLE a (a INT NOT NULL UNIQUE)', "TABLE b (a INT PRIMARY KEY) #{parts}", 'TABLE c (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
+           'SEQUENCE d NOCACHE', 'VIEW e AS SELECT 1']
+    odd = ['TABLE m (a INT) ENGINE=MyISAM', 'TABLE n (a INT) ENGINE=MEMORY', "TABLE o (a INT) ENGINE=Aria #{parts}", 'TABLE p (a INT UNIQUE)', "TABLE q (a INT) #{parts}"]
+    rows(0, "CREATE DATABASE y; USE y; #{(fit + odd).map { |it| "CREATE #{it};" }.join}")
+    told = wait('the last table to be told') { warnings.then { |all| all if all['TablesWithoutPrimaryKey']&.include?('y.q') } }
+    expect(told).to include('TablesWithoutPrimaryKey' => /: y.p, y.q\. /, 'TablesNotInnoDb' => /: y.m, y.n, y.o\. /)
+  ensure
+    lab.sql(0, 'DROP DATABASE y')
+  end
+
+  it 'warns of a gcache that was written over, and not of a short burst' do
+    counted = -> { observation(1).dig('reserves', 'written', 'bytes') }
+    wait('writes to be counted', &counted)
+    rows(0, 'CREATE TABLE x.wide (a INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)')
+    mib = ->(count) { rows(0, "INSERT INTO x.wide (b) VALUES (REPEAT('x', 1 << 20));" * count) }
+    mib.call(6)
+    wait('the burst to be counted') { counted.call.to_i > 6 << 20 }
+    expect(warnings).not_to include('IstWindowShort')
+    mib.call(11)
+    expect(warned('IstWindowShort')).to match(/the gcache holds the writes of about \d+ (s|min)/)
+  ensure
+    lab.sql(0, 'DROP TABLE x.wide')
+  end
+
+  it 'warns of the member that does not sync commits, and of the one with little room for temporary files' do
+    tmp = '/var/vcap/data/mariadb/tmp'
+    expect(lab.exec(1, 'sh', '-c', "mount -t tmpfs -o size=600m none #{tmp} && chown vcap #{tmp}")).to be_ok
+    wait('no such warning') { (warnings.keys & %w[CommitsNotSynced EphemeralDiskNearlyFull]).empty? }
+    lab.exec(1, 'mount', '-o', 'remount,size=400m', tmp)
+    rows(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 0')
+    expect([warned('EphemeralDiskNearlyFull'), warned('CommitsNotSynced')]).to match([end_with('files: mysql/1'), include('at mysql/2.')])
+  ensure
+    lab.exec(1, 'umount', '--lazy', tmp)
+    lab.sql(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
+  end
+
+  it 'warns of a zone with most votes' do
+    lab.exec(0, 'sh', '-c', %(sed 's/"z3"/"z1"/' /var/vcap/jobs/diagnose/config/galera-ctl.yml >/tmp/zones.yml))
+    expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 2 of 3 votes/])
+  end
+
+  it 'warns of a clock that is ahead' do
+    expect(warnings).not_to include('ClocksApart')
+    library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise 'faketime is not installed'
+    lab.monit(2, 'stop', 'galera-agent')
+    wait('monit to have stopped its agent') { lab.agent(2).words['galera-agent'] == 'not monitored' && !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
+    lab.exec(2, 'env', "LD_PRELOAD=#{library}", 'FAKETIME=+3h', 'FAKETIME_DONT_FAKE_MONOTONIC=1', '/var/vcap/jobs/galera-agent/bin/start')
+    expect(warned('ClocksApart')).to include('the clock of mysql/2 is about 3 h ahead')
+  ensure
+    lab.exec(2, '/var/vcap/jobs/galera-agent/bin/stop')
+    lab.monit(2, 'start', 'galera-agent')
+    wait('its agent again') { look['code'] == 'Healthy' }
+  end
+
   it 'in colour on a terminal, in none with NO_COLOR or in a pipe, and again and again in place' do
     on_terminal = ->(env, words) { lab.exec(0, 'sh', '-c', "TERM=xterm #{env} timeout #{words.include?('--watch') ? 20 : 60} script -qec '#{program} #{words}' /dev/null").out }
     expect(on_terminal.call('', 'diagnose')).to include("\e[1;32m")

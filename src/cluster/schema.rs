@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::observation::Observation;
 
 /// The columns and indexes of all InnoDB tables that clients made on a member.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Schema {
     /// All of them as one word.
     pub print: String,
@@ -16,6 +16,35 @@ pub struct Schema {
     pub from: u64,
     /// The last one; before `from` while there is none.
     pub to: u64,
+    /// Tables that do not suit Galera.
+    #[serde(default)]
+    pub odd: Odd,
+}
+
+/// Tables of clients that Galera replicates badly, or not at all.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Odd {
+    /// Those of InnoDB without a primary key. A report would mask a field with "key" in its name.
+    pub without_pk: Tables,
+    /// Those of other engines.
+    pub not_innodb: Tables,
+}
+
+/// Some tables. There may be thousands, and an observation is sent each second.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tables {
+    /// How many.
+    pub count: usize,
+    /// The first few, as `schema/table`.
+    pub first: Vec<String>,
+}
+
+impl Tables {
+    /// Of all their names.
+    pub fn of(mut all: Vec<String>) -> Tables {
+        all.sort();
+        Tables { count: all.len(), first: all.into_iter().take(3).collect() }
+    }
 }
 
 impl Schema {
@@ -49,7 +78,7 @@ mod tests {
     #[test]
     fn t13_tables_are_compared_at_one_seqno() {
         let has = |n, print: &str, server: &str, from, to| {
-            let schema = Some(Schema { print: print.into(), server: server.into(), from, to });
+            let schema = Some(Schema { print: print.into(), server: server.into(), from, to, ..Schema::default() });
             Observation { schema, ..primary(n, 9, &[0, 1, 2]).saved(view(n, 4, &[0, 1, 2])) }
         };
         let rows = [

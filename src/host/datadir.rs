@@ -107,7 +107,7 @@ impl DataDir {
         }
     }
 
-    fn databases(&self) -> std::io::Result<Vec<String>> {
+    pub(super) fn databases(&self) -> std::io::Result<Vec<String>> {
         let entries = match fs::read_dir(&self.path) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
             other => other?,

@@ -13,6 +13,7 @@ pub mod journal;
 pub mod mariadbd;
 pub mod next_state;
 pub mod observe;
+pub mod odd_tables;
 pub mod open_files;
 pub mod operator_hooks;
 pub mod ports;

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use mysql::prelude::Queryable;
 
 use super::datadir::DataDir;
-use super::sql;
+use super::{odd_tables, sql};
 use crate::cluster::memory::DataPrint;
 use crate::cluster::schema::Schema;
 use crate::config::MariaDb;
@@ -79,7 +79,10 @@ fn look(server: &MariaDb, to: u64, before: Option<Found>) -> Option<Found> {
         .query_first(PRINT)
         .map_err(|e| log::warn("schema.not_read", &[("why", &sql::in_words(e))]))
         .ok()??;
+    let odd = odd_tables::find(&mut connection, &server.data_dir)
+        .map_err(|e| log::warn("schema.not_read", &[("why", &e)]))
+        .ok()?;
     let (_, from): (String, String) =
         connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
-    (definitions()? == files).then_some((Schema { print, server: version, from: from.parse().ok()?, to }, files))
+    (definitions()? == files).then_some((Schema { print, server: version, from: from.parse().ok()?, to, odd }, files))
 }

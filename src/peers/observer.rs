@@ -202,6 +202,7 @@ impl Observer {
         let store = self.store_probe.ask(dir);
         let tmp = self.tmp_probe.ask(&self.config.paths.tmp_dir);
         let log = self.config.mariadb.error_log.parent().map(|dir| self.log_probe.ask(dir)).unwrap_or_default();
+        let ephemeral = [Some(self.config.paths.tmp_dir.as_path()), self.config.mariadb.error_log.parent()];
         Host {
             free_bytes: free_bytes(dir),
             free_inodes: space.map(|s| s.files_available()),
@@ -212,6 +213,8 @@ impl Observer {
             tmp_fault_seconds: tmp.seconds,
             log_fault: log.fault,
             backups: crate::host::backups::told(&self.config.paths.run_dir),
+            ephemeral_free_bytes: ephemeral.into_iter().flatten().filter_map(free_bytes).min(),
+            clock: Some(clock::seconds_since_epoch()),
             certificate: Certificate::first(&self.config.certificates, clock::seconds_since_epoch()),
             load: std::fs::read_to_string("/proc/loadavg").ok().and_then(|l| l.split_whitespace().next()?.parse().ok()),
         }

@@ -3,9 +3,10 @@
 use std::fmt;
 
 use super::backup::protection::age;
-use super::{alike, names};
+use super::{about, alike, names};
 use crate::cluster::diagnosis::{Absence, Warning};
 use crate::cluster::maintenance::moment;
+use crate::cluster::schema::Tables;
 
 fn each<T>(all: &[T], told: impl Fn(&T) -> String) -> String {
     all.iter().map(told).collect::<Vec<_>>().join("; ")
@@ -38,6 +39,31 @@ impl fmt::Display for Warning {
                 f,
                 "a small write and its sync: {}; under load all members wait for the slowest",
                 each(all, |(name, took)| format!("{name} took {took} ms"))
+            ),
+            Warning::CommitsNotSynced(who) => write!(
+                f,
+                "innodb_flush_log_at_trx_commit is not 1 at {}. A power loss of all members loses commits",
+                names(who)
+            ),
+            Warning::EphemeralNearlyFull(who) => {
+                write!(f, "less than 512 MiB free for logs or temporary files: {}", names(who))
+            }
+            Warning::NotInnoDb(tables) => write!(f, "not InnoDB: {tables}. Such rows are not replicated"),
+            Warning::WithoutPrimaryKey(tables) => {
+                write!(f, "no primary key: {tables}. A large change there can stop all writes")
+            }
+            Warning::QuorumInZone { zone, votes, of } => {
+                write!(f, "availability zone {zone} has {votes} of {of} votes. The cluster stops when it fails")
+            }
+            Warning::IstWindowShort(seconds) => write!(
+                f,
+                "the gcache holds the writes of about {}. A member that is away for longer needs an SST",
+                about(*seconds)
+            ),
+            Warning::ClocksApart { ahead, behind, seconds } => write!(
+                f,
+                "the clock of {ahead} is about {} ahead of that of {behind}. Check the time service of both",
+                about(*seconds)
             ),
             Warning::CertificateEnds(it, who) => {
                 match it.days_left {
@@ -166,6 +192,16 @@ fn kept_aside(f: &mut fmt::Formatter<'_>, member: &str, abandoned: &[String], ke
         "{member} keeps data that was set aside, and that may have transactions that no other member has ({}). To read it: `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on its VM tells how. Delete it (rm -r) once nobody needs it",
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
     )
+}
+
+impl fmt::Display for Tables {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&names(&self.first).replace('/', "."))?;
+        match self.count.saturating_sub(self.first.len()) {
+            0 => Ok(()),
+            more => write!(f, " and {more} more"),
+        }
+    }
 }
 
 impl fmt::Display for Absence {

@@ -185,6 +185,20 @@ pub enum WarningCode {
     DiskNearlyFull,
     /// A disk takes long for a small write: the member may hold up all others under load.
     SlowDisk,
+    /// Commits are acknowledged before they are on disk.
+    CommitsNotSynced,
+    /// The disk of logs or temporary files is nearly full.
+    EphemeralDiskNearlyFull,
+    /// Tables are of an engine that Galera does not replicate.
+    TablesNotInnoDb,
+    /// Tables have no primary key.
+    TablesWithoutPrimaryKey,
+    /// One availability zone has half of the votes, or more.
+    QuorumInOneAz,
+    /// The gcache holds the writes of less than half an hour.
+    IstWindowShort,
+    /// The clocks of members differ.
+    ClocksApart,
     /// An arbitrator that should vote does not.
     ArbitratorAbsent,
     /// More take part in the group than the deployment has: somebody joined who is not of it.

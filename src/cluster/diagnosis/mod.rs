@@ -14,7 +14,7 @@
 //! | what do several observations show together? | [`facts`] |
 //! | how is a member? | [`member_rules`] |
 //! | how is the cluster? | [`cluster_rules`]; where nobody is primary, [`no_primary`] |
-//! | what should be known besides? | [`warnings`] |
+//! | what should be known besides? | [`warnings`]; what hurts at the next failure, [`fitness`] |
 //! | how bad is it, as an exit code? | [`class`] |
 //! | what to run, and what never? | [`advice`] |
 //! | since when, and is one look enough? | [`since`], [`second_look`] |
@@ -26,6 +26,7 @@ mod cluster_finding;
 mod cluster_rules;
 mod codes;
 mod facts;
+mod fitness;
 mod grounds;
 mod maintained;
 mod member_finding;

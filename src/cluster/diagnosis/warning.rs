@@ -5,6 +5,7 @@ use super::grounds::{Cut, Differing};
 use crate::cluster::backup::protection::{Failure, Shipping};
 use crate::cluster::maintenance::{Notice, Scope, Undone};
 use crate::cluster::observation::{Certificate, Deaths, FellBack};
+use crate::cluster::schema::Tables;
 
 /// Something that should be known, and is not the diagnosis.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -34,6 +35,34 @@ pub enum Warning {
     DiskNearlyFull(Vec<String>),
     /// Disks that take long for a small write, and how many milliseconds.
     SlowDisk(Vec<(String, u64)>),
+    /// These acknowledge commits before they are on disk.
+    CommitsNotSynced(Vec<String>),
+    /// These have little room for logs or temporary files.
+    EphemeralNearlyFull(Vec<String>),
+    /// Tables of other engines than InnoDB.
+    NotInnoDb(Tables),
+    /// Tables without a primary key.
+    WithoutPrimaryKey(Tables),
+    /// The others have no quorum without this availability zone.
+    QuorumInZone {
+        /// The zone.
+        zone: String,
+        /// Its votes.
+        votes: usize,
+        /// All votes.
+        of: usize,
+    },
+    /// The gcache holds the writes of so many seconds only.
+    IstWindowShort(u64),
+    /// Clocks differ.
+    ClocksApart {
+        /// Whose is the latest.
+        ahead: String,
+        /// Whose is the earliest.
+        behind: String,
+        /// By how much.
+        seconds: u64,
+    },
     /// This certificate ends first at these.
     CertificateEnds(Certificate, Vec<String>),
     /// `mariadbd` of these runs, and nobody looks after it.
@@ -134,6 +163,13 @@ impl Warning {
             Warning::SeveralDisksFull(_) => WarningCode::SeveralDisksFull,
             Warning::DiskNearlyFull(_) => WarningCode::DiskNearlyFull,
             Warning::SlowDisk(_) => WarningCode::SlowDisk,
+            Warning::CommitsNotSynced(_) => WarningCode::CommitsNotSynced,
+            Warning::EphemeralNearlyFull(_) => WarningCode::EphemeralDiskNearlyFull,
+            Warning::NotInnoDb(_) => WarningCode::TablesNotInnoDb,
+            Warning::WithoutPrimaryKey(_) => WarningCode::TablesWithoutPrimaryKey,
+            Warning::QuorumInZone { .. } => WarningCode::QuorumInOneAz,
+            Warning::IstWindowShort(_) => WarningCode::IstWindowShort,
+            Warning::ClocksApart { .. } => WarningCode::ClocksApart,
             Warning::CertificateEnds(..) => WarningCode::CertificateEnds,
             Warning::Unsupervised(_) => WarningCode::SupervisorAbsent,
             Warning::MixedVersions { .. } => WarningCode::MixedVersions,

@@ -7,7 +7,7 @@ use super::cluster_rules::differing;
 use super::codes::ClusterCode;
 use super::facts::{Look, disk_fault, said, slow_disk};
 use super::warning::Absence;
-use super::{MemberCode, Warning, maintained};
+use super::{MemberCode, Warning, fitness, maintained};
 use crate::cluster::arbitration::ArbitratorWord;
 use crate::cluster::backup::protection::Protection;
 use crate::cluster::observation::{ABANDONED, File, KEPT, MemberView, Observation};
@@ -25,6 +25,7 @@ pub(super) fn of(look: &Look, diagnosis: ClusterCode) -> Vec<Warning> {
         galera(look),
         backups(look),
         maintained::warnings(look),
+        fitness::warnings(look),
     ]
     .concat()
 }
@@ -141,7 +142,7 @@ fn absent(look: &Look, name: &str) -> Option<Absence> {
 }
 
 /// Below this many bytes a disk is nearly full.
-const ENOUGH: u64 = 512 * 1024 * 1024;
+pub(super) const ENOUGH: u64 = 512 * 1024 * 1024;
 
 fn network(look: &Look, diagnosis: ClusterCode) -> Vec<Warning> {
     let mut found = Vec::new();

@@ -634,6 +634,12 @@ pub struct Host {
     /// What job `backup` says, where that runs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backups: Option<Box<Backups>>,
+    /// Free bytes for temporary files, or for logs, whichever is less.
+    #[serde(default)]
+    pub ephemeral_free_bytes: Option<u64>,
+    /// Its clock, in seconds since the epoch.
+    #[serde(default)]
+    pub clock: Option<u64>,
     /// The certificate that ends first, of those that this member and its agent are given.
     #[serde(default)]
     pub certificate: Option<Certificate>,

@@ -53,7 +53,7 @@ fn s12_s19_q10_q13_what_should_be_known_besides() {
     });
     let old = down(2, 3).with(|o| o.position = Standing::At { position: at(3), from: Provenance::CleanStop });
     let caches = |n| pair(n).wsrep(|w| w.local_cached_downto = Some(7));
-    let schema = |n: u32| Some(Schema { print: n.to_string(), server: String::new(), from: 1, to: 9 });
+    let schema = |n: u32| Some(Schema { print: n.to_string(), from: 1, to: 9, ..Schema::default() });
     let own_tables = |n| Observation { schema: schema(n), ..three(n) };
     let dies = |times| three(1).with(|o| o.deaths.last_hour = times);
     let ignored = |n, at: &str| {
@@ -213,7 +213,11 @@ fn s12_s19_q10_q13_what_should_be_known_besides() {
             views.into_iter().zip(&cluster.members).map(|(v, m)| MemberView { member: m.clone(), ..v }).collect();
         codes(&cluster, &views)
     };
-    assert_eq!(zones(["z1", "z2", "z2"]), [WarningCode::OneAzUnseen], "s12: a zone is gone");
+    assert_eq!(
+        zones(["z1", "z2", "z2"]),
+        [WarningCode::OneAzUnseen, WarningCode::QuorumInOneAz],
+        "s12: a zone is gone"
+    );
     assert_eq!(zones(["z1", "z2", "z3"]), [], "no common cause");
     assert!(zones(["z1", "z1", "z1"]).contains(&WarningCode::MembersInOneAz));
 }

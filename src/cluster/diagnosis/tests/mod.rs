@@ -2,6 +2,7 @@
 
 mod besides;
 mod findings;
+mod fit;
 mod golden;
 mod maintained;
 mod members;

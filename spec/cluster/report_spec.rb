@@ -94,6 +94,8 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     output, status = Open3.capture2e('promtool', 'check', 'metrics', stdin_data: "#{text}\n")
     expect(status).to be_success, output
     expect(text.scan(/^(\w+)/).flatten.uniq - File.read(File.join(RELEASE_DIR, 'docs/interface.md')).scan(/`(\w+)`/).flatten).to eq([])
+    expect(text.scan(/^mysql_\w+/)).to match_array(File.read(File.join(RELEASE_DIR, 'docs/interface.md')).scan(/`(mysql_(?:up|global_\w+))`/).flatten)
+    expect(text).to include("mysql_up 1\n", "mysql_global_variables_max_connections 50\n")
     seqno = value(0, "SHOW STATUS LIKE 'wsrep_last_committed'") && wsrep(0, 'last_committed').to_i
     expect(text[/^mariadb_galera_seqno (\d+)/, 1].to_i).to be_between(1, seqno)
     expect(text).to include('mariadb_galera_members_seen 3', 'mariadb_galera_bootstraps_total{proof="FirstDeploy"} 1', 'mariadb_galera_peer_reachable{peer="mysql/2",port="galera"} 1')

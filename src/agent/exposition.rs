@@ -7,7 +7,7 @@ use std::fmt::Write as _;
 #[derive(Debug, Default)]
 pub struct Exposition {
     text: String,
-    told: BTreeSet<&'static str>,
+    told: BTreeSet<String>,
 }
 
 /// What kind of number it is.
@@ -17,25 +17,31 @@ pub enum Kind {
     Gauge,
     /// It only grows.
     Counter,
+    /// The server does not say which of both.
+    Untyped,
 }
 
 impl Exposition {
     /// A number without labels; none where it is not known, for a zero would say something.
-    pub fn number(&mut self, kind: Kind, name: &'static str, help: &str, value: Option<f64>) {
+    pub fn number(&mut self, kind: Kind, name: &str, help: &str, value: Option<f64>) {
         if let Some(value) = value {
             self.sample(kind, name, help, &[], value);
         }
     }
 
     /// Yes or no, as 1 or 0.
-    pub fn yes(&mut self, name: &'static str, help: &str, value: bool) {
+    pub fn yes(&mut self, name: &str, help: &str, value: bool) {
         self.sample(Kind::Gauge, name, help, &[], f64::from(u8::from(value)));
     }
 
     /// One sample of a family. All samples of a family are told one after the other.
-    pub fn sample(&mut self, kind: Kind, name: &'static str, help: &str, labels: &[(&str, &str)], value: f64) {
-        if self.told.insert(name) {
-            let kind = if kind == Kind::Counter { "counter" } else { "gauge" };
+    pub fn sample(&mut self, kind: Kind, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
+        if self.told.insert(name.to_owned()) {
+            let kind = match kind {
+                Kind::Gauge => "gauge",
+                Kind::Counter => "counter",
+                Kind::Untyped => "untyped",
+            };
             let _ = writeln!(self.text, "# HELP {name} {}\n# TYPE {name} {kind}", escaped(help, false));
         }
         self.text.push_str(name);

@@ -21,12 +21,14 @@ use crate::cluster::health::Health;
 use crate::cluster::maintenance::Mode;
 use crate::cluster::observation::{Observation, Phase, PortAnswer, Sql, Supervisor};
 use crate::cluster::standing::Standing;
+use crate::galera::figures::{Figures, STATUS, VARIABLES};
 use crate::peers::api;
 
 /// Everything that a page of metrics is made of.
 pub(super) struct Shown<'a> {
     pub(super) seen: &'a Observation,
     pub(super) health: &'a Health,
+    pub(super) figures: &'a Figures,
     /// Seconds since it was looked.
     pub(super) observed: f64,
     /// Seconds since the position last grew.
@@ -44,6 +46,7 @@ async fn metrics(State(agent): State<Arc<Agent>>) -> Response {
         Some(snapshot) => page(&Shown {
             seen: &snapshot.seen,
             health: &agent.health(),
+            figures: &snapshot.figures,
             observed: snapshot.age().as_secs_f64(),
             position_age: snapshot.position_age().as_secs_f64(),
             watched: watched.as_deref(),
@@ -78,6 +81,7 @@ pub(super) fn page(shown: &Shown) -> String {
     let maintained = Mode::of([shown.seen]).reason_for(&member.name).is_some();
     page.yes("mariadb_galera_maintenance", "Whether maintenance of this member or the cluster is on.", maintained);
     of_server(&mut page, shown);
+    of_work(&mut page, shown);
     of_supervisor(&mut page, shown.seen.supervisor.present());
     of_galera(&mut page, shown);
     of_host(&mut page, shown.seen);
@@ -128,6 +132,18 @@ fn of_server(page: &mut Exposition, shown: &Shown) {
         "How often mariadbd died by itself since the agent began.",
         Some(seen.deaths.counted as f64),
     );
+}
+
+/// Under the names of Prometheus' mysqld_exporter, which dashboards know.
+fn of_work(page: &mut Exposition, shown: &Shown) {
+    let up = shown.seen.wsrep.is_some();
+    page.yes("mysql_up", "Whether the server tells its status.", up);
+    for (kind, from, names) in [(Kind::Untyped, "status", STATUS), (Kind::Gauge, "variables", VARIABLES)] {
+        for name in names {
+            let value = shown.figures.number(name).filter(|_| up).map(|it| it as f64);
+            page.number(kind, &format!("mysql_global_{from}_{name}"), "As the server tells it.", value);
+        }
+    }
 }
 
 fn of_supervisor(page: &mut Exposition, supervisor: Option<&Supervisor>) {
@@ -372,7 +388,9 @@ mod tests {
     fn s21_k14_a_waiting_member_says_what_it_waits_for() {
         let seen = down(0, 7);
         let health = health(&seen, Fitness { when_donor: true, when_read_only: false });
-        let text = page(&Shown { seen: &seen, health: &health, observed: 0.5, position_age: 3.0, watched: None });
+        let figures = &Figures::of([("Queries".into(), "7".into())]);
+        let text =
+            page(&Shown { seen: &seen, health: &health, figures, observed: 0.5, position_age: 3.0, watched: None });
         for line in [
             "mariadb_galera_mariadbd_running 0",
             "mariadb_galera_waiting_seconds{for=\"members\"} 60",
@@ -384,5 +402,6 @@ mod tests {
             assert!(text.lines().any(|l| l == line), "{line}: {text}");
         }
         assert!(!text.contains("mariadb_galera_primary"), "what is not known is left out");
+        assert!(text.contains("mysql_up 0") && !text.contains("mysql_global"), "and what an earlier server told");
     }
 }

@@ -28,6 +28,7 @@ use crate::cluster::hold::Hold;
 use crate::cluster::maintenance::Mode;
 use crate::cluster::observation::Observation;
 use crate::config::{AgentConfig, MemberConfig};
+use crate::galera::figures::Figures;
 use crate::galera::position::Position;
 use crate::host::socket::{self, Reply};
 use crate::host::{seed, sql};
@@ -62,6 +63,7 @@ pub(super) struct Snapshot {
     moved: Instant,
     health: Health,
     pub(super) seen: Observation,
+    pub(super) figures: Arc<Figures>,
 }
 
 impl Snapshot {
@@ -185,7 +187,8 @@ impl Agent {
                 if position.0 != seen.position.position() {
                     position = (seen.position.position(), begun);
                 }
-                let snapshot = Snapshot { begun, ended: Instant::now(), moved: position.1, health: now.clone(), seen };
+                let (ended, figures) = (Instant::now(), observer.figures());
+                let snapshot = Snapshot { begun, ended, moved: position.1, health: now.clone(), seen, figures };
                 if publish.send(Some(Arc::new(snapshot))).is_err() {
                     return;
                 }

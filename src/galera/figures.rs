@@ -2,6 +2,50 @@
 
 use std::collections::BTreeMap;
 
+/// What is asked of its status: the numbers that dashboards show.
+pub const STATUS: &[&str] = &[
+    "uptime",
+    "queries",
+    "questions",
+    "slow_queries",
+    "connections",
+    "aborted_clients",
+    "aborted_connects",
+    "max_used_connections",
+    "threads_connected",
+    "threads_running",
+    "threads_created",
+    "bytes_received",
+    "bytes_sent",
+    "created_tmp_disk_tables",
+    "innodb_buffer_pool_bytes_data",
+    "innodb_buffer_pool_bytes_dirty",
+    "innodb_buffer_pool_read_requests",
+    "innodb_buffer_pool_reads",
+    "innodb_os_log_written",
+    "innodb_log_waits",
+    "innodb_checkpoint_age",
+    "innodb_row_lock_waits",
+    "innodb_deadlocks",
+    "wsrep_cluster_size",
+    "wsrep_local_state",
+    "wsrep_local_recv_queue",
+    "wsrep_local_send_queue",
+    "wsrep_flow_control_sent",
+    "wsrep_local_cert_failures",
+    "wsrep_local_bf_aborts",
+    "wsrep_received_bytes",
+    "wsrep_replicated_bytes",
+];
+/// What is asked of its variables. Never all: some hold secrets.
+pub const VARIABLES: &[&str] = &[
+    "max_connections",
+    "innodb_buffer_pool_size",
+    "innodb_log_file_size",
+    "innodb_flush_log_at_trx_commit",
+    "wsrep_provider_options",
+];
+
 /// Names, in small letters, and values.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Figures(BTreeMap<String, String>);

@@ -1,5 +1,6 @@
 //! Measures the [`Reserves`] of this member, from time to time.
 
+use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
@@ -7,6 +8,7 @@ use super::datadir::DataDir;
 use super::sql::Looks;
 use crate::cluster::reserves::{Meter, Reserves};
 use crate::config::MariaDb;
+use crate::galera::figures::Figures;
 
 /// The pause between two questions to the server.
 const EVERY: Duration = Duration::from_secs(5);
@@ -17,6 +19,7 @@ const WALK_EVERY: Duration = Duration::from_secs(300);
 #[derive(Debug, Default)]
 pub struct ReservesWatch {
     found: Reserves,
+    figures: Arc<Figures>,
     meter: Meter,
     asked: Option<Instant>,
     walked: Option<Instant>,
@@ -33,6 +36,7 @@ impl ReservesWatch {
             self.found.syncs_commits = figures.syncs_commits();
             self.found.gcache_bytes = figures.gcache_bytes();
             self.found.written = figures.write_set_bytes().and_then(|count| self.meter.read(Instant::now(), count));
+            self.figures = Arc::new(figures);
         }
         if let Some(walk) = self.walk.take_if(|walk| walk.is_finished()) {
             self.found.data_bytes = walk.join().ok().flatten().or(self.found.data_bytes);
@@ -43,6 +47,11 @@ impl ReservesWatch {
                 std::thread::Builder::new().name("size".into()).spawn(move || datadir.bytes_to_copy().ok()).ok();
         }
         self.found.clone()
+    }
+
+    /// All that the server told last.
+    pub fn figures(&self) -> Arc<Figures> {
+        Arc::clone(&self.figures)
     }
 }
 

@@ -13,7 +13,7 @@ use mysql::{Conn, OptsBuilder};
 
 use super::write_stalls::Session;
 use crate::cluster::observation::Sql;
-use crate::galera::figures::Figures;
+use crate::galera::figures::{Figures, STATUS, VARIABLES};
 use crate::galera::wsrep::Wsrep;
 
 /// No single step of a query takes longer.
@@ -186,11 +186,10 @@ fn status(connection: &mut Conn) -> mysql::Result<(Option<Wsrep>, bool)> {
 }
 
 fn figures(connection: &mut Conn) -> mysql::Result<Figures> {
-    let status = pairs(connection, "SHOW GLOBAL STATUS LIKE 'wsrep%bytes'")?;
-    let variables = pairs(
-        connection,
-        "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('innodb_flush_log_at_trx_commit', 'wsrep_provider_options')",
-    )?;
+    let mut show = |what: &str, names: &[&str]| {
+        pairs(connection, &format!("SHOW GLOBAL {what} WHERE Variable_name IN ('{}')", names.join("', '")))
+    };
+    let (status, variables) = (show("STATUS", STATUS)?, show("VARIABLES", VARIABLES)?);
     Ok(Figures::of(variables.into_iter().chain(status)))
 }
 

@@ -10,6 +10,7 @@ use crate::cluster::arbitration::ArbitratorWord;
 use crate::cluster::member::Member;
 use crate::cluster::observation::{Certificate, Deaths, Host, Observation, Ports, Sql, WriteStall};
 use crate::config::MemberConfig;
+use crate::galera::figures::Figures;
 use crate::galera::log_lines::{LogFinding, evidence, missing_tables};
 use crate::galera::moment::Moment;
 use crate::galera::wsrep::Wsrep;
@@ -218,6 +219,11 @@ impl Observer {
             certificate: Certificate::first(&self.config.certificates, clock::seconds_since_epoch()),
             load: std::fs::read_to_string("/proc/loadavg").ok().and_then(|l| l.split_whitespace().next()?.parse().ok()),
         }
+    }
+
+    /// What the server last told of its work. No other member needs that, so it is no part of an observation.
+    pub fn figures(&self) -> Arc<Figures> {
+        self.reserves.lock().map(|watch| watch.figures()).unwrap_or_default()
     }
 
     /// The password-free part of the configuration that others need.

@@ -139,18 +139,19 @@ RSpec.describe 'job proxy', type: :rendering do
     refuse({}, 'no name that HAProxy takes', links: links.tap { |l| l['mariadb']['instances'][0]['name'] = 'a b' })
   end
 
-  it 'takes hostile passwords as they are: the page opens with exactly that one (curl asks)' do
+  it 'takes hostile passwords as they are: page and metrics open with exactly that one (curl asks)' do
     ['$HOME "x" \\ # % %[env(HOME)] ; \'', Rendering::HOSTILE, "'", '\\', "it's ${x}"].each do |password|
       path = installed({ 'stats' => { 'password' => password } })
       script = <<~SH
         ip link set lo up
         haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
-        ask() { curl --silent --output /dev/null --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --write-out '%{http_code} ' "$@" http://127.0.0.1:8080/; }
-        ask --user "proxy:$PASSWORD"; ask --user "proxy:$PASSWORD."; ask
+        ask() { curl --silent --output /dev/null --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --write-out '%{http_code} ' "$@" "http://127.0.0.1:8080/$page"; }
+        for page in '' metrics; do ask --user "proxy:$PASSWORD"; ask --user "proxy:$PASSWORD."; ask; done
+        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics | grep -c '^haproxy_backend_current_sessions{proxy="mariadb"}'
         kill $haproxy; wait $haproxy
       SH
       output, = Open3.capture2({ 'CONFIG' => path, 'PASSWORD' => password }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
-      expect(output).to eq('200 401 401 '), password
+      expect(output).to eq("200 401 401 200 401 401 1\n"), password
     end
   end
 

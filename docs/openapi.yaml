@@ -13,6 +13,8 @@ paths:
     get: &health
       summary: Whether clients may be sent to this member
       security: []
+      parameters:
+      - {name: current, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: "For readers: 503 `behind` where it is not Synced, and has transactions to apply"}
       responses:
         "200": {description: "`synced`: it serves; `writes-stalled` or `disk-fault`: so does it, where no other member serves without such a fault; with `: sentence` for whoever shows the password, where there is more to say", content: {text/plain: {schema: {type: string, pattern: "^(synced|writes-stalled|disk-fault)(: .+)?$"}}}}
         "503": {description: "It does not serve: a word, and `word: sentence` for whoever shows the password", content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}}

@@ -6,7 +6,7 @@ require_relative 'client'
 RSpec.describe 'the proxy', type: :cluster do
   ops = ClusterSpec::SMALL + ClusterSpec::RSYNC + %w[proxy smoke-tests].map { |o| File.join(RELEASE_DIR, "templates/ops/#{o}.yml") }
   seeded = { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' }
-  ClusterSpec.with_lab(self, 'proxy', anew: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.drain.timeout' => '20s' })
+  ClusterSpec.with_lab(self, 'proxy', anew: false, ops: ops, properties: { 'mariadb.seeded_users.client' => seeded, 'proxy.inactive_port' => 3307, 'proxy.reader_port' => 3308, 'proxy.drain.timeout' => '20s' })
 
   before(:context) do
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS ledger')
@@ -57,6 +57,22 @@ RSpec.describe 'the proxy', type: :cluster do
     expect(writers.uniq).to eq(['mysql/0'])
     expect(%w[proxy/0 proxy/1].map { |p| new_client(p, 3307).out.chomp }).to eq(%w[mysql/2 mysql/2])
     expect(health('proxy/0')).to eq('serves 200')
+  end
+
+  it 'spreads readers over the others, keeps them from one that is behind, and sends them to the writer at last' do
+    readers_at = ->(*members) { wait("readers at #{members.join(', ')}") { Array.new(4) { new_client('proxy/0', 3308).out.chomp }.uniq.sort == members } }
+    locks = [2, 1].map { |i| LabParts::StandingClient.new(lab.vm(i), Lab::CLIENT) }
+    readers_at.call('mysql/1', 'mysql/2')
+    locks.first.ask('FLUSH TABLES WITH READ LOCK')
+    readers_at.call('mysql/1')
+    expect(%w[/ /?current].map { |path| http(2, path, auth: false) }).to eq([[200, 'synced'], [503, 'behind']])
+    locks.last.ask('FLUSH TABLES WITH READ LOCK')
+    readers_at.call('mysql/0')
+    locks.each(&:hang_up)
+    readers_at.call('mysql/1', 'mysql/2')
+  ensure
+    locks&.each(&:hang_up)
+    wait_healthy
   end
 
   it 'BOSH DNS leaves out a member that is not fit for clients' do

@@ -29,7 +29,7 @@ RSpec.describe 'properties', type: :rendering do
   }
   values.update('removed_users' => ['old'], 'audit_log.events' => ['CONNECT'], 'audit_log.excluded_users' => ['bot'])
   times = %w[connect_timeout idle_timeout healthcheck.interval healthcheck.timeout startup_delay drain.delay drain.timeout]
-  values.update(times.to_h { |name| [name, '77s'] }, 'inactive_port' => 3307, 'max_connections' => 77, 'log_level' => 'info', 'peers_from' => ['10.9.0.0/16'])
+  values.update(times.to_h { |name| [name, '77s'] }, 'inactive_port' => 3307, 'reader_port' => 3308, 'max_connections' => 77, 'log_level' => 'info', 'peers_from' => ['10.9.0.0/16'])
   # Shared with others by the link; this job itself has no use for them.
   by_link = { 'galera-agent' => %w[tls.server_name endpoint_username endpoint_password endpoint_tls.enabled endpoint_tls.ca endpoint_tls.server_name] }
 

@@ -47,7 +47,7 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   it 'renders haproxy.cfg and galera-proxy.yml as reviewed, with defaults and with everything' do
-    all = { 'port' => 3316, 'inactive_port' => 3307, 'health_port' => 9209, 'peers_port' => 9211, 'max_connections' => 500, 'connect_timeout' => '2s', 'idle_timeout' => '8h',
+    all = { 'port' => 3316, 'inactive_port' => 3307, 'reader_port' => 3308, 'health_port' => 9209, 'peers_port' => 9211, 'max_connections' => 500, 'connect_timeout' => '2s', 'idle_timeout' => '8h',
             'stats' => { 'port' => 8081, 'username' => 'me', 'password' => 'p', 'tls' => pem.slice('certificate', 'private_key') },
             'healthcheck' => { 'interval' => '2s', 'timeout' => '3s', 'fall' => 5, 'rise' => 4 }, 'drain' => { 'delay' => '20s', 'timeout' => '1m' },
             'startup_delay' => '20s', 'log_level' => 'info', 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }
@@ -59,9 +59,9 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'is accepted by HAProxy in every form' do
     named = links.tap { |l| l.slice('mariadb', 'proxy').each_value { |link| link['instances'].each { |i| i['address'] = "q-#{i['index']}.mysql.default.x.bosh" } } }
     six = links.tap { |l| l['mariadb']['instances'].each { |i| i['address'] = "fd00::#{i['index'] + 1}" } }
-    stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307 }
+    stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307, 'reader_port' => 3308 }
     [[{}, {}], [stats, {}], [stats, { links: links(agent: agent_tls) }], [{}, { links: links(count: 1) }], [stats, { links: links(count: 9) }],
-     [{ 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }, {}], [{ 'log_level' => 'info', 'inactive_port' => 3307 }, { links: named }], [{}, { links: six }], [{}, { links: links.merge('proxy' => proxy_link(1)) }]].each do |properties, options|
+     [{ 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }, {}], [{ 'log_level' => 'info', 'inactive_port' => 3307, 'reader_port' => 3308 }, { links: named }], [{}, { links: six }], [{}, { links: links.merge('proxy' => proxy_link(1)) }]].each do |properties, options|
       expect(complaints(properties, **options)).to eq('')
     end
   end
@@ -123,6 +123,7 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'refuses ports that are taken on the VM, naming them' do
     refuse({ 'health_port' => 3306 }, 'port and health_port are both 3306')
     refuse({ 'inactive_port' => 1936 }, 'health_port and inactive_port')
+    refuse({ 'reader_port' => 3306 }, 'port and reader_port')
     refuse({}, 'port and port of job mariadb on this VM are both 3306', spec: spec_of(0), links: links.merge('proxy' => { 'instances' => members }))
     expect(haproxy({ 'port' => 3316 }, spec: spec_of(0), links: links.merge('proxy' => { 'instances' => members }))).to include('bind *:3316')
   end

@@ -269,8 +269,11 @@ fn tell_change(last: &mut Option<Health>, now: Health) {
 }
 
 /// A word for everybody. The sentence names addresses, positions and commands, and is for whoever shows the password.
-async fn healthy(State(agent): State<Arc<Agent>>, headers: HeaderMap) -> Response {
-    let health = agent.health();
+async fn healthy(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery, headers: HeaderMap) -> Response {
+    let health = match agent.latest().filter(|_| query.as_deref() == Some(api::CURRENT)) {
+        Some(snapshot) => agent.health().for_readers(snapshot.seen.wsrep.as_ref()),
+        None => agent.health(),
+    };
     let status = if health.fit { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if !agent.credentials.shown_in(&headers) {
         return (status, health.condition.word()).into_response();

@@ -39,6 +39,8 @@ pub enum Condition {
     CatchingUp,
     /// It is a donor, or desynced by hand.
     Donor,
+    /// It is not Synced, and has so many transactions to apply. Told to readers only.
+    Behind(u64),
     /// What Galera calls it.
     GaleraSays(String),
     /// `wsrep_ready` is OFF.
@@ -90,6 +92,7 @@ impl Condition {
             Condition::NonPrimary(_) => "non-primary",
             Condition::CatchingUp => "joined",
             Condition::Donor => "not synced",
+            Condition::Behind(_) => "behind",
             Condition::GaleraSays(_) => "initialized",
             Condition::NotReady => "not-ready",
             Condition::NilHistory => "nil-history",
@@ -120,6 +123,13 @@ impl Health {
     pub fn after(self, before: Option<&Health>, fitness: Fitness) -> Health {
         let served = fitness.when_donor && before.is_some_and(|before| before.fit);
         Health { fit: self.fit || served && self.condition == Condition::CatchingUp, ..self }
+    }
+
+    /// The same for clients that read what was written elsewhere. Flow control keeps a Synced member close to the
+    /// others. Nobody waits for any other one: a donor, or one with a global read lock, falls behind without a bound.
+    pub fn for_readers(self, wsrep: Option<&Wsrep>) -> Health {
+        let behind = wsrep.filter(|w| self.fit && !w.is_synced() && w.local_recv_queue > 0);
+        behind.map_or(self, |w| Health { fit: false, condition: Condition::Behind(w.local_recv_queue) })
     }
 
     /// The same where clients have another member to go to, or none. Where a disk is full or writes hang on all, each
@@ -253,6 +263,21 @@ pub fn monit_word(of: &Observation) -> &'static str {
 mod tests {
     use super::*;
     use crate::cluster::situation::*;
+
+    #[test]
+    fn readers_are_kept_from_a_member_that_nobody_waits_for() {
+        let rows = [
+            (LocalState::Synced, 9, (true, "synced")),
+            (LocalState::Donor, 0, (true, "synced")),
+            (LocalState::Donor, 1, (false, "behind")),
+            (LocalState::Joining, 1, (false, "joining")),
+        ];
+        crate::rows::every(rows, |(state, queue, expected)| {
+            let o = primary(0, 9, &[0, 1]).state(ClusterStatus::Primary, state).wsrep(|w| w.local_recv_queue = queue);
+            let found = health(&o, Fitness { when_donor: true, when_read_only: false }).for_readers(o.wsrep.as_ref());
+            assert_eq!((found.fit, found.condition.word()), expected, "{state:?}, {queue}");
+        });
+    }
 
     #[test]
     fn a_donor_keeps_its_clients_when_it_is_done() {

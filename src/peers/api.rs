@@ -49,6 +49,8 @@ pub fn relay_query(id: &str) -> String {
 
 /// This member's part of an incident report.
 pub const REPORT: &str = "/v1/report";
+/// The query of [`HEALTH`] for clients that read: a member that is behind is not fit for those.
+pub const CURRENT: &str = "current";
 /// For Prometheus.
 pub const METRICS: &str = "/metrics";
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// The frontends that clients of the database connect to.
-const CLIENTS_OF: [&str; 2] = ["mariadb", "inactive"];
+const CLIENTS_OF: [&str; 3] = ["mariadb", "inactive", "readers"];
 
 /// What HAProxy says at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

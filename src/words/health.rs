@@ -36,6 +36,7 @@ impl fmt::Display for Condition {
             Condition::Joining => "this member is receiving its state",
             Condition::CatchingUp => "this member has its state and is catching up",
             Condition::Donor => "this member is a donor, or desynced by hand",
+            Condition::Behind(queue) => return write!(f, "this member is not Synced, and has {queue} transactions to apply"),
             Condition::GaleraSays(comment) => return write!(f, "Galera says {comment}"),
             Condition::NotReady => "wsrep_ready is OFF: statements are refused",
             Condition::NilHistory => {

@@ -333,6 +333,16 @@ paths:
           description: Samples; docs/interface.md lists them
           content: {text/plain: {schema: {type: string, pattern: "^# HELP mariadb_galera_observed"}}}
         "401": *denied
+  /page:
+    get:
+      summary: Diagnosis and forecast for a browser, as this agent last saw the cluster
+      parameters:
+      - {name: live, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: It reloads every 10 s}
+      responses:
+        "200": {description: One document that loads nothing, content: {text/html: {schema: {type: string, pattern: "^<!DOCTYPE html>"}}}}
+        "401": *denied
+        "403": {description: "The request has the header Origin; so on every route behind the password", content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+        "503": *unable
   /mysql_status:
     get:
       summary: The state in monit's words

@@ -16,7 +16,7 @@ RSpec.describe 'the agent of a real cluster', type: :cluster do
     kind, content = described['content'].first
     schema = content['schema']
     schema = api.dig('components', 'schemas', schema['$ref'].split('/').last) if schema['$ref']
-    return expect(body).to match(Regexp.new(schema.fetch('pattern', ''))) if kind == 'text/plain'
+    return expect(body).to match(Regexp.new(schema.fetch('pattern', ''))) if kind.start_with?('text/')
     return body.each_line { |line| expect_fits(schema, JSON.parse(line)) } if kind == 'application/x-ndjson'
     expect_fits(schema, JSON.parse(body))
   end
@@ -53,6 +53,18 @@ RSpec.describe 'the agent of a real cluster', type: :cluster do
     end
     wrong = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-u', 'galera-agent:wrong', "http://#{lab.address(0)}:9200/v1/observation")
     expect(wrong.out).to eq('401')
+  end
+
+  it 'has a page that a browser shows, and takes no order from a web page' do
+    wait('a healthy cluster on the page') { http(0, '/page').last.then { |it| it.include?('galera: Healthy') && it.include?('Votes: 3 of 3') } }
+    agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
+    browser = ['ip', 'netns', 'exec', lab.clients, 'timeout', (60 * LabParts::PATIENCE).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
+               '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
+    shown = LabParts.run!(*browser, "#{agent}/page")
+    expect(shown).to include('<title>galera: Healthy</title>', '<b>mysql/2</b>', '<th scope="row">one VM</th><td>goes on</td>', 'Who reaches whom')
+    pid = lab.mariadbd(0)
+    sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
+    expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])
   end
 
   it 'C5: tells everybody a word, and why only to whoever shows the password' do

@@ -88,7 +88,7 @@ pub(super) fn page(shown: &Shown) -> String {
     if let Some(watched) = shown.watched {
         of_cluster(&mut page, shown, watched);
     }
-    if let Some(forecast) = shown.watched.and_then(|watched| watched.forecast.as_ref()) {
+    if let Some(forecast) = shown.watched.and_then(|watched| watched.forecast.as_ref().ok()) {
         of_forecast(&mut page, forecast);
     }
     own_process(&mut page);

@@ -5,6 +5,7 @@ mod compatible;
 pub mod exposition;
 mod maintenance;
 mod metrics;
+mod page;
 mod relay;
 mod reporting;
 pub mod server;

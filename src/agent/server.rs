@@ -22,7 +22,7 @@ use tokio::time::timeout;
 
 use super::maintenance::{self, Keeper};
 use super::watching::{self, Watched, last_look};
-use super::{compatible, metrics, relay, reporting};
+use super::{compatible, metrics, page, relay, reporting};
 use crate::cluster::health::{Fitness, Health, health};
 use crate::cluster::hold::Hold;
 use crate::cluster::maintenance::Mode;
@@ -132,6 +132,7 @@ fn routes(agent: Arc<Agent>) -> Router {
         .route(api::PERMIT, post(maintenance::permit))
         .route("/mysql_status", get(compatible::mysql_status))
         .route("/sequence_number", get(compatible::sequence_number))
+        .route(api::PAGE, get(page::page))
         .merge(metrics::routes())
         .layer(from_fn(bounded));
     // These answer once the work is done, as the clients of that family expect; each has its own bound.

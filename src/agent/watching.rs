@@ -4,14 +4,14 @@
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::Result;
 use serde_json::json;
 
 use super::server::Snapshot;
 use crate::cluster::diagnosis::{ClusterCode, Diagnosis, diagnose};
-use crate::cluster::forecast::{Forecast, forecast};
+use crate::cluster::forecast::{Forecast, NoForecast, forecast};
 use crate::cluster::health::{Fitness, unhindered};
 use crate::cluster::observation::{MemberView, Sight};
 use crate::config::MemberConfig;
@@ -32,7 +32,9 @@ const GRACE: Duration = Duration::from_secs(10);
 #[derive(Debug)]
 pub(super) struct Watched {
     pub(super) diagnosis: Diagnosis,
-    pub(super) forecast: Option<Forecast>,
+    pub(super) forecast: Result<Forecast, NoForecast>,
+    pub(super) views: Vec<MemberView>,
+    pub(super) when: SystemTime,
     pub(super) at: Instant,
     /// Whether another member serves clients, and nothing hinders it.
     pub(super) another_serves: bool,
@@ -117,13 +119,15 @@ impl Watcher {
         self.last = Some(code);
         let watched = Watched {
             another_serves,
-            forecast: forecast(&self.config.cluster, &views).ok(),
+            forecast: forecast(&self.config.cluster, &views),
+            when: SystemTime::now(),
             seen: views.iter().filter(|v| v.seen().is_some()).count(),
             at: Instant::now(),
             changes: self.changes,
             hook_failures: self.hook_failures.load(Ordering::Relaxed),
             last_leave: Journal::in_dir(&self.config.paths.state_dir).last_leave(),
             diagnosis,
+            views,
         };
         if let Ok(mut shared) = shared.lock() {
             *shared = Some(Arc::new(watched));

@@ -4,7 +4,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::http::StatusCode;
-use axum::http::header::{CONTENT_TYPE, WWW_AUTHENTICATE};
+use axum::http::header::{CONTENT_TYPE, ORIGIN, WWW_AUTHENTICATE};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
@@ -18,6 +18,10 @@ use crate::words::agent::Answer;
 pub(crate) async fn admitted(credentials: &Credentials, request: Request, next: Next) -> Response {
     if !credentials.shown_in(request.headers()) {
         return unauthorized();
+    }
+    // A browser that has shown the page knows the password, and sends it with the form of any other site too.
+    if request.headers().contains_key(ORIGIN) {
+        return problem(StatusCode::FORBIDDEN, Answer::FromBrowser);
     }
     if let Some(trust) = request.extensions().get::<Trust>() {
         trust.give();

@@ -51,6 +51,8 @@ pub fn relay_query(id: &str) -> String {
 pub const REPORT: &str = "/v1/report";
 /// The query of [`HEALTH`] for clients that read: a member that is behind is not fit for those.
 pub const CURRENT: &str = "current";
+/// For a browser.
+pub const PAGE: &str = "/page";
 /// For Prometheus.
 pub const METRICS: &str = "/metrics";
 

@@ -142,7 +142,7 @@ fn legend() -> String {
 
 /// Whatever comes from logs is text and nothing else: no tag, no attribute, no control character, and no
 /// mark that turns the direction of reading round.
-pub(super) fn escaped(text: &str) -> String {
+pub(crate) fn escaped(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {
         match c {

@@ -12,7 +12,7 @@
 
 mod bands;
 mod from_logs;
-mod html;
+pub(crate) mod html;
 pub mod journal;
 mod names;
 mod page;

@@ -8,6 +8,8 @@ use crate::cluster::maintenance::Notice;
 pub enum Answer<'a> {
     /// The credentials are missing or wrong.
     Unauthorized,
+    /// A web page sent the request.
+    FromBrowser,
     /// The path is unknown.
     NoRoute,
     /// The request ran out of time.
@@ -36,6 +38,7 @@ impl fmt::Display for Answer<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Unauthorized => write!(f, "user name and password are needed"),
+            Self::FromBrowser => write!(f, "requests of web pages are refused (header Origin)"),
             Self::NoRoute => write!(f, "there is no such route; docs/openapi.yaml lists them"),
             Self::TooSlow => write!(f, "the request took too long"),
             Self::NoObservation => write!(f, "the observation takes too long; something on this VM hangs"),

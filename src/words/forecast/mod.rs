@@ -6,7 +6,7 @@ mod page;
 use std::fmt;
 
 pub use self::document::document;
-pub use self::page::page;
+pub use self::page::{Told, page};
 use super::names;
 use crate::cluster::bootstrap::NoProof;
 use crate::cluster::forecast::{Better, Kind, Loss, NoForecast, Obstacle};

@@ -9,24 +9,52 @@ const ROWS: usize = 39;
 /// The width of the first column.
 const FAILS: usize = 29;
 
+/// What is said, on a terminal and in a browser.
+#[derive(Debug)]
+pub struct Told {
+    /// Who votes.
+    pub votes: String,
+    /// The table, its head first.
+    pub rows: Vec<[String; 4]>,
+    /// What its cells mean, each after its mark.
+    pub notes: Vec<(String, String)>,
+    /// Of IST and SST, each after its name.
+    pub transfers: Vec<(&'static str, String)>,
+}
+
+impl Told {
+    /// Above what would make it better.
+    pub const BETTER: &str = "Better, the most effective first";
+    /// The last line.
+    pub const TIMES: &str = "Times are estimates. Add the boot of a VM, and InnoDB's recovery.";
+
+    /// Of this forecast.
+    pub fn of(of: &Forecast) -> Told {
+        let out = if of.out.is_empty() { String::new() } else { format!(" Out: {}.", names(&of.out)) };
+        let all = of.voters.len() + of.out.len();
+        let (rows, notes) = table(of);
+        let mut notes: Vec<(String, String)> = (1..).map(|n| format!("[{n}]")).zip(notes).collect();
+        if of.cases.iter().any(|case| matches!(case.meanwhile, Course::Waits(_))) {
+            notes.push(("STOPS:".into(), "until the repair, or until an operator decides to go on without it.".into()));
+        }
+        let transfers = if all > 1 { vec![("IST", ist(&of.transfers)), ("SST", sst(&of.transfers))] } else { vec![] };
+        Told { votes: format!("Votes: {} of {all}.{out}", of.voters.len()), rows, notes, transfers }
+    }
+}
+
 /// The page.
 pub fn page(cluster: &str, of: &Forecast) -> String {
-    let out = if of.out.is_empty() { String::new() } else { format!(" Out: {}.", names(&of.out)) };
-    let all = of.voters.len() + of.out.len();
-    let head = format!("{cluster}: what a failure would do now. Votes: {} of {all}.{out}", of.voters.len());
-    let (rows, mut notes) = table(of);
-    if of.cases.iter().any(|case| matches!(case.meanwhile, Course::Waits(_))) {
-        notes.push("STOPS: until the repair, or until an operator decides to go on without it.".into());
-    }
-    let mut parts = vec![vec![wrapped("", &head)], rows, notes];
-    if !of.better.is_empty() {
-        let each = of.better.iter().zip(1..).map(|(what, n)| beside(&format!("  {n}. "), &what.to_string()));
-        parts.push(["Better, the most effective first".to_owned()].into_iter().chain(each).collect());
-    }
-    if all > 1 {
-        parts.push(vec![beside("IST  ", &ist(&of.transfers)), beside("SST  ", &sst(&of.transfers))]);
-    }
-    parts.push(vec!["Times are estimates. Add the boot of a VM, and InnoDB's recovery.".into()]);
+    let told = Told::of(of);
+    let better = of.better.iter().zip(1..).map(|(what, n)| beside(&format!("  {n}. "), &what.to_string()));
+    let mut parts = vec![
+        vec![wrapped("", &format!("{cluster}: what a failure would do now. {}", told.votes))],
+        told.rows.iter().map(|[a, b, c, d]| format!("{a:FAILS$} {b:10}  {c:23} {d}")).collect(),
+        told.notes.iter().map(|(mark, note)| beside(&format!("{mark} "), note)).collect(),
+        of.better.first().map(|_| Told::BETTER.to_owned()).into_iter().chain(better).collect(),
+        told.transfers.iter().map(|(name, text)| beside(&format!("{name}  "), text)).collect(),
+        vec![Told::TIMES.into()],
+    ];
+    parts.retain(|lines| !lines.is_empty());
     let text = parts.iter().map(|lines| lines.join("\n")).collect::<Vec<_>>().join("\n\n");
     if text.lines().count() <= ROWS {
         return text;
@@ -36,8 +64,8 @@ pub fn page(cluster: &str, of: &Forecast) -> String {
 }
 
 /// The rows, and the notes to which they point.
-fn table(of: &Forecast) -> (Vec<String>, Vec<String>) {
-    let row = |[a, b, c, d]: [&str; 4]| format!("{a:FAILS$} {b:10}  {c:23} {d}");
+fn table(of: &Forecast) -> (Vec<[String; 4]>, Vec<String>) {
+    let row = |cells: [&str; 4]| cells.map(String::from);
     let mut rows = vec![row(["what fails", "meanwhile", "after the repair", "commits"])];
     let mut notes: Vec<String> = Vec::new();
     let mut noted = |text: &str, note: String| {
@@ -53,7 +81,7 @@ fn table(of: &Forecast) -> (Vec<String>, Vec<String>) {
             rows.push(row([&fails(kind, &those, cases.len()), meanwhile, &repaired, &commits]));
         }
     }
-    (rows, notes.iter().zip(1..).map(|(note, n)| beside(&format!("[{n}] "), note)).collect())
+    (rows, notes)
 }
 
 /// These, of so many of their kind: by their names where there is room.

@@ -141,7 +141,11 @@ pub(super) fn of(today: &Today, failure: Failure) -> Case {
     let repaired = match &meanwhile {
         Course::Returns(_) => meanwhile.clone(),
         _ if failure.off.is_empty() => Course::Returns(Way::Merge),
-        _ => course(today, &after),
+        // "Automatic" must hold also where a survivor is behind.
+        _ => match course(today, &supposed::with_last_commit(&failure, today, &after)) {
+            waits @ Course::Waits(_) => waits,
+            _ => course(today, &after),
+        },
     };
     Case { failure, meanwhile, repaired, behind_the_cut: false, back: Vec::new(), loss }
 }
@@ -204,15 +208,16 @@ fn obstacle(decision: Option<Start>) -> Obstacle {
     }
 }
 
-/// A commit is acknowledged once all members have received it, and its own member has committed it. So one member that
-/// keeps running has all. Otherwise only the disk of its own member is sure to have it, and that may be any member.
+/// A commit is acknowledged once all members have received it, and its own member has committed it. So members that
+/// keep the quorum have all. One that loses it may drop what it has received and not delivered yet. Then only the disk
+/// of the commit's own member is sure to have it, and that may be any member.
 fn loss(today: &Today, failure: &Failure) -> Option<Loss> {
-    let all_in = |those: &[String]| today.serving().all(|o| those.contains(&o.member.name));
-    if !all_in(&failure.off) {
+    let mut off = today.serving().filter(|o| failure.off.contains(&o.member.name));
+    if failure.sides.iter().any(|side| today.go_on(side)) {
         None
-    } else if all_in(&failure.emptied) {
+    } else if today.serving().all(|o| failure.emptied.contains(&o.member.name)) {
         Some(Loss::OnlyCopy)
-    } else if today.serving().any(|o| o.reserves.syncs_commits != Some(true)) {
+    } else if off.any(|o| o.reserves.syncs_commits != Some(true)) {
         Some(Loss::NotSynced)
     } else {
         (!failure.emptied.is_empty()).then_some(Loss::NotApplied)

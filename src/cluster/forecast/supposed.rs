@@ -8,6 +8,7 @@ use crate::cluster::memory::Memory;
 use crate::cluster::observation::{Disk, File, MemberView, Observation, Phase, Sight, Sql, SupervisorSight};
 use crate::cluster::recovery::SETTLED_VIEW;
 use crate::cluster::standing::{Detail, Provenance, Standing, Unknown};
+use crate::galera::position::Position;
 use crate::galera::wsrep::{ClusterStatus, LocalState};
 
 /// All members, as those see them that reach `reached`. Whoever was off, and is reached, has just been started.
@@ -36,6 +37,18 @@ pub(super) fn views(today: &Today, failure: &Failure, reached: &[String]) -> Vec
         MemberView::own(&view.member, o)
     };
     today.views.iter().map(view).collect()
+}
+
+/// The same, where those that were off have one more commit: it was on its way when the others lost the quorum.
+pub(super) fn with_last_commit(failure: &Failure, today: &Today, views: &[MemberView]) -> Vec<MemberView> {
+    let ahead = |view: &MemberView| {
+        let name = &view.member.name;
+        let mut o = view.seen().filter(|_| failure.off.contains(name) && today.voters.contains(name))?.clone();
+        let Standing::At { position, .. } = &mut o.position else { return None };
+        *position = Position::new(position.history(), position.seqno().saturating_add(1))?;
+        Some(MemberView::own(&view.member, o))
+    };
+    views.iter().map(|view| ahead(view).unwrap_or_else(|| view.clone())).collect()
 }
 
 /// Galera keeps its saved view: it writes primary ones only.

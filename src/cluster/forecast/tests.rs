@@ -102,6 +102,7 @@ fn what_the_cluster_does_once_a_failure_is_repaired() {
         (three(), Power, "", Returns(Way::Restore), "all have the saved view"),
         (three(), PowerAndDisk, "mysql/1", emptied, "it may have been ahead"),
         (three().each(errand), Power, "", Returns(Way::Restore), "that is no bootstrap"),
+        (three().each(errand), Pair, "mysql/1 mysql/2", Waits(Obstacle::Errand), "the survivor may be behind"),
         (three().each(Observation::maintained), Power, "", Waits(Obstacle::Maintenance), "nothing starts"),
         (three().each(Observation::maintained), Network, "", Returns(Way::Merge), "Galera asks nobody"),
         (three().one(1, Observation::without_supervisor), Power, "", Waits(Obstacle::NoSupervisor), "unmonitored"),
@@ -153,7 +154,10 @@ fn which_commits_may_be_lost() {
         (three(), Kind::Power, "", None, "all are synced"),
         (three().one(1, unsynced), Kind::Power, "", Some(Loss::NotSynced), "that one may be the writer"),
         (three().one(1, untold), Kind::Power, "", Some(Loss::NotSynced), "what is not known is not promised"),
-        (three().each(unsynced), Kind::Pair, "mysql/0 mysql/1", None, "the survivor has all"),
+        (three().each(unsynced), Kind::Pair, "mysql/0 mysql/1", Some(Loss::NotSynced), "the survivor may be behind"),
+        (three().one(2, unsynced), Kind::Pair, "mysql/0 mysql/1", None, "it keeps what it has"),
+        (three().each(unsynced), Kind::Disk, "mysql/0", None, "a quorum has all"),
+        (shape(&[1, 2], 2), Kind::Disk, "mysql/0", Some(Loss::NotApplied), "one of two is none"),
         (arbitrated("z3").each(unsynced), Kind::Pair, "mysql/0 mysql/1", Some(Loss::NotSynced), "this one has none"),
         (three(), Kind::PowerAndDisk, "mysql/0", Some(Loss::NotApplied), "others apply later"),
         (shape(&[1, 2, 3], 1), Kind::Disk, "mysql/0", Some(Loss::OnlyCopy), "it serves alone"),
@@ -165,7 +169,7 @@ fn which_commits_may_be_lost() {
 fn what_would_make_it_better() {
     let rows = [
         (three(), vec![], "nothing"),
-        (three().each(errand), vec![], "no failure needs the errand"),
+        (shape(&[1], 1).each(errand), vec![Better::ThreeVotes], "no failure needs the errand"),
         (arbitrated("z3").each(errand), vec![Better::AutoRecovery], "here some do"),
         (shape(&[1, 2, 3], 2), vec![Better::BringBack], "the zones are right"),
         (shape(&[1, 2], 2), vec![Better::ThreeVotes], "two"),
@@ -181,6 +185,7 @@ fn what_would_make_it_better() {
 
 #[test]
 fn nothing_is_forecast_from_what_is_not_known() {
+    let ignores = |o: Observation| o.wsrep(|w| w.quorum_ignored = vec!["pc.ignore_sb".into()]);
     let joins = |o: Observation| o.state(ClusterStatus::Primary, LocalState::Joining);
     let rows = [
         (shape(&[1, 2, 3], 0), NoForecast::NotServing, "nobody is seen"),
@@ -188,6 +193,7 @@ fn nothing_is_forecast_from_what_is_not_known() {
         (three().third(refused(2)), NoForecast::VotesUnknown, "one votes, and its agent is down"),
         (three().one(2, joins), NoForecast::VotesUnknown, "one votes without its data"),
         (three().one(2, |o| o.saved(view(2, 5, &[0, 1, 2]))), NoForecast::VotesUnknown, "the view changes"),
+        (three().one(1, ignores), NoForecast::QuorumIgnored, "a cut would split it"),
         (shape(&[1; 16], 16), NoForecast::MoreThan(15), "too many pairs"),
     ];
     every(rows, |(shape, no, why)| assert_eq!(forecast(&shape.0, &shape.1), Err(no), "{why}"));

@@ -15,6 +15,8 @@ pub enum NoForecast {
     NotServing,
     /// Galera counts other votes than those that are seen with all of their data.
     VotesUnknown,
+    /// `pc.ignore_sb` or `pc.ignore_quorum` is on: both sides of a cut may take writes.
+    QuorumIgnored,
     /// There are more members than this.
     MoreThan(usize),
 }
@@ -36,6 +38,9 @@ impl<'a> Today<'a> {
         }
         let seen = || views.iter().filter_map(MemberView::seen);
         let Primaries::One(primary) = primaries(seen()) else { return Err(NoForecast::NotServing) };
+        if seen().filter_map(|o| o.wsrep.as_ref()).any(|w| !w.quorum_ignored.is_empty()) {
+            return Err(NoForecast::QuorumIgnored);
+        }
         let position = primary.history.and_then(|it| Position::new(it, primary.seqno)).ok_or(NoForecast::NotServing)?;
         let whole = |o: &&Observation| o.wsrep.as_ref().is_some_and(|w| w.is_primary() && w.local_state.has_data());
         let votes = |name: &&String| seen().flat_map(|o| &o.arbitrators).any(|w| w.name == **name && w.votes());

@@ -12,6 +12,10 @@ use crate::galera::figures::Figures;
 
 /// The pause between two questions to the server.
 const EVERY: Duration = Duration::from_secs(5);
+/// An observation that has taken so long asks no more: health and decisions wait for it.
+const SLOW: Duration = Duration::from_secs(1);
+/// What the server told so long ago says nothing of now.
+const STALE: Duration = Duration::from_secs(60);
 /// The pause between two walks through the data directory.
 const WALK_EVERY: Duration = Duration::from_secs(300);
 
@@ -22,21 +26,27 @@ pub struct ReservesWatch {
     figures: Arc<Figures>,
     meter: Meter,
     asked: Option<Instant>,
+    answered: Option<Instant>,
     walked: Option<Instant>,
     /// On a thread: there may be very many files, and the disk may hang.
     walk: Option<JoinHandle<Option<u64>>>,
 }
 
 impl ReservesWatch {
-    /// What is known. The server has just answered; where it does not now, what was known stays.
-    pub fn ask(&mut self, looks: &Looks, server: &MariaDb) -> Reserves {
-        if due(&mut self.asked, EVERY)
+    /// What is known. The server has just answered, in an observation that has taken `so_far`.
+    pub fn ask(&mut self, looks: &Looks, server: &MariaDb, so_far: Duration) -> Reserves {
+        if self.answered.take_if(|at| at.elapsed() >= STALE).is_some() {
+            (self.found.syncs_commits, self.found.written, self.figures) = (None, None, Arc::default());
+        }
+        if so_far < SLOW
+            && due(&mut self.asked, EVERY)
             && let Ok(figures) = looks.figures(&server.socket, &server.admin_user)
         {
             self.found.syncs_commits = figures.syncs_commits();
             self.found.gcache_bytes = figures.gcache_bytes();
             self.found.written = figures.write_set_bytes().and_then(|count| self.meter.read(Instant::now(), count));
             self.figures = Arc::new(figures);
+            self.answered = Some(Instant::now());
         }
         if let Some(walk) = self.walk.take_if(|walk| walk.is_finished()) {
             self.found.data_bytes = walk.join().ok().flatten().or(self.found.data_bytes);

@@ -79,9 +79,10 @@ fn look(server: &MariaDb, to: u64, before: Option<Found>) -> Option<Found> {
         .query_first(PRINT)
         .map_err(|e| log::warn("schema.not_read", &[("why", &sql::in_words(e))]))
         .ok()??;
+    // Schemas are compared also without these.
     let odd = odd_tables::find(&mut connection, &server.data_dir)
         .map_err(|e| log::warn("schema.not_read", &[("why", &e)]))
-        .ok()?;
+        .unwrap_or_default();
     let (_, from): (String, String) =
         connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
     (definitions()? == files).then_some((Schema { print, server: version, from: from.parse().ok()?, to, odd }, files))

@@ -95,6 +95,7 @@ impl Observer {
 
     /// Looks at everything, in parallel where it may take long.
     pub fn look(&self) -> Observation {
+        let begun = Instant::now();
         std::thread::scope(|scope| {
             let peers = scope.spawn(|| self.peers.ask());
             let arbitrators = scope.spawn(|| self.ask_arbitrators());
@@ -112,7 +113,7 @@ impl Observer {
             seen.missing_tables = words.missing.into_iter().filter(|table| datadir.lacks(table)).collect();
             seen.stalled = self.stalled(&seen);
             if let (Some(_), Ok(mut reserves)) = (&seen.wsrep, self.reserves.lock()) {
-                seen.reserves = reserves.ask(&self.looks, server);
+                seen.reserves = reserves.ask(&self.looks, server, begun.elapsed());
             }
             let synced_at = seen.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
             seen.schema = synced_at.and_then(|seqno| self.schema.ask(server, seqno));

@@ -8,6 +8,7 @@
 //! What is simplified: agents are asked and members act in one step, except for the leader of a recovery,
 //! whose every message is a step of its own; members keep their UUID in the group, but for one that they are offered.
 
+mod foreseen;
 mod galera;
 mod orders;
 mod protocol;

@@ -78,6 +78,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.power_on(2)
     wait_healthy
     expect(log(2, 'mariadb/mariadb.err.log')[before..]).to include('IST completed on joiner')
+    wait('its absence to be known') { forecast.call['longest_absence_seconds'] }
   ensure
     lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
   end
@@ -123,6 +124,22 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   ensure
     lab.exec(1, 'umount', '--lazy', tmp)
     lab.sql(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
+  end
+
+  # All VMs share the kernel's count, so two of them get a file in its place.
+  it 'warns of the member that was killed when memory ran out, and not of its neighbour', acts: true do
+    count = ->(kills) { [1, 2].each { |i| lab.exec(i, 'sh', '-c', "echo 'oom_kill #{kills}' 1<>/tmp/vmstat") } }
+    count.call(0)
+    [1, 2].each { |i| expect(lab.exec(i, 'mount', '--bind', '/tmp/vmstat', '/proc/vmstat')).to be_ok }
+    [1, 2].each { |i| wait('its swap to be measured') { observation(i).dig('host', 'swapped_bytes') } }
+    expect(warnings).not_to include('OutOfMemory')
+    count.call(1)
+    lab.kill(2)
+    expect(warned('OutOfMemory')).to start_with('mysql/2: memory ran out')
+    expect(observation(2).dig('past', 'deaths')).to be >= 1
+  ensure
+    [1, 2].each { |i| lab.exec(i, 'umount', '--lazy', '/proc/vmstat') }
+    wait_healthy
   end
 
   it 'warns of a zone with most votes' do

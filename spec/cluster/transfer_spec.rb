@@ -38,6 +38,10 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     wait_healthy(limit: 240)
     expect(log(2)).to include('its full copy (SST) was interrupted, and starts again')
     wait('no script of a transfer to be left') { lab.instances.all? { |i| scripts(i).empty? } }
+    forecast = -> { JSON.parse(lab.exec(0, '/var/vcap/jobs/forecast/bin/run', '--json').out).dig('forecast', 'sst', 'last') }
+    measured = wait('the copy to be measured') { observation(2).dig('past', 'last_sst') }
+    expect(measured).to include('seconds' => be >= 5, 'bytes' => be > 10 << 20)
+    wait('the forecast to go by it') { forecast.call == measured }
   end
 
   # `timeout`, below which it listens, is in no group of mariadbd's or of the script's.

@@ -25,6 +25,7 @@
 //! | may the arbitrator vote? | [`arbitration`] |
 //! | what does it all mean, and what is to be done? | [`diagnosis`] |
 //! | what has a member in store for the next failure? | [`reserves`] |
+//! | what has it met lately, that may come again? | [`past`] |
 //! | what would happen if something failed now? | [`forecast`] |
 //! | what brings the cluster back? | [`recovery`] |
 //! | what does whoever brings it back do, step by step? | [`leading`] |
@@ -52,6 +53,7 @@ pub mod member;
 pub mod memory;
 pub mod observation;
 pub mod origin;
+pub mod past;
 pub mod primary;
 pub mod recovery;
 pub mod reserves;

@@ -33,6 +33,11 @@ pub struct Written {
 }
 
 impl Written {
+    /// Whether it was counted for long enough to tell of hours.
+    pub fn is_steady(self) -> bool {
+        self.seconds >= ABSENCE.as_secs() * 5 / 6
+    }
+
     /// For how many seconds a cache of this size lasts at that pace; none where nothing was written.
     pub fn fills(self, gcache_bytes: u64) -> Option<u64> {
         gcache_bytes.saturating_mul(self.seconds).checked_div(self.bytes)

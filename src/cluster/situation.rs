@@ -9,6 +9,7 @@ use super::maintenance::{Kept, Notice, Says, Scope, Stance};
 use super::member::{Cluster, Member};
 use super::memory::{CaughtUp, Memory, Remembered};
 use super::observation::*;
+use super::past::Past;
 use super::reserves::Reserves;
 use super::standing::{Provenance, Standing, Unknown};
 use super::start::AutoRecovery;
@@ -100,6 +101,7 @@ pub fn down(n: u32, seqno: u64) -> Observation {
         },
         host: Host::default(),
         reserves: Reserves::default(),
+        past: Past::default(),
         peers: Vec::new(),
         arbitrators: Vec::new(),
         memory: remembering(&[(1, 0)]),

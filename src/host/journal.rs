@@ -91,6 +91,14 @@ impl Journal {
         took
     }
 
+    /// Its last thousands of events, also where it was just set aside.
+    pub fn lately(&self) -> String {
+        const MOST: u64 = 1024 * 1024;
+        let newer = tail(&self.path, 0, MOST).unwrap_or_default();
+        let older = tail(&self.path.with_extension("jsonl.1"), 0, MOST.saturating_sub(newer.len() as u64));
+        older.unwrap_or_default() + &newer
+    }
+
     fn end(&self) -> std::io::Result<String> {
         /// Some hundred events; more deaths than these hold are as many as these.
         const MOST: u64 = 64 * 1024;

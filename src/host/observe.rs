@@ -15,6 +15,7 @@ use super::sql;
 use super::store::Store;
 use crate::cluster::member::Member;
 use crate::cluster::observation::{Deaths, Host, Identity, Observation, Ports, Process, Sql, SupervisorSight};
+use crate::cluster::past::Past;
 use crate::cluster::reserves::Reserves;
 use crate::cluster::standing::standing;
 use crate::config::MemberConfig;
@@ -69,6 +70,7 @@ pub fn at_hand(
         disk,
         host: Host::default(),
         reserves: Reserves::default(),
+        past: Past::default(),
         peers: Vec::new(),
         arbitrators: Vec::new(),
         memory,

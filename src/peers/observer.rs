@@ -21,11 +21,12 @@ use crate::host::disk_probe::DiskProbe;
 use crate::host::journal::Journal;
 use crate::host::mariadbd::{error_log_length, error_log_since};
 use crate::host::observe::{at_hand, free_bytes, said_in};
-use crate::host::ports;
+use crate::host::past_watch::PastWatch;
 use crate::host::reserves_watch::ReservesWatch;
 use crate::host::schema_watch::SchemaWatch;
 use crate::host::sql::Looks;
 use crate::host::write_stalls::WriteStalls;
+use crate::host::{ports, ram};
 
 /// Galera's ports for state transfers.
 const IST_PORT: u16 = 4568;
@@ -64,6 +65,7 @@ pub struct Observer {
     ports: Mutex<Option<(Instant, Ports)>>,
     stalls: Mutex<Stalls>,
     reserves: Mutex<ReservesWatch>,
+    past: Mutex<PastWatch>,
     schema: Arc<SchemaWatch>,
     /// The last death that was counted, and how many were.
     deaths: Mutex<(Moment, u64)>,
@@ -88,6 +90,7 @@ impl Observer {
             ports: Mutex::default(),
             stalls: Mutex::default(),
             reserves: Mutex::default(),
+            past: Mutex::default(),
             schema: Arc::default(),
             deaths: Mutex::new((clock::now(), 0)),
         })
@@ -106,7 +109,7 @@ impl Observer {
             let sql = answers.join().unwrap_or((Sql::Failed { why: "the probe ended unexpectedly".into() }, None));
             let mut seen = at_hand(&self.config, &self.me, supervisor, sql);
             seen.ports = self.ports(seen.wsrep.is_some());
-            seen.host = self.host();
+            seen.host = self.host(&seen);
             let words = self.log();
             seen.log = words.proves;
             let datadir = DataDir::at(&self.config.mariadb.data_dir);
@@ -118,6 +121,7 @@ impl Observer {
             let synced_at = seen.wsrep.as_ref().filter(|w| w.is_synced()).and_then(|w| w.last_committed);
             seen.schema = synced_at.and_then(|seqno| self.schema.ask(server, seqno));
             seen.deaths = self.deaths();
+            seen.past = self.past.lock().map(|mut past| past.ask(&self.config, &seen)).unwrap_or_default();
             seen.peers = peers.join().unwrap_or_default();
             seen.arbitrators = arbitrators.join().unwrap_or_default();
             seen
@@ -198,7 +202,7 @@ impl Observer {
         Client::new(&self.config.agents, ARBITRATOR_LIMIT, self.config.mariadb.galera_port).ask_arbitrators(expected)
     }
 
-    fn host(&self) -> Host {
+    fn host(&self, seen: &Observation) -> Host {
         let dir = &self.config.paths.state_dir;
         let space = nix::sys::statvfs::statvfs(dir.as_path()).ok();
         let store = self.store_probe.ask(dir);
@@ -216,6 +220,7 @@ impl Observer {
             log_fault: log.fault,
             backups: crate::host::backups::told(&self.config.paths.run_dir),
             ephemeral_free_bytes: ephemeral.into_iter().flatten().filter_map(free_bytes).min(),
+            swapped_bytes: seen.process.as_ref().and_then(|it| ram::swapped(it.pid)),
             clock: Some(clock::seconds_since_epoch()),
             certificate: Certificate::first(&self.config.certificates, clock::seconds_since_epoch()),
             load: std::fs::read_to_string("/proc/loadavg").ok().and_then(|l| l.split_whitespace().next()?.parse().ok()),

@@ -12,6 +12,7 @@ use crate::cluster::memory::Memory;
 use crate::cluster::observation::{
     Deaths, Disk, File, Host, Identity, MemberView, Observation, Ports, Process, Sight, Sql, SupervisorSight,
 };
+use crate::cluster::past::Past;
 use crate::cluster::reserves::Reserves;
 use crate::cluster::standing::{Provenance, Standing, Unknown};
 use crate::galera::log_events::{Happening, LogEvent};
@@ -133,6 +134,7 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
         },
         host: Host::default(),
         reserves: Reserves::default(),
+        past: Past::default(),
         peers: Vec::new(),
         arbitrators: Vec::new(),
         memory: Memory::default(),

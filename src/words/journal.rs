@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::cluster::maintenance::Notice;
+use crate::cluster::past::{OOM_KILLED, SST_MEASURED};
 
 /// The sentence of an event. One that this version does not know is shown as it is.
 pub fn told(event: &str, details: &Value) -> String {
@@ -60,6 +61,8 @@ pub fn told(event: &str, details: &Value) -> String {
             let before = if before.is_empty() { String::new() } else { format!(" (before: {before})") };
             format!("{}: {}{before}", word("/code"), word("/sentence"))
         }
+        SST_MEASURED => format!("its SST took {} s", word("/seconds")),
+        OOM_KILLED => "mariadbd was killed when the kernel ran out of memory".into(),
         "incident.kept" => format!("an incident report was kept in {}", word("/directory")),
         other => format!("{other} {}", compact(details)),
     }

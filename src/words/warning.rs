@@ -3,7 +3,7 @@
 use std::fmt;
 
 use super::backup::protection::age;
-use super::{about, alike, names};
+use super::{about, alike, names, size};
 use crate::cluster::diagnosis::{Absence, Warning};
 use crate::cluster::maintenance::moment;
 use crate::cluster::schema::Tables;
@@ -60,6 +60,23 @@ impl fmt::Display for Warning {
                 "the gcache holds the writes of about {}. A member that is away for longer needs an SST",
                 about(*seconds)
             ),
+            Warning::IstWindowBelowAbsence { window, absence } => write!(
+                f,
+                "the gcache holds the writes of about {}. A member was away for {} within the last 30 days. That would need an SST now",
+                about(*window),
+                about(*absence)
+            ),
+            Warning::InSwap(all) => write!(
+                f,
+                "mariadbd is partly in swap: {}. Under load all members wait for the slowest",
+                each(all, |(name, bytes)| format!("{} at {name}", size(*bytes)))
+            ),
+            Warning::OutOfMemory(who) => {
+                write!(f, "{}: memory ran out within the last 24 h, and mariadbd was killed", names(who))
+            }
+            Warning::DiesDaily(member, times) => {
+                write!(f, "{member}: mariadbd died {times} times within the last 24 h. Its mariadb.err.log tells why")
+            }
             Warning::ClocksApart { ahead, behind, seconds } => write!(
                 f,
                 "the clock of {ahead} is about {} ahead of that of {behind}. Check the time service of both",

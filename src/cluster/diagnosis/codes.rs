@@ -195,10 +195,14 @@ pub enum WarningCode {
     TablesWithoutPrimaryKey,
     /// One availability zone has half of the votes, or more.
     QuorumInOneAz,
-    /// The gcache holds the writes of less than half an hour.
+    /// The gcache holds the writes of less than half an hour, or of less than a member was away.
     IstWindowShort,
     /// The clocks of members differ.
     ClocksApart,
+    /// Much of `mariadbd` is in swap.
+    ServerInSwap,
+    /// The kernel killed `mariadbd` for memory.
+    OutOfMemory,
     /// An arbitrator that should vote does not.
     ArbitratorAbsent,
     /// More take part in the group than the deployment has: somebody joined who is not of it.

@@ -8,6 +8,8 @@ use crate::cluster::schema::{Odd, Tables};
 
 /// Seconds. Members are not looked at in the same moment: an observation may be 11 s old, and take seconds to come.
 const CLOCKS_APART: u64 = 30;
+/// Bytes. The kernel moves some pages that nobody uses to swap also where memory is plenty.
+const IN_SWAP: u64 = 256 << 20;
 
 pub(super) fn warnings(look: &Look) -> Vec<Warning> {
     let any = |names: Vec<String>| Some(names).filter(|names| !names.is_empty());
@@ -17,13 +19,15 @@ pub(super) fn warnings(look: &Look) -> Vec<Warning> {
     let mut found = vec![
         any(look.names(|o| o.reserves.syncs_commits == Some(false))).map(Warning::CommitsNotSynced),
         any(look.names(fills)).map(Warning::EphemeralNearlyFull),
+        any(look.names(|o| o.past.oom_kills > 0)).map(Warning::OutOfMemory),
+        swap(look),
     ];
     if look.expected() > 1 {
         found.extend([
             tables(look, |odd| &odd.not_innodb).map(Warning::NotInnoDb),
             tables(look, |odd| &odd.without_pk).map(Warning::WithoutPrimaryKey),
             zone(look),
-            window(look),
+            window(look).or_else(|| absence(look)),
             clocks(look),
         ]);
     }
@@ -49,6 +53,19 @@ fn window(look: &Look) -> Option<Warning> {
     let measured = look.seen.iter().filter_map(|o| o.reserves.written.zip(o.reserves.gcache_bytes));
     let overrun = measured.filter(|(written, gcache)| written.bytes > *gcache);
     overrun.filter_map(|(written, gcache)| written.fills(gcache)).min().map(Warning::IstWindowShort)
+}
+
+fn absence(look: &Look) -> Option<Warning> {
+    let absence = look.seen.iter().filter_map(|o| o.past.longest_absence).max()?;
+    let steady = |o: &&Observation| o.reserves.written.filter(|it| it.is_steady())?.fills(o.reserves.gcache_bytes?);
+    let window = look.seen.iter().filter_map(steady).min()?;
+    (window < absence).then_some(Warning::IstWindowBelowAbsence { window, absence })
+}
+
+fn swap(look: &Look) -> Option<Warning> {
+    let all = look.seen.iter().filter_map(|o| Some((o.member.name.clone(), o.host.swapped_bytes?)));
+    let much: Vec<(String, u64)> = all.filter(|(_, bytes)| *bytes >= IN_SWAP).collect();
+    (!much.is_empty()).then_some(Warning::InSwap(much))
 }
 
 fn clocks(look: &Look) -> Option<Warning> {

@@ -54,6 +54,19 @@ pub enum Warning {
     },
     /// The gcache holds the writes of so many seconds only.
     IstWindowShort(u64),
+    /// The same, and a member was away for longer lately.
+    IstWindowBelowAbsence {
+        /// Seconds.
+        window: u64,
+        /// Seconds.
+        absence: u64,
+    },
+    /// So many bytes of `mariadbd` are in swap at these.
+    InSwap(Vec<(String, u64)>),
+    /// The kernel killed `mariadbd` of these for memory within the last day.
+    OutOfMemory(Vec<String>),
+    /// `mariadbd` of this member died so often within the last day.
+    DiesDaily(String, usize),
     /// Clocks differ.
     ClocksApart {
         /// Whose is the latest.
@@ -168,12 +181,14 @@ impl Warning {
             Warning::NotInnoDb(_) => WarningCode::TablesNotInnoDb,
             Warning::WithoutPrimaryKey(_) => WarningCode::TablesWithoutPrimaryKey,
             Warning::QuorumInZone { .. } => WarningCode::QuorumInOneAz,
-            Warning::IstWindowShort(_) => WarningCode::IstWindowShort,
+            Warning::IstWindowShort(_) | Warning::IstWindowBelowAbsence { .. } => WarningCode::IstWindowShort,
+            Warning::InSwap(_) => WarningCode::ServerInSwap,
+            Warning::OutOfMemory(_) => WarningCode::OutOfMemory,
             Warning::ClocksApart { .. } => WarningCode::ClocksApart,
             Warning::CertificateEnds(..) => WarningCode::CertificateEnds,
             Warning::Unsupervised(_) => WarningCode::SupervisorAbsent,
             Warning::MixedVersions { .. } => WarningCode::MixedVersions,
-            Warning::Dies(..) => WarningCode::DiesAgainAndAgain,
+            Warning::Dies(..) | Warning::DiesDaily(..) => WarningCode::DiesAgainAndAgain,
             Warning::DdlDiffers(..) => WarningCode::DdlDiffers,
             Warning::SchemasDiffer(_) => WarningCode::SchemasDiffer,
             Warning::FellBack(..) => WarningCode::PositionFellBack,

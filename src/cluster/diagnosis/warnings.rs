@@ -101,6 +101,8 @@ fn servers(look: &Look) -> Vec<Warning> {
     let name = |o: &Observation| o.member.name.clone();
     let dies = look.seen.iter().filter(|o| o.deaths.last_hour >= OFTEN);
     found.extend(dies.map(|o| Warning::Dies(name(o), o.deaths.clone())));
+    let daily = look.seen.iter().filter(|o| o.deaths.last_hour < OFTEN && o.past.deaths >= OFTEN as usize);
+    found.extend(daily.map(|o| Warning::DiesDaily(name(o), o.past.deaths)));
     let differs = look.seen.iter().filter_map(|o| Some((o, said(o, LogKind::DdlDiffers)?)));
     let elsewhere = differs.filter(|(_, line)| look.seen.iter().any(|other| carried_out(other, line)));
     found.extend(elsewhere.map(|(o, line)| Warning::DdlDiffers(name(o), line.to_owned())));

@@ -24,8 +24,8 @@ pub enum Better {
     EndMaintenance,
     /// Let members act on a proof.
     AutoRecovery,
-    /// A gcache of so many bytes, which lasts for an hour.
-    Gcache(u64),
+    /// A gcache of so many bytes, which lasts for so many seconds.
+    Gcache(u64, u64),
 }
 
 pub(super) fn of(today: &Today, cases: &[Case], transfers: &Transfers) -> Vec<Better> {
@@ -33,8 +33,10 @@ pub(super) fn of(today: &Today, cases: &[Case], transfers: &Transfers) -> Vec<Be
     let zone_stops = cases.iter().any(|case| case.failure.kind == Kind::Zone && case.severity() > Severity::GoesOn);
     let met = |obstacle: Obstacle| cases.iter().any(|case| case.obstacle() == Some(&obstacle));
     let by_errand = today.serving().any(|o| o.member.auto_recovery == Some(AutoRecovery::Errand));
-    let short = instances > 1 && transfers.ist_seconds().is_some_and(|window| window < ABSENCE.as_secs());
-    let an_hour = transfers.written.and_then(|it| it.bytes.saturating_mul(3600).checked_div(it.seconds));
+    let absence = transfers.longest_absence.unwrap_or_default().max(ABSENCE.as_secs());
+    let lasts = absence.saturating_mul(2);
+    let short = instances > 1 && transfers.ist_seconds().is_some_and(|window| window < absence);
+    let enough = transfers.written.and_then(|it| it.bytes.saturating_mul(lasts).checked_div(it.seconds));
     let all = [
         today.serving().any(|o| o.reserves.syncs_commits == Some(false)).then_some(Better::SyncCommits),
         (!whole).then_some(Better::BringBack),
@@ -43,7 +45,7 @@ pub(super) fn of(today: &Today, cases: &[Case], transfers: &Transfers) -> Vec<Be
         met(Obstacle::NoSupervisor).then_some(Better::StartSupervisor),
         met(Obstacle::Maintenance).then_some(Better::EndMaintenance),
         (by_errand && met(Obstacle::Errand)).then_some(Better::AutoRecovery),
-        an_hour.filter(|_| short).map(Better::Gcache),
+        enough.filter(|_| short).map(|bytes| Better::Gcache(bytes, lasts)),
     ];
     all.into_iter().flatten().collect()
 }

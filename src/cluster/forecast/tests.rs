@@ -5,9 +5,11 @@ use crate::cluster::arbitration::{ArbitratorSeen, ArbitratorWord, Component};
 use crate::cluster::bootstrap::{NoProof, Reason};
 use crate::cluster::member::Arbitrator;
 use crate::cluster::observation::{Observation, Phase};
+use crate::cluster::past::Sst;
 use crate::cluster::reserves::Written;
 use crate::cluster::situation::*;
 use crate::cluster::start::AutoRecovery;
+use crate::galera::moment::Moment;
 use crate::galera::wsrep::{ClusterStatus, LocalState};
 use crate::rows::every;
 use crate::words::forecast::{document, page};
@@ -167,6 +169,7 @@ fn which_commits_may_be_lost() {
 
 #[test]
 fn what_would_make_it_better() {
+    let waited = |o: Observation| o.with(|o| o.past.longest_absence = Some(3600));
     let rows = [
         (three(), vec![], "nothing"),
         (shape(&[1], 1).each(errand), vec![Better::ThreeVotes], "no failure needs the errand"),
@@ -178,9 +181,26 @@ fn what_would_make_it_better() {
         (three().one(0, Observation::without_supervisor), vec![Better::StartSupervisor], "unmonitored"),
         (three().each(writes(0)), vec![], "the gcache lasts for ever"),
         (three().each(writes(512)), vec![], "for half an hour"),
-        (three().each(writes(513)), vec![Better::Gcache(1026 << 20)], "for less"),
+        (three().each(writes(513)), vec![Better::Gcache(1026 << 20, 3600)], "for less"),
+        (three().one(1, waited), vec![Better::Gcache(1200 << 20, 7200)], "for less than a member was away"),
     ];
     every(rows, |(shape, better, why)| assert_eq!(shape.told().better, better, "{why}"));
+}
+
+#[test]
+fn an_sst_takes_as_long_as_the_last_one_tells() {
+    let took = |at, mib: u64, seconds| {
+        move |o: Observation| o.with(|o| o.past.last_sst = Some(Sst { at: Moment(at), bytes: mib << 20, seconds }))
+    };
+    let rows = [
+        (three(), 424, "by its size"),
+        (three().one(0, took(1, 10 << 10, 1015)), 2015, "the data has doubled"),
+        (three().one(0, took(2, 20 << 10, 60)).one(1, took(1, 20 << 10, 900)), 60, "the last one"),
+        (three().one(0, took(1, 480, 30)), 430, "a small one tells no pace"),
+    ];
+    every(rows, |(shape, seconds, why)| assert_eq!(shape.told().transfers.sst_seconds(), Some(seconds), "{why}"));
+    let text = page("galera", &three().one(0, took(1, 480, 30)).told());
+    assert!(text.contains("SST  About 7 min for 20 GiB. The last one took 30 s for 480 MiB."), "{text}");
 }
 
 #[test]

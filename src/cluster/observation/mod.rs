@@ -16,6 +16,7 @@ use super::backup::protection::Backups;
 use super::hold::{Hold, Outcome};
 use super::maintenance::{Kept, Stance};
 use super::memory::Memory;
+use super::past::Past;
 use super::reserves::Reserves;
 use super::schema::Schema;
 use super::standing::{Standing, Unknown};
@@ -77,6 +78,9 @@ pub struct Observation {
     /// What it has in store for the next failure.
     #[serde(default)]
     pub reserves: Reserves,
+    /// What it has met lately.
+    #[serde(default)]
+    pub past: Past,
     /// Whom this VM can reach.
     pub peers: Vec<PeerPorts>,
     /// What the expected arbitrators say of themselves.
@@ -637,6 +641,9 @@ pub struct Host {
     /// Free bytes for temporary files, or for logs, whichever is less.
     #[serde(default)]
     pub ephemeral_free_bytes: Option<u64>,
+    /// How many bytes of `mariadbd` are in swap.
+    #[serde(default)]
+    pub swapped_bytes: Option<u64>,
     /// Its clock, in seconds since the epoch.
     #[serde(default)]
     pub clock: Option<u64>,

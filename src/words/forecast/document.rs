@@ -17,7 +17,8 @@ fn forecast(of: &Forecast) -> Value {
         "out": of.out,
         "cases": of.cases.iter().map(case).collect::<Vec<_>>(),
         "ist": { "window_seconds": by.ist_seconds(), "gcache_bytes": by.gcache_bytes, "written": by.written },
-        "sst": { "seconds": by.sst_seconds(), "bytes": by.data_bytes },
+        "sst": { "seconds": by.sst_seconds(), "bytes": by.data_bytes, "last": by.last_sst },
+        "longest_absence_seconds": by.longest_absence,
         "better": of.better.iter().map(ToString::to_string).collect::<Vec<_>>(),
     })
 }

@@ -7,7 +7,7 @@ use std::fmt;
 
 pub use self::document::document;
 pub use self::page::{Told, page};
-use super::names;
+use super::{about, names};
 use crate::cluster::bootstrap::NoProof;
 use crate::cluster::forecast::{Better, Kind, Loss, NoForecast, Obstacle};
 
@@ -84,8 +84,8 @@ impl fmt::Display for Better {
             Better::StartSupervisor => f.write_str("Run `monit start mariadb` where galera-start does not run."),
             Better::EndMaintenance => f.write_str("End maintenance when the work is done."),
             Better::AutoRecovery => f.write_str("Set auto_recovery to provable."),
-            Better::Gcache(bytes) => {
-                write!(f, "Set gcache_size to {}M. That lasts for one hour.", bytes.div_ceil(1 << 20))
+            Better::Gcache(bytes, lasts) => {
+                write!(f, "Set gcache_size to {}M. That lasts for {}.", bytes.div_ceil(1 << 20), about(*lasts))
             }
         }
     }

@@ -139,5 +139,9 @@ fn ist(of: &Transfers) -> String {
 
 fn sst(of: &Transfers) -> String {
     let Some((seconds, bytes)) = of.sst_seconds().zip(of.data_bytes) else { return "Not measured yet.".into() };
+    if let Some(last) = of.last_sst {
+        let (took, had) = (about(last.seconds), size(last.bytes));
+        return format!("About {} for {}. The last one took {took} for {had}.", about(seconds), size(bytes));
+    }
     format!("About {} for {}, if {} are copied each second.", about(seconds), size(bytes), size(SST_PACE))
 }

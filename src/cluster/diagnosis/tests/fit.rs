@@ -13,6 +13,9 @@ fn what_a_member_has_that_hurts_later() {
     let wrote = |bytes, seconds| {
         three(2).with(|o| (o.reserves.gcache_bytes, o.reserves.written) = (Some(100), Some(Written { bytes, seconds })))
     };
+    let away = |absence, counted| wrote(50, counted).with(|o| o.past.longest_absence = Some(absence));
+    let swapped = |bytes| three(2).with(|o| o.host.swapped_bytes = Some(bytes));
+    let died = |hour, day| three(2).with(|o| (o.deaths.last_hour, o.past.deaths) = (hour, day));
     let has = |without_pk: u32, not_innodb: u32| {
         let tables = |count| Tables::of((0..count).rev().map(|n| format!("x/t{n}")).collect());
         let odd = Odd { without_pk: tables(without_pk), not_innodb: tables(not_innodb) };
@@ -28,6 +31,18 @@ fn what_a_member_has_that_hurts_later() {
         (clock(400), Some("ClocksApart: the clock of mysql/0 is about 10 min ahead of that of mysql/2.")),
         (wrote(100, 5), None),
         (wrote(300, 1800), Some("IstWindowShort: the gcache holds the writes of about 10 min.")),
+        (away(3600, 1800), None),
+        (away(7200, 60), None),
+        (
+            away(7200, 1800),
+            Some("IstWindowShort: the gcache holds the writes of about 60 min. A member was away for 2 h"),
+        ),
+        (swapped((256 << 20) - 1), None),
+        (swapped(256 << 20), Some("ServerInSwap: mariadbd is partly in swap: 256 MiB at mysql/2.")),
+        (three(2).with(|o| o.past.oom_kills = 1), Some("OutOfMemory: mysql/2: memory ran out")),
+        (died(2, 2), None),
+        (died(1, 3), Some("DiesAgainAndAgain: mysql/2: mariadbd died 3 times within the last 24 h.")),
+        (died(3, 4), Some("DiesAgainAndAgain: mysql/2: mariadbd died 3 times within 0 s")),
         (has(0, 0), None),
         (has(5, 0), Some("TablesWithoutPrimaryKey: no primary key: x.t0, x.t1, x.t2 and 2 more.")),
         (has(0, 1), Some("TablesNotInnoDb: not InnoDB: x.t0.")),

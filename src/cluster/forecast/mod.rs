@@ -9,11 +9,13 @@
 //! | what would the agents report then? | [`supposed`] |
 //! | what comes of that? | [`outcome`] |
 //! | for how long does an IST do, and how long takes an SST? | [`transfers`] |
+//! | in which order would BOSH restart them? | [`restart`] |
 //! | what would make it better? | [`better`] |
 
 mod better;
 mod failure;
 mod outcome;
+mod restart;
 mod supposed;
 #[cfg(test)]
 mod tests;
@@ -23,6 +25,7 @@ mod transfers;
 pub use self::better::Better;
 pub use self::failure::{Failure, Kind};
 pub use self::outcome::{Back, Case, Course, Loss, Obstacle, Severity, Way};
+pub use self::restart::Restart;
 pub use self::today::NoForecast;
 use self::today::Today;
 pub use self::transfers::{SST_PACE, Transfers};
@@ -40,6 +43,8 @@ pub struct Forecast {
     pub cases: Vec<Case>,
     /// How members get what they missed.
     pub transfers: Transfers,
+    /// What BOSH would do.
+    pub restart: Option<Restart>,
     /// What would make it better, the most effective first.
     pub better: Vec<Better>,
 }
@@ -58,5 +63,5 @@ pub fn forecast(cluster: &Cluster, views: &[MemberView]) -> Result<Forecast, NoF
     let cases: Vec<Case> = failure::all(&today).into_iter().map(|failure| outcome::of(&today, failure)).collect();
     let transfers = Transfers::of(&today);
     let better = better::of(&today, &cases, &transfers);
-    Ok(Forecast { out: today.out(), voters: today.voters, cases, transfers, better })
+    Ok(Forecast { out: today.out(), restart: Restart::of(&today), voters: today.voters, cases, transfers, better })
 }

@@ -204,6 +204,23 @@ fn an_sst_takes_as_long_as_the_last_one_tells() {
 }
 
 #[test]
+fn how_bosh_would_restart_them() {
+    let mut out_first = shape(&[1, 2, 3], 2);
+    out_first.0.members.iter_mut().for_each(|m| m.bootstrap = m.index == 2);
+    let rows = [
+        (shape(&[2, 3, 1, 2, 1], 5), vec![0, 3, 2, 4, 1], None, "the first one's zone, then zones by name"),
+        (shape(&[1, 2, 3], 2), vec![0, 1, 2], Some(0), "it would leave one alone"),
+        (shape(&[1, 2, 3], 2).each(Observation::maintained), vec![0, 1, 2], None, "a person answers for it"),
+        (out_first, vec![2, 0, 1], None, "its restart may mend the one that is out"),
+    ];
+    let name = |n| member(n).name;
+    every(rows, |(shape, order, refuses, why)| {
+        let expected = Restart { order: order.into_iter().map(name).collect(), refused_by: refuses.map(name) };
+        assert_eq!(shape.told().restart, Some(expected), "{why}");
+    });
+}
+
+#[test]
 fn nothing_is_forecast_from_what_is_not_known() {
     let ignores = |o: Observation| o.wsrep(|w| w.quorum_ignored = vec!["pc.ignore_sb".into()]);
     let joins = |o: Observation| o.state(ClusterStatus::Primary, LocalState::Joining);

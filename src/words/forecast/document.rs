@@ -19,6 +19,7 @@ fn forecast(of: &Forecast) -> Value {
         "ist": { "window_seconds": by.ist_seconds(), "gcache_bytes": by.gcache_bytes, "written": by.written },
         "sst": { "seconds": by.sst_seconds(), "bytes": by.data_bytes, "last": by.last_sst },
         "longest_absence_seconds": by.longest_absence,
+        "restart": of.restart.as_ref().map(|it| json!({ "order": it.order, "refused_by": it.refused_by })),
         "better": of.better.iter().map(ToString::to_string).collect::<Vec<_>>(),
     })
 }

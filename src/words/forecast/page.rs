@@ -1,6 +1,6 @@
 //! A forecast on one screen: failures of one kind with the same outcome share a row.
 
-use crate::cluster::forecast::{Back, Case, Course, Forecast, Kind, SST_PACE, Transfers};
+use crate::cluster::forecast::{Back, Case, Course, Forecast, Kind, Restart, SST_PACE, Transfers};
 use crate::text::{beside, wrapped};
 use crate::words::{about, alike, names, size};
 
@@ -18,7 +18,7 @@ pub struct Told {
     pub rows: Vec<[String; 4]>,
     /// What its cells mean, each after its mark.
     pub notes: Vec<(String, String)>,
-    /// Of IST and SST, each after its name.
+    /// Of IST, SST and BOSH, each after its name.
     pub transfers: Vec<(&'static str, String)>,
 }
 
@@ -37,7 +37,9 @@ impl Told {
         if of.cases.iter().any(|case| matches!(case.meanwhile, Course::Waits(_))) {
             notes.push(("STOPS:".into(), "until the repair, or until an operator decides to go on without it.".into()));
         }
-        let transfers = if all > 1 { vec![("IST", ist(&of.transfers)), ("SST", sst(&of.transfers))] } else { vec![] };
+        let mut transfers =
+            if all > 1 { vec![("IST", ist(&of.transfers)), ("SST", sst(&of.transfers))] } else { vec![] };
+        transfers.extend(of.restart.as_ref().filter(|it| it.order.len() > 1).map(|it| ("BOSH", restart(it))));
         Told { votes: format!("Votes: {} of {all}.{out}", of.voters.len()), rows, notes, transfers }
     }
 }
@@ -51,7 +53,7 @@ pub fn page(cluster: &str, of: &Forecast) -> String {
         told.rows.iter().map(|[a, b, c, d]| format!("{a:FAILS$} {b:10}  {c:23} {d}")).collect(),
         told.notes.iter().map(|(mark, note)| beside(&format!("{mark} "), note)).collect(),
         of.better.first().map(|_| Told::BETTER.to_owned()).into_iter().chain(better).collect(),
-        told.transfers.iter().map(|(name, text)| beside(&format!("{name}  "), text)).collect(),
+        told.transfers.iter().map(|(name, text)| beside(&format!("{name:4} "), text)).collect(),
         vec![Told::TIMES.into()],
     ];
     parts.retain(|lines| !lines.is_empty());
@@ -123,6 +125,15 @@ fn repaired(case: &Case) -> String {
         Course::GoesOn if case.back.iter().any(|(_, back)| *back == Back::Sst) => "joins by SST".into(),
         Course::GoesOn => "joins by IST".into(),
     }
+}
+
+fn restart(of: &Restart) -> String {
+    let stops = |who| format!(" The drain of {who} would refuse now: another member is not well.");
+    format!(
+        "It restarts in this order: {}.{}",
+        of.order.join(", "),
+        of.refused_by.as_ref().map(stops).unwrap_or_default()
+    )
 }
 
 fn ist(of: &Transfers) -> String {

@@ -68,7 +68,7 @@ paths:
                   disk: {type: object, required: [unreadable, initialised, user_databases, grastate, saved_view, cache_history]}
                   host: {type: object, required: [free_bytes, free_inodes, write_milliseconds, write_fault, write_fault_seconds, tmp_fault, tmp_fault_seconds, log_fault, ephemeral_free_bytes, swapped_bytes, clock, load]}
                   reserves: {type: object, required: [syncs_commits, gcache_bytes, written, data_bytes]}
-                  past: {type: object, required: [last_sst, deaths, oom_kills, longest_absence]}
+                  past: {type: object, required: [last_sst, deaths, oom_kills, longest_absence, events]}
                   peers: {type: array, items: {type: object, required: [name, agent, galera]}}
                   arbitrators: {type: array, items: {type: object, required: [name, seen, why_unseen]}}
                   memory: {type: object, required: [lineage, incarnation, last_position, joining, founding, started, departed, damaged]}

@@ -57,11 +57,12 @@ RSpec.describe 'the agent of a real cluster', type: :cluster do
 
   it 'has a page that a browser shows, and takes no order from a web page' do
     wait('a healthy cluster on the page') { http(0, '/page').last.then { |it| it.include?('galera: Healthy') && it.include?('Votes: 3 of 3') } }
+    wait('the events of each member') { http(0, '/page').last.split('<section').grep(/SQL says: Synced/).size == 3 }
     agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
     browser = ['ip', 'netns', 'exec', lab.clients, 'timeout', (60 * LabParts::PATIENCE).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
                '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
     shown = LabParts.run!(*browser, "#{agent}/page")
-    expect(shown).to include('<title>galera: Healthy</title>', '<b>mysql/2</b>', '<th scope="row">one VM</th><td>goes on</td>', 'Who reaches whom')
+    expect(shown).to include('<title>galera: Healthy</title>', '<h3>mysql/2</h3>', '<th scope="row">one VM</th><td>goes on</td>', 'Who reaches whom')
     pid = lab.mariadbd(0)
     sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])

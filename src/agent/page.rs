@@ -10,13 +10,14 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY};
 use axum::response::{Html, IntoResponse, Response};
 
 use super::server::Agent;
-use crate::cluster::diagnosis::{Class, ClusterCode};
+use crate::cluster::diagnosis::{Class, ClusterCode, MemberCode, MemberDiagnosis};
 use crate::cluster::forecast::{Forecast, NoForecast};
+use crate::cluster::observation::MemberView;
 use crate::peers::answers::problem;
 use crate::timeline::html::escaped;
 use crate::words::agent::Answer;
 use crate::words::forecast::Told;
-use crate::words::page::{Page, Paint};
+use crate::words::page::{Page, Paint, web};
 
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; form-action 'none'; frame-ancestors 'none'";
 const STYLE: &str = ":root { color-scheme: light dark; }
@@ -26,7 +27,14 @@ h1.healthy { border-color: #2b8a63; }
 h1.degraded { border-color: #b86e00; }
 h2 { margin: 2rem 0 .5rem; font-size: 1.15rem; }
 h3 { font-size: 1rem; }
-time { white-space: nowrap; }
+.lanes { display: grid; grid-template-columns: repeat(auto-fit, minmax(15rem, 1fr)); gap: 1rem; font-size: .85rem; }
+.lanes section { min-width: 0; border-top: .3rem solid #b3261e; }
+.lanes .well { border-color: #2b8a63; }
+.lanes :is(h3, h4, p, dl) { margin: .5rem 0; }
+dl { display: grid; grid-template-columns: auto minmax(0, 1fr); gap: 0 .7rem; }
+dd { margin: 0; }
+.lanes ol { margin: 0; padding-left: .7rem; border-left: 2px solid #8886; list-style: ''; }
+time { display: block; margin-top: .4rem; opacity: .75; }
 table { width: 100%; border-collapse: collapse; font-size: .85rem; }
 th, td { padding: .3rem .5rem .3rem 0; border-bottom: 1px solid #8886; text-align: left; vertical-align: top; }
 tbody th { font-weight: normal; }
@@ -44,10 +52,10 @@ pub(super) async fn page(State(agent): State<Arc<Agent>>, RawQuery(query): RawQu
 fn html(page: &Page, forecast: &Result<Forecast, NoForecast>, live: bool) -> String {
     let found = page.diagnosis;
     let title = escaped(&format!("{}: {}", page.cluster, found.code));
-    let (from, at) = (escaped(page.from), humantime::format_rfc3339_seconds(page.at));
-    let (reload, switch) = match live {
-        true => (r#"<meta http-equiv="refresh" content="10">"#, r#"<a href="?">Stop reloading</a>"#),
-        false => ("", r#"<a href="?live">Reload every 10 s</a>"#),
+    let seen = escaped(&web::seen(page));
+    let (reload, to, switch) = match live {
+        true => (r#"<meta http-equiv="refresh" content="10">"#, "?", web::STILL),
+        false => ("", "?live", web::LIVE),
     };
     let class = match found.class {
         Class::Healthy => "healthy",
@@ -55,14 +63,14 @@ fn html(page: &Page, forecast: &Result<Forecast, NoForecast>, live: bool) -> Str
         Class::DownRecoverable | Class::DownNeedsPerson | Class::Blind => "down",
     };
     let advice = (found.code != ClusterCode::Healthy).then(|| lines(&found.advice.lines().join("\n")));
-    let members = found.members.iter().map(|m| labelled(&m.name, format!("{}: {}", m.code, m.sentence())));
+    let lanes: String = found.members.iter().zip(page.views).map(|(found, view)| lane(found, view)).collect();
     let sections = [
-        ("State", labelled(found.class.words(), format!("{} ({})", found.finding, found.confidence))),
-        ("What to do", advice.unwrap_or_default()),
-        ("Members", members.collect()),
-        ("Warnings", found.warnings.iter().map(|w| labelled(w.code(), w)).collect()),
-        ("What a failure would do now", forecast.as_ref().map_or_else(|no| tag("p", no), foreseen)),
-        ("The whole diagnosis", lines(&page.text(Paint::Plain))),
+        (web::STATE, labelled(found.class.words(), format!("{} ({})", found.finding, found.confidence))),
+        (web::ADVICE, advice.unwrap_or_default()),
+        (web::WARNINGS, found.warnings.iter().map(|w| labelled(w.code(), w)).collect()),
+        (web::MEMBERS, format!(r#"<div class="lanes">{lanes}</div>"#)),
+        (web::FORECAST, forecast.as_ref().map_or_else(|no| tag("p", no), foreseen)),
+        (web::WHOLE, lines(&page.text(Paint::Plain))),
     ];
     let sections = sections.iter().filter(|(_, body)| !body.is_empty());
     let sections: String = sections.map(|(heading, body)| format!("<h2>{heading}</h2>\n{body}\n")).collect();
@@ -70,10 +78,21 @@ fn html(page: &Page, forecast: &Result<Forecast, NoForecast>, live: bool) -> Str
         r#"<!DOCTYPE html>
 <html lang="en"><head><meta charset="utf-8"><meta name="viewport" content="width=device-width, initial-scale=1">{reload}
 <title>{title}</title><style>{STYLE}</style></head>
-<body><main><h1 class="{class}">{title}</h1><p>Seen from {from} at <time>{at}</time>. {switch}</p>
+<body><main><h1 class="{class}">{title}</h1><p>{seen} <a href="{to}">{switch}</a></p>
 {sections}</main></body></html>
 "#
     )
+}
+
+/// Side by side where there is room. The colour says nothing that the words do not.
+fn lane(found: &MemberDiagnosis, view: &MemberView) -> String {
+    let class = if found.code == MemberCode::MemberOk { "well" } else { "unwell" };
+    let facts: String = web::facts(view).iter().map(|(label, text)| tag("dt", label) + &tag("dd", text)).collect();
+    let events = view.seen().into_iter().flat_map(|o| &o.past.events).filter_map(web::event);
+    let events: String = events.map(|(at, what)| format!("<li>{} {}</li>", tag("time", at), escaped(&what))).collect();
+    let events = if events.is_empty() { events } else { format!("{}<ol>{events}</ol>", tag("h4", web::EVENTS)) };
+    let (name, state) = (escaped(&found.name), labelled(found.code, found.sentence()));
+    format!(r#"<section class="{class}" aria-label="{name}"><h3>{name}</h3>{state}<dl>{facts}</dl>{events}</section>"#)
 }
 
 fn foreseen(forecast: &Forecast) -> String {
@@ -114,17 +133,26 @@ mod tests {
     use super::*;
     use crate::cluster::diagnosis::diagnose;
     use crate::cluster::forecast::forecast;
-    use crate::cluster::observation::{MemberView, Sight};
+    use crate::cluster::observation::Sight;
+    use crate::cluster::past::Entry;
     use crate::cluster::situation::*;
 
     #[test]
     fn a_cluster_that_is_down_has_advice_and_what_others_say_is_no_markup() {
-        let views = [seen(down(0, 9)), silent(1), MemberView::of(&member(2), Sight::Unusable("<img>".into()))];
+        let details = serde_json::json!({ "status": "<img>" });
+        let died = Entry { at: "2026-11-21T08:00:00.123Z".into(), event: "mariadbd.died".into(), details };
+        let views = [
+            seen(down(0, 9).with(|o| o.past.events = vec![died.clone()])),
+            silent(1),
+            MemberView::of(&member(2), Sight::Unusable("<img>".into())),
+        ];
         let (diagnosis, at) = (&diagnose(&cluster(3), &views), std::time::UNIX_EPOCH);
         let page = Page { cluster: "<img>", from: "<img>", at, diagnosis, views: &views };
         let [still, live] = [false, true].map(|live| html(&page, &forecast(&cluster(3), &views), live));
         assert!(still.contains("<h2>What to do</h2>") && still.contains("No forecast"), "{still}");
         assert!(still.contains("&lt;img&gt;") && !still.contains("<img"), "{still}");
+        assert!(still.contains("<li><time>2026-11-21 08:00:00</time> mariadbd died: &lt;img&gt;</li>"), "{still}");
+        assert_eq!(["<section", "<dt>Position", "<dt>Now"].map(|it| still.matches(it).count()), [3, 1, 1]);
         assert_eq!([still, live].map(|html| html.contains("http-equiv")), [false, true]);
     }
 }

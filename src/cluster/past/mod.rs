@@ -19,6 +19,17 @@ pub const SST_MEASURED: &str = "sst.measured";
 pub const OOM_KILLED: &str = "oom.killed";
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
+/// The events that others are told, with those details that are short and hold no text of a client or a person.
+const TOLD: [(&str, &[&str]); 6] = [
+    ("mariadbd.started", &["mode"]),
+    ("mariadbd.died", &["status"]),
+    ("mariadbd.stopped", &["status", "grastate"]),
+    ("view.changed", &["state", "size", "primary"]),
+    (SST_MEASURED, &["seconds"]),
+    (OOM_KILLED, &[]),
+];
+/// So many of them: an observation is sent each second.
+const LAST: usize = 6;
 
 /// What the journal tells.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -32,6 +43,8 @@ pub struct Past {
     pub oom_kills: usize,
     /// The longest time in seconds for which it served without a member that came back, within the last 30 days.
     pub longest_absence: Option<u64>,
+    /// Its last events, the newest first.
+    pub events: Vec<Entry>,
 }
 
 /// A full copy, from its first bytes until the server had it open.
@@ -56,6 +69,14 @@ pub struct Entry {
     pub details: Value,
 }
 
+impl Entry {
+    fn for_others(mut self) -> Option<Entry> {
+        let (_, details) = TOLD.iter().find(|(event, _)| *event == self.event)?;
+        self.details.as_object_mut()?.retain(|name, _| details.contains(&name.as_str()));
+        Some(self)
+    }
+}
+
 impl Past {
     /// From the text of a journal. A line that is torn is left out.
     pub fn of(journal: &str, now: Moment) -> Past {
@@ -75,8 +96,9 @@ impl Past {
                 }
                 _ => {}
             }
+            past.events.extend(entry.for_others());
         }
-        past
+        Past { events: past.events.into_iter().rev().take(LAST).collect(), ..past }
     }
 }
 

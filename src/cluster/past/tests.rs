@@ -27,6 +27,14 @@ fn t12_deaths_count_for_a_day_and_a_copy_until_the_next() {
 }
 
 #[test]
+fn the_last_events_are_few_and_hold_no_statement() {
+    let died = |ago| (ago, "mariadbd.died", json!({"status": ago, "errors": "SET PASSWORD"}));
+    let events: Vec<_> = (1..9).rev().map(died).chain([(0, "hold.granted", json!({}))]).collect();
+    let told: Vec<Value> = past(&events).events.into_iter().map(|it| it.details).collect();
+    assert_eq!(told, [1, 2, 3, 4, 5, 6].map(|ago| json!({"status": ago})));
+}
+
+#[test]
 fn the_longest_absence_of_a_month() {
     let view = |ago, primary, members| (ago, "view.changed", json!({"primary": primary, "members": members}));
     let (all, alone) = (|ago| view(ago, true, "a:1,b:1,"), |ago| view(ago, true, "a:1,"));

@@ -6,6 +6,7 @@ mod newest;
 mod paint;
 mod reach;
 mod tables;
+pub mod web;
 
 #[cfg(test)]
 mod tests;

@@ -60,7 +60,7 @@ fn not_from_here(view: &MemberView) -> Option<String> {
     Some(format!("here -> {name}: not reached; {by} reaches it, and passed its word on"))
 }
 
-fn words(of: &Reach) -> String {
+pub(super) fn words(of: &Reach) -> String {
     let word = |answer| match answer {
         PortAnswer::Open => "open",
         PortAnswer::Refused => "refused",

@@ -69,7 +69,7 @@ fn sql(sql: &Sql) -> String {
     }
 }
 
-fn galera(seen: &Observation) -> String {
+pub(super) fn galera(seen: &Observation) -> String {
     match &seen.wsrep {
         Some(w) if !w.on => "OFF".into(),
         Some(w) if w.is_primary() => format!("{} of {}", short(&w.local_state_comment), w.cluster_size),
@@ -83,7 +83,7 @@ fn short(comment: &str) -> &str {
     comment.split(['/', ' ']).next().unwrap_or(comment)
 }
 
-fn position(standing: &Standing) -> (String, String) {
+pub(super) fn position(standing: &Standing) -> (String, String) {
     match standing {
         Standing::At { position, from } => {
             (format!("{}:{}", head(&position.history().to_string()), position.seqno()), from.to_string())

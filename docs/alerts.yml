@@ -164,6 +164,38 @@ groups:
       summary: The loss of one {{ $labels.failure }} would stop the cluster
       description: The errand forecast tells which, and what would make it better.
 
+  - alert: GaleraCommitsAtRisk
+    expr: max by (job) (mariadb_galera_forecast_loses_commits{failure="power"}) == 1
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: A power loss would lose commits
+      description: The errand forecast tells why. Runbook, CommitsNotSynced.
+
+  - alert: GaleraShortOfRoom
+    expr: max by (job, code) (mariadb_galera_warning{code=~"OutOfMemory|ServerInSwap|EphemeralDiskNearlyFull"}) == 1
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A member is short of memory or disk ({{ $labels.code }})
+      description: The errand diagnose names the member. Runbook, {{ $labels.code }}.
+
+  - alert: GaleraHurtsAtNextFailure
+    expr: max by (job, code) (mariadb_galera_warning{code=~"IstWindowShort|TablesNotInnoDb|ClocksApart|DiesAgainAndAgain"}) == 1
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: The next failure will be worse than it needs to be ({{ $labels.code }})
+      description: The errand diagnose tells more. Runbook, {{ $labels.code }}.
+
+  - alert: GaleraConnectionsNearLimit
+    expr: mysql_global_status_threads_connected / mysql_global_variables_max_connections > 0.9 and on (job, instance) mariadb_galera_synced
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: Clients use over 90% of the connections of {{ $labels.instance }}
+      description: Find the client that holds them with SHOW PROCESSLIST, or raise max_connections.
+
   - alert: GaleraNoSupervisor
     expr: mariadb_galera_supervisor_running == 0
     for: 2m

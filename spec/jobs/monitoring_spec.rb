@@ -28,6 +28,21 @@ RSpec.describe 'Alert rules and dashboard', type: :rendering do
     expect(named.reject { |c| read('docs/runbook.md').match?(/^### #{c}$/) }).to eq([])
   end
 
+  it 'use figures of the server that the agent asks for, and warnings that there are' do
+    text = read('docs/alerts.yml') + read('docs/grafana-dashboard.json')
+    figures = text.scan(/mysql_global_(status|variables)_(\w+)/)
+    warnings = text.scan(/warning\{code=~"([^"]+)"/).flatten.flat_map { |c| c.split('|') }
+    expect([figures, warnings]).to all(be_any)
+    expect(figures.reject { |from, name| read('src/galera/figures.rs')[/const #{from.upcase}.*?;/m].include?(%("#{name}")) }).to eq([])
+    expect(warnings - read('src/cluster/diagnosis/codes.rs')[/pub enum WarningCode.*?^}/m].scan(/^    (\w+),/).flatten).to eq([])
+  end
+
+  it 'have panels whose queries Prometheus reads' do
+    queries = dashboard['panels'].flat_map { |p| p['targets'] }.map.with_index { |t, n| { 'record' => "q#{n}", 'expr' => t['expr'] } }
+    output, status = Open3.capture2e('promtool', 'check', 'rules', '/dev/stdin', stdin_data: { 'groups' => [{ 'name' => 'x', 'rules' => queries }] }.to_yaml)
+    expect(status).to be_success, output
+  end
+
   it 'say in each rule how bad it is, and in words what to do' do
     expect(rules.map { |r| r['alert'] }.uniq.size).to eq(rules.size)
     rules.each do |rule|

@@ -17,12 +17,13 @@ mod programs {
     pub mod ctl;
     pub mod drain;
     pub mod hook;
+    pub mod manuals;
     pub mod proxy;
     pub mod smoke;
     pub mod start;
     pub mod stream;
 }
-use programs::{agent, arbitrator, backup, bootstrap, ctl, drain, hook, proxy, smoke, start, stream};
+use programs::{agent, arbitrator, backup, bootstrap, ctl, drain, hook, manuals, proxy, smoke, start, stream};
 
 type Program = fn() -> ExitCode;
 
@@ -49,6 +50,9 @@ fn main() -> ExitCode {
     // `cargo run -- galera-ctl status`: the first word says which.
     let mut words = std::env::args_os().skip(1);
     if let Some(program) = words.next() {
+        if program == "manuals" {
+            return manuals::main();
+        }
         let error = Command::new("/proc/self/exe").arg0(program).args(words).exec();
         return cli::end(env!("CARGO_PKG_NAME"), Err(error.into()));
     }

@@ -2,6 +2,7 @@
 
 require_relative 'rendering'
 require 'open3'
+require 'tmpdir'
 
 # What documents and programs tell people to run is there, by the name that they tell.
 RSpec.describe 'What people are told to run', type: :rendering do
@@ -61,6 +62,19 @@ RSpec.describe 'What people are told to run', type: :rendering do
     helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
     wide = helps.to_h { |command| [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }] }
     expect(wide.reject { |_, lines| lines.empty? }).to eq({})
+  end
+
+  it 'has a man page, and is completed by a shell', :executables do
+    Dir.mktmpdir do |share|
+      expect(system([galera_ctl, 'mariadb-galera'], 'manuals', share)).to be(true)
+      expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1")).to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
+      expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-backup _galera-bootstrap _galera-ctl])
+      tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
+      { 'galera-ctl fore' => 'forecast', 'galera-ctl maintenance on --rea' => '--reason', 'galera-bootstrap --dry' => '--dry-run' }.each do |typed, word|
+        script = "#{share}/bash-completion/completions/#{typed.split.first}.bash"
+        expect(Open3.capture2e('bash', '-c', tab, script, *typed.split).first.strip).to eq(word)
+      end
+    end
   end
 
   it 'is told to whoever reads on, and quietly to whoever went away', :executables do

@@ -76,9 +76,11 @@ RSpec.describe 'Package' do
           expect(File).to exist(File.join(directory, 'bosh/runtime.env'))
         end
       when 'mariadb-galera'
-        it 'has one executable by the names of all programs, each of which runs, and nothing else' do
+        it 'has one executable by the names of all programs, each of which runs, their manuals, and nothing else' do
           programs = File.read(File.join(RELEASE_DIR, 'src/main.rs')).scan(/^    \("(galera-[a-z]+)", /).flatten
-          expect(Dir.glob('**/*', base: directory)).to match_array(['bin', 'bin/mariadb-galera', *programs.map { |b| "bin/#{b}" }])
+          manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh)\b}) }
+          expect(manuals).to include('share/man/man1/galera-ctl.1', 'share/bash-completion/completions/galera-ctl.bash')
+          expect(rest).to match_array(['share', 'bin', 'bin/mariadb-galera', *programs.map { |b| "bin/#{b}" }])
           programs.each { |b| expect(run(directory, name, "/var/vcap/packages/#{name}/bin/#{b}", '--help')).to include('Usage') }
         end
       when 'socat'

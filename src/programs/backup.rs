@@ -31,7 +31,7 @@ use mariadb_galera::{cli, config, log, say};
 /// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration; 3 refused, nothing was changed.
 #[derive(Parser)]
 #[command(version)]
-struct Arguments {
+pub struct Arguments {
     #[command(flatten)]
     daemon: InBackground,
     /// Private keys, as age-keygen writes them; /dev/stdin keeps them off this VM's disks

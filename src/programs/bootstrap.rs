@@ -22,7 +22,7 @@ use mariadb_galera::recovery;
 /// Exit codes: 0 done, or nothing to do; 1 failed; 2 wrong arguments or configuration; 3 refused.
 #[derive(Parser)]
 #[command(version)]
-struct Arguments {
+pub struct Arguments {
     /// The errand's configuration, galera-bootstrap.yml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,

@@ -25,7 +25,7 @@ use nix::unistd::Uid;
 /// person is needed, 13 blind.
 #[derive(Parser)]
 #[command(version)]
-struct Arguments {
+pub struct Arguments {
     /// This member's configuration, member.yml; or galera-ctl.yml, which only names the members
     #[arg(long, value_name = "FILE", default_value = "/var/vcap/jobs/mariadb/config/member.yml")]
     config: PathBuf,

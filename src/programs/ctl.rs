@@ -97,6 +97,8 @@ fn run(arguments: Arguments) -> Result<Exit> {
         What::Rejoin(rejoin) => rejoin.run(&config),
         What::Report(wanted) => wanted.run(&config),
         What::Events(wanted) => wanted.run(&config),
-        What::Restore { .. } | What::Timeline(_) | What::Status(_) | What::Diagnose(_) | What::Forecast(_) => Ok(Exit::Done),
+        What::Restore { .. } | What::Timeline(_) | What::Status(_) | What::Diagnose(_) | What::Forecast(_) => {
+            Ok(Exit::Done)
+        }
     }
 }

@@ -17,6 +17,7 @@ paths:
       - {name: current, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: "For readers: 503 `behind` where it is not Synced, and has transactions to apply"}
       responses:
         "200": {description: "`synced`: it serves; `writes-stalled` or `disk-fault`: so does it, where no other member serves without such a fault; with `: sentence` for whoever shows the password, where there is more to say", content: {text/plain: {schema: {type: string, pattern: "^(synced|writes-stalled|disk-fault)(: .+)?$"}}}}
+        "404": {description: "It stands aside; only with the header X-Galera-Proxy", content: {text/plain: {schema: {type: string}}}}
         "503": {description: "It does not serve: a word, and `word: sentence` for whoever shows the password", content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}}
   /galera_status:
     get: *health
@@ -73,6 +74,7 @@ paths:
                   arbitrators: {type: array, items: {type: object, required: [name, seen, why_unseen]}}
                   memory: {type: object, required: [lineage, incarnation, last_position, joining, founding, started, departed, damaged]}
                   going_for_good: {type: boolean, description: "Whether BOSH is about to delete this instance, and its disk"}
+                  out: {type: boolean, description: Whether an operator has taken it out of service for clients}
                   applied_all: {type: boolean, description: "With ?applied: whether all that its group had delivered when it was asked is applied in it"}
                   maintenance: {type: object, required: [notices, unreadable, now]}
                   position: {type: object, required: [is]}
@@ -284,6 +286,59 @@ paths:
               properties:
                 member: {type: string, description: Its name}
       responses: *acting
+  /v1/proxies:
+    get:
+      summary: What the proxies said that checked this member in the last 5 s
+      responses:
+        "200": &proxies
+          description: One entry for each proxy
+          content:
+            application/json:
+              schema:
+                type: array
+                items:
+                  type: object
+                  required: [name, writer, avoids]
+                  properties:
+                    name: {type: string}
+                    writer: {type: integer, nullable: true, description: The index of its writer}
+                    avoids: {type: boolean, description: Whether it was told to send no new clients here}
+        "401": *denied
+  /v1/aside:
+    post:
+      summary: Proxies keep this member's clients and send no new ones, for 10 s
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: ["on"]
+              properties:
+                "on": {type: boolean}
+      responses:
+        "200": *proxies
+        "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+        "401": *denied
+  /v1/close:
+    post:
+      summary: Close TCP sessions that are between two transactions
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [up_to]
+              properties:
+                up_to: {type: integer, description: The number of the last session that may be closed}
+      responses:
+        "200": {description: The numbers of all other TCP sessions, content: {application/json: {schema: {type: array, items: {type: integer}}}}}
+        "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+        "401": *denied
+        "409": {description: SQL refuses, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
   /v1/check:
     post:
       summary: Write a token, or look for it, to see that writes reach every member

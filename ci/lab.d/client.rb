@@ -30,8 +30,9 @@ module LabParts
     PACE = 0.01
     OWN_TABLE = 'CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
 
-    def initialize(lab, through, user:, password:, ledger:, port: 3306)
-      @lab, @through, @ledger = lab, through, ledger
+    # `stays: false`: it connects anew for each write.
+    def initialize(lab, through, user:, password:, ledger:, port: 3306, stays: true)
+      @lab, @through, @ledger, @stays = lab, through, ledger, stays
       @given = { port: port, user: user, password: password, patience: PATIENCE }
       @id, @number, @acknowledged, @errors = SecureRandom.hex(4), 0, [], []
     end
@@ -77,6 +78,7 @@ module LabParts
       by, = @connection.ask("INSERT INTO ledger.entries VALUES ('#{note}')", 'SELECT @@wsrep_node_name').first
       @ledger << note
       @acknowledged << Acknowledged.new(now, by)
+      hang_up unless @stays
       sleep PACE
     rescue LabParts::Connection::Gone => e
       @errors << e.message

@@ -20,6 +20,7 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
+use super::aside::{self, Aside};
 use super::maintenance::{self, Keeper};
 use super::watching::{self, Watched, last_look};
 use super::{compatible, metrics, page, relay, reporting};
@@ -84,6 +85,7 @@ pub(super) struct Agent {
     pub(super) member: MemberConfig,
     pub(super) config_dirs: Vec<PathBuf>,
     pub(super) maintenance: Arc<Keeper>,
+    pub(super) aside: Aside,
     credentials: Credentials,
     nudge: SyncSender<()>,
     snapshot: watch::Receiver<Option<Arc<Snapshot>>>,
@@ -128,6 +130,9 @@ fn routes(agent: Arc<Agent>) -> Router {
         .route(api::STOP, post(stop))
         .route(api::DEPARTED, post(departed))
         .route(api::CHECK, post(check))
+        .route(api::PROXIES, get(aside::proxies))
+        .route(api::ASIDE, post(aside::stand))
+        .route(api::CLOSE, post(aside::close))
         .route(api::MAINTENANCE, get(maintenance::told).post(maintenance::take))
         .route(api::PERMIT, post(maintenance::permit))
         .route("/mysql_status", get(compatible::mysql_status))
@@ -202,7 +207,8 @@ impl Agent {
             }
         })?;
         let credentials = Credentials::of(&config.username, &config.password, config.previous_password.as_ref());
-        Ok(Arc::new(Agent { member, config_dirs, maintenance, credentials, nudge, snapshot, watched }))
+        let aside = Aside::default();
+        Ok(Arc::new(Agent { member, config_dirs, maintenance, aside, credentials, nudge, snapshot, watched }))
     }
 
     /// What the last look at the whole cluster found.
@@ -275,6 +281,10 @@ async fn healthy(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery, hea
         Some(snapshot) => agent.health().for_readers(snapshot.seen.wsrep.as_ref()),
         None => agent.health(),
     };
+    // HAProxy's `disable-on-404`.
+    if agent.aside.checked(&headers, health.fit) {
+        return (StatusCode::NOT_FOUND, "aside").into_response();
+    }
     let status = if health.fit { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if !agent.credentials.shown_in(&headers) {
         return (status, health.condition.word()).into_response();

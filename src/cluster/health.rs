@@ -23,6 +23,8 @@ pub enum Condition {
     },
     /// It is being stopped.
     Leaving,
+    /// It could serve, and an operator has taken it out.
+    Out,
     /// `wsrep_on` is OFF.
     OutsideGalera,
     /// The others voted it out.
@@ -85,6 +87,7 @@ impl Condition {
         match self {
             Condition::Serves { .. } => "synced",
             Condition::Leaving => "leaving",
+            Condition::Out => "out",
             Condition::OutsideGalera => "outside-galera",
             Condition::VotedOut => "inconsistent",
             Condition::InNoGroup => "disconnected",
@@ -133,9 +136,9 @@ impl Health {
     }
 
     /// The same where clients have another member to go to, or none. Where a disk is full or writes hang on all, each
-    /// goes on with what it can do: all that clients read would be gone otherwise.
+    /// goes on with what it can do: all that clients read would be gone otherwise. So does one that was taken out.
     pub fn beside(self, another_serves: bool) -> Health {
-        let hindered = matches!(self.condition, Condition::WritesStalled(_) | Condition::DiskFault(_));
+        let hindered = matches!(self.condition, Condition::WritesStalled(_) | Condition::DiskFault(_) | Condition::Out);
         Health { fit: self.fit || hindered && !another_serves, ..self }
     }
 }
@@ -152,7 +155,10 @@ pub struct Fitness {
 /// How this member is. A running process, an open port or a socket file prove nothing (S2, K4): only a
 /// fresh connection that answers does.
 pub fn health(of: &Observation, fitness: Fitness) -> Health {
-    let condition = condition(of, fitness);
+    let condition = match condition(of, fitness) {
+        Condition::Serves { .. } if of.out => Condition::Out,
+        other => other,
+    };
     Health { fit: matches!(condition, Condition::Serves { .. }), condition }
 }
 

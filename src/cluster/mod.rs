@@ -21,6 +21,7 @@
 //! | what must not happen automatically while an operator works on the cluster? | [`maintenance`] |
 //! | what happens once that is over? | [`resuming`] |
 //! | is it fit for clients? | [`health`] |
+//! | may its clients be moved, and where to? | [`moves`] |
 //! | have all members the same tables? | [`schema`] |
 //! | may the arbitrator vote? | [`arbitration`] |
 //! | what does it all mean, and what is to be done? | [`diagnosis`] |
@@ -51,6 +52,7 @@ pub mod machine;
 pub mod maintenance;
 pub mod member;
 pub mod memory;
+pub mod moves;
 pub mod observation;
 pub mod origin;
 pub mod past;

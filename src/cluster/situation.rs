@@ -107,6 +107,7 @@ pub fn down(n: u32, seqno: u64) -> Observation {
         memory: remembering(&[(1, 0)]),
         maintenance: Kept::default(),
         going_for_good: false,
+        out: false,
         position,
         applied_all: false,
     }

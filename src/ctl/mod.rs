@@ -4,6 +4,7 @@ pub mod events;
 pub mod forecast;
 pub mod looking;
 pub mod maintenance;
+pub mod moves;
 pub mod own;
 pub mod rejoin;
 pub mod report;

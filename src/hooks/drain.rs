@@ -10,6 +10,8 @@ use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 
 use super::gate;
+use crate::cluster::leave::Free;
+use crate::cluster::moves::successor;
 use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::datadir::DataDir;
@@ -19,8 +21,11 @@ use crate::host::next_state::NextState;
 use crate::host::processes::{Handle, find_mariadbd};
 use crate::host::socket::{Reply, Request, ask};
 use crate::log;
+use crate::peers::client::Client;
+use crate::peers::handover;
 use crate::words::drain::{Drain, Grastate};
 use crate::words::hooks::{Told, refusal};
+use crate::words::moves;
 
 /// In the log directory; BOSH keeps nothing of what a drain says.
 const LOG: &str = "drain.log";
@@ -57,7 +62,13 @@ enum Drained {
 /// `pre-stop` has asked already; much may have happened since, and older agents do not run it.
 fn ask_and_leave(config: &MemberConfig) -> Result<Drained> {
     let intent = NextState::left(&config.paths).intent();
-    let drained = match gate::wait_to_leave(config, intent, config.timeouts.drain, |what| note(config, what))? {
+    let ask_gate = || gate::wait_to_leave(config, intent, config.timeouts.drain, |what| note(config, what));
+    let mut verdict = ask_gate()?;
+    if matches!(verdict, Ok(Free::Others(_) | Free::Maintenance)) && hand_over(config) {
+        // That took seconds, in which another member may have failed.
+        verdict = ask_gate()?;
+    }
+    let drained = match verdict {
         Ok(free) => {
             note(config, Told::MayLeave(&free));
             // However long that took, there is time to leave.
@@ -68,6 +79,22 @@ fn ask_and_leave(config: &MemberConfig) -> Result<Drained> {
     // Not before: until this member is seen to stop, others tell by it that it goes for good.
     NextState::forget(&config.paths);
     drained
+}
+
+/// Moves the clients away, if this member is a proxy's writer and another one can be. Returns whether that was tried.
+/// A move that fails keeps no member from leaving.
+fn hand_over(config: &MemberConfig) -> bool {
+    let (client, Ok((me, _))) = (Client::of(config), config.split()) else { return false };
+    let writes = handover::proxies(&client, me).is_ok_and(|said| said.iter().any(|p| p.writer == Some(me.index)));
+    if !writes || successor(&me.name, &Client::ask_others(config, false)).is_err() {
+        return false;
+    }
+    note(config, moves::Told::Moving(&me.name));
+    match handover::aside(&client, &[me], || handover::let_go(&client, me, config.timeouts.leave_grace)) {
+        Ok(busy) => note(config, moves::Told::Moved(busy)),
+        Err(e) => note(config, moves::Told::NotMoved(&e)),
+    }
+    true
 }
 
 /// Through the supervisor; directly where there is none.

@@ -3,6 +3,7 @@
 
 pub mod asking;
 pub mod backups;
+pub mod clients;
 pub mod clock;
 pub mod datadir;
 pub mod detach;

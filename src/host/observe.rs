@@ -76,6 +76,7 @@ pub fn at_hand(
         memory,
         maintenance: store.maintenance(seconds_since_epoch(), &config.cluster),
         going_for_good: NextState::left(&config.paths).intent().instance_deleted,
+        out: super::clients::is_out(&config.paths.state_dir),
         position,
         applied_all: false,
     }

@@ -1,5 +1,7 @@
 //! What travels over the API of the agent, for server and client alike.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use crate::cluster::bootstrap::Way;
@@ -39,6 +41,14 @@ pub const CHECK: &str = "/v1/check";
 pub const MAINTENANCE: &str = "/v1/maintenance";
 /// Let the member start, or obey, although maintenance is on.
 pub const PERMIT: &str = "/v1/permit";
+/// What the proxies said when they last checked this member.
+pub const PROXIES: &str = "/v1/proxies";
+/// Have the proxies send no new clients to this member, or end that.
+pub const ASIDE: &str = "/v1/aside";
+/// It ends by itself so long after it was last asked for.
+pub const ASIDE_FOR: Duration = Duration::from_secs(10);
+/// Close sessions that are between two transactions.
+pub const CLOSE: &str = "/v1/close";
 
 /// The query of [`RELAY`] for the member of this instance id.
 pub fn relay_query(id: &str) -> String {
@@ -161,6 +171,22 @@ pub struct StopBody {
 pub struct DepartedBody {
     /// The name of the member that left.
     pub member: String,
+}
+
+/// Body of [`ASIDE`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AsideBody {
+    /// Whether the member stands aside.
+    pub on: bool,
+}
+
+/// Body of [`CLOSE`].
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct CloseBody {
+    /// The number of the last session that may be closed.
+    pub up_to: u64,
 }
 
 /// Body of [`CHECK`].

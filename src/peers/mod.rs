@@ -5,6 +5,7 @@ pub mod api;
 pub mod client;
 pub mod connections;
 pub mod credentials;
+pub mod handover;
 mod knocks;
 pub mod messages;
 pub mod observer;

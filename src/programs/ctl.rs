@@ -12,7 +12,7 @@ use mariadb_galera::config::small;
 use mariadb_galera::ctl::looking::{self, Detail, How};
 use mariadb_galera::ctl::maintenance;
 use mariadb_galera::ctl::rejoin::Rejoin;
-use mariadb_galera::ctl::{events, forecast, own, report, timeline};
+use mariadb_galera::ctl::{events, forecast, moves, own, report, timeline};
 use mariadb_galera::exit::Exit;
 use mariadb_galera::host::prepare::{self, Needs};
 use mariadb_galera::words::backup;
@@ -56,6 +56,12 @@ enum What {
         words: Vec<String>,
     },
     Maintenance(maintenance::Arguments),
+    /// Take this member out of service for clients, or in again
+    #[command(subcommand)]
+    Member(moves::Service),
+    /// Move the writer of the proxies
+    #[command(subcommand)]
+    Writer(moves::Writer),
     /// Collect an incident report from all members that can be reached; changes nothing
     Report(report::Wants),
     /// What happened, from a folder of logs alone; needs no cluster and no configuration
@@ -91,6 +97,8 @@ fn run(arguments: Arguments) -> Result<Exit> {
     let config: MemberConfig = known.member()?;
     match arguments.what {
         What::Maintenance(maintenance) => maintenance.run(&config),
+        What::Member(wanted) => wanted.run(&config),
+        What::Writer(wanted) => wanted.run(&config),
         What::Seqno => own::seqno(&config),
         What::State => own::state(&config),
         What::Healthy => own::healthy(&config),

@@ -45,8 +45,15 @@ pub fn run(config: &ProxyConfig) -> Result<Exit> {
             (begin(config)?, admitted)
         }
     };
-    let mut watch =
-        Watch { config, admitted, known: remembered(config), misplaced: Vec::new(), full: Vec::new(), blind: false };
+    let mut watch = Watch {
+        config,
+        admitted,
+        known: remembered(config),
+        misplaced: Default::default(),
+        successor: None,
+        full: Vec::new(),
+        blind: false,
+    };
     loop {
         match told_to_end.recv_timeout(LOOK_EVERY) {
             Err(RecvTimeoutError::Timeout) => {}
@@ -113,7 +120,9 @@ struct Watch<'a> {
     config: &'a ProxyConfig,
     admitted: Admitted,
     known: Option<u32>,
-    misplaced: Vec<String>,
+    /// In the last two looks.
+    misplaced: [Vec<String>; 2],
+    successor: Option<u32>,
     full: Vec<String>,
     blind: bool,
 }
@@ -125,6 +134,7 @@ impl Watch<'_> {
             Ok(sight) => {
                 self.blind = false;
                 self.note(&sight);
+                self.hand_over(sight.successor(self.known));
                 self.cut(sight.misplaced());
                 self.tell_full(sight.full);
             }
@@ -163,15 +173,27 @@ impl Watch<'_> {
         self.full = now;
     }
 
-    /// Only who was misplaced in two looks: the table is written a moment after a client is connected.
+    /// At the second look: new clients pause until the table changes, so that running transactions end first.
+    fn hand_over(&mut self, now: Option<u32>) {
+        if let Some(next) = now.filter(|_| now == self.successor)
+            && let Err(e) = haproxy::tell(self.config, &format!("set table mariadb key 1 data.server_id {next}"))
+        {
+            log::error("proxy.writer_not_moved", &[("why", &format!("{e:#}"))]);
+        }
+        self.successor = now;
+    }
+
+    /// Only who was misplaced in three looks: the table is written a moment after a client is connected, and another
+    /// proxy may learn one check sooner that a member stands aside.
     fn cut(&mut self, now: Vec<String>) {
-        for server in now.iter().filter(|s| self.misplaced.contains(s)) {
+        for server in now.iter().filter(|s| self.misplaced.iter().all(|before| before.contains(s))) {
             log::warn("proxy.cut", &[("server", server), ("why", &"another member is the writer")]);
             if let Err(e) = haproxy::tell(self.config, &format!("shutdown sessions server {server}")) {
                 log::error("proxy.cut_failed", &[("server", server), ("why", &format!("{e:#}"))]);
             }
         }
-        self.misplaced = now;
+        let [_, last] = std::mem::take(&mut self.misplaced);
+        self.misplaced = [last, now];
     }
 }
 

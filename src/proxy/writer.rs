@@ -29,6 +29,8 @@ pub struct Server {
     pub sessions: u32,
     /// Whether HAProxy sends clients there.
     pub up: bool,
+    /// Whether it keeps its clients, and gets no new ones.
+    pub aside: bool,
 }
 
 /// Reads the answers to `show table mariadb` and `show stat`. What is not understood is not there.
@@ -52,12 +54,22 @@ pub fn read(table: &str, statistics: &str) -> Sight {
             number: fields.get("sid")?.parse().ok()?,
             sessions: fields.get("scur")?.parse().ok()?,
             up: fields.get("status")?.starts_with("UP") || fields.get("status")?.starts_with("no check"),
+            aside: fields.get("status")?.starts_with("NOLB"),
         })
     });
     Sight { writer: writer.filter(|w| *w != 0), servers: servers.collect(), full: full.collect() }
 }
 
 impl Sight {
+    /// Who is to be the writer while a member stands aside, if that is another one than the table has. HAProxy chooses
+    /// the same, but only when a client connects.
+    pub fn successor(&self, remembered: Option<u32>) -> Option<u32> {
+        let members = || self.servers.iter().filter(|s| s.backend == "mariadb");
+        let stays = members().find(|s| s.up && Some(s.number) == self.writer.or(remembered));
+        let next = stays.or_else(|| members().find(|s| s.up))?.number;
+        (members().any(|s| s.aside) && self.writer != Some(next)).then_some(next)
+    }
+
     /// The servers that clients are on and should not be: another proxy may have moved the writer while this one
     /// still saw the old one as fit, and two writers would only run into each other's locks. Nobody has to go
     /// while the writer itself is unfit: then HAProxy is about to find another.
@@ -71,7 +83,7 @@ impl Sight {
         let wrong = |s: &&Server| {
             s.sessions > 0
                 && match s.backend.as_str() {
-                    "mariadb" => s.number != writer,
+                    "mariadb" => s.number != writer && !s.aside,
                     "inactive" => s.number == writer,
                     _ => false,
                 }
@@ -148,11 +160,25 @@ mod tests {
         for (table, statistics, misplaced) in [
             (TABLE, STATISTICS.to_owned(), vec!["mariadb/mysql-0", "inactive/mysql-1"]),
             (TABLE, STATISTICS.replace("mysql-0,4", "mysql-0,0"), vec!["inactive/mysql-1"]),
+            (TABLE, STATISTICS.replace("4,UP", "4,NOLB"), vec!["inactive/mysql-1"]),
             // The writer is unfit, and HAProxy has not found another yet.
             (TABLE, STATISTICS.replace("UP 2/3", "DOWN"), vec![]),
             ("", STATISTICS.to_owned(), vec![]),
         ] {
             assert_eq!(read(table, &statistics).misplaced(), misplaced);
+        }
+    }
+
+    #[test]
+    fn a_writer_that_stands_aside_has_a_successor() {
+        for (table, statistics, expected) in [
+            (TABLE, STATISTICS.replace("UP 2/3", "NOLB"), Some(1)),
+            (TABLE, STATISTICS.replace("DOWN", "NOLB"), None),
+            (TABLE, STATISTICS.replace("UP", "NOLB"), None),
+            (TABLE, STATISTICS.replace("UP 2/3", "DOWN"), None),
+            ("", STATISTICS.replace("DOWN", "NOLB"), Some(2)),
+        ] {
+            assert_eq!(read(table, &statistics).successor(Some(2)), expected, "{statistics}");
         }
     }
 

@@ -140,6 +140,7 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
         memory: Memory::default(),
         maintenance: Kept::default(),
         going_for_good: false,
+        out: false,
         applied_all: false,
         position,
     }

@@ -21,6 +21,7 @@ impl fmt::Display for Condition {
                 "serves, and has no connection left for others (error 1040)"
             }
             Condition::Leaving => "this member is being stopped",
+            Condition::Out => "an operator has taken this member out; `galera-ctl member in` on its VM ends that",
             Condition::OutsideGalera => "wsrep_on is OFF: what is written here reaches no other member",
             Condition::VotedOut => "this member's data differs from the others'; they voted it out",
             Condition::InNoGroup => {

@@ -28,6 +28,7 @@ mod json;
 mod leave;
 mod maintenance;
 mod member;
+pub mod moves;
 pub mod page;
 pub mod proxy;
 pub mod recovery;

@@ -77,6 +77,9 @@ impl fmt::Display for Warning {
             Warning::DiesDaily(member, times) => {
                 write!(f, "{member}: mariadbd died {times} times within the last 24 h. Its mariadb.err.log tells why")
             }
+            Warning::Out(who) => {
+                write!(f, "taken out of service for clients: {}. `galera-ctl member in` there ends that", names(who))
+            }
             Warning::ClocksApart { ahead, behind, seconds } => write!(
                 f,
                 "the clock of {ahead} is about {} ahead of that of {behind}. Check the time service of both",

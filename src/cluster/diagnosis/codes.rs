@@ -203,6 +203,8 @@ pub enum WarningCode {
     ServerInSwap,
     /// The kernel killed `mariadbd` for memory.
     OutOfMemory,
+    /// An operator has taken a member out of service for clients.
+    MemberOut,
     /// An arbitrator that should vote does not.
     ArbitratorAbsent,
     /// More take part in the group than the deployment has: somebody joined who is not of it.

@@ -21,6 +21,7 @@ pub(super) fn warnings(look: &Look) -> Vec<Warning> {
         any(look.names(fills)).map(Warning::EphemeralNearlyFull),
         any(look.names(|o| o.past.oom_kills > 0)).map(Warning::OutOfMemory),
         swap(look),
+        any(look.names(|o| o.out)).map(Warning::Out),
     ];
     if look.expected() > 1 {
         found.extend([

@@ -39,6 +39,8 @@ pub enum Warning {
     CommitsNotSynced(Vec<String>),
     /// These have little room for logs or temporary files.
     EphemeralNearlyFull(Vec<String>),
+    /// An operator has taken these out.
+    Out(Vec<String>),
     /// Tables of other engines than InnoDB.
     NotInnoDb(Tables),
     /// Tables without a primary key.
@@ -184,6 +186,7 @@ impl Warning {
             Warning::IstWindowShort(_) | Warning::IstWindowBelowAbsence { .. } => WarningCode::IstWindowShort,
             Warning::InSwap(_) => WarningCode::ServerInSwap,
             Warning::OutOfMemory(_) => WarningCode::OutOfMemory,
+            Warning::Out(_) => WarningCode::MemberOut,
             Warning::ClocksApart { .. } => WarningCode::ClocksApart,
             Warning::CertificateEnds(..) => WarningCode::CertificateEnds,
             Warning::Unsupervised(_) => WarningCode::SupervisorAbsent,

@@ -94,6 +94,9 @@ pub struct Observation {
     /// Whether BOSH is about to delete this instance, and its disk.
     #[serde(default)]
     pub going_for_good: bool,
+    /// Whether an operator has taken it out: it is to have no clients.
+    #[serde(default)]
+    pub out: bool,
     /// Where the member stands, concluded from the above by [`super::standing::standing`].
     pub position: Standing,
     /// Whether all that its group had delivered when it was asked is applied in it. Only told to who asks for it: it

@@ -26,6 +26,7 @@ fn what_a_member_has_that_hurts_later() {
         (syncs(false), Some("CommitsNotSynced: innodb_flush_log_at_trx_commit is not 1 at mysql/2.")),
         (free(512 << 20), None),
         (free((512 << 20) - 1), Some("EphemeralDiskNearlyFull: less than 512 MiB free for logs or temporary files")),
+        (three(2).with(|o| o.out = true), Some("MemberOut: taken out of service for clients: mysql/2.")),
         (clock(1029), None),
         (clock(1030), Some("ClocksApart: the clock of mysql/2 is about 30 s ahead of that of mysql/0.")),
         (clock(400), Some("ClocksApart: the clock of mysql/0 is about 10 min ahead of that of mysql/2.")),

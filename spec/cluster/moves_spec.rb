@@ -1,0 +1,87 @@
+# frozen_string_literal: true
+
+require_relative 'client'
+
+RSpec.describe 'planned moves', type: :cluster do
+  ops = ClusterSpec::SMALL + ClusterSpec::RSYNC + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')]
+  ClusterSpec.with_lab(self, 'moves', anew: false, ops: ops, properties: ClusterSpec::LOADED.merge('mariadb.drain.grace' => '60s'))
+  before(:context) { rows(0, LabParts::Client::OWN_TABLE) }
+
+  def proxies = %w[proxy/0 proxy/1]
+  def connect(proxy) = LabParts::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', patience: 20)
+  def writers = proxies.map { |p| connect(p).then { |c| c.ask('SELECT @@wsrep_node_name').dig(0, 0).tap { c.close } } }.uniq
+  def heard(member) = JSON.parse(http(member, '/v1/proxies').last)
+  def wait_avoided(member, so) = wait("proxies to avoid #{member}: #{so}") { heard(member).map { |p| p['avoids'] } == [so, so] }
+  def said(result) = [result.status, result.to_s.split.join(' ')]
+  def run(member, *words) = said(ctl(member, *words, limit: 200))
+
+  # Once the members have heard of it.
+  def the_writer
+    writers.first.tap { |name| wait("#{name} to be known") { lab.members.all? { |m| heard(m).map { |p| "mysql/#{p['writer']}" } == [name, name] } } }
+  end
+
+  # Through each proxy a client that connects for each write meets no error. One that stays is closed at most once a move.
+  def without_errors(what, &block)
+    given = { user: 'client', password: 'secret', ledger: ledger }
+    clients = [*proxies.map { |p| LabParts::Client.new(lab, p, stays: false, **given) }, LabParts::Client.new(lab, 'proxy/0', **given)].each(&:start)
+    figures = []
+    clients.reduce(block) { |inner, client| -> { figures << client.during(what, &inner) } }.call
+    figures.zip(%w[short short staying]) { |f, kind| RSpec.configuration.reporter.message("    #{kind} session, #{f}") }
+    expect(figures.map(&:errors)).to match([[], [], have_attributes(size: 1)])
+  ensure
+    clients&.each(&:stop)
+  end
+
+  # A transaction is open until the move in the block has closed an idle session, and commits then.
+  def across_a_transaction(&block)
+    from, open, idle = the_writer, connect('proxy/1'), connect('proxy/1')
+    note, id = SecureRandom.hex(4), idle.ask('SELECT CONNECTION_ID()').dig(0, 0)
+    open.ask('BEGIN', "INSERT INTO ledger.entries VALUES ('#{note}')")
+    move = Thread.new(&block)
+    wait('the idle session to be closed', 20) { !move.alive? || lab.standing(from).ask("SELECT ID FROM information_schema.PROCESSLIST WHERE ID = #{id}").empty? }
+    expect(writers).not_to include(from)
+    open.ask('COMMIT')
+    ledger << note
+  ensure
+    move&.join
+    [open, idle].compact.each(&:close)
+  end
+
+  it 'moves the writer to a named member, and lets a transaction end' do
+    without_errors('writer move') do
+      across_a_transaction { expect(run(1, *%w[writer move --to mysql/2])).to match([0, /All sessions have ended. The writer is mysql.2/]) }
+    end
+    expect(writers).to eq(['mysql/2'])
+  end
+
+  it 'moves it while no client connects, and cuts a transaction that takes too long' do
+    from, open = the_writer, connect('proxy/0')
+    open.ask('BEGIN', "INSERT INTO ledger.entries VALUES ('too long')")
+    expect(run(0, *%w[writer move --wait 1s])).to match([0, /still at work: 1/])
+    expect { wait('the cut', 20) { open.ask('SELECT 1').empty? } }.to raise_error(LabParts::Connection::Gone)
+    expect(writers).not_to include(from)
+  end
+
+  it 'serves while all members stand aside, which ends by itself' do
+    lab.members.each { |m| http(m, '/v1/aside', method: 'POST', body: { on: true }) }
+    lab.members.each { |m| wait_avoided(m, true) }
+    expect(writers.size).to eq(1)
+    lab.members.each { |m| wait_avoided(m, false) }
+  end
+
+  it 'takes members out and in, and never the last one' do
+    [1, 0].each { |m| expect(run(m, 'member', 'out')).to match([0, /is out/]) }
+    wait('health to say so') { http(0, '/', auth: false) == [503, 'out'] }
+    expect(run(2, 'member', 'out')).to match([3, /no other member can take/])
+    expect(writers).to eq(['mysql/2'])
+    [0, 1].each { |m| expect(run(m, 'member', 'in')).to match([0, /is in/]) }
+    [0, 1].each { |m| wait_avoided(m, false) }
+    expect(writers).to eq(['mysql/2'])
+  end
+
+  it 'moves the writer before a drain stops it' do
+    drained = the_writer
+    without_errors('drain') { across_a_transaction { lab.stop(drained) } }
+    expect_nothing_lost(lab.members - [drained])
+  end
+end

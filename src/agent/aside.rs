@@ -1,0 +1,83 @@
+//! Standing aside: proxies send no new clients here, and keep those that are connected. It is kept in memory and for
+//! seconds only, so it ends by itself whatever becomes of whoever asked.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+
+use super::server::{Agent, Wanted};
+use crate::cluster::moves::ProxyWord;
+use crate::host::clients;
+use crate::log;
+use crate::peers::answers::problem;
+use crate::peers::api::{ASIDE_FOR, AsideBody, CloseBody};
+
+/// By this header a proxy of this release says who its writer is.
+const PROXY: &str = "x-galera-proxy";
+/// A proxy that has not checked for so long is gone.
+const HEARD_FOR: Duration = Duration::from_secs(5);
+/// Health needs no password, so anybody may call itself a proxy.
+const MOST_PROXIES: usize = 64;
+
+#[derive(Debug, Default)]
+pub(super) struct Aside(Mutex<Known>);
+
+#[derive(Debug, Default)]
+struct Known {
+    asked: Option<Instant>,
+    proxies: Vec<(Instant, ProxyWord)>,
+}
+
+impl Aside {
+    fn now(&self) -> MutexGuard<'_, Known> {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        known.asked.take_if(|at| at.elapsed() > ASIDE_FOR);
+        known.proxies.retain(|(at, _)| at.elapsed() < HEARD_FOR);
+        known
+    }
+
+    /// Notes a check of health. Returns whether it is a proxy's, and the answer is that this member stands aside.
+    pub(super) fn checked(&self, headers: &HeaderMap, fit: bool) -> bool {
+        let mut known = self.now();
+        let aside = known.asked.is_some();
+        let said = headers.get(PROXY).and_then(|text| ProxyWord::parse(text.to_str().ok()?, aside || !fit));
+        let Some(word) = said else { return false };
+        known.proxies.retain(|(_, other)| other.name != word.name);
+        known.proxies.insert(0, (Instant::now(), word));
+        known.proxies.truncate(MOST_PROXIES);
+        aside && fit
+    }
+}
+
+pub(super) async fn proxies(State(agent): State<Arc<Agent>>) -> Response {
+    Json(agent.aside.now().proxies.iter().map(|(_, word)| word).collect::<Vec<_>>()).into_response()
+}
+
+pub(super) async fn stand(State(agent): State<Arc<Agent>>, body: Wanted<AsideBody>) -> Response {
+    let on = match body {
+        Ok(Json(body)) => body.on,
+        Err(rejection) => return problem(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    let before = std::mem::replace(&mut agent.aside.now().asked, on.then(Instant::now));
+    if before.is_some() != on {
+        // The disk that the log is on may hang.
+        tokio::task::spawn_blocking(move || log::info("aside.changed", &[("on", &on)]));
+    }
+    proxies(State(agent)).await
+}
+
+pub(super) async fn close(State(agent): State<Arc<Agent>>, body: Wanted<CloseBody>) -> Response {
+    let up_to = match body {
+        Ok(Json(body)) => body.up_to,
+        Err(rejection) => return problem(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    match tokio::task::spawn_blocking(move || clients::close_idle(&agent.member.mariadb, up_to)).await {
+        Ok(Ok(open)) => Json(open).into_response(),
+        Ok(Err(e)) => problem(StatusCode::CONFLICT, format!("SQL: {e}")),
+        Err(e) => problem(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
+    }
+}

@@ -1,0 +1,53 @@
+//! The clients of this member: whether it is to have any, and their sessions.
+
+use std::path::Path;
+
+use anyhow::Result;
+use mysql::prelude::Queryable;
+
+use super::files::{remove_durably, write_atomically};
+use super::sql;
+use crate::config::MariaDb;
+
+/// In the state directory, while an operator has taken the member out.
+const OUT: &str = "out";
+/// Only a session over TCP has a port. A replica is never idle, and writes nothing. InnoDB renews its list only where
+/// nobody has read that for 100 ms.
+const SESSIONS: &str = "SELECT ID, COMMAND = 'Sleep' \
+    AND ID NOT IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX), QUERY_ID \
+    FROM information_schema.PROCESSLIST WHERE HOST LIKE '%:%' AND COMMAND <> 'Binlog Dump'";
+/// The session has ended by itself.
+const NO_SUCH_SESSION: u16 = 1094;
+
+/// Whether an operator has taken this member out.
+pub fn is_out(state_dir: &Path) -> bool {
+    state_dir.join(OUT).exists()
+}
+
+/// Takes it out, or in.
+pub fn set_out(state_dir: &Path, out: bool) -> Result<()> {
+    let path = state_dir.join(OUT);
+    if out { write_atomically(&path, b"", 0o640) } else { remove_durably(&path) }
+}
+
+/// Closes the sessions up to this number that are between two transactions. Returns the numbers of all others.
+pub fn close_idle(server: &MariaDb, up_to: u64) -> mysql::Result<Vec<u64>> {
+    let mut connection = sql::connect(&server.socket, &server.admin_user)?;
+    let mut open = Vec::new();
+    for (id, idle, query) in connection.query::<(u64, bool, u64), _>(SESSIONS)? {
+        // MariaDB has no KILL with a condition. Looking again within the server keeps the gap as small as it can be.
+        let close = format!(
+            "BEGIN NOT ATOMIC IF EXISTS (SELECT 1 FROM information_schema.PROCESSLIST \
+             WHERE ID = {id} AND QUERY_ID = {query} AND COMMAND = 'Sleep') \
+             THEN KILL SOFT CONNECTION {id}; SELECT 1; ELSE SELECT 0; END IF; END"
+        );
+        let closed = if idle && id <= up_to { connection.query_first(close) } else { Ok(None) };
+        match closed {
+            Ok(Some(true)) => {}
+            Ok(_) => open.push(id),
+            Err(mysql::Error::MySqlError(e)) if e.code == NO_SUCH_SESSION => {}
+            Err(e) => return Err(e),
+        }
+    }
+    Ok(open)
+}

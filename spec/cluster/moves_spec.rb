@@ -79,6 +79,44 @@ RSpec.describe 'planned moves', type: :cluster do
     expect(writers).to eq(['mysql/2'])
   end
 
+  def change(member, *options) = run(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
+  def changed = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
+  def servers = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'started') }
+
+  it 'changes a table on one member at a time' do
+    first = the_writer
+    expect(change(first)).to match([3, /add --compatible/])
+    without_errors('schema change') { expect(change(first, '--compatible')).to match([0, /is Synced again/]) }
+    expect(changed).to eq([first])
+    expect(change(first, '--compatible')).to match([1, /error 1061/])
+    expect(supervisor(first)['hold']).to be_nil
+    wait_healthy
+    (lab.members - [first]).each { |m| expect(change(m, '--compatible')).to match([0, /is Synced again/]) }
+    expect(changed).to eq(lab.members)
+  end
+
+  it 'stops a restart at a doubt that comes up while clients are moved' do
+    before, first = servers, (lab.members - [the_writer]).first
+    open = connect(first).tap { |c| c.ask('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+    restart = Thread.new { run(0, 'restart') }
+    wait('its turn') { supervisor(first)['hold'] }
+    wait_avoided(first, true)
+    expect(run(1, 'restart')).to match([3, /is held by galera-ctl on mysql.0/])
+    rows(2, 'SET GLOBAL wsrep_desync = ON')
+    open.close
+    expect(restart.value).to match([1, /ends at #{first} .*mysql.2 is not fit/])
+    expect(servers).to eq(before)
+  ensure
+    lab.sql(2, 'SET GLOBAL wsrep_desync = OFF')
+    wait_healthy
+  end
+
+  it 'restarts all members, the writer last' do
+    before, last = servers, the_writer
+    without_errors('restart') { expect(run(0, 'restart')).to match([0, /#{last} is Synced again. All members were restarted/]) }
+    expect(servers & before).to eq([])
+  end
+
   it 'moves the writer before a drain stops it' do
     drained = the_writer
     without_errors('drain') { across_a_transaction { lab.stop(drained) } }

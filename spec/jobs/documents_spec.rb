@@ -60,7 +60,7 @@ RSpec.describe 'What people are told to run', type: :rendering do
   it 'fits a terminal of 80 columns, as far as it is help', :executables do
     commands = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z]+)  /).flatten - ['help']
     helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
-    helps += [%w[member out], %w[writer move]].map { |c| [galera_ctl, *c] }
+    helps += [%w[member out], %w[writer move], %w[schema change]].map { |c| [galera_ctl, *c] }
     wide = helps.to_h { |command| [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }] }
     expect(wide.reject { |_, lines| lines.empty? }).to eq({})
   end

@@ -22,6 +22,7 @@
 //! | what happens once that is over? | [`resuming`] |
 //! | is it fit for clients? | [`health`] |
 //! | may its clients be moved, and where to? | [`moves`] |
+//! | may planned work on it begin? | [`rolling`] |
 //! | have all members the same tables? | [`schema`] |
 //! | may the arbitrator vote? | [`arbitration`] |
 //! | what does it all mean, and what is to be done? | [`diagnosis`] |
@@ -61,6 +62,7 @@ pub mod recovery;
 pub mod reserves;
 pub mod restore;
 pub mod resuming;
+pub mod rolling;
 pub mod schema;
 pub mod standing;
 pub mod start;

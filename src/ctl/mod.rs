@@ -8,6 +8,7 @@ pub mod moves;
 pub mod own;
 pub mod rejoin;
 pub mod report;
+pub mod rolling;
 pub mod timeline;
 
 use std::time::{Duration, SystemTime};

@@ -280,6 +280,13 @@ pub fn drop_here(socket: &Path, user: &str, tables: &[&str]) -> mysql::Result<()
     Ok(())
 }
 
+/// Changes a table on this member alone. Galera desyncs it for the time of the statement, however that ends.
+pub fn change_here(socket: &Path, user: &str, statement: &str) -> mysql::Result<()> {
+    let mut connection = connect_patiently(socket, user)?;
+    connection.query_drop("SET SESSION wsrep_OSU_method = 'RSU', SESSION lock_wait_timeout = 20")?;
+    connection.query_drop(statement)
+}
+
 /// The server's or the network's own words, without the library's name for their kind.
 pub fn in_words(error: mysql::Error) -> anyhow::Error {
     match error {

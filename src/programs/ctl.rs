@@ -12,7 +12,7 @@ use mariadb_galera::config::small;
 use mariadb_galera::ctl::looking::{self, Detail, How};
 use mariadb_galera::ctl::maintenance;
 use mariadb_galera::ctl::rejoin::Rejoin;
-use mariadb_galera::ctl::{events, forecast, moves, own, report, timeline};
+use mariadb_galera::ctl::{events, forecast, moves, own, report, rolling, timeline};
 use mariadb_galera::exit::Exit;
 use mariadb_galera::host::prepare::{self, Needs};
 use mariadb_galera::words::backup;
@@ -62,6 +62,11 @@ enum What {
     /// Move the writer of the proxies
     #[command(subcommand)]
     Writer(moves::Writer),
+    /// Restart mariadbd on all members, one after the other; stops at the first doubt
+    Restart(rolling::restart::Restart),
+    /// Change a table on one member after the other
+    #[command(subcommand)]
+    Schema(rolling::schema::Schema),
     /// Collect an incident report from all members that can be reached; changes nothing
     Report(report::Wants),
     /// What happened, from a folder of logs alone; needs no cluster and no configuration
@@ -99,6 +104,8 @@ fn run(arguments: Arguments) -> Result<Exit> {
         What::Maintenance(maintenance) => maintenance.run(&config),
         What::Member(wanted) => wanted.run(&config),
         What::Writer(wanted) => wanted.run(&config),
+        What::Restart(wanted) => wanted.run(&config),
+        What::Schema(wanted) => wanted.run(&config),
         What::Seqno => own::seqno(&config),
         What::State => own::state(&config),
         What::Healthy => own::healthy(&config),

@@ -36,6 +36,7 @@ pub mod rejoin;
 pub mod replies;
 pub mod report;
 mod restore;
+pub mod rolling;
 mod settling;
 pub mod short;
 pub mod smoke;

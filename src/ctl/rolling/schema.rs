@@ -1,0 +1,55 @@
+//! `schema change`: a rolling schema upgrade (RSU). The statement goes over this VM's socket, and through no agent.
+
+use anyhow::Result;
+use clap::Subcommand;
+
+use super::Turn;
+use crate::cluster::rolling::stays_local;
+use crate::config::MemberConfig;
+use crate::ctl::moves::{Grace, look, refuse};
+use crate::exit::Exit;
+use crate::host::sql;
+use crate::say;
+use crate::words::rolling::Told;
+
+/// What is done with the tables of this member.
+#[derive(Debug, Clone, Subcommand)]
+pub enum Schema {
+    /// Change a table on this member alone, while the others serve (RSU)
+    Change {
+        /// One ALTER TABLE, CREATE INDEX or DROP INDEX, with DATABASE.TABLE
+        statement: String,
+        /// You have checked that rows of the old and the new table fit each other
+        #[arg(long)]
+        compatible: bool,
+        /// How long transactions have.
+        #[command(flatten)]
+        grace: Grace,
+    },
+}
+
+impl Schema {
+    /// Carries it out.
+    pub fn run(self, config: &MemberConfig) -> Result<Exit> {
+        let Schema::Change { statement, compatible, grace } = self;
+        let ((me, others), server) = (config.split()?, &config.mariadb);
+        if !stays_local(&statement) {
+            return Ok(refuse(&Told::NotLocal));
+        }
+        if !compatible {
+            return Ok(refuse(&Told::NotConfirmed));
+        }
+        let turn = Turn::of(me, config)?;
+        if let Err(doubt) = turn.may(&look(config)) {
+            return Ok(refuse(&doubt));
+        }
+        turn.take(grace, || {
+            say!("{}", Told::Changing(&me.name));
+            sql::change_here(&server.socket, &server.admin_user, &statement).map_err(sql::in_words)
+        })?;
+        say!("{}", Told::Changed(&me.name));
+        turn.await_calm()?;
+        say!("{}", Told::Next(&others.iter().map(|m| m.name.clone()).collect::<Vec<_>>()));
+        Ok(Exit::Done)
+    }
+}

@@ -69,6 +69,13 @@ RSpec.describe 'planned moves', type: :cluster do
     lab.members.each { |m| wait_avoided(m, false) }
   end
 
+  it 'keeps clients from a member that is Synced and rejects them' do
+    rows(1, 'SET GLOBAL wsrep_reject_queries = ALL')
+    wait('health to say so', 10) { http(1, '/', auth: false) == [503, 'rejecting'] }
+  ensure
+    rows(1, 'SET GLOBAL wsrep_reject_queries = NONE')
+  end
+
   it 'takes members out and in, and never the last one' do
     [1, 0].each { |m| expect(run(m, 'member', 'out')).to match([0, /is out/]) }
     wait('health to say so') { http(0, '/', auth: false) == [503, 'out'] }

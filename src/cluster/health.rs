@@ -51,6 +51,8 @@ pub enum Condition {
     NilHistory,
     /// `read_only` is ON.
     ReadOnly,
+    /// `wsrep_reject_queries` is set.
+    Rejecting,
     /// Writes do not get through.
     WritesStalled(WriteStall),
     /// A directory that it needs takes no write.
@@ -100,6 +102,7 @@ impl Condition {
             Condition::NotReady => "not-ready",
             Condition::NilHistory => "nil-history",
             Condition::ReadOnly => "read-only",
+            Condition::Rejecting => "rejecting",
             Condition::WritesStalled(_) => "writes-stalled",
             Condition::DiskFault(_) => "disk-fault",
             Condition::Hung => "hung",
@@ -199,6 +202,8 @@ fn serving(wsrep: &Wsrep, sql: &Sql, fitness: Fitness) -> Condition {
         Condition::NotReady
     } else if wsrep.cluster_state_uuid.is_none() {
         Condition::NilHistory
+    } else if wsrep.reject_queries {
+        Condition::Rejecting
     } else if wsrep.read_only && !fitness.when_read_only {
         Condition::ReadOnly
     } else {
@@ -375,6 +380,7 @@ mod tests {
             (live(Disconnected, Inconsistent), lenient, "inconsistent"),
             (live(Primary, Initialized).wsrep(|w| w.on = false), lenient, "outside-galera"),
             (live(Primary, Synced).phase(Phase::Stopping), lenient, "leaving"),
+            (live(Primary, Synced).wsrep(|w| w.reject_queries = true), lenient, "rejecting"),
             (read_only.clone(), strict, "read-only"),
             (read_only, lenient, "synced"),
             (nil, lenient, "nil-history"),

@@ -43,6 +43,7 @@ impl fmt::Display for Condition {
             Condition::NilHistory => {
                 "the cluster runs with the all-zero UUID, so positions cannot be compared. Stop all members, then bootstrap"
             }
+            Condition::Rejecting => "wsrep_reject_queries is set: statements are refused (error 1047)",
             Condition::ReadOnly => "read_only is ON",
             Condition::WritesStalled(stall) => {
                 return write!(f, "writes have not got through for {} s: {}", stall.seconds, stall.waits);

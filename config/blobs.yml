@@ -19,9 +19,15 @@ mariadb/fmt-9.1.0+ds1.tar.gz:
 mariadb/libaio-0.3.113.tar.gz:
   size: 49980
   sha: sha256:2c44d1c5fd0d43752287c9ae1eb9c023f04ef848ea8d4aafa46e9aedb678200b
+mariadb/libedit-3.1-20250104.tar.gz:
+  size: 546745
+  sha: sha256:23792701694550a53720630cd1cd6167101b5773adddcb4104f7345b73a568ac
 mariadb/mariadb-10.11.18.tar.gz:
   size: 114604451
   sha: sha256:a46852c68075be7c31c7b33fee233c5b5a00c8c28117f5204d124e4f2fd56fa8
+mariadb/mariadb-11.8.9+ds.tar.xz:
+  size: 42060036
+  sha: sha256:af102b8ca599d764b74788a95ce14b737b17441811fea6e49392cf2890d2dc28
 mariadb/pcre2-10.42.tar.gz:
   size: 2397194
   sha: sha256:c33b418e3b936ee3153de2c61cc638e7e4fe3156022a5c77d0711bcbb9d64f1f

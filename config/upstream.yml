@@ -43,12 +43,25 @@ mariadb/libaio-0.3.113.tar.gz:
   licence: LGPL-2.1-or-later
   shipped: true
   source: libaio
+mariadb/libedit-3.1-20250104.tar.gz:
+  name: 'libedit'
+  version: '3.1-20250104'
+  licence: BSD-3-Clause
+  shipped: true
+  source: libedit
 mariadb/mariadb-10.11.18.tar.gz:
   name: 'MariaDB'
   version: '10.11.18'
   licence: GPL-2.0-only AND LGPL-2.1-or-later
   shipped: true
   note: "10.11 has long-term support until February 2028, and is the series that every test here runs on."
+  source: mariadb
+mariadb/mariadb-11.8.9+ds.tar.xz:
+  name: 'MariaDB'
+  version: '11.8.9'
+  licence: GPL-2.0-only AND LGPL-2.1-or-later
+  shipped: true
+  note: "The second series with long-term support. Debian's, without copies of readline, wolfSSL and zlib."
   source: mariadb
 mariadb/pcre2-10.42.tar.gz:
   name: 'PCRE2'

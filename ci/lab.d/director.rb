@@ -14,7 +14,7 @@ module LabParts
     def initialize(lab, state)
       @lab, @state = lab, state
       file = state['manifest'] || File.join(Lab::RELEASE, 'templates', 'deployment.yml')
-      @manifest = Manifest.new(file, ops: state['ops'], variables_file: File.join(lab.dir, 'variables.yml'))
+      @manifest = Manifest.new(file, ops: state['ops'] + lab.series.ops, variables_file: File.join(lab.dir, 'variables.yml'))
     end
 
     # The instances of the manifest; those that are there already keep their id.

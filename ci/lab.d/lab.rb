@@ -31,12 +31,12 @@ class Lab
 
   # --- director: deployments -------------------------------------------------------------------------
 
-  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true)
+  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true, series: LabParts::Series.chosen.name)
     raise Failed, "lab #{name} is there already; `down` removes it" if File.exist?(state_file)
     # For whoever clears up after a run, however that ends.
     File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
     FileUtils.mkdir_p(dir)
-    save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'instances' => [])
+    save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'series' => series, 'instances' => [])
     deploy(start: deploy)
   end
 
@@ -63,6 +63,7 @@ class Lab
 
   # What `up` and `deploy` were given beside the manifest.
   def properties = state['properties']
+  def series = LabParts::Series.named(state['series'])
 
   # `bosh delete-deployment`: all drains at once. The lab itself stays until `down`.
   def delete = director.retire(vms, becomes: :delete)

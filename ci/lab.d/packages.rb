@@ -2,14 +2,15 @@
 
 require 'fileutils'
 require_relative '../release.d/compile'
+require_relative 'series'
 
 module LabParts
   # What lies in /var/vcap/packages: our executables as Cargo built them, links onto what Debian has installed; or, where
   # LAB_COMPILED names them ("1" means all), this release's packages as `ci/compile` made them.
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
-                 resolveip mariadb-dump].freeze
-    COMPILED = %w[galera-4 haproxy mariadb mariadb-galera rsync socat].freeze
+                 resolveip mariadb-dump mariadb-binlog].freeze
+    COMPILED = %w[galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat].freeze
 
     # The one executable in this folder gets the names by which it is each program, as the package has them.
     def self.name_programs(dir)
@@ -43,8 +44,8 @@ module LabParts
 
     # socat and rsync are found by PATH.
     def debian
-      { 'mariadb' => mariadb, 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
-        'haproxy' => { 'bin/haproxy' => '/usr/sbin/haproxy' } }
+      { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
+        'haproxy' => { 'bin/haproxy' => '/usr/sbin/haproxy' } }.merge(Series::ALL.to_h { |series| [series.package, mariadb(series)] })
     end
 
     def compiled_package(name)
@@ -55,12 +56,14 @@ module LabParts
       raise Failed, "LAB_COMPILED: #{e.message}"
     end
 
-    def mariadb
-      links = { 'share/mysql' => '/usr/share/mysql', 'lib/plugin' => '/usr/lib/mysql/plugin',
-                'bin/mariadbd' => '/usr/sbin/mariadbd', 'sbin/mariadbd' => '/usr/sbin/mariadbd' }
-      (MARIADB + Dir['/usr/bin/wsrep_sst_*'].map { |f| File.basename(f) }).each { |n| links["bin/#{n}"] = "/usr/bin/#{n}" }
-      # Debian's own scripts look in share/mysql, a server built from source in share.
-      Dir.children('/usr/share/mysql').each { |n| links["share/#{n}"] = "/usr/share/mysql/#{n}" }
+    def mariadb(series)
+      usr, share = series.usr, File.join(series.usr, series.share)
+      raise Failed, "MariaDB #{series.name} is not on this machine: run `ci/setup`" unless Dir.exist?(share)
+      links = { series.share => share, 'lib/plugin' => "#{usr}/lib/mysql/plugin",
+                'bin/mariadbd' => "#{usr}/sbin/mariadbd", 'sbin/mariadbd' => "#{usr}/sbin/mariadbd" }
+      (MARIADB + Dir.glob('wsrep_sst_*', base: "#{usr}/bin")).each { |n| links["bin/#{n}"] = "#{usr}/bin/#{n}" }
+      # Debian's own scripts look in a folder of share, a server built from source in share.
+      Dir.children(share).each { |n| links["share/#{n}"] = "#{share}/#{n}" }
       links
     end
 

@@ -1,8 +1,7 @@
 # frozen_string_literal: true
 
-require 'fileutils'
 require 'open3'
-require_relative 'package'
+require_relative 'apt'
 
 module Release
   # Where archives come from: each is asked by name and version, of a program that knows where that is. No address is written here.
@@ -14,13 +13,13 @@ module Release
       RELEASES = %w[bookworm trixie].freeze
       DEVELOPMENT = 'sid'
 
-      def initialize(root = ROOT) = @dir = File.join(root, 'target/apt')
+      def initialize(root = ROOT) = @apt = Apt.new(File.join(root, 'target/apt'))
 
       # The archive as a file in `into`.
       def fetch(name, version, into)
         full = find(name, version) || (refresh && find(name, version))
         raise Failed, "Debian has no source package #{name} of version #{version}, only #{versions(name).join(', ')}" unless full
-        apt('apt-get', 'source', '--download-only', '--tar-only', "#{name}=#{full}", chdir: into)
+        @apt.call('apt-get', 'source', '--download-only', '--tar-only', "#{name}=#{full}", chdir: into)
         Dir.glob(File.join(into, '*.orig.tar.*')).first or raise Failed, "source package #{name} #{full} has no archive of upstream's"
       end
 
@@ -29,28 +28,9 @@ module Release
       # A revision of Debian's may be replaced by another one of the same archive.
       def find(name, version) = versions(name).find { |full| full[/\A(?:\d+:)?(.+)-/, 1]&.split('+')&.first == version }
 
-      def versions(name) = apt('apt-cache', 'showsrc', name, missing: '').scan(/^Version: (\S+)/).flatten.uniq
+      def versions(name) = @apt.call('apt-cache', 'showsrc', name, missing: '').scan(/^Version: (\S+)/).flatten.uniq
 
-      def refresh
-        FileUtils.mkdir_p([File.join(@dir, 'lists/partial'), File.join(@dir, 'cache/archives/partial')])
-        known = Open3.capture2('apt-get', 'indextargets', '--format', '$(REPO_URI) $(RELEASE)', 'Created-By: Packages').first.lines.map(&:split).uniq
-        lines = known.flat_map do |repository, release|
-          part = release[/-.*/]
-          [*RELEASES.map { |of| "#{of}#{part}" }, *(DEVELOPMENT unless part)].map do |of|
-            "deb-src [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] #{repository} #{of} main\n"
-          end
-        end
-        File.write(File.join(@dir, 'sources.list'), lines.uniq.join)
-        apt('apt-get', 'update')
-      end
-
-      def apt(*command, chdir: '/', missing: nil)
-        options = { 'Dir::Etc::SourceList' => "#{@dir}/sources.list", 'Dir::Etc::SourceParts' => '/dev/null', 'Dir::State::Lists' => "#{@dir}/lists",
-                    'Dir::Cache' => "#{@dir}/cache", 'Acquire::Languages' => 'none' }
-        out, errors, status = Open3.capture3(*command, *options.flat_map { |name, value| ['-o', "#{name}=#{value}"] }, chdir: chdir)
-        return out if status.success?
-        missing or raise Failed, "#{command.join(' ')}: #{errors.lines.grep(/^E:/).map(&:strip).join(' ')}"
-      end
+      def refresh = @apt.update('deb-src', RELEASES, DEVELOPMENT)
     end
 
     # A part of the Rust toolchain, from where the one on this machine came from, as its manifest says.

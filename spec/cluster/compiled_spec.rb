@@ -4,7 +4,8 @@ require_relative 'support'
 
 # What `ci/compile` has made, at work: the rest of the specs run on Debian's parts.
 RSpec.describe 'a cluster on compiled packages', type: :cluster do
-  built, missing = LabParts::Packages::COMPILED.partition do |name|
+  unused = (LabParts::Series::ALL - [LabParts::Series.chosen]).map(&:package)
+  built, missing = (LabParts::Packages::COMPILED - unused).partition do |name|
     package = Release::Package.new(name)
     package.unmatched.empty? && Release::Compile.new(package).compiled?
   end
@@ -29,8 +30,8 @@ RSpec.describe 'a cluster on compiled packages', type: :cluster do
 
   it 'finds programs and library in the packages' do
     built.intersection(%w[socat rsync]).each { |name| expect(found(1, name)).to eq("/var/vcap/packages/#{name}/bin/#{name}") }
-    expect(found(1, 'mariadb-backup')).to eq('/var/vcap/packages/mariadb/bin/mariadb-backup')
-    built.intersection(%w[galera-4 mariadb]).each do |name|
+    expect(found(1, 'mariadb-backup')).to eq(lab.series.program('mariadb-backup'))
+    built.intersection(['galera-4', lab.series.package]).each do |name|
       mapped = lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -x mariadbd)/maps').out
       expect(mapped).to include(Release::Compile.new(Release::Package.new(name)).directory)
     end

@@ -78,7 +78,7 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
     lab.monit(1, 'unmonitor', 'mariadb')
     lab.exec(1, 'pkill', '-KILL', '^(mariadbd|galera-start)$')
     torn = ': >help_topic.MAI; : >help_relation.frm; head -c 8192 /dev/zero >column_stats.MAI'
-    expect(lab.exec(1, 'sh', '-ec', "cd #{data(1)}/mysql; #{torn}; echo 10.6.1-MariaDB >../mysql_upgrade_info")).to be_ok
+    expect(lab.exec(1, 'sh', '-ec', "cd #{data(1)}/mysql; #{torn}; echo 10.6.1-MariaDB >#{upgrade_note}")).to be_ok
     lab.monit(1, 'start', 'mariadb')
     wait_healthy
     wait('the upgrade to be done') { supervisor(1)['unsettled'].nil? }
@@ -151,7 +151,8 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
   it 'a clean grastate.dat that a failed join elsewhere turned to -1' do
     lab.stop
     expect(grastate(1)['seqno']).to match(/\A\d+\z/)
-    lab.exec(1, 'sh', '-c', 'setpriv --reuid=vcap --regid=vcap --init-groups /var/vcap/packages/mariadb/bin/mariadbd --defaults-file=/var/vcap/jobs/mariadb/config/my.cnf >/dev/null 2>&1', limit: 90)
+    lab.exec(1, 'sh', '-c', "setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
+                            '--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf >/dev/null 2>&1', limit: 90)
     expect(grastate(1)['seqno']).to eq('-1')
     lab.start(nil, await: false)
   end

@@ -15,7 +15,7 @@ RSpec.describe 'members whose data parted', type: :cluster do
 
   # mariadbd as a person starts it, without our supervisor.
   def mariadbd_by_hand(instance, *options)
-    lab.exec(instance, 'sh', '-c', 'setsid setpriv --reuid=vcap --regid=vcap --init-groups /var/vcap/packages/mariadb/bin/mariadbd ' \
+    lab.exec(instance, 'sh', '-c', "setsid setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
                                    "--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf #{options.join(' ')} >/dev/null 2>&1 </dev/null &")
   end
 

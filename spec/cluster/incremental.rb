@@ -17,7 +17,7 @@ RSpec.shared_examples 'an IST that is interrupted' do
 
   # Its script has not begun, so its donor waits for nothing.
   def asks_for_its_state
-    script = "/usr/bin/wsrep_sst_#{value(0, 'SELECT @@wsrep_sst_method')}"
+    script = "wsrep_sst_#{value(0, 'SELECT @@wsrep_sst_method')}"
     before_program(2, script, 'touch /tmp/asks; sleep 600') do
       lab.start(2, await: false)
       wait('mysql/2 to ask for its state') { lab.exec(2, 'rm', '/tmp/asks').ok? }

@@ -23,7 +23,7 @@ RSpec.describe 'a deployment under load', :aggregate_failures, type: :cluster do
   it 'is updated one member after the other: a configuration, and a version of the server with its upgrade step (Q8, Q9)' do
     before = lab.members.to_h { |i| [i, log(i).lines.size] }
     # As if the data were of an older server.
-    lab.members.each { |i| lab.exec(i, 'sh', '-c', 'echo 10.6.1-MariaDB > /var/vcap/store/mariadb/data/mysql_upgrade_info') }
+    lab.members.each { |i| lab.exec(i, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_note}") }
     figures = under_load_of_client('a rolling update of 3') { lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 66)) }
     expect(figures.longest).to be < ClusterSpec::TAKE_OVER
     lab.members.each do |i|
@@ -31,7 +31,7 @@ RSpec.describe 'a deployment under load', :aggregate_failures, type: :cluster do
       now = log(i).lines.drop(before[i]).join
       expect(now.scan(/view.changed .*primary=true size=1/)).to eq([]), "#{i} was left alone"
       expect(now).to include('upgrade.done')
-      expect(lab.exec(i, 'cat', '/var/vcap/store/mariadb/data/mysql_upgrade_info').out).not_to include('10.6.1')
+      expect(lab.exec(i, 'cat', upgrade_note).out).not_to include('10.6.1')
       expect(log(i, 'mariadb/mariadb-upgrade.log')).to include('Phase')
     end
   end
@@ -46,7 +46,7 @@ RSpec.describe 'a deployment under load', :aggregate_failures, type: :cluster do
     busy = Thread.new { lab.exec('mysql/0', 'setpriv', '--reuid=vcap', '--regid=vcap', '--clear-groups', 'sh', '-c', churn, limit: 240) }
     figures = under_load_of_client('an upgrade beside databases that come and go') do
       wait('the upgrade to have met a DROP DATABASE', 120) do
-        lab.exec('mysql/1', 'sh', '-c', 'echo 10.6.1-MariaDB > /var/vcap/store/mariadb/data/mysql_upgrade_info')
+        lab.exec('mysql/1', 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_note}")
         lab.exec('mysql/1', 'pkill', '-KILL', '-x', 'galera-start')
         seen = said.call.scan('upgrade.').size
         wait('the upgrade to have ended, or made way') { said.call.scan('upgrade.').size > seen }

@@ -188,7 +188,7 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
         whole_again
         write(0, "before #{member} #{what}")
         total_outage
-        before_program(member, '/usr/sbin/mariadbd', "[[ $* != *recover* && -e gvwstate.dat ]] && mkdir /tmp/once 2>/dev/null && #{command}") { runs_again }
+        before_program(member, 'mariadbd', "[[ $* != *recover* && -e gvwstate.dat ]] && mkdir /tmp/once 2>/dev/null && #{command}") { runs_again }
         expect(lab.exec(member, 'rmdir', '/tmp/once')).to be_ok
       end
     end

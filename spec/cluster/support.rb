@@ -172,13 +172,14 @@ module ClusterSpec
     open_group_port(1)
   end
 
-  # On this VM these commands are run before this program, whenever that is started in the block.
-  def before_program(instance, program, commands)
+  # On this VM these commands are run before this program of MariaDB's, whenever that is started in the block.
+  def before_program(instance, name, commands)
+    program = lab.series.program(name)
     folder = "/tmp/#{SecureRandom.hex(4)}"
-    itself = "#{folder}/#{File.basename(program)}"
+    itself = "#{folder}/#{name}"
     script = "#!/bin/bash\n#{commands}\nexec -a \"$0\" #{itself} \"$@\"\n"
     # The scripts of transfers look for what they share beside themselves.
-    mounts = "mkdir #{folder}; cd #{folder}; ln -s /usr/bin/wsrep_sst_common; cat >before; chmod 755 . before; touch #{itself}; " \
+    mounts = "mkdir #{folder}; cd #{folder}; ln -s #{lab.series.program('wsrep_sst_common')}; cat >before; chmod 755 . before; touch #{itself}; " \
              "mount --bind #{program} #{itself}; mount --bind before #{program}"
     expect(lab.exec(instance, 'sh', '-ec', mounts, stdin: script)).to be_ok
     yield
@@ -307,6 +308,7 @@ module ClusterSpec
 
   def lineage(instance) = memory(instance)['lineage'].map { |i| [i['by'], i['proof'][/\w+/]] }
   def data(instance, *file) = File.join('/var/vcap/store/mariadb/data', *file)
+  def upgrade_note = data(nil, lab.series.name == '10.11' ? 'mysql_upgrade_info' : 'mariadb_upgrade_info')
   def remove(instance, *files) = lab.exec(instance, 'rm', '-rf', *files.map { |f| data(instance, f) })
 
   # Everything that was ever acknowledged in this lab.

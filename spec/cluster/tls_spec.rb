@@ -16,6 +16,8 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     lab.exec(0, 'curl', '--silent', '--show-error', '--max-time', '5', '--resolve', "galera-agent:9200:#{lab.address(1)}", '--cacert', agent_tls('ca.pem'), *options, 'https://galera-agent:9200/')
   end
 
+  def refusal = lab.series.name == '10.11' ? 'ERROR 1045' : 'ERROR 3159'
+
   it 'came up with encrypted replication and full copies by mariabackup' do
     expect(log(1, 'mariadb/mariadb.err.log')).to include('mariabackup SST completed on joiner')
     expect(value(0, 'SELECT @@wsrep_provider_options')).to include('socket.ssl = YES')
@@ -25,7 +27,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     lab.sql(0, "CREATE USER tester@'%' IDENTIFIED BY 'x'")
     connect = ['mariadb', '--no-defaults', '-h', lab.address(0), '-u', 'tester', '-px', '-e', "SHOW STATUS LIKE 'Ssl_cipher'"]
     expect(lab.exec(1, *connect, '--ssl').out).to match(/Ssl_cipher\s+TLS/)
-    expect(lab.exec(1, *connect, '--skip-ssl').err).to include('ERROR 1045')
+    expect(lab.exec(1, *connect, '--skip-ssl').err).to include(refusal)
   end
 
   it 'has agents that answer HTTPS, and only clients with a certificate (G15)' do
@@ -41,7 +43,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
     expect(results['mysql/2'].out).to include("mysql/1 (#{lab.address(1)}:3316): written and read back on mysql/0", 'written through 3 of 3')
     plain = lab.exec(1, 'mariadb', '--no-defaults', '-h', lab.address(0), '-P', '3316', '-u', 'smoke-tests', '-px', '--skip-ssl', '-e', 'SELECT 1')
-    expect(plain.err).to include('ERROR 1045')
+    expect(plain.err).to include(refusal)
   end
 
   it 'keeps private keys in files of mode 0600' do

@@ -197,7 +197,7 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
   def join_late_beside_one_that_misses_something
     lab.stop(1)
     write(0, "mysql/1 does not have this #{SecureRandom.hex(4)}")
-    before_program(1, '/usr/bin/wsrep_sst_mariabackup', 'touch /tmp/asks; sleep 33') do
+    before_program(1, 'wsrep_sst_mariabackup', 'touch /tmp/asks; sleep 33') do
       lab.start(1, await: false)
       wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && lab.exec(1, 'rm', '/tmp/asks').ok? }
     end

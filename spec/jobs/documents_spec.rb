@@ -98,7 +98,7 @@ RSpec.describe 'What people are told to run', type: :rendering do
   end
 
   it 'is a file or program of this repository' do
-    found = named(%r{(?:^|[\s`(])((?:ci|templates/ops|templates|docs)/[a-z0-9-]+(?:\.[a-z]+)*)\b}, documents).values.flatten.uniq
+    found = named(%r{(?:^|[\s`(])((?:ci|templates/ops|templates|docs)/[a-z0-9-]+(?:\.[a-z0-9]+)*)\b}, documents).values.flatten.uniq
     expect(found).to include('ci/test', 'docs/runbook.md', 'templates/ops/tls.yml')
     expect(found.reject { |path| File.exist?(File.join(RELEASE_DIR, path)) }).to eq([])
   end

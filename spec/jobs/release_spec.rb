@@ -6,7 +6,7 @@ RSpec.describe 'The release', type: :rendering do
   jobs = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort.to_h { |name| [name, YAML.load_file(File.join(RELEASE_DIR, 'jobs', name, 'spec'))] }
   pem = { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }
   everything = { 'mariadb' => { 'tls' => { 'replication' => pem, 'server' => pem } },
-                 'galera-agent' => { 'password' => 'x', 'tls' => { 'ca' => 'CA', 'server' => pem.except('ca'), 'client' => pem.except('ca') } }, 'bootstrap' => {}, 'forecast' => {},
+                 'galera-agent' => { 'password' => 'x', 'tls' => { 'ca' => 'CA', 'server' => pem.except('ca'), 'client' => pem.except('ca') } }, 'bootstrap' => {},
                  'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'rejoin' => {}, 'arbitrator' => {}, 'maintenance' => {}, 'report' => {}, 'backup' => {} }
 
   define_method(:jobs) { jobs }
@@ -47,6 +47,7 @@ RSpec.describe 'The release', type: :rendering do
       it 'keeps ERB out of its scripts, which shellcheck accepts' do
         scripts = templates.grep(%r{\Abin/}).map { |f| File.join(directory, 'templates', f) }
         expect(scripts.select { |f| File.read(f).include?('<%') }).to eq([])
+        next if templates.empty?
         output, status = Open3.capture2e('shellcheck', *scripts)
         expect(status).to be_success, output
       end

@@ -38,7 +38,8 @@ module Rendering
   end
 
   def links(count: 3, mariadb: {}, agent: {})
-    { 'mariadb' => mariadb_link(count, mariadb), 'galera-agent' => agent_link(agent), 'proxy' => proxy_link }
+    { 'mariadb' => mariadb_link(count, mariadb), 'galera-agent' => agent_link(agent), 'proxy' => proxy_link,
+      'mariadb-11-8' => { 'instances' => members(count), 'properties' => {} } }
   end
 
   def spec_of(index) = { 'name' => 'mysql', 'index' => index, 'id' => "id-#{index}", 'address' => "10.0.0.#{index + 4}", 'bootstrap' => index.zero?, 'persistent_disk' => 1024 }

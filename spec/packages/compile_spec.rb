@@ -9,7 +9,7 @@ require_relative '../../ci/release.d/compile'
 # are looked at where `ci/compile` has made them, and said not to have been built where not.
 RSpec.describe 'Package' do
   small = %w[rust-1-linux mariadb-galera socat rsync haproxy]
-  large = %w[galera-4 mariadb]
+  large = %w[galera-4 mariadb mariadb-11-8]
 
   # Programs and libraries of a compiled package, links and scripts left out.
   def binaries(directory)
@@ -104,9 +104,9 @@ RSpec.describe 'Package' do
           expect(run(directory, name, "/var/vcap/packages/#{name}/bin/garbd", '--version')).to include(" #{version}")
           expect(File.binread(File.join(directory, 'lib/libgalera_smm.so'))).to include("#{version}(r")
         end
-      when 'mariadb'
+      when 'mariadb', 'mariadb-11-8'
         it 'has server, backup and transfer scripts, of the version of its archive, with Galera and native I/O' do
-          version = Release::Blob.upstream.find { |path, _| path.start_with?('mariadb/mariadb') }.last['version']
+          version = Release::Blob.upstream.fetch(Release::Package.new(name).files.keys.grep(%r{/mariadb-}).first)['version']
           said = %w[mariadbd mariadb mariadb-backup].map { |b| run(directory, name, "/var/vcap/packages/#{name}/bin/#{b}", '--version') }
           expect(said).to all(include(version))
           options = run(directory, name, "/var/vcap/packages/#{name}/bin/mariadbd", '--no-defaults', '--user=root', '--verbose', '--help')

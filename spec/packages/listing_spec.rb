@@ -64,6 +64,11 @@ RSpec.describe 'The packages' do
     end
   end
 
+  it 'compile both series of MariaDB alike, but for the archive and the line editor' do
+    scripts = %w[mariadb mariadb-11-8].map { |name| Release::Package.new(name).packaging.lines.grep_v(%r{^$|mariadb/mariadb-|readline|libedit}i) }
+    expect(scripts.last).to eq(scripts.first)
+  end
+
   it 'are each used by a job, or to compile another' do
     jobs = Dir[File.join(RELEASE_DIR, 'jobs/*/spec')].flat_map { |file| YAML.load_file(file)['packages'] || [] }
     needed = jobs + packages.flat_map { |p| p.spec.fetch('dependencies', []) }

@@ -126,6 +126,7 @@ fn tell_data_dir(to: &mut Teller, dir: &Path) -> Result<(), Enough> {
                 "undo",
                 "core",
                 "xtrabackup_",
+                "mariadb_backup_",
             ];
             let metadata = entry.metadata().ok().filter(|_| known.iter().any(|k| name.starts_with(k)))?;
             Some(format!("{:>14}  {}  {name}", metadata.size(), Moment::from(metadata.modified().ok()?).rfc3339()))

@@ -1,0 +1,10 @@
+---
+# MariaDB 11.8 in place of 10.11. For a cluster that has data, read "From MariaDB 10.11 to 11.8" in docs/runbook.md first.
+- type: replace
+  path: /instance_groups/name=mysql/jobs/-
+  value:
+    name: mariadb-11-8
+    release: mariadb-galera
+- type: replace
+  path: /instance_groups/name=mysql/jobs/name=mariadb/properties?/series?
+  value: '11.8'

@@ -52,7 +52,7 @@ paths:
                 type: object
                 required: [member, at, supervisor, process, process_seconds, deaths, log, ports, sql, wsrep, disk, host, peers, arbitrators, memory, maintenance, position]
                 properties:
-                  member: {type: object, required: [name, id, az, cluster, expects, version, boot_id, auto_recovery]}
+                  member: {type: object, required: [name, id, az, cluster, expects, version, boot_id, auto_recovery, series]}
                   at: {type: string, format: date-time}
                   supervisor: {type: object, required: [is]}
                   process: {type: object, nullable: true}

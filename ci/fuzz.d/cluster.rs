@@ -62,7 +62,7 @@ pub fn conclude(cluster: &Cluster, views: &[MemberView]) {
     let page = Page { cluster: &cluster.name, from: "here", at, diagnosis: &found, views };
     let _ = (page.text(Paint::Plain), page.text(Paint::Colour), serde_json::to_string(&Document::of(&page)));
     let (_, _) = (recovery(cluster, views), joiners(cluster, views));
-    let (_, _, _) = (donors(views), restorable(views), arbitrate(cluster, views, None).to_string());
+    let (_, _, _) = (donors(None, views), restorable(views), arbitrate(cluster, views, None).to_string());
     for fence in [Fence::HeldBy(COMPATIBLE)] {
         let evidence = Evidence::of(cluster, views, fence);
         match proof(&evidence) {

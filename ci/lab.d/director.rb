@@ -21,8 +21,8 @@ module LabParts
     def instances = @instances ||= expected_instances
 
     # New VMs are all made first; then one instance after the other, the bootstrap instance first.
-    def deploy(start:, force:)
-      vms = @lab.vms
+    def deploy(start:, force:, first:)
+      vms = @lab.vms[...first]
       fresh = vms.reject(&:up?)
       fresh.map { |v| Thread.new { v.boot } }.each(&:join)
       vms.each do |vm|
@@ -33,7 +33,7 @@ module LabParts
         agent.apply(rendered)
         bring_up(vm, rendered: nil) if start
       end
-      post_deploy(vms) if start
+      post_deploy(vms) if start && !first
     end
 
     # `await: false` leaves out what waits for the cluster: post-start and post-deploy.

@@ -40,8 +40,8 @@ class Lab
     deploy(start: deploy)
   end
 
-  # An update in BOSH's order. Only what changed is touched.
-  def deploy(start: true, force: false, **changes)
+  # An update in BOSH's order. Only what changed is touched. `first: N` is one that is cancelled after N instances.
+  def deploy(start: true, force: false, first: nil, **changes)
     save(state.merge(changes.transform_keys(&:to_s)))
     require_relative 'director'
     director = LabParts::Director.new(self, state)
@@ -49,7 +49,7 @@ class Lab
     director.retire(vms.reject { |v| kept.include?(v.name) }, becomes: :scale_in)
     save(state.merge('instances' => director.instances))
     install_packages
-    director.deploy(start: start, force: force)
+    director.deploy(start: start, force: force, first: first)
   end
 
   def start(only = nil, **options) = director.start(picked(only), **options)

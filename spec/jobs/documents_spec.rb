@@ -40,8 +40,8 @@ RSpec.describe 'What people are told to run', type: :rendering do
   end
 
   it 'is a command of galera-ctl, with options that it has', :executables do
-    commands = named(/galera-ctl((?: --config FILE)?(?: [a-z]+)+)((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
-    known = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z]+)  /).flatten
+    commands = named(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*)+)((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
+    known = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten
     expect(known).to include('status', 'rejoin', 'maintenance')
     wrong = commands.flat_map do |path, all|
       all.filter_map do |words, options|
@@ -58,7 +58,7 @@ RSpec.describe 'What people are told to run', type: :rendering do
   end
 
   it 'fits a terminal of 80 columns, as far as it is help', :executables do
-    commands = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z]+)  /).flatten - ['help']
+    commands = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten - ['help']
     helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
     helps += [%w[member out], %w[writer move], %w[schema change]].map { |c| [galera_ctl, *c] }
     wide = helps.to_h { |command| [command.join(' '), Open3.capture2e(*command, '--help').first.lines.map(&:chomp).select { |l| l.size > 80 }] }

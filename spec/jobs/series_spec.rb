@@ -11,6 +11,18 @@ RSpec.describe 'job mariadb: the series', type: :rendering do
     end
   end
 
+  it 'has lost the options that src/galera/options.rs lists, as both servers say' do
+    refused, ignored = %w[REFUSED IGNORED].map { |list| File.read(File.join(RELEASE_DIR, 'src/galera/options.rs'))[/const #{list}.*?\];/m].scan(/"(\w+)"/).flatten }
+    help = lambda do |series, *options|
+      server = "#{LabParts::Series.named(series).usr}/sbin/mariadbd"
+      Dir.mktmpdir { |dir| Open3.capture2e(server, '--no-defaults', "--datadir=#{dir}", *options.map { |o| "--#{o}=1" }, '--verbose', '--help') }
+    end
+    old, new = %w[10.11 11.8].map { |series| help.(series).first.scan(/^  (?:-., )?--([\w-]+)/).map { |name,| name.tr('-', '_') } }
+    expect(old - new).to match_array(refused + ignored)
+    expect(help.('11.8', *ignored).last).to be_success
+    refused.each { |option| expect(help.('11.8', option).first).to include("unknown variable '#{option}") }
+  end
+
   it 'is refused where it is not known, or not on this VM' do
     expect { files('11.4') }.to raise_error(/series: expected 10.11 or 11.8/)
     [links.except('mariadb-11-8'), links.merge('mariadb-11-8' => proxy_link)].each do |without|

@@ -222,7 +222,7 @@ proptest! {
             Recovery::Healthy(_) | Recovery::PrimaryExists { .. } => {}
         }
         joiners(&cluster, &views);
-        donors(&views);
+        donors(None, &views);
         for (_, own) in observations(&views) {
             let fit = health(own, Fitness { when_donor: true, when_read_only: false });
             prop_assert!(!fit.to_string().is_empty());

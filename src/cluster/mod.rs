@@ -24,6 +24,7 @@
 //! | may its clients be moved, and where to? | [`moves`] |
 //! | may planned work on it begin? | [`rolling`] |
 //! | have all members the same tables? | [`schema`] |
+//! | what stands in the way of MariaDB 11.8? | [`upgrade`] |
 //! | may the arbitrator vote? | [`arbitration`] |
 //! | what does it all mean, and what is to be done? | [`diagnosis`] |
 //! | what has a member in store for the next failure? | [`reserves`] |
@@ -68,6 +69,7 @@ pub mod standing;
 pub mod start;
 pub mod started;
 pub mod together;
+pub mod upgrade;
 pub mod waiting;
 
 #[cfg(test)]

@@ -17,6 +17,7 @@ use crate::galera::grastate::Grastate;
 use crate::galera::gvwstate::SavedView;
 use crate::galera::log_lines::evidence;
 use crate::galera::position::Position;
+use crate::galera::series::Series;
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::tests::synced;
 use crate::galera::wsrep::{ClusterStatus, LocalState, Wsrep};
@@ -61,6 +62,7 @@ pub fn down(n: u32, seqno: u64) -> Observation {
             version: "0".into(),
             boot_id: "b".into(),
             auto_recovery: Some(AutoRecovery::Provable),
+            series: Some(Series::V10_11),
         },
         at: String::new(),
         supervisor: SupervisorSight::Present(Box::new(Supervisor {
@@ -240,6 +242,11 @@ impl Observation {
     pub(crate) fn with(mut self, change: impl FnOnce(&mut Observation)) -> Observation {
         change(&mut self);
         self
+    }
+
+    /// It has MariaDB 11.8.
+    pub(crate) fn upgraded(self) -> Observation {
+        self.with(|o| o.member.series = Some(Series::V11_8))
     }
 
     /// It keeps these notices.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::bootstrap::{NoProof, Proof, first_deploy};
+use super::donors::all_later;
 use super::join::{MayJoin, MayNotJoin, may_join};
 use super::lineage::Lineage;
 use super::maintenance::{Act, KeptFrom, all_lifted, keeps_from, lifted};
@@ -14,6 +15,7 @@ use super::recovery::{Recovery, UnderWay, recovery};
 use super::restore::{NotRestored, Restore, may_restore};
 use super::standing::Standing;
 use crate::galera::position::Position;
+use crate::galera::series::Series;
 
 /// What a stopped member should do now.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -70,6 +72,8 @@ pub enum Wait {
     SplitBrain(Vec<Vec<String>>),
     /// These are primary, and none of them is Synced yet to give its state.
     NobodySynced(Vec<String>),
+    /// All that could give their state are of this series, and this member is of an earlier one.
+    LaterSeries(Series),
     /// The primary component is about to lose its quorum.
     AboutToFall(AboutToFall),
     /// These are primary, and have not written down yet how their cluster began.
@@ -194,11 +198,14 @@ fn by_the_rules(cluster: &Cluster, auto: AutoRecovery, me: &Member, own: &Observ
                 return Start::Wait(Wait::Unsettled(primary.members));
             }
             return match may_join(&own.position, &own.memory, &primary) {
-                Ok(because) => Start::Join {
-                    because,
-                    members: primary.members,
-                    lineage: primary.lineage,
-                    position: own.position.position(),
+                Ok(because) => match all_later(own.member.series, others) {
+                    Some(series) => Start::Wait(Wait::LaterSeries(series)),
+                    None => Start::Join {
+                        because,
+                        members: primary.members,
+                        lineage: primary.lineage,
+                        position: own.position.position(),
+                    },
                 },
                 Err(no) if no.passes() => Start::NotYet(no),
                 Err(refusal) => Start::Refuse(refusal),
@@ -355,6 +362,21 @@ mod tests {
         let rows = [
             (1, down(1, 9), vec![seen(primary(0, 9, &[0])), silent(2)], "join mysql/0", "a primary exists"),
             (1, empty(1), vec![seen(primary(0, 9, &[0])), silent(2)], "join mysql/0", "a fresh member"),
+            (1, down(1, 9).upgraded(), vec![seen(primary(0, 9, &[0])), silent(2)], "join mysql/0", "on the way up"),
+            (
+                1,
+                down(1, 9),
+                vec![seen(primary(0, 9, &[0]).upgraded()), silent(2)],
+                "wait: all donors run MariaDB 11.8",
+                "it was left behind",
+            ),
+            (
+                1,
+                down(1, 9),
+                vec![seen(primary(0, 9, &[0, 2]).upgraded()), seen(primary(2, 9, &[0, 2]))],
+                "join mysql/0",
+                "one donor is of its series",
+            ),
             (
                 1,
                 down(1, 9),

@@ -13,6 +13,7 @@ use serde::{Deserialize, Deserializer};
 
 use crate::cluster::member::{Cluster, Member};
 use crate::cluster::start::AutoRecovery;
+use crate::galera::series::Series;
 use crate::trust;
 
 /// A configuration that cannot be used. Exit code 2; nothing was changed.
@@ -230,6 +231,9 @@ impl std::fmt::Debug for Secret {
 pub struct MariaDb {
     /// The user that supervisor, server and agent run as.
     pub user: String,
+    /// The series of `program`.
+    #[serde(default)]
+    pub series: Option<Series>,
     /// `mariadbd`.
     pub program: PathBuf,
     /// `mariadb-install-db`.

@@ -258,6 +258,7 @@ impl SmallConfig {
                 upgrade_program: "/usr/bin/mariadb-upgrade".into(),
                 initial_bytes: 0,
                 buffer_pool: None,
+                series: None,
                 tls: Vec::new(),
                 program: server.program,
                 defaults_file: server.defaults_file,

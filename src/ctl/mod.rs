@@ -10,6 +10,7 @@ pub mod rejoin;
 pub mod report;
 pub mod rolling;
 pub mod timeline;
+pub mod upgrade;
 
 use std::time::{Duration, SystemTime};
 

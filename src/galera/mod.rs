@@ -11,6 +11,7 @@ pub mod log_events;
 pub mod log_identities;
 pub mod log_lines;
 pub mod moment;
+pub mod options;
 pub mod position;
 pub mod recovery;
 pub mod series;

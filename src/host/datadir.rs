@@ -14,6 +14,7 @@ use crate::galera::grastate::{self, Grastate};
 use crate::galera::gvwstate::{self, SavedView};
 use crate::galera::position::Position;
 use crate::galera::recovery::{CACHE_FILE_NAME, cache_history};
+use crate::galera::series::{NOTED_IN, OPENED_BY, Series};
 use crate::galera::uuid::Uuid;
 
 /// What ends the name of the folder beside it in which a backup is restored.
@@ -21,8 +22,9 @@ pub const RESTORING: &str = "restoring";
 /// Databases that an initialised server has by itself.
 const OWN_DATABASES: [&str; 4] = ["mysql", "performance_schema", "sys", "test"];
 
-/// Files at the top of a data directory that hold no data: Galera's, and those of the scripts of state transfers.
-const NO_DATA: [&str; 12] = [
+/// Files at the top of a data directory that hold no data: ours, Galera's, and those of state transfers.
+const NO_DATA: [&str; 13] = [
+    OPENED_BY,
     "grastate.dat",
     "gvwstate.dat",
     "galera.cache",
@@ -183,6 +185,26 @@ impl DataDir {
             Some(hasher.finish())
         };
         Some(DataPlace { data: place(&self.path.join("ibdata1"))?, memory: place(memory)? })
+    }
+
+    /// The latest series that is known to have opened the data.
+    pub fn series(&self) -> Result<Option<Series>> {
+        let noted = |name: &&str| Series::named_in(&fs::read_to_string(self.path.join(name)).ok()?);
+        Ok(NOTED_IN.iter().filter_map(noted).max().max(self.opened_by()?))
+    }
+
+    fn opened_by(&self) -> Result<Option<Series>> {
+        let path = self.path.join(OPENED_BY);
+        let read = || Series::try_from(fs::read_to_string(&path)?).map_err(anyhow::Error::msg);
+        path.exists().then(read).transpose().with_context(|| format!("read {}", path.display()))
+    }
+
+    /// Notes that a server of this series is about to open the data. The earliest one needs no note.
+    pub fn is_opened_by(&self, series: Series) -> Result<()> {
+        if series <= self.opened_by()?.unwrap_or(Series::V10_11) {
+            return Ok(());
+        }
+        write_atomically(&self.path.join(OPENED_BY), format!("{series}\n").as_bytes(), 0o640)
     }
 
     /// Whether mariabackup was about to write a full copy here: it makes this folder before it removes anything.
@@ -431,6 +453,20 @@ mod tests {
         let temp = tempfile::tempdir().unwrap();
         let dir = DataDir::at(temp.path());
         (temp, dir)
+    }
+
+    #[test]
+    fn the_latest_series_that_opened_it_is_noted_and_that_is_no_data() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = DataDir::at(dir.path());
+        fs::write(dir.path().join("mysql_upgrade_info"), "10.11.19-MariaDB").unwrap();
+        let (old, new, print) = (Series::V10_11, Series::V11_8, data.print().unwrap());
+        for (server, noted) in [(old, old), (new, new), (old, new)] {
+            data.is_opened_by(server).unwrap();
+            assert_eq!((data.series().unwrap(), data.print().unwrap()), (Some(noted), print));
+        }
+        fs::write(dir.path().join(OPENED_BY), "").unwrap();
+        assert!(data.series().is_err());
     }
 
     #[test]

@@ -59,6 +59,10 @@ pub fn kill(pid: u32) {
 }
 
 fn command(config: &MemberConfig) -> Result<Command> {
+    // The server changes the data long before `mariadb-upgrade` notes its version.
+    if let Some(series) = config.mariadb.series {
+        DataDir::at(&config.mariadb.data_dir).is_opened_by(series)?;
+    }
     let error_log = append_to_error_log(config)?;
     let mut command = Command::new(&config.mariadb.program);
     command

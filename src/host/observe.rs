@@ -33,6 +33,7 @@ pub fn identity(config: &MemberConfig, me: &Member) -> Identity {
         version: env!("CARGO_PKG_VERSION").into(),
         boot_id: boot_id(),
         auto_recovery: Some(config.auto_recovery),
+        series: config.mariadb.series,
     }
 }
 

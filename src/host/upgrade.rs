@@ -11,12 +11,15 @@ use anyhow::{Context, Result, bail};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
+use super::datadir::DataDir;
 use super::mariadbd::{search_path, version};
 use super::processes;
 use super::sql::{self, Logs, Looks};
 use super::write_stalls::{Session, client_moves, held_up_applier};
+use crate::cluster::upgrade::Obstacle;
 use crate::config::MemberConfig;
-use crate::galera::series::{NOTED_IN, Series};
+use crate::galera::options::{Fate, removed};
+use crate::galera::series::Series;
 use crate::log;
 use crate::words::cannot::Cannot;
 
@@ -47,12 +50,27 @@ enum Ended {
 /// Fails where the data was written by a later series than the server's, which would begin to change it before it finds
 /// out.
 pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
-    let noted = |name: &&str| Series::named_in(&fs::read_to_string(config.mariadb.data_dir.join(name)).ok()?);
-    let Some(data) = NOTED_IN.iter().filter_map(noted).max() else { return Ok(()) };
+    let Some(data) = DataDir::at(&config.mariadb.data_dir).series()? else { return Ok(()) };
     match Series::named_in(&version(config, Duration::from_secs(30))?) {
         Some(server) if server < data => bail!(Cannot::Downgrade { data, server }),
         _ => Ok(()),
     }
+}
+
+/// The text of `my.cnf`.
+pub fn my_cnf(config: &MemberConfig) -> Result<String> {
+    let path = &config.mariadb.defaults_file;
+    fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
+}
+
+/// Fails where 11.8 would end for an option of 10.11. It opens the data first, and then there is no way back.
+pub fn knows_its_options(config: &MemberConfig) -> Result<()> {
+    if config.mariadb.series >= Some(Series::V11_8)
+        && let Some((option, fate)) = removed(&my_cnf(config)?).into_iter().find(|(_, fate)| *fate == Fate::Refused)
+    {
+        bail!(Obstacle::Removed(option, fate));
+    }
+    Ok(())
 }
 
 /// Runs `mariadb-upgrade`, which ends at once where its mark in the data directory is of this version. Each member does
@@ -104,6 +122,8 @@ fn run(config: &MemberConfig, logs: Logs, steps: &AtomicU64) -> Result<Ended> {
     let output = open(&path)?;
     let mut child = Command::new(&config.mariadb.upgrade_program)
         .arg("--no-defaults")
+        // Since 11.4 a client demands TLS also on the socket, and an operator may have switched it off.
+        .arg("--skip-ssl")
         .arg(format!("--socket={}", config.mariadb.socket.display()))
         .arg(format!("--user={}", config.mariadb.admin_user))
         .env("PATH", search_path(config))

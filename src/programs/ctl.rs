@@ -12,7 +12,7 @@ use mariadb_galera::config::small;
 use mariadb_galera::ctl::looking::{self, Detail, How};
 use mariadb_galera::ctl::maintenance;
 use mariadb_galera::ctl::rejoin::Rejoin;
-use mariadb_galera::ctl::{events, forecast, moves, own, report, rolling, timeline};
+use mariadb_galera::ctl::{events, forecast, moves, own, report, rolling, timeline, upgrade};
 use mariadb_galera::exit::Exit;
 use mariadb_galera::host::prepare::{self, Needs};
 use mariadb_galera::words::backup;
@@ -67,6 +67,8 @@ enum What {
     /// Change a table on one member after the other
     #[command(subcommand)]
     Schema(rolling::schema::Schema),
+    /// What stands in the way from MariaDB 10.11 to 11.8; ends with 3 if anything does, and changes nothing
+    UpgradeCheck,
     /// Collect an incident report from all members that can be reached; changes nothing
     Report(report::Wants),
     /// What happened, from a folder of logs alone; needs no cluster and no configuration
@@ -109,6 +111,7 @@ fn run(arguments: Arguments) -> Result<Exit> {
         What::Seqno => own::seqno(&config),
         What::State => own::state(&config),
         What::Healthy => own::healthy(&config),
+        What::UpgradeCheck => upgrade::check(&config),
         What::Rejoin(rejoin) => rejoin.run(&config),
         What::Report(wanted) => wanted.run(&config),
         What::Events(wanted) => wanted.run(&config),

@@ -62,6 +62,7 @@ fn run(arguments: &Arguments) -> Result<Exit> {
         Hook::PreStart => {
             prepare::transfer_programs(&config)?;
             upgrade::is_no_downgrade(&config)?;
+            upgrade::knows_its_options(&config)?;
             prepare::room(&config)?;
             prepare::data_directory(&config, &Work::default())?;
             supervisor::started_by_bosh(&config.paths.run_dir)?;

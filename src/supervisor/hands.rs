@@ -50,6 +50,7 @@ impl Supervising {
             position: self.standing.position(),
             had: self.fell_back.map(|fell| fell.had),
             saved: disk.saved_view.present(),
+            series: self.config.mariadb.series,
             ..Ground::default()
         }
     }

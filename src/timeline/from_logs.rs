@@ -110,6 +110,7 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
             version: String::new(),
             boot_id: String::new(),
             auto_recovery: None,
+            series: None,
         },
         at: one.events.last().map(|e| e.at.rfc3339()).unwrap_or_default(),
         supervisor: SupervisorSight::Absent { why: Inferred::NoSupervisor.to_string() },

@@ -47,6 +47,7 @@ mod supervisor;
 pub mod switch;
 pub mod table;
 pub mod timeline;
+pub mod upgrade;
 mod warning;
 
 use crate::cluster::member::listed;

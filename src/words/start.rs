@@ -32,6 +32,10 @@ impl fmt::Display for Wait {
             Wait::NobodySynced(members) => {
                 write!(f, "{} is primary, and no member of it is Synced yet to be a donor", names(members))
             }
+            Wait::LaterSeries(series) => write!(
+                f,
+                "all donors run MariaDB {series}, and this member has an earlier series. It cannot take their data. Deploy MariaDB {series} to this member too"
+            ),
             Wait::AboutToFall(falls) => falls.fmt(f),
             Wait::Unsettled(members) => {
                 write!(f, "{} is primary, and has not recorded yet how its cluster was bootstrapped", names(members))

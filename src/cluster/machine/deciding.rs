@@ -59,7 +59,7 @@ impl Machine<'_> {
         });
         steps.claim(ground.position);
         steps.then(Effect::SetViewAside);
-        let donors = donors(others);
+        let donors = donors(ground.series, others);
         let named = match &donors {
             // Without a donor it would not join at all; what is missing stays told.
             Donors::Any | Donors::NoneWhole(_) => Vec::new(),

@@ -35,6 +35,7 @@ use super::observation::{File, StartMode};
 use super::standing::{Doubt, Found, Provenance, Standing};
 use crate::galera::gvwstate::SavedView;
 use crate::galera::position::Position;
+use crate::galera::series::Series;
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::LocalState;
 
@@ -149,6 +150,8 @@ pub struct Ground<'a> {
     pub print: Option<DataPrint>,
     /// The boot of the VM.
     pub boot: Option<Uuid>,
+    /// The series of its MariaDB.
+    pub series: Option<Series>,
 }
 
 /// What a look at a running `mariadbd` shows.

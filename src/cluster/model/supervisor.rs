@@ -57,6 +57,7 @@ impl World {
             saved: node.saved.as_ref(),
             print: Some(print(node)),
             boot: None,
+            series: None,
         }
     }
 

@@ -25,6 +25,7 @@ use crate::galera::grastate::Grastate;
 use crate::galera::gvwstate::SavedView;
 use crate::galera::log_lines::LogFinding;
 use crate::galera::position::Position;
+use crate::galera::series::Series;
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::{ClusterStatus, LocalState, Wsrep};
 
@@ -239,6 +240,9 @@ pub struct Identity {
     /// Whether it brings the cluster back by itself where that is proven; an older agent does not say.
     #[serde(default)]
     pub auto_recovery: Option<AutoRecovery>,
+    /// The series of its MariaDB; an older agent does not say.
+    #[serde(default)]
+    pub series: Option<Series>,
 }
 
 /// What the agent learns from `galera-start`.

@@ -1,0 +1,54 @@
+# frozen_string_literal: true
+
+require_relative 'client'
+
+# The examples go one way together. A client writes through the proxy all the while.
+RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order: :defined, type: :cluster do
+  ClusterSpec.with_lab_under_load(self, 'upgrade', series: '10.11', ops: ClusterSpec::SMALL + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')])
+
+  def check(instance) = ctl(instance, 'upgrade-check').then { |result| [result.status, result.words] }
+  def series = lab.members.map { |i| value(i, 'SELECT VERSION()')[/\d+\.\d+/] }
+  def files = lab.exec(0, 'find', data(0), '-type', 'f', '-printf', '%p %C@\n').out
+  def step(what, &) = expect(under_load_of_client(what, &).longest).to(be < ClusterSpec::TAKE_OVER)
+
+  it 'says what stands in the way, and refuses an option before 11.8 opens the data' do
+    expect(check(1)).to match([0, /Ready for MariaDB 11.8/])
+    removed = lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => { 'max_tmp_tables' => 5 } })
+    expect { lab.deploy(series: '11.8', properties: removed) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
+    expect(files).not_to include('opened-by')
+    rows(1, 'SET GLOBAL innodb_fast_shutdown = 2')
+    expect(check(1)).to match([3, %r{mysql/0 is not reachable.*innodb_fast_shutdown is 2}])
+    rows(1, 'SET GLOBAL innodb_fast_shutdown = 1')
+  end
+
+  it 'refuses data that 11.8 has only opened, and takes that member back by an SST' do
+    lab.deploy(series: '11.8', properties: ClusterSpec::LOADED, first: 1, start: false)
+    # For this 11.8 is asked for the position, and no more.
+    lab.exec(0, 'sed', '-i', 's/^seqno:.*/seqno: -1/', data(0, 'grastate.dat'))
+    expect(ctl(0, 'seqno').out.to_i).to be_positive
+    opened = files
+    expect(opened).not_to include('mariadb_upgrade_info')
+    expect { lab.deploy(series: '10.11') }.to raise_error(/pre-start.*written by MariaDB 11.8/m)
+    expect(files).to eq(opened)
+    lab.exec(0, 'mv', '-T', data(0), "#{data(0)}.abandoned-11.8")
+    step('one member back to 10.11') { lab.start(0) }
+  end
+
+  it 'goes member by member; a DDL makes the same table on both series, and 10.11 takes no data of 11.8' do
+    step('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }
+    expect(series).to eq(%w[11.8 11.8 10.11])
+    [0, 2].each do |on|
+      rows(on, "CREATE TABLE ledger.t#{on} (name VARCHAR(9) PRIMARY KEY) CHARACTER SET utf8mb4")
+      expect(lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; SHOW CREATE TABLE ledger.t#{on}") }.uniq.size).to eq(1)
+      write(on, "on mysql/#{on}, between the series")
+    end
+    step('the last one is restarted, and goes to 11.8') do
+      lab.restart(2, await: false)
+      wait_saying(2, /all donors run MariaDB 11.8/)
+      lab.deploy
+    end
+    expect(series).to eq(%w[11.8] * 3)
+    expect(lab.members.map { |i| lab.exec(i, 'cat', upgrade_note).out }).to all(start_with('11.8.'))
+    expect(check(2)).to eq([0, 'All members run MariaDB 11.8.'])
+  end
+end

@@ -123,8 +123,6 @@ module JobTemplates
       erb.result(Scope.new(*copy).get_binding)
     end
 
-    private
-
     def effective(given)
       (@spec['properties'] || {}).each_with_object({}) do |(dotted, definition), out|
         *parents, leaf = dotted.split('.')
@@ -133,6 +131,8 @@ module JobTemplates
         parents.reduce(out) { |n, k| n[k] ||= {} }[leaf] = sorted(value)
       end
     end
+
+    private
 
     def sorted(value) = value.is_a?(Hash) ? value.transform_values { |v| sorted(v) }.sort.to_h : value
   end

@@ -7,6 +7,7 @@ require 'tmpdir'
 require 'yaml'
 require_relative '../../ci/lab.d/job_templates'
 require_relative '../../ci/lab.d/packages'
+require_relative 'schema'
 
 # Renders jobs as the director does, for a group of members.
 module Rendering
@@ -59,6 +60,11 @@ module Rendering
 
   # All files of a job: destination => text
   def rendered(name, **options) = job(name).destinations.to_h { |file| [file, render(name, file, **options)] }
+
+  # The properties that the director would refuse.
+  def against_schema(name, properties)
+    Schema.broken(JSON.load_file(File.join(RELEASE_DIR, 'jobs', name, 'properties_schema.json')), job(name).effective(properties))
+  end
 
   # { 'a' => { 'b' => 1 } } from 'a.b' and 1
   def nested(dotted, value) = dotted.split('.').reverse.reduce(value) { |inner, key| { key => inner } }

@@ -49,6 +49,8 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
     end
     expect(series).to eq(%w[11.8] * 3)
     expect(lab.members.map { |i| lab.exec(i, 'cat', upgrade_note).out }).to all(start_with('11.8.'))
+    # As a promotion does. Galera ignores it where it is primary.
+    expect(lab.sql(0, "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'")).to be_ok
     expect(check(2)).to eq([0, 'All members run MariaDB 11.8.'])
   end
 end

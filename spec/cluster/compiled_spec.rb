@@ -16,15 +16,15 @@ RSpec.describe 'a cluster on compiled packages', type: :cluster do
     ENV['LAB_COMPILED'] = built.join(',')
   end
   after(:context) { ENV.delete('LAB_COMPILED') }
-  ClusterSpec.with_lab(self, 'built', nodes: 2, ops: ClusterSpec::SMALL)
+  ClusterSpec.with_lab(self, 'built', nodes: 2, ops: ClusterSpec::SMALL + ClusterSpec::TLS, properties: { 'mariadb.auto_recovery' => 'errand' })
 
   # Where a member's mariadbd, and the scripts it starts, find a program.
   def found(instance, program)
     lab.exec(instance, 'sh', '-c', "PATH=$(tr '\\0' '\\n' </proc/$(pgrep -x mariadbd)/environ | sed -n 's/^PATH=//p') && command -v #{program}").out.chomp
   end
 
-  it "copies a member's data, from #{built.join(', ')} (Debian's: #{missing.empty? ? 'nothing' : missing.join(', ')})" do
-    expect(log(1, 'mariadb/mariadb.err.log')).to include('SST succeeded')
+  it "copies a member's data with TLS, from #{built.join(', ')} (Debian's: #{missing.empty? ? 'nothing' : missing.join(', ')})" do
+    expect(log(1, 'mariadb/mariadb.err.log')).to include('SST succeeded', 'openssl-listen')
     write(1, 'compiled')
   end
 
@@ -41,5 +41,13 @@ RSpec.describe 'a cluster on compiled packages', type: :cluster do
     lab.stop(1)
     lab.start(1)
     wait_healthy
+  end
+
+  it 'is brought back by the errand' do
+    total_outage
+    results = errand(0)
+    expect(results.values).to all(be_ok), told(results)
+    wait_healthy
+    expect_nothing_lost
   end
 end

@@ -29,6 +29,10 @@ RSpec.describe 'jobs backup and restore', type: :rendering do
     expect(checked(ops.to_h { |op| [op['path'][%r{name=backup/properties/(\w+)}, 1], op['value']] })).to eq([0, ''])
   end
 
+  it 'keep no deployment from mending a wrong property', :executables do
+    expect(Open3.capture2e(Rendering.program('galera-backup'), '--config', '/nonexistent.yml', 'pre-stop').last).to be_success
+  end
+
   it 'never keep backups on the own disk because a bucket was forgotten' do
     expect { checked('s3' => { 'endpoint' => 'https://s3.example.com' }) }.to raise_error(/s3.bucket is not/)
   end

@@ -97,7 +97,18 @@ enum What {
 }
 
 pub fn main() -> ExitCode {
-    cli::in_background("galera-backup", |arguments: &Arguments| &arguments.daemon, run)
+    cli::in_background(
+        "galera-backup",
+        |arguments: &Arguments| &arguments.daemon,
+        |arguments| match run(arguments) {
+            // Or a wrong property would keep BOSH from the deployment that mends it.
+            Err(e) if matches!(arguments.what, Some(What::PreStop)) => {
+                cli::complain("galera-backup", format!("{e:#}"));
+                Ok(Exit::Done)
+            }
+            ended => ended,
+        },
+    )
 }
 
 fn run(arguments: &Arguments) -> Result<Exit> {

@@ -199,7 +199,7 @@ RSpec.describe 'job proxy', type: :rendering do
       until curl --silent http://127.0.0.1:1936/writer | grep -x 3; do sleep 0.2; done
       kill $first $second $names $other; wait
     SH
-    output, = Open3.capture2e('timeout', '80', 'unshare', '--net', '--mount', 'bash', '-c', script, @directory, *configs, File.join(__dir__, 'name_server.rb'))
+    output, = Open3.capture2e('timeout', '80', 'unshare', '--net', '--mount', '--pid', '--kill-child', '--mount-proc', 'bash', '-c', script, @directory, *configs, File.join(__dir__, 'name_server.rb'))
     expect(output).to match(/\A0\n\s*3\n\z/), output
   end
 

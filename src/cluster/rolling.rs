@@ -58,9 +58,13 @@ fn calm(view: &MemberView, order: Uuid, mode: &Mode) -> Result<(), Doubt> {
 
 /// Whether this is one statement that RSU keeps on one member. What changes rows would reach all of them, each time.
 pub fn stays_local(statement: &str) -> bool {
-    const BEGINS: [&str; 4] = ["ALTER TABLE ", "CREATE INDEX ", "CREATE UNIQUE INDEX ", "DROP INDEX "];
+    const BEGINS: [&str; 3] = ["ALTER TABLE ", "CREATE INDEX ", "DROP INDEX "];
+    /// These remove rows, or refuse rows that other members accept: at another moment on each member.
+    const ABOUT_ROWS: [&str; 6] = ["PARTITION", "RENAME", "TABLESPACE", "UNIQUE", "PRIMARY", "CHECK"];
     let text = statement.split_whitespace().collect::<Vec<_>>().join(" ").to_uppercase();
-    BEGINS.iter().any(|begin| text.starts_with(begin)) && !text.trim_end_matches(';').contains(';')
+    BEGINS.iter().any(|begin| text.starts_with(begin))
+        && !text.trim_end_matches(';').contains(';')
+        && !text.split(|c: char| !c.is_alphabetic() && c != '_').any(|word| ABOUT_ROWS.contains(&word))
 }
 
 #[cfg(test)]
@@ -95,6 +99,9 @@ mod tests {
         let rows = [
             (" alter\n table a.b ADD c INT;\n", true),
             ("DROP INDEX i ON a.b", true),
+            ("ALTER TABLE a.b TRUNCATE PARTITION p", false),
+            ("ALTER TABLE a.b ADD UNIQUE(c)", false),
+            ("ALTER TABLE a.b ADD unique_name INT", true),
             ("DROP TABLE a.b", false),
             ("UPDATE a.b SET c = c + 1", false),
             ("ALTER TABLE a.b FORCE; DELETE FROM a.b", false),

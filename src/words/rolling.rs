@@ -54,7 +54,7 @@ impl fmt::Display for Told<'_> {
             Told::Ends(name, []) => write!(f, "the restart ends at {name}, the last member"),
             Told::Ends(name, rest) => write!(f, "the restart ends at {name} (not touched: {})", names(rest)),
             Told::Restarted => f.write_str("All members were restarted."),
-            Told::NotLocal => f.write_str("the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX"),
+            Told::NotLocal => f.write_str("the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX, without PARTITION, RENAME, TABLESPACE, UNIQUE, PRIMARY and CHECK: members would get different rows"),
             Told::NotConfirmed => f.write_str(
                 "members will have different tables for a while. A member that cannot apply a row is voted out. \
                  A new index that is not unique is safe. So is a new last column with a default, while no client \

@@ -9,9 +9,11 @@ module Schema
   DRAFT = 'https://json-schema.org/draft/2020-12/schema'
   # YAML makes a number of 11.8, and a variable may make text of 3306.
   TEXT = { 'type' => %w[string number] }.freeze
-  NUMBER = TEXT.merge('pattern' => '^[0-9.]+[KMGTkmgt]?$').freeze
+  NUMBER = TEXT.merge('pattern' => '^([0-9.]+[KMGTkmgt]?)?$').freeze
   # YAML takes a bare on and off for true and false.
-  OTHERWISE = { %w[maintenance mode] => { 'type' => %w[string boolean] } }.freeze
+  OTHERWISE = { %w[maintenance mode] => { 'type' => %w[string boolean] },
+                # The template takes one name for a list of one.
+                **%w[events excluded_users].to_h { |name| [['mariadb', "audit_log.#{name}"], { 'type' => %w[array string] }] } }.freeze
 
   def self.of(spec)
     spec.fetch('properties').each_with_object({ '$schema' => DRAFT, **group }) do |(name, said), root|

@@ -19,6 +19,7 @@ RSpec.describe 'properties_schema.json', type: :rendering do
 
   it 'takes what YAML makes of a value' do
     expect(against_schema('mariadb', YAML.safe_load('{series: 11.8, gcache_size: 1024, slow_query_log: {seconds: 0.5}, max_connections: "9"}'))).to eq([])
+    expect(against_schema('mariadb', { 'audit_log' => { 'events' => 'CONNECT' } }) + against_schema('proxy', { 'inactive_port' => '' })).to eq([])
     expect(against_schema('maintenance', YAML.safe_load('mode: on'))).to eq([])
   end
 end

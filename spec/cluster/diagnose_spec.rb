@@ -263,7 +263,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   # As for people who run Galera by systemd or Puppet: no supervisor is known, and nothing of ours remembers.
   small = lambda do |extra|
     { instance: 'db1', cluster: { name: 'galera', members: [{ name: 'db1', address: '127.0.0.1' }] },
-      mariadb: { user: 'vcap', program: lab.series.program('mariadbd'), defaults_file: '/var/vcap/jobs/mariadb/config/my.cnf',
+      mariadb: { user: 'vcap', program: LabParts::Series.chosen.program('mariadbd'), defaults_file: '/var/vcap/jobs/mariadb/config/my.cnf',
                  data_dir: '/var/vcap/store/mariadb/data', socket: '/var/vcap/sys/run/mariadb/mysqld.sock' } }.merge(extra)
   end
 

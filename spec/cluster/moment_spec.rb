@@ -70,8 +70,13 @@ RSpec.describe 'encrypted backups and logs in a store that speaks S3, and the wa
       lab.power_off(2)
       wait('mysql/1 to ship') { said(1).dig('shipping', 'is') == 'ships' }
       lab.recreate(2, lose_disk: true)
-      wait('mysql/2 to ship again, and alone') { [1, 2].map { |i| said(i).dig('shipping', 'is') } == %w[stands_by ships] }
     end
+    # The SST may have ended the client, with a last row that nobody acknowledged.
+    wait_healthy
+    expect_nothing_lost
+    ledger.replace(notes(0))
+    write(0, 'the first that mysql/2 is sure to have in its log')
+    wait('mysql/2 to ship again, and alone') { [1, 2].map { |i| said(i).dig('shipping', 'is') } == %w[stands_by ships] }
     lab.sql(0, 'CREATE DATABASE ledger')
     rows(2, "SET wsrep_on = OFF; INSERT INTO ledger.entries VALUES ('of no cluster')")
     write(1, 'before the crash')

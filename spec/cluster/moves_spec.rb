@@ -124,6 +124,15 @@ RSpec.describe 'planned moves', type: :cluster do
     expect(servers & before).to eq([])
   end
 
+  it 'keeps a writer that is not the first member, while many clients connect at once' do
+    the_writer
+    expect(run(0, 'writer', 'move', '--to', 'mysql/2').first).to eq(0)
+    ask = "mariadb --no-defaults -h #{lab.address('proxy/0')} -u client -psecret -Nse 'SELECT @@wsrep_node_name'"
+    # They wait in the queue of a stopped HAProxy, which then takes them in one go.
+    at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; sleep 0.3; pkill -CONT -x haproxy; wait"
+    expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql/2' => 72)
+  end
+
   it 'moves the writer before a drain stops it' do
     drained = the_writer
     without_errors('drain') { across_a_transaction { lab.stop(drained) } }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result, bail, ensure};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
@@ -29,7 +29,7 @@ use crate::galera::binlog::LOCAL_DOMAIN;
 use crate::galera::moment::Moment;
 use crate::host::datadir::DataDir;
 use crate::host::store::Store;
-use crate::host::{backups, clock, seed};
+use crate::host::{backups, clock, mariadbd, seed};
 use crate::say;
 use crate::words::backup::Told;
 
@@ -92,7 +92,12 @@ fn take(job: &Job, name: String) -> Result<Backup> {
         }
         Ok((Sample::before(server)?, from))
     })?;
+    let logged = mariadbd::error_log_length(&job.member);
     let (told, data_bytes, (stored_bytes, sha256)) = copy(job, &name)?;
+    if backup_words::did_not_pause(&mariadbd::error_log_since(&job.member, logged)) {
+        job.shelf.remove(&name)?;
+        bail!("the server did not pause for the backup, so its position is not known");
+    }
     let at = clock::now();
     asking(job, move |job, server| {
         // A causal read. It fails where this member was cut off or voted out meanwhile.

@@ -35,6 +35,12 @@ pub fn told(output: &str) -> Told {
     told
 }
 
+/// Whether the server's log of the time of a backup says that it went on committing. A donor of an SST does.
+/// The position that is told is then later than the data (measured: by 14).
+pub fn did_not_pause(error_log: &str) -> bool {
+    error_log.contains("Server not desynched from group") && !error_log.contains("Server desynched from group")
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -67,6 +73,15 @@ mod tests {
         assert_eq!((found.completed, found.position), (false, None));
         assert!(found.error.is_some_and(|why| why.contains("Failed to connect")));
         assert!(!told("completed OK!\n[00] 2026 more\n").completed, "that was another run");
+    }
+
+    #[test]
+    fn a_donor_does_not_pause_for_a_backup() {
+        let donor = "WSREP: Server not desynched from group at BLOCK_DDL because mariabackup is used.";
+        let usual = "WSREP: Server desynched from group during BACKUP STAGE BLOCK_DDL.";
+        let later = "WSREP: Server not desynched from group at BLOCK_DDL because WSREP_MODE_BF_MARIABACKUP is used.\n\
+                     WSREP: Server desynched from group during BACKUP STAGE BLOCK_COMMIT.";
+        assert_eq!([donor, usual, later].map(did_not_pause), [true, false, false]);
     }
 
     proptest! {

@@ -57,6 +57,9 @@ RSpec.describe 'maintenance of a real cluster', type: :cluster do
     10.times { expect(starts.call).to eq(before); sleep 0.5 }
   end
 
+  # At the supervisor's next look. One that is not used lasts for an hour.
+  def wait_permit_used(instance) = wait('the permit to be used up', 10) { supervisor(instance)&.then { |it| it.dig('stance', 'permit').nil? } }
+
   def adopted?(instance, pid) = supervisor(instance)&.dig('child')&.values_at('pid', 'mode') == [pid, 'adopted']
 
   describe 'of the whole cluster' do
@@ -113,7 +116,7 @@ RSpec.describe 'maintenance of a real cluster', type: :cluster do
       expect([let.status, let.out]).to match([0, a_string_including('mysql/2 may start once')])
       wait_healthy
       expect(events(2, 'maintenance.permit')).to eq(1)
-      expect(supervisor(2).dig('stance', 'permit')).to be_nil
+      wait_permit_used(2)
     end
 
     it 'lets BOSH stop and start a member, which joins (H4)' do
@@ -122,7 +125,7 @@ RSpec.describe 'maintenance of a real cluster', type: :cluster do
       expect_no_start(1) { lab.stop(1) }
       lab.start(1)
       wait_healthy
-      expect(supervisor(1).dig('stance', 'permit')).to be_nil
+      wait_permit_used(1)
     end
 
     it 'when a power loss of all comes, leaves them as they are until a person ends it by force (H5, H9, H16)' do

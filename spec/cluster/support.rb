@@ -19,7 +19,7 @@ module ClusterSpec
       @lab = Lab.new(name)
       @lab.down
       @lab.up(**options)
-      wait_healthy
+      wait_acquainted
     end
     context.after do |example|
       next unless anew && example.exception
@@ -27,7 +27,7 @@ module ClusterSpec
       LEDGERS.delete(lab.name)
       lab.down
       lab.up(**options)
-      wait_healthy
+      wait_acquainted
       write(0, 'in a lab of its own')
     end
     # No other hook is told of what `:aggregate_failures` gathers, nor of a lab that did not come up.
@@ -73,6 +73,12 @@ module ClusterSpec
     wait('supervisors to have seen that') { instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) } }
     # The lineage is on disk once the supervisor remembers this history.
     wait('lineage on every member') { instances.all? { |i| memory(i)['incarnation'] && memory(i)['joining'].nil? } }
+  end
+
+  # A member that was Synced before another one remembers that one some seconds later. Until then other rules apply to it.
+  def wait_acquainted
+    wait_healthy
+    wait('all to remember each other') { lab.members.all? { |i| (lab.members - memory(i)['company'].to_a.map { |it| it['name'] }).empty? } }
   end
 
   # Some of the members, where the others are off.

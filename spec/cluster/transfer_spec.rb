@@ -164,10 +164,10 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     [0, 1].each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/data/galera.cache') }
     start_all
     wait('mysql/2 to receive a full copy') { receiving?(2) && donor }
+    before = log(2).size
     lab.kill(2)
-    since = -> { log(2).rpartition('mode=RestoreView errors').last }
-    wait('its next start to be decided') { since.call.include?('start.decided') }
-    expect(since.call).to match(/and starts again|a full copy \(SST\) follows/)
+    decided = wait('its next start') { log(2)[before..][/mode=RestoreView errors.*?mariadbd\.started/m] }
+    expect(decided).to match(/and starts again|a full copy \(SST\) follows/)
   end
 
   it 'by power loss of all in the middle of it: the two that have data come back, and it begins again' do

@@ -142,6 +142,6 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     group = observation(0).dig('arbitrators', 0, 'seen', 'group')
     expect(group).to match(/\Agalera~\w{6}\z/)
     expect(arbitrator_log).to include('its group is galera')
-    expect(wsrep(0, 'cluster_size')).to eq('2')
+    wait('mysql/0 to count its vote') { wsrep(0, 'cluster_size') == '2' }
   end
 end

@@ -19,7 +19,9 @@ RSpec.describe 'backups into a directory', type: :cluster do
   end
 
   it 'are taken by one member while clients write, and proven by another errand' do
-    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2); DO SLEEP(2)')
+    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2)')
+    # A table is summed only where the member that is copied has not just changed it.
+    rows(2, 'SET SESSION wsrep_sync_wait=1; SELECT id FROM shop.prices; DO SLEEP(2)')
     wait('all jobs to run, with a warning') { lab.members.all? { |i| said(i).any? } && warnings.include?('NoProvenBackup') }
     results = nil
     under_load(0) { results = lab.run_errand('backup') }
@@ -117,6 +119,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
     snapshot = ->(i) { LabParts.run!('cp', '-a', store.(i), "#{store.(i)}.snapshot") }
     roll_back = ->(i) { FileUtils.rm_r(store.(i)) && FileUtils.mv("#{store.(i)}.snapshot", store.(i)) }
     lab.members.each { |i| FileUtils.rm_r(Dir["#{store.(i)}/data.*"]) }
+    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
     lab.power_off(0)
     snapshot.(0)
     wait_healthy_among([1, 2])
@@ -130,6 +133,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
     expect(done(ctl(0, 'rejoin', '--abandon-data')).words).to include('The newest proven backup is')
     expect_exactly(ledger.dup)
 
+    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
     lab.power_off(1)
     snapshot.(1)
     lab.power_on(1)

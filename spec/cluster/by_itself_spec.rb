@@ -6,6 +6,8 @@ require_relative 'support'
 RSpec.describe 'a cluster that comes back by itself', type: :cluster do
   ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
 
+  # Otherwise a power loss leaves that member without a position.
+  before { wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } } }
   after { |example| put_right unless example.exception }
 
   it 'also where a client of Cloud Foundry has a member join while nobody is primary' do
@@ -30,6 +32,10 @@ RSpec.describe 'a cluster that comes back by itself', type: :cluster do
     it 'all killed at once' do
       before = lineage(0)
       write(1, 'before all were killed')
+      # A member that dies in a DDL of that has no position, and restores no view.
+      expect_nothing_lost
+      rows(1, "INSERT INTO ledger.entries VALUES ('at the last moment')")
+      ledger << 'at the last moment'
       kill_all
       wait_healthy
       expect_nothing_lost
@@ -174,7 +180,7 @@ RSpec.describe 'a cluster that comes back by itself', type: :cluster do
       before = memory(0)['lineage'].size
       tries = begin_in_one_view
       expect(lab.instances.map { |i| memory(i)['lineage'].size }).to eq([before + 1] * 3) if tries == 1
-      expect(lab.instances.count { |i| log(i).include?('recovery.done') }).to be >= 1
+      wait('the one that led to say so') { lab.instances.any? { |i| log(i).include?('recovery.done') } }
       wait('nobody to be held any more') { lab.instances.all? { |i| supervisor(i)['hold'].nil? } }
     end
 
@@ -201,7 +207,7 @@ RSpec.describe 'a cluster that comes back by itself', type: :cluster do
       two_die_and_come_back
       wait_healthy
       expect(lab.mariadbd(2)).to eq(survivor)
-      expect(log(2)).to include('promoted')
+      wait('its supervisor to say so') { log(2).include?('promoted') }
       expect_nothing_lost
     end
 

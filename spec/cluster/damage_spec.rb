@@ -16,6 +16,8 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
 
   before do
     write(0, "before #{SecureRandom.hex(4)}")
+    # No member is in a DDL of that any more, with a zeroed grastate.dat.
+    expect_nothing_lost
     @history = history
   end
 
@@ -56,7 +58,7 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
     wait_healthy
     expect(log(0)).to include('its files may be torn')
     expect(copies.call).to eq(before + 1)
-    wait('what was copied to be on disk') { memory(0)['copied'].nil? }
+    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
     lab.power_off(*lab.instances)
     copied_in_another_boot.call
     forget_views_of_the_dead

@@ -63,6 +63,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     of = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['of']] == failure } || {} }
     wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
     wait('writes and data to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
+    wait('each to tell that it syncs commits') { lab.members.all? { |i| observation(i).dig('reserves', 'syncs_commits') } }
     page = lab.run_errand('forecast', instance: 1).values.first
     expect([page.status, page.words]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
@@ -136,7 +137,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     count.call(1)
     lab.kill(2)
     expect(warned('OutOfMemory')).to start_with('mysql/2: memory ran out')
-    expect(observation(2).dig('past', 'deaths')).to be >= 1
+    expect(wait('its agent to answer') { observation(2).dig('past', 'deaths') }).to be >= 1
   ensure
     [1, 2].each { |i| lab.exec(i, 'umount', '--lazy', '/proc/vmstat') }
     wait_healthy

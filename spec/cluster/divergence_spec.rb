@@ -177,7 +177,7 @@ RSpec.describe 'members whose data parted', type: :cluster do
     close_group_port(2)
     wait('mysql/2 to be without quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
     expect(lab.sql(2, "SET GLOBAL wsrep_provider_options='pc.bootstrap=YES'")).to be_ok
-    wait('two primaries') { synced?(0) && synced?(2) }
+    wait('two primaries') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } && synced?(2) }
     expect(lab.sql(2, "INSERT INTO ledger.entries VALUES ('other side')")).to be_ok
     pids = lab.instances.map { |i| lab.mariadbd(i) }
     expect([ctl(0, 'status').status, ctl(0, 'status').out]).to match([12, a_string_matching(%r{SplitBrain.*mysql/0, mysql/1\s+\|\s+mysql/2}m)])

@@ -47,8 +47,8 @@ RSpec.describe 'a deployment under load', :aggregate_failures, type: :cluster do
     figures = under_load_of_client('an upgrade beside databases that come and go') do
       wait('the upgrade to have met a DROP DATABASE', 120) do
         lab.exec('mysql/1', 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_note}")
-        lab.exec('mysql/1', 'pkill', '-KILL', '-x', 'galera-start')
         seen = said.call.scan('upgrade.').size
+        lab.exec('mysql/1', 'pkill', '-KILL', '-x', 'galera-start')
         wait('the upgrade to have ended, or made way') { said.call.scan('upgrade.').size > seen }
         said.call.include?('upgrade.made_way')
       end

@@ -85,7 +85,8 @@ RSpec.describe 'encrypted backups and logs in a store that speaks S3, and the wa
     wait_healthy
     write(2, 'after the crash')
     wait_shipped
-    expect(lab.members.map { |i| gtid(i) }.uniq.size).to eq(1)
+    # Whoever ships may commit a mark between two of these looks.
+    wait('all members to tell the same GTID') { lab.members.map { |i| gtid(i) }.uniq.size == 1 }
     expect(dumped(first.last, '--to-end')).to eq(ledger.sort)
     expect(names).to eq(first)
     rows(2, "SET wsrep_on = OFF; DELETE FROM ledger.entries WHERE note = 'of no cluster'")

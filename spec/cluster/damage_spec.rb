@@ -15,6 +15,8 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
   end
 
   before do
+    # A recovery ends with a write, which one member alone might have when all are killed.
+    wait('nobody to be held any more') { lab.members.none? { |i| supervisor(i)&.dig('hold') } }
     write(0, "before #{SecureRandom.hex(4)}")
     # No member is in a DDL of that any more, with a zeroed grastate.dat.
     expect_nothing_lost

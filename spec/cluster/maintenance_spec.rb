@@ -106,7 +106,7 @@ RSpec.describe 'maintenance of a real cluster', type: :cluster do
       wait_saying('mysql/2', /maintenance of the whole cluster is on/)
       expect(supervisor(2).dig('stance', 'permit')).to be_nil
       # The true word is told, and that maintenance is on besides.
-      expect(http(2, '/')).to match([503, a_string_matching(/\Astopped: .*; maintenance is on\z/)])
+      wait('health to tell both') { http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/] }
       expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', '/var/vcap/jobs/maintenance/bin/run start --member mysql/2', 'warning Maintenance:')
       expect(errand('mysql/0')['mysql/0']).to have_attributes(status: 3, out: a_string_including('Refused: maintenance of the whole cluster is on'))
     end
@@ -150,6 +150,8 @@ RSpec.describe 'maintenance of a real cluster', type: :cluster do
 
     it 'lets a person go on from a member by name, and ends without force once all is well (H9, H16)' do
       write(0, 'before all were killed in maintenance')
+      # mysql/1 must have applied it: one that is behind is refused.
+      expect_nothing_lost
       switch_on
       kill_all
       lab.instances.each { |i| wait_saying(i, /maintenance of the whole cluster is on/) }
@@ -240,6 +242,7 @@ RSpec.describe 'maintenance of a real cluster', type: :cluster do
     it 'whose time is over ends by itself when all is well, and not before (H9)' do
       lab.stop(2)
       lab.monit(2, 'start', 'galera-agent')
+      wait('the agent of mysql/2') { observation(2).any? }
       switch_on('--for', '3s')
       wait('status to tell that its time is over') { status.include?('warning MaintenanceExpired:') }
       expect_no_start(2) do

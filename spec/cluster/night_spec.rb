@@ -153,7 +153,7 @@ RSpec.describe 'a situation at night', type: :cluster do
   it 'no room for temporary files: told by their path, and clients are sent elsewhere; what differs since is told too (T13)' do
     tmp = '/var/vcap/data/mariadb/tmp'
     lab.sql(1, 'CREATE TABLE x.big (a INT PRIMARY KEY, b CHAR(32)); INSERT INTO x.big SELECT seq, MD5(seq) FROM x.seq_1_to_30000')
-    wait('it to be everywhere') { value(0, 'SELECT COUNT(*) FROM x.big') == '30000' }
+    wait('it to be everywhere') { lab.sql(0, 'SELECT COUNT(*) FROM x.big').out.chomp == '30000' }
     full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
     lab.exec(0, 'sh', '-c', full)
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, words: [%r{#{tmp}: a small write fails: No space left}])

@@ -143,7 +143,10 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
 
   it 'A3: a person goes on from one member while the others are about to restore their view: they are stopped' do
     lab.stop(2)
+    # Otherwise they restore nothing while mysql/2 is not seen.
+    wait('the others to remember their view') { [0, 1].all? { |i| remembers_view_of(i) == 2 } }
     lab.sql(0, "INSERT INTO ledger.entries VALUES ('given up #{SecureRandom.hex(4)}')")
+    wait('mysql/1 to have that too') { entries(1).any?(/\Agiven up/) }
     [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     [0, 1].map { |i| Thread.new { lab.exec(i, 'pkill', '-KILL', '-x', 'mariadbd') } }.each(&:join)
     wait('supervisors to be gone') { [0, 1].none? { |i| supervisor(i) } }
@@ -207,11 +210,13 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
   end
 
   it 'T2: one that is stopped while it waits for its saved view, and is begun and ended by hand, has that written down' do
+    # mysql/1 must have applied all: whoever is ahead of it would not join.
+    expect_nothing_lost
     all_down
     close_group_port(1)
     start_all
     wait('mysql/1 to wait for its view') { supervisor(1)&.dig('child', 'mode') == 'restore_view' }
-    position = observation(1).dig('position', 'position')
+    position = wait('its position') { observation(1).dig('position', 'position') }
     lab.members.each { |i| lab.monit(i, 'stop', 'mariadb') }
     wait('all to have ended') { lab.members.none? { |i| supervisor(i) || lab.mariadbd(i) } }
     open_group_port(1)
@@ -225,7 +230,7 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     before = lineage(1).size
     start_all
     wait_healthy
-    expect(memory(0)['lineage'][before]).to include('by' => 'mysql/1', 'proof' => /by hand/)
+    expect(wait('mysql/0 to remember it') { memory(0)['lineage'][before] }).to include('by' => 'mysql/1', 'proof' => /by hand/)
     expect_nothing_lost
   end
 
@@ -234,6 +239,8 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     lab.power_off(0)
     [1, 2].each { |i| lab.start(i, await: false) }
     wait_saying('mysql/2', /not reachable: mysql\/0/)
+    wait_phase(1, 'waiting')
+    wait('their agents') { [1, 2].all? { |i| observation(i).any? } }
     # As the errand does, up to where the others would be let join: whoever does it is lost with mysql/1.
     order = SecureRandom.uuid
     held = { order: order, owner: 'bootstrap errand on mysql/1', reason: 'a beginning is announced' }
@@ -270,7 +277,7 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     # The others lack the table: the one that acknowledges is the one that is voted out.
     [1, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; DROP TABLE ledger.vote') }
     lab.sql(0, 'INSERT INTO ledger.vote VALUES (1)')
-    wait('the vote') { log(0, 'mariadb/mariadb.err.log').include?('Vote') }
+    wait('the vote') { log(0, 'mariadb/mariadb.err.log').match?(/inconsistent with group\. Leaving|Inconsistent by consensus|Inconsistency detected/) }
     lab.power_off(0)
     lab.power_on(0)
     lab.start(0, await: false)

@@ -65,7 +65,7 @@ RSpec.describe 'the proxy', type: :cluster do
     readers_at.call('mysql/1', 'mysql/2')
     locks.first.ask('FLUSH TABLES WITH READ LOCK')
     readers_at.call('mysql/1')
-    expect(%w[/ /?current].map { |path| http(2, path, auth: false) }).to eq([[200, 'synced'], [503, 'behind']])
+    wait('mysql/2 to be fit, and behind') { %w[/ /?current].map { |path| http(2, path, auth: false) } == [[200, 'synced'], [503, 'behind']] }
     locks.last.ask('FLUSH TABLES WITH READ LOCK')
     readers_at.call('mysql/0')
     locks.each(&:hang_up)
@@ -77,6 +77,7 @@ RSpec.describe 'the proxy', type: :cluster do
 
   it 'BOSH DNS leaves out a member that is not fit for clients' do
     healthy = ->(of, job) { dns_healthy(of, job).then { |told| [told.status, told.out.chomp] } }
+    wait('its agent to have seen mysql/2 catch up') { observation(2).dig('wsrep', 'local_state_comment') == 'Synced' }
     expect([healthy.call('proxy/0', 'proxy'), healthy.call('mysql/2', 'mariadb')]).to match([[0, ''], [0, /\Asynced/]])
     lab.monit(2, 'stop', 'mariadb')
     wait('mysql/2 to be left out') { healthy.call('mysql/2', 'mariadb') in [1, /\Astopped/] }
@@ -222,13 +223,14 @@ RSpec.describe 'the proxy', type: :cluster do
     expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
     expect(results['mysql/0'].out).to include("proxy/1 (#{lab.address('proxy/1')}:3306): written and read back on #{the_writer}", "mysql/2 (#{lab.address('mysql/2')}:3306): has it",
                                               'The cluster serves: written through 2 of 2, and each write read on 3 of 3.')
-    expect(value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'")).to eq('0')
+    wait('its tables to be gone') { value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0' }
   end
 
   it 'makes the smoke test fail where a member or a proxy does' do
     gone = others.last
     lab.monit(gone, 'unmonitor', 'mariadb')
     lab.kill(gone)
+    wait('the others to commit again') { others_than(gone).all? { |i| synced?(i, cluster_size: '2') } }
     lab.monit('proxy/1', 'stop', 'proxy')
     wait('proxy/1 to be down') { health('proxy/1') == ' 000' }
     result = lab.run_errand('smoke-tests', instance: the_writer).values.first

@@ -11,6 +11,9 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
     lab.instances.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), memory(i)['lineage']]] }
   end
 
+  # Members that begin together write their lineage down when they run already.
+  def wait_settled = wait('all to be settled') { lab.members.all? { |i| supervisor(i)&.values_at('phase', 'unsettled') == ['serving', nil] } }
+
   # Each member in turn leaves, and the last one has the most: order names them from behind to ahead.
   def die_one_after_the_other(order)
     first, second, last = order
@@ -40,6 +43,7 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
 
     it 'refuses while a primary component exists and a member is out of it (G7)' do
       lab.drain(2)
+      wait('the others to be two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
       before = fingerprint
       result = errand('mysql/0')['mysql/0']
       expect([result.status, result.words]).to match([3, a_string_including('Refused: a primary component exists', 'mysql/2')])
@@ -52,7 +56,7 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
     # Tells how the members were started.
     def recovers_from_the_last_of(order)
       die_one_after_the_other(order)
-      seqnos = lab.instances.to_h { |i| [i, observation(i).dig('position', 'position').split(':').last.to_i] }
+      seqnos = lab.instances.to_h { |i| [i, wait("the position of #{i}") { observation(i).dig('position', 'position') }.split(':').last.to_i] }
       expect(seqnos.max_by(&:last).first).to eq(order.last), seqnos.inspect
 
       dry = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--dry-run')
@@ -65,6 +69,7 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
       expect(results.values.map(&:words)).to all(include("Recovered: #{order.last} was bootstrapped", 'a write was seen on each'))
       expect(results.values.map(&:words).grep(/leads; following it/).size).to eq(2), told(results)
       wait_healthy
+      wait_settled
       expect(lineage(0).last).to eq([order.last, 'EveryMemberSeen'])
       expect(lab.instances.map { |i| memory(i)['lineage'] }.uniq.size).to eq(1)
       expect(lab.instances.map { |i| supervisor(i)['hold'] }).to all(be_nil)
@@ -161,6 +166,7 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
         killed_in(step)
         open_group_port(2) if step == 5
         runs_again
+        wait_settled
         expect(memory(0)['lineage'].size).to eq(before + 1)
       end
     end
@@ -213,6 +219,7 @@ RSpec.describe 'recovery of a real cluster', type: :cluster do
       before = memory(1)['lineage'].size
       killed_in(3)
       runs_again
+      wait_settled
       expect(memory(1)['lineage'].size).to eq(before + 1)
     end
 

@@ -136,8 +136,10 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
 
   it 'recovers also where evidence cannot be kept, and tells hooks afterwards' do
     lab.instances.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/galera/incidents; echo x > /var/vcap/store/mariadb/galera/incidents') }
-    hook('pre-bootstrap', 'exit 0')
     hook('post-bootstrap', 'cat > /var/vcap/store/hooks/after')
+    hook('pre-bootstrap', 'exit 0')
+    # A member tries by itself each minute. The errand would follow an attempt that still has the hook of before.
+    wait('nobody to be held') { lab.instances.all? { |i| supervisor(i)&.slice('hold') == { 'hold' => nil } } }
     results = errand('mysql/0')
     expect(results['mysql/0'].status).to eq(0), told(results)
     wait_healthy

@@ -27,6 +27,7 @@ RSpec.describe 'a cluster of one', type: :cluster do
   end
 
   it 'is stopped and started by the compatible routes for single nodes' do
+    wait('its own recovery to hold it no more') { supervisor(0)&.values_at('phase', 'hold') == ['serving', nil] }
     expect(http(0, '/stop_mysql', method: 'POST', limit: 60)).to eq([200, 'stop successful'])
     expect(http(0, '/start_mysql_single_node', method: 'POST', limit: 60)).to eq([200, 'single node start successful'])
     wait_healthy

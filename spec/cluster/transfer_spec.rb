@@ -84,7 +84,7 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lab.cut(2)
     # TCP alone would take minutes to notice.
     wait("#{from} to be Synced again", 120) { synced?(from) }
-    expect(log(from[/\d+/].to_i)).to match(/transfer.given_up .*its joiner is gone, or hangs/)
+    wait('it to say why') { log(from).match?(/transfer.given_up .*its joiner is gone, or hangs/) }
     wait('no script of the transfer to be left there') { scripts(from).empty? }
     # Galera itself waits at its end for whoever it sends an incremental transfer to, as long as TCP does.
     lab.monit(from, 'stop', 'mariadb')

@@ -36,6 +36,8 @@ RSpec.describe 'the way out that a page gives', type: :cluster do
   end
 
   def outage
+    # All have applied the last write then: a person may go on from any of them.
+    expect_nothing_lost
     all_down
     forget_views
   end
@@ -105,6 +107,7 @@ RSpec.describe 'the way out that a page gives', type: :cluster do
     lab.exec(0, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data(0, 'grastate.dat'))
     lab.members.each { |i| lab.start(i, await: false) }
     follow(/./, asks: false)
+    wait('mysql/0 to be settled') { supervisor(0)&.values_at('phase', 'unsettled') == ['serving', nil] }
     expect(lineage(0).last).to eq(%w[mysql/2 LastToLeave]).or eq(%w[mysql/2 EveryMemberSeen])
     expect_nothing_lost
   end

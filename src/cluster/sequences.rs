@@ -242,6 +242,25 @@ fn a5_an_instance_of_the_last_view_may_have_acknowledged() {
 }
 
 #[test]
+// A5: nor is one new that has left the view before anybody had settled with it.
+fn a5_an_instance_of_the_view_before_may_have_acknowledged() {
+    let rows: [(&[u32], bool, &str); 2] = [(&[0, 1, 2], false, "it came and died"), (&[0, 1], true, "it never came")];
+    every(rows, |(before, proven, why)| {
+        let of = |n| {
+            let views = [view(n, 8, before), view(n, 9, &[0, 1])];
+            let member = know(down(n, 90).saved(view(n, 9, &[0, 1])), &[0, 1]);
+            member.with(|o| {
+                views.iter().filter_map(File::present).for_each(|view| o.memory.was_in(view.clone()));
+                o.memory.caught_up = None;
+            })
+        };
+        let views = [seen(of(0)), seen(of(1)), seen(empty(2))];
+        let found = proof(&Evidence::of(&cluster(3), &views, Fence::IfHeld));
+        assert_eq!(found.is_ok(), proven, "{why}: {found:?}");
+    });
+}
+
+#[test]
 // A5: what one heard long ago does not hide who came back since.
 fn a5_an_old_goodbye_hides_nobody() {
     let narrow = |o: Observation| o.with(|o| o.member.expects = vec!["mysql/0".into(), "mysql/2".into()]);

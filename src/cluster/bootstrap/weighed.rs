@@ -144,6 +144,7 @@ fn may_have_lost_data(evidence: &Evidence, of: &Observation) -> bool {
     let never_was = of.position == Standing::Empty
         && all_known
         && all_told
+        && !evidence.seen.iter().any(|o| o.memory.lost_stranger)
         && evidence.seen.iter().any(told)
         && !evidence.seen.iter().any(known);
     of.position.may_have_lost_all() && !never_was || is_put_there(of)

@@ -248,6 +248,8 @@ impl Memory {
                 false => self.0.strange = Some(view.id()),
             }
         }
+        let before = self.last_view.as_ref().map_or(0, |before| before.members.len());
+        self.0.lost_stranger |= before > view.members.len().max(self.company.len());
         self.0.sole &= view.members.len() == 1;
         self.0.last_view = Some(view);
         self.0.left = false;
@@ -282,10 +284,11 @@ impl Memory {
         memory.company = members.into_iter().chain(away).collect();
         if let Some(view) = view {
             // Of another view it says nothing: what came between both may still wait to be applied.
-            if let Some(applied) = applied_before.filter(|applied| applied.view == view.id()) {
-                memory.caught_up = Some(applied);
-            }
+            let applied = applied_before.filter(|applied| applied.view == view.id());
             self.was_in(view);
+            if applied.is_some() {
+                (self.0.caught_up, self.0.lost_stranger) = (applied, false);
+            }
         }
         self.forgive();
     }
@@ -383,6 +386,7 @@ impl Memory {
             strange: earlier.strange,
             announced: earlier.announced,
             company: earlier.company,
+            lost_stranger: earlier.lost_stranger,
             left: true,
             past_lost,
             ..Remembered::default()

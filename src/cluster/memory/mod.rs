@@ -90,6 +90,9 @@ pub struct Remembered {
     /// since.
     #[serde(default)]
     pub company: Vec<Companion>,
+    /// Whether a member left its view that was in no company yet, and what that one committed may not be applied here.
+    #[serde(default)]
+    pub lost_stranger: bool,
     /// Where the data lay with which it was last settled; none while a join may replace it.
     #[serde(default)]
     pub lies: Option<DataPlace>,

@@ -73,7 +73,7 @@ fn a12_only_the_view_that_was_asked_of_is_caught_up_with() {
     let (asked, next) = (view(0, 7, &[0, 1, 2]), view(0, 9, &[0, 1, 3]));
     let (asked, next) = (asked.present().unwrap(), next.present().unwrap());
     for (now, caught_up) in [(asked, true), (next, false)] {
-        let mut memory = Memory::default();
+        let mut memory = Memory::from(Remembered { lost_stranger: true, ..Remembered::default() });
         let settled = Settled {
             position: at(9),
             copied: None,
@@ -88,7 +88,7 @@ fn a12_only_the_view_that_was_asked_of_is_caught_up_with() {
         memory.settle(lineage(&[(1, 0)]), settled);
         // Where it stood after it was asked, not where it was last looked at.
         let claims = memory.caught_up.map(|c| (c.view, c.position)) == Some((now.id(), at(7)));
-        assert_eq!(claims, caught_up);
+        assert_eq!((claims, memory.lost_stranger), (caught_up, !caught_up));
     }
 }
 

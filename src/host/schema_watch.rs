@@ -15,7 +15,7 @@ use crate::log;
 
 /// The shortest pause between two looks.
 const EVERY: Duration = Duration::from_secs(10);
-/// A pause is so many times as long as the look before it.
+/// A pause is so many times as long as the shorter of the last two looks: one slow look may only have met a stall.
 const RESTS: u32 = 50;
 /// The longest pause.
 const AT_LEAST_EVERY: Duration = Duration::from_secs(3600);
@@ -36,13 +36,22 @@ const PRINT: &str = "SET STATEMENT max_statement_time = 300 FOR \
 /// A schema, and the files that it was found with.
 type Found = (Schema, DataPrint);
 
-/// What was last found, and when it is looked for again; never while a look is under way.
+/// Looks from time to time.
 #[derive(Debug)]
-pub struct SchemaWatch(Mutex<(Option<Found>, Option<Instant>)>);
+pub struct SchemaWatch(Mutex<Known>);
+
+#[derive(Debug)]
+struct Known {
+    found: Option<Found>,
+    /// How long the last look took.
+    took: Duration,
+    /// When the next one begins; never while one is under way.
+    next: Option<Instant>,
+}
 
 impl Default for SchemaWatch {
     fn default() -> SchemaWatch {
-        SchemaWatch(Mutex::new((None, Some(Instant::now() + EVERY))))
+        SchemaWatch(Mutex::new(Known { found: None, took: Duration::ZERO, next: Some(Instant::now() + EVERY) }))
     }
 }
 
@@ -50,14 +59,16 @@ impl SchemaWatch {
     /// What was last found, at once. The member is Synced, and has committed up to `seqno`.
     pub fn ask(self: &Arc<Self>, server: &MariaDb, seqno: u64) -> Option<Schema> {
         let mut known = self.0.lock().ok()?;
-        let (found, next) = &mut *known;
+        let Known { found, next, .. } = &mut *known;
         if next.is_some_and(|next| Instant::now() >= next) {
             let (watch, server, before) = (Arc::clone(self), server.clone(), found.clone());
             let looks = std::thread::Builder::new().name("schema".into()).spawn(move || {
                 let begun = Instant::now();
                 let found = look(&server, seqno, before);
                 if let Ok(mut known) = watch.0.lock() {
-                    *known = (found, Some(Instant::now() + (begun.elapsed() * RESTS).clamp(EVERY, AT_LEAST_EVERY)));
+                    let took = begun.elapsed();
+                    let pause = (took.min(known.took) * RESTS).clamp(EVERY, AT_LEAST_EVERY);
+                    *known = Known { found, took, next: Some(Instant::now() + pause) };
                 }
             });
             next.take_if(|_| looks.is_ok());

@@ -9,7 +9,7 @@ module LabParts
   # LAB_COMPILED names them ("1" means all), this release's packages as `ci/compile` made them.
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
-                 resolveip mariadb-dump mariadb-binlog].freeze
+                 resolveip mariadb-dump].freeze
     COMPILED = %w[galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat].freeze
 
     # The one executable in this folder gets the names by which it is each program, as the package has them.

@@ -37,6 +37,11 @@ RSpec.describe 'jobs backup and restore', type: :rendering do
     expect { checked('s3' => { 'endpoint' => 'https://s3.example.com' }) }.to raise_error(/s3.bucket is not/)
   end
 
+  it 'name each member that is missing' do
+    decision = JSON.parse(render('restore', 'config/decision.yml', properties: { 'accept_missing' => %w[mysql/0 mysql/1] }))
+    expect(decision['words']).to eq(%w[--accept-missing=mysql/0 --accept-missing=mysql/1])
+  end
+
   it 'take no decision that would hold for ever' do
     expect { render('restore', 'config/decision.yml', properties: { 'backup' => 'b', 'give_up' => { 'cluster' => 'galera' } }) }.to raise_error(/needs give_up.history/)
   end

@@ -197,7 +197,7 @@ fn job(arguments: &Arguments, mut config: BackupConfig, member: MemberConfig) ->
     };
     std::env::set_current_dir(&workplace).with_context(|| format!("enter {}", workplace.display()))?;
     Daemon::settle();
-    open_files::allow(member.open_files)?;
+    open_files::allow_up_to(member.open_files)?;
     prepare::give_up_root(user, &[own, prepare::of_member(&member, &[&config.member])?])?;
     Job::new(config, member, keys, artifact)
 }

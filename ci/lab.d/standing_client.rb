@@ -22,8 +22,8 @@ module LabParts
       end
     end
 
-    # The same, and asked once only; nil where there is no answer.
-    def ask_once(statement) = @turn.synchronize { answer(statement) }
+    # The same, and asked once only, with more patience; nil where there is no answer.
+    def ask_once(statement) = @turn.synchronize { answer(statement, LIMIT * PATIENCE) }
 
     def hang_up
       client, @client = @client, nil
@@ -36,10 +36,10 @@ module LabParts
 
     private
 
-    def answer(statement)
+    def answer(statement, limit = LIMIT)
       connect unless @client
       @input.puts("#{statement}; SELECT 'answered';")
-      lines, deadline = [], now + LIMIT
+      lines, deadline = [], now + limit
       while (line = next_line(deadline))
         return lines if line == 'answered'
         lines << line

@@ -60,6 +60,24 @@ RSpec.describe 'backups into a directory', type: :cluster do
     wait('the warning to go') { !warnings.include?('BackupFailing') }
   end
 
+  it 'are not kept where their member is a donor, which does not pause for them' do
+    [0, 1].each { |i| lab.stop(i) }
+    write(2, 'for a transfer')
+    before = stored
+    before_program(2, 'wsrep_sst_rsync', 'touch /tmp/asked; until [ -e /tmp/give ]; do sleep 0.2; done') do
+      lab.start(1, await: false)
+      wait('mysql/2 to be its donor') { lab.exec(2, 'test', '-e', '/tmp/asked').ok? }
+      # The server goes by the name of its method.
+      rows(2, "SET GLOBAL wsrep_sst_method = 'mariabackup'")
+      expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, /did not pause/])
+      rows(2, "SET GLOBAL wsrep_sst_method = 'rsync'")
+      lab.exec(2, 'touch', '/tmp/give')
+    end
+    expect(stored).to eq(before)
+    lab.start(0)
+    wait_healthy
+  end
+
   it 'are found damaged where bytes or rows differ, and push out no proven one' do
     configure([2], keep: 1, keep_for: '0s')
     proven = stored.select { |folder| Dir["#{folder}/verified-*"].any? }
@@ -76,7 +94,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
 
   it 'are not restored without the right word, and a restore that is killed is undone, or run again' do
     name, kept = take(2), ledger.dup
-    write(0, 'after the backup')
+    3.times { |n| write(0, "after the backup #{n}") }
     plan = ctl(2, 'restore')
     expect(plan.out.lines.map { |line| line.chomp.size }.max).to be <= 80
     expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: 3 transactions})
@@ -119,7 +137,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
     snapshot = ->(i) { LabParts.run!('cp', '-a', store.(i), "#{store.(i)}.snapshot") }
     roll_back = ->(i) { FileUtils.rm_r(store.(i)) && FileUtils.mv("#{store.(i)}.snapshot", store.(i)) }
     lab.members.each { |i| FileUtils.rm_r(Dir["#{store.(i)}/data.*"]) }
-    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
+    wait_on_disk
     lab.power_off(0)
     snapshot.(0)
     wait_healthy_among([1, 2])
@@ -133,7 +151,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
     expect(done(ctl(0, 'rejoin', '--abandon-data')).words).to include('The newest proven backup is')
     expect_exactly(ledger.dup)
 
-    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
+    wait_on_disk
     lab.power_off(1)
     snapshot.(1)
     lab.power_on(1)

@@ -7,7 +7,7 @@ RSpec.describe 'a cluster that comes back by itself', type: :cluster do
   ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
 
   # Otherwise a power loss leaves that member without a position.
-  before { wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } } }
+  before { wait_on_disk }
   after { |example| put_right unless example.exception }
 
   it 'also where a client of Cloud Foundry has a member join while nobody is primary' do

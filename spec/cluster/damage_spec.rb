@@ -60,7 +60,7 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
     wait_healthy
     expect(log(0)).to include('its files may be torn')
     expect(copies.call).to eq(before + 1)
-    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
+    wait_on_disk
     lab.power_off(*lab.instances)
     copied_in_another_boot.call
     forget_views_of_the_dead

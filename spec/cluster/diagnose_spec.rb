@@ -61,7 +61,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   it 'a forecast: as errand, document and metrics, by the settings of this moment; and a member comes back as it said', acts: true do
     forecast = -> { JSON.parse(ctl(0, 'forecast', '--json').out)['forecast'] || {} }
     of = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['of']] == failure } || {} }
-    wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
+    wait_on_disk
     wait('writes and data to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
     wait('each to tell that it syncs commits') { lab.members.all? { |i| observation(i).dig('reserves', 'syncs_commits') } }
     page = lab.run_errand('forecast', instance: 1).values.first

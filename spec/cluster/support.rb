@@ -81,6 +81,9 @@ module ClusterSpec
     wait('all to remember each other') { lab.members.all? { |i| (lab.members - memory(i)['company'].to_a.map { |it| it['name'] }).empty? } }
   end
 
+  # A power loss before that may tear a full copy.
+  def wait_on_disk = wait('all copies to be on disk') { lab.members.none? { |i| memory(i)['copied'] } }
+
   # Some of the members, where the others are off.
   def wait_healthy_among(of, limit: 120) = wait_healthy(of.map { |i| lab.vm(i).name }, limit: limit)
 
@@ -120,7 +123,7 @@ module ClusterSpec
     socket = UNIXSocket.new(lab.vm(instance).path('/var/vcap/sys/run/mariadb/galera-start.sock'))
     socket.puts('{"op":"status"}')
     socket.close_write
-    reply = socket.wait_readable(5) ? socket.read : ''
+    reply = socket.wait_readable(5 * LabParts::PATIENCE) ? socket.read : ''
     reply.empty? ? nil : JSON.parse(reply)
   rescue SystemCallError
     nil
@@ -215,9 +218,11 @@ module ClusterSpec
 
   # Acknowledged writes, to be found again on every member.
   def write(instance, note)
-    lab.sql(instance, 'CREATE DATABASE IF NOT EXISTS ledger')
-    lab.sql(instance, 'CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)')
-    result = lab.sql(instance, "INSERT INTO ledger.entries VALUES ('#{note}')")
+    insert = "INSERT INTO ledger.entries VALUES ('#{note}')"
+    result = lab.sql(instance, insert)
+    # Only where it is missing: a member that dies while it applies a DDL has no position.
+    table = 'CREATE DATABASE IF NOT EXISTS ledger; CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
+    result = lab.sql(instance, "#{table}; #{insert}") if result.err.match?(/ERROR (1049|1146)/)
     raise "not acknowledged: #{note}: #{result}" unless result.ok?
     ledger << note
   end

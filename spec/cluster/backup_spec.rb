@@ -122,7 +122,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
   end
 
   it 'are one artifact for BOSH Backup and Restore' do
-    expect(lab.members.map { |i| YAML.safe_load(done(bbr(i, 'metadata')).out)['skip_bbr_scripts'] }).to eq([true, true, false])
+    expect(lab.members.map { |i| YAML.safe_load(done(bbr(i, 'metadata')).out)['skip_bbr_scripts'] }).to eq([false, false, false])
     done(lab.exec(2, 'sh', '-c', 'umask 077; mkdir -p /var/vcap/store/bbr-backup/backup'))
     %w[pre-backup-lock backup post-backup-unlock].each { |script| done(bbr(2, script)) }
     kept = ledger.dup

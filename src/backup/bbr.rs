@@ -1,4 +1,4 @@
-//! The scripts of BOSH Backup and Restore. It runs them on the last member only, so there is one artifact.
+//! The scripts of BOSH Backup and Restore. It runs them on all members, and one acts: the others' files are empty.
 //!
 //! A backup is consistent without a lock, so nothing is locked: the scripts before look whether it can be done, and
 //! those after it wait until the member is Synced.
@@ -39,12 +39,15 @@ pub enum Script {
 /// Runs it.
 pub fn run(job: &Job, script: Script) -> Result<Exit> {
     let me = &job.member.instance;
-    let skipped = !job.config.bbr || !job.is_last();
+    // bbr brings a file back to the index that it came from. The order of the link may differ in another deployment.
+    let highest = job.member.cluster.members.iter().max_by_key(|member| member.index);
+    let skipped = !job.config.bbr || highest.is_none_or(|member| member.name != *me);
     // `bbr deployment restore` names deployment and artifact: that is the person's word.
     let consent = Consent { stop: true, ..Consent::default() };
     match script {
         Script::Metadata => {
-            say!("{}", serde_json::json!({ "skip_bbr_scripts": skipped }));
+            // The same on all members: bbr leaves an instance group at the first instance that skips.
+            say!("{}", serde_json::json!({ "skip_bbr_scripts": !job.config.bbr }));
             Ok(Exit::Done)
         }
         _ if skipped => Ok(Exit::Done),

@@ -14,7 +14,7 @@ module LabParts
 
     # `patience`: seconds after which an answer is given up, and the connection with it.
     def initialize(lab, address, user:, password:, patience:, port: 3306)
-      @client = from("/run/netns/#{lab.clients}") do
+      @client = Connection.from("/run/netns/#{lab.clients}") do
         Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: 4,
                            read_timeout: patience, write_timeout: patience, as: :array, cast: false)
       end
@@ -32,9 +32,8 @@ module LabParts
 
     def close = @client.close
 
-    private
-
-    def from(network)
+    # Sockets that the block opens stay in that network.
+    def self.from(network)
       File.open('/proc/thread-self/ns/net') do |own|
         File.open(network) { |there| move(there) }
         yield
@@ -43,9 +42,11 @@ module LabParts
       end
     end
 
-    def move(network)
+    private_class_method def self.move(network)
       raise Failed, "this thread is not moved to #{network.path}" unless MOVE.call(network.fileno, 0).zero?
     end
+
+    private
 
     # Those below 2000 are the server's; what the client's library says of a connection that ended has addresses in it.
     def reason(error) = error.error_number.to_i.between?(1, 1999) ? "ERROR #{error.error_number}" : error.message[/\A[^('0-9]+/].strip

@@ -107,10 +107,12 @@ RSpec.describe 'backups into a directory', type: :cluster do
     expect_exactly(ledger.dup)
 
     kill_at('Beginning the cluster', 2, *command)
-    wait('a person to be asked, who is told of backups') { ctl(0, 'status').then { |it| it.status == 12 && it.words.include?("#{Backups::RUN} restore") } }
-    lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2', limit: 120)
+    page = wait('a person to be asked') { ctl(0, 'status').then { |it| it if it.status == 12 && it.words.include?('undo it') } }
+    expect(page.words).to include("A restore of backup #{name} on mysql/2 has not ended", 'mysql/0 has all the old data', "#{Backups::RUN} restore")
+    first, second = page.out.scan(%r{^ +(/var/vcap/\S+ (?:--node|rejoin) .*)$}).flatten
+    lab.exec(2, *first.split, limit: 120)
     wait('mysql/2 to keep what it has') { supervisor(2)&.dig('refused') }
-    done(ctl(2, 'rejoin', '--abandon-data'))
+    done(lab.exec(2, *second.split))
     expect_exactly(ledger.dup)
 
     kill_at('Beginning the cluster', 2, *command)
@@ -148,7 +150,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
     done(backup(2, *command))
     lab.power_on(0)
     expect(wait('the old VM to keep what it has') { supervisor(0)&.dig('refused') }).to include('OtherHistory')
-    expect(done(ctl(0, 'rejoin', '--abandon-data')).words).to include('The newest proven backup is')
+    expect(done(ctl(0, 'rejoin', '--abandon-data')).words).to include("No backup has the cluster's present data")
     expect_exactly(ledger.dup)
 
     wait_on_disk

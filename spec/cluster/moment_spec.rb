@@ -161,6 +161,9 @@ RSpec.describe 'encrypted backups and logs in a store that speaks S3, and the wa
     expect(rows(0, "SHOW TABLES FROM ledger; SHOW DATABASES LIKE 'injected'; SHOW SLAVE STATUS").flatten).to eq(%w[c entries noise s])
     expect(value(0, 'SELECT NEXTVAL(ledger.s)').to_i).to be > drawn
     wait_protected
+    expect(backup(1, 'transactions', names[-2]).words).to include('DROP TABLE', "transactions #{names.last}")
+    expect(backup(1, 'restore', '--before-gtid', '0-1-999999').err.split.join(' ')).to include('are of two histories')
+    expect(backup(1, 'list').out.scan(/History +(\w+)/).flatten.uniq).to eq(%w[the ANOTHER])
     expect(ctl(0, 'report').words).to include("The newest proven backup is #{names.last}", "- #{names[-2]}")
   end
 

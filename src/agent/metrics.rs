@@ -364,7 +364,9 @@ fn backups(page: &mut Exposition, seen: &Observation) {
     let mut gauge = |name, help, value: fn(&Protection) -> Option<u64>| {
         page.number(Kind::Gauge, name, help, all.as_ref().and_then(value).map(|value| value as f64));
     };
-    gauge("mariadb_galera_backup_age_seconds", "Age of the newest backup.", |all| Some(all.newest(false)?.1.seconds));
+    gauge("mariadb_galera_backup_age_seconds", "Age of the newest backup.", |all| {
+        Some(all.newest(|_| true)?.1.seconds)
+    });
     gauge("mariadb_galera_backup_proven_age_seconds", "Age of the newest proven one.", |all| all.proven_seconds());
     gauge("mariadb_galera_backup_proven", "Whether that is young enough.", |all| Some(all.is_proven().into()));
     gauge("mariadb_galera_backup_failing", "Whether taking, verifying or listing has failed here.", |all| {

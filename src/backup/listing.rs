@@ -4,6 +4,8 @@ use anyhow::{Result, ensure};
 
 use super::job::Job;
 use super::source::{Source, choose};
+use crate::cluster::backup::going_back::history;
+use crate::cluster::backup::kept::Kept;
 use crate::cluster::backup::line::path;
 use crate::cluster::backup::replay::Target;
 use crate::exit::Exit;
@@ -15,9 +17,10 @@ use crate::words::backup::{Told, row};
 pub fn backups(job: &Job) -> Result<Exit> {
     let (stock, segments) = (job.shelf.stock()?, job.shelf.segments(None)?);
     say!("{}", Told::Stock(stock.kept.len(), &job.shelf));
+    let present = history(&job.look());
     for kept in stock.kept.iter().rev() {
         let reach = kept.backup.point.as_ref().and_then(|point| Some(path(point, &segments).last()?.last));
-        say!("\n{}", row(kept, reach));
+        say!("\n{}", row(kept, reach, present));
     }
     stock.unreadable.iter().for_each(|name| say!("\n{}", Told::Unreadable(name)));
     Ok(Exit::Done)
@@ -28,11 +31,16 @@ pub fn transactions(job: &Job, backup: Option<&str>, since: Option<Moment>) -> R
     let kept =
         choose(&job.shelf, backup, since.map_or(Target::End, |since| Target::Time(Moment(since.0.saturating_sub(1)))))?;
     say!("{}", Told::Follows(&kept.backup.name));
-    Source::read(&job.shelf, kept, Target::End, |it| {
+    let Source { kept, replay, .. } = Source::read(&job.shelf, kept, Target::End, |it| {
         if Some(it.time) >= since {
             say!("{it}");
         }
     })?;
+    let line = |of: &Kept| of.backup.point.as_ref().map(|point| point.line.clone());
+    let all = job.shelf.stock()?.kept;
+    let next = all.iter().find(|it| it.backup.number > kept.backup.number && line(it) != line(&kept));
+    let end = replay.last.map_or(kept.backup.at, |last| last.time);
+    say!("{}", Told::LogsEnd(end, next.map(|it| it.backup.name.as_str())));
     Ok(Exit::Done)
 }
 

@@ -12,9 +12,7 @@ use crate::cluster::backup::protection::Task;
 use crate::exit::Exit;
 use crate::host::files::{rename_durably, sync_disk_of};
 use crate::say;
-use crate::text::wrapped;
 use crate::words::backup::Told;
-use crate::words::backup::restore::proof;
 
 /// The data as it was at that moment, with no server on it.
 pub(super) fn data_of(job: &Job, source: &Source) -> Result<Unpacked> {
@@ -28,7 +26,7 @@ pub fn dump(job: &Job, wanted: &Wanted, database: &str, tables: &[String]) -> Re
     let source = wanted.source(&job.shelf)?;
     job.alone(Task::Restore, || {
         let data = data_of(job, &source)?;
-        eprintln!("{}", wrapped("", &proof(&source.kept.backup, &source.replay)));
+        eprintln!("{}", Told::Reads(&source.kept.backup, &source.replay));
         let mut server = Scratch::on(job, &data)?;
         let whole: &[&str] = if tables.is_empty() { &["--routines", "--events"] } else { &[] };
         let mut dumper = server.client("mariadb-dump");
@@ -47,7 +45,7 @@ pub fn unpack_beside(job: &Job, wanted: &Wanted) -> Result<Exit> {
     ensure!(!into.exists(), "{} exists already", into.display());
     job.alone(Task::Restore, || {
         let data = data_of(job, &source)?;
-        eprintln!("{}", wrapped("", &proof(&source.kept.backup, &source.replay)));
+        eprintln!("{}", Told::Reads(&source.kept.backup, &source.replay));
         sync_disk_of(&data.folder)?;
         rename_durably(&data.folder, &into)?;
         let gtid =

@@ -1,6 +1,6 @@
 //! What is restored: a backup, and so much of the logs as leads to the moment that a person named.
 
-use anyhow::{Context, Result, anyhow};
+use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
 
 use super::events::Events;
@@ -11,6 +11,7 @@ use crate::cluster::backup::line::{Segment, end_of, path};
 use crate::cluster::backup::replay::{Replay, Sifting, Target, Unreached};
 use crate::galera::binlog::{Gtid, Mark, Part, Transaction};
 use crate::galera::moment::Moment;
+use crate::words::backup::Told;
 
 /// What a person asks for.
 #[derive(Debug, Clone, Default, Args)]
@@ -50,6 +51,9 @@ pub(super) fn choose(shelf: &Shelf, name: Option<&str>, target: Target) -> Resul
         Some(name) => all.iter().find(|kept| kept.backup.name == name),
         None => target.best_of(&all).or(all.first()),
     };
+    if let (None, Some(best), Some(rival)) = (name, found, target.rival_in(&all)) {
+        bail!("{}", Told::TwoHistories(&best.backup.name, &rival.backup.name));
+    }
     found
         .cloned()
         .with_context(|| format!("there is no backup {}in {shelf}", name.map_or("".into(), |it| format!("{it} "))))

@@ -128,7 +128,9 @@ pub fn said_in(run_dir: &Path) -> Option<SupervisorSight> {
 fn absence(error: &anyhow::Error) -> String {
     use std::io::ErrorKind::{ConnectionRefused, NotFound};
     match error.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
-        Some(NotFound | ConnectionRefused) => "nor does galera-start: monit start mariadb".into(),
+        Some(NotFound | ConnectionRefused) => {
+            "nor does galera-start; unless monit starts it: monit start mariadb".into()
+        }
         _ => format!("galera-start does not answer: {}", error.root_cause()),
     }
 }

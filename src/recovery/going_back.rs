@@ -70,11 +70,11 @@ pub fn go_back(config: &MemberConfig, log_dir: &Path, restored: &Restored, conse
     say!("{}", Step::Stops);
     let members: Vec<&Member> = views.iter().filter(|view| obedient(view).is_some()).map(|view| &view.member).collect();
     let holder = Holder { client: &errand.client, order: random_uuid()?, owner: &errand.owner, by_a_person: true };
-    let taken = errand.stop_all(&holder, &members).and_then(|at_rest| {
+    let taken = errand.stop_all(&holder, &members, me).and_then(|at_rest| {
         take(config, &holder, &at_rest, restored)?;
         // What follows is forced, from whatever this member has.
         let has_it = |o: &Observation| o.member.name == *me && o.position.position() == Some(restored.position);
-        let at_rest = errand.stop_all(&holder, &members)?;
+        let at_rest = errand.stop_all(&holder, &members, me)?;
         ensure!(
             at_rest.iter().filter_map(MemberView::seen).any(has_it),
             "{me} does not stand at {}",
@@ -97,8 +97,9 @@ pub fn go_back(config: &MemberConfig, log_dir: &Path, restored: &Restored, conse
 }
 
 impl Errand {
-    /// Holds and stops these, and returns how they stand then.
-    fn stop_all(&self, holder: &Holder, members: &[&Member]) -> Result<Vec<MemberView>> {
+    /// Holds and stops these, and returns how they stand then. `me` goes first: so another member has all that was
+    /// committed, and a person can undo the restore from there.
+    fn stop_all(&self, holder: &Holder, members: &[&Member], me: &str) -> Result<Vec<MemberView>> {
         for member in members {
             match holder.take(member) {
                 Came::HeldBy(leader) => bail!("{} is held by {}", member.name, leader.owner),
@@ -112,8 +113,9 @@ impl Errand {
         loop {
             holder.renew(members)?;
             let views = self.client.observe(members);
-            // One after the other, and the proxies' writer last.
-            let Some(next) = views.iter().rfind(|view| !view.seen().is_some_and(rests)) else { return Ok(views) };
+            // One after the other, from the last one: proxies write on the first.
+            let running = views.iter().filter(|view| !view.seen().is_some_and(rests));
+            let Some(next) = running.max_by_key(|view| view.member.name == me) else { return Ok(views) };
             let told = tell(&self.client, holder.order, &next.member, &Message::Stop);
             let now = (views.iter().filter_map(MemberView::seen).filter(|o| rests(o)).count(), looked(&views));
             if now > progress {

@@ -5,6 +5,7 @@ use std::fmt;
 
 use super::commands::Command;
 use super::{alike, capital, names};
+use crate::cluster::backup::going_back::Interrupted;
 use crate::cluster::bootstrap::{NoProof, Reason, Way};
 use crate::cluster::diagnosis::advice::{Automatic, Awaited, Never, Prevented, Step};
 use crate::cluster::diagnosis::{Advice, ClusterCode, MemberCode};
@@ -221,6 +222,18 @@ impl fmt::Display for Step {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
             Step::Unblock => f.write_str("remove the reason that is named under Automatic"),
+            Step::FinishRestore(Interrupted { member, backup, .. }) => write!(
+                f,
+                "a restore of backup {backup} on {member} has not ended. If it runs no more, you can finish it: run the same command again"
+            ),
+            Step::UndoRestore(Interrupted { member, has_all: Some(other), .. }) => write!(
+                f,
+                "or undo it: {other} has all the old data. Run both commands on {member}"
+            ),
+            Step::UndoRestore(Interrupted { member, .. }) => write!(
+                f,
+                "or undo it: {member} may have been ahead, so give it its old data back. See \"If it is interrupted\" in docs/backups.md"
+            ),
             Step::Designate => f.write_str(
                 "give one member `bootstrap: true`; BOSH does so for the first instance of the group",
             ),

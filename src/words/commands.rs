@@ -1,5 +1,6 @@
 //! How a step of the advice is spelled for a shell.
 
+use crate::cluster::backup::going_back::Interrupted;
 use crate::cluster::diagnosis::MemberCode;
 use crate::cluster::diagnosis::advice::Step;
 use crate::cluster::last_resort::LastResort;
@@ -66,6 +67,11 @@ impl Step {
             Step::ChooseInMaintenance => {
                 anywhere("/var/vcap/jobs/bootstrap/bin/run --node INSTANCE --during-maintenance")
             }
+            Step::UndoRestore(Interrupted { member, has_all: Some(other), .. }) => {
+                let begin = format!("/var/vcap/jobs/bootstrap/bin/run --node {other} --accept-missing {member}");
+                each_on_each(std::slice::from_ref(member), &[&begin, GIVE_UP])
+            }
+            Step::FinishRestore(_) | Step::UndoRestore(_) => Vec::new(),
             Step::Usual(_) | Step::LookAgain | Step::WaitFor(_) | Step::Unblock | Step::Designate => Vec::new(),
         }
     }

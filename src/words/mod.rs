@@ -60,7 +60,11 @@ pub fn refused(why: &impl std::fmt::Display) -> String {
 
 /// So many bytes, as they are said.
 fn size(bytes: u64) -> String {
-    if bytes >> 30 >= 10 { format!("{} GiB", bytes >> 30) } else { format!("{} MiB", bytes >> 20) }
+    match bytes >> 20 {
+        0 => format!("{} KiB", bytes >> 10),
+        mib @ 1..10_240 => format!("{mib} MiB"),
+        _ => format!("{} GiB", bytes >> 30),
+    }
 }
 
 /// So many seconds, where they are an estimate: in one unit.

@@ -135,6 +135,14 @@ impl fmt::Display for Warning {
                 "{} serves with what a full copy (SST) brought, and its disk did not take all of it: its files may be torn. Look at the disk, and then `bosh restart` it: it keeps what it has aside, and takes a new copy",
                 names(who)
             ),
+            Warning::LineagesDiffer(one, other) => write!(
+                f,
+                "{one} and {other} serve together, and remember different pasts. Their data may differ, and the next outage may need a person. See the runbook"
+            ),
+            Warning::BackupOfUnknownData(name) => write!(
+                f,
+                "backup {name} is of data that this cluster never had. If all disks were lost, this cluster began EMPTY: keep clients away, and see docs/backups.md"
+            ),
             Warning::ZoneUnseen(zone) => {
                 write!(f, "all members that are not reachable are in availability zone {zone}")
             }
@@ -155,7 +163,7 @@ impl fmt::Display for Warning {
                     Some(seconds) => write!(f, "the newest proven backup is {} old", age(*seconds))?,
                     None => f.write_str("no backup of this cluster's data was restored for a test")?,
                 }
-                f.write_str(": `bosh run-errand backup`, then `bosh run-errand verify`")
+                f.write_str(". Where no schedule does it: `bosh run-errand backup`, then `bosh run-errand verify`")
             }
             Warning::BackupFailing(all) => f.write_str(&together(all)),
             Warning::LogShippingBehind(seconds, all) => {

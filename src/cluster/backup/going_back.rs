@@ -104,6 +104,35 @@ pub fn begun_by(at_rest: &[MemberView], me: &str, id: Uuid, at: Position) -> (Li
     (past, next)
 }
 
+/// A restore that has replaced the data of one member, and has not begun the cluster.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Interrupted {
+    /// That member.
+    pub member: String,
+    /// The backup's name.
+    pub backup: String,
+    /// Another member that has all that any member had before.
+    pub has_all: Option<String>,
+}
+
+/// The restore that stands half-way. Its bootstrap would have added an incarnation.
+pub fn interrupted(seen: &[&Observation]) -> Option<Interrupted> {
+    let newest = seen.iter().filter_map(|o| o.memory.lineage.newest());
+    let last = newest.max_by_key(|it| (it.number, it.restored.is_none()))?;
+    let covers = |at: Position| {
+        last.gives_up.contains(&at)
+            && last.gives_up.iter().all(|it| it.history() == at.history() && it.seqno() <= at.seqno())
+    };
+    // Nothing is known of a member that told no position.
+    let has_all =
+        seen.iter().find(|o| o.position.position().is_some_and(covers)).filter(|_| last.gives_up.len() == seen.len());
+    Some(Interrupted {
+        member: last.by.clone(),
+        backup: last.restored.clone()?,
+        has_all: has_all.map(|o| o.member.name.clone()),
+    })
+}
+
 /// What of a member's data is not in the restored cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Discards {

@@ -3,9 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use super::kept::{Backup, Found, Kept, Verified};
+use crate::cluster::lineage::Lineage;
 use crate::cluster::observation::Observation;
 use crate::galera::moment::Moment;
 use crate::galera::position::Position;
+use crate::galera::uuid::Uuid;
 
 /// What job `backup` says of itself. Ages are by the clock of its own VM.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -131,30 +133,50 @@ pub struct Protection<'a> {
     pub said: Vec<(&'a str, &'a Backups)>,
     /// Where a member stands that serves.
     pub serves_at: Option<Position>,
+    /// The history that is served; where none is, those that members last had.
+    histories: Vec<Uuid>,
 }
 
 impl<'a> Protection<'a> {
     /// None where job `backup` runs on none of these.
     pub fn of(seen: impl Iterator<Item = &'a Observation> + Clone) -> Option<Protection<'a>> {
         let said: Vec<_> = seen.clone().filter_map(|o| Some((&*o.member.name, o.host.backups.as_deref()?))).collect();
-        let mut serving = seen.filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary()));
-        (!said.is_empty()).then(|| Protection { said, serves_at: serving.find_map(|o| o.position.position()) })
+        let mut serving = seen.clone().filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary()));
+        let serves_at = serving.find_map(|o| o.position.position());
+        let remembered = seen.filter_map(|o| Some(o.memory.lineage.newest()?.history));
+        let histories = serves_at.map_or_else(|| remembered.collect(), |at| vec![at.history()]);
+        (!said.is_empty()).then_some(Protection { said, serves_at, histories })
     }
 
-    /// The newest backup, or the newest proven one, and a member that sees it.
-    pub fn newest(&self, proven: bool) -> Option<(&'a str, &'a Brief)> {
-        let of = |(name, it): &(&'a str, &'a Backups)| Some((*name, it.kept.iter().rfind(|it| it.proven || !proven)?));
+    /// The newest backup of this kind, and a member that sees it.
+    pub fn newest(&self, wanted: impl Fn(&Brief) -> bool) -> Option<(&'a str, &'a Brief)> {
+        let of = |(name, it): &(&'a str, &'a Backups)| Some((*name, it.kept.iter().rfind(|it| wanted(it))?));
         self.said.iter().filter_map(of).min_by_key(|(_, it)| it.seconds)
     }
 
-    /// Whether this is of other data than the cluster serves.
+    /// The one to restore: of the cluster's history before any other, proven before not proven, and the newest.
+    pub fn best(&self) -> Option<(&'a str, &'a Brief)> {
+        let kinds = [(false, true), (false, false), (true, true), (true, false)];
+        kinds.into_iter().find_map(|kind| self.newest(|it| (self.is_of_other_history(it), it.proven) == kind))
+    }
+
+    /// Whether this is of other data than the cluster has.
     pub fn is_of_other_history(&self, backup: &Brief) -> bool {
-        self.serves_at.is_some_and(|at| at.history() != backup.position.history())
+        !self.histories.is_empty() && !self.histories.contains(&backup.position.history())
+    }
+
+    /// The newest backup of data that a cluster of this past never had, until a person has restored any. Where all
+    /// disks were lost the members begin empty, and only the store knows that there was more.
+    pub fn of_unknown_past(&self, lineage: &Lineage) -> Option<&'a Brief> {
+        let past = lineage.incarnations();
+        let unknown =
+            |it: &Brief| past.iter().all(|had| had.restored.is_none() && had.history != it.position.history());
+        self.newest(|it| self.is_of_other_history(it) && unknown(it)).map(|(_, it)| it)
     }
 
     /// How many seconds old the newest proven backup is, if that is of the cluster's data.
     pub fn proven_seconds(&self) -> Option<u64> {
-        self.newest(true).filter(|(_, it)| !self.is_of_other_history(it)).map(|(_, it)| it.seconds)
+        self.newest(|it| it.proven && !self.is_of_other_history(it)).map(|(_, it)| it.seconds)
     }
 
     /// Whether that is young enough.

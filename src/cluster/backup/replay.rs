@@ -55,7 +55,18 @@ impl Target {
 
     /// The newest backup that lies before it, and is not known to be damaged.
     pub fn best_of(self, all: &[Kept]) -> Option<&Kept> {
-        all.iter().rfind(|kept| !kept.is_damaged() && self.starts_at(&kept.backup).is_ok())
+        all.iter().rfind(|kept| self.may_follow(kept))
+    }
+
+    /// A backup of another history than the best one, in which this GTID may name another transaction.
+    pub fn rival_in(self, all: &[Kept]) -> Option<&Kept> {
+        let history = self.best_of(all)?.backup.position.history();
+        let rival = all.iter().rfind(|kept| self.may_follow(kept) && kept.backup.position.history() != history);
+        rival.filter(|_| matches!(self, Target::Gtid(_) | Target::BeforeGtid(_)))
+    }
+
+    fn may_follow(self, kept: &Kept) -> bool {
+        !kept.is_damaged() && self.starts_at(&kept.backup).is_ok()
     }
 }
 

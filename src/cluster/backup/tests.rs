@@ -1,3 +1,5 @@
+mod histories;
+
 use std::time::Duration;
 
 use proptest::prelude::*;
@@ -338,7 +340,7 @@ fn what_a_restore_discards() {
 
 #[test]
 fn what_is_warned_of() {
-    use WarningCode::{BackupFailing, LogShippingBehind, NoProvenBackup};
+    use WarningCode::{BackupFailing, BackupOfUnknownData, LogShippingBehind, NoProvenBackup};
     let good = || Brief { name: "5".into(), position: at(5), seconds: 100, proven: true, has_point: true };
     let fine = || Backups {
         kept: vec![good()],
@@ -352,7 +354,10 @@ fn what_is_warned_of() {
         (fine(), vec![]),
         (Backups { kept: vec![Brief { proven: false, ..good() }], ..fine() }, vec![NoProvenBackup]),
         (Backups { kept: vec![Brief { seconds: 101, ..good() }], ..fine() }, vec![NoProvenBackup]),
-        (Backups { kept: vec![Brief { position: elsewhere(), ..good() }], ..fine() }, vec![NoProvenBackup]),
+        (
+            Backups { kept: vec![Brief { position: elsewhere(), ..good() }], ..fine() },
+            vec![BackupOfUnknownData, NoProvenBackup],
+        ),
         (Backups { failures: vec![failure(Task::Take)], ..fine() }, vec![BackupFailing]),
         (Backups { shipping: Shipping::StandsBy, shipped_seconds: Some(100), ..fine() }, vec![]),
         (Backups { shipping: Shipping::StandsBy, ..fine() }, vec![LogShippingBehind]),

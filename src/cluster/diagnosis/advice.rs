@@ -3,6 +3,7 @@
 
 use super::codes::{ClusterCode, MemberCode};
 use super::{MemberDiagnosis, MemberFinding};
+use crate::cluster::backup::going_back::Interrupted;
 use crate::cluster::bootstrap::{NoProof, Proof};
 use crate::cluster::join::MayNotJoin;
 use crate::cluster::last_resort::LastResort;
@@ -93,6 +94,10 @@ pub enum Step {
     Errand(Option<String>),
     /// To take away what prevents more.
     Unblock,
+    /// To finish this restore.
+    FinishRestore(Interrupted),
+    /// Or to undo it.
+    UndoRestore(Interrupted),
     /// To say in the manifest which member begins.
     Designate,
     /// To end maintenance.

@@ -267,6 +267,10 @@ fn of_members(look: &Look, code: ClusterCode) -> Advice {
     let automatic = Automatic::Joins { stay: names(stay), join: names(join), left_out };
     match advice::each(look.unwell()) {
         asked if asked.is_empty() => usual,
+        // A backup holds them: nobody has to join.
+        first if look.unwell().all(|m| m.code == MemberCode::Donor) => {
+            Advice { automatic: Automatic::Usual(ClusterCode::PrimaryNoUsableMember), first, ..usual }
+        }
         first => Advice { automatic, first, ..usual },
     }
 }

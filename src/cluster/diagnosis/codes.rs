@@ -239,6 +239,10 @@ pub enum WarningCode {
     DataKeptAside,
     /// A member serves with what a full copy brought, and its disk did not take all of that.
     CopyNotOnDisk,
+    /// Members of one primary component remember pasts that exclude each other.
+    LineagesDiffer,
+    /// The store has a backup of data that this cluster never had.
+    BackupOfUnknownData,
     /// A member that is out is older than what IST can bring.
     GcacheTooSmallForIst,
     /// Members were evicted; a cluster with evicted members can fail to form a primary component.

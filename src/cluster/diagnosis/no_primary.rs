@@ -9,6 +9,7 @@ use super::codes::ClusterCode;
 use super::facts::{Life, Look, group_size, life};
 use super::member_rules::{not_looked_yet, older_view};
 use super::{ClusterFinding, Ground, Stops};
+use crate::cluster::backup::going_back::interrupted;
 use crate::cluster::bootstrap::{self, Evidence, Fence, NoProof, proof};
 use crate::cluster::last_resort::last_resort;
 use crate::cluster::observation::{MemberView, Observation, Phase};
@@ -157,7 +158,14 @@ pub(super) fn divergent(look: &Look) -> Option<Verdict> {
         None if last.len() > 1 => ClusterFinding::LeftLast(last),
         None => return None,
     };
-    Some(with_way_out(look, Verdict::of(finding, look.positions())))
+    let verdict = Verdict::of(finding, look.positions());
+    Some(match interrupted(&look.seen) {
+        Some(restore) => {
+            let first = vec![Step::FinishRestore(restore.clone()), Step::UndoRestore(restore)];
+            verdict.advising(Advice { first, ..advice::of(ClusterCode::DivergentHistories) })
+        }
+        None => with_way_out(look, verdict),
+    })
 }
 
 /// Whether it says that it left last, and nobody is ahead of it.

@@ -108,6 +108,10 @@ pub enum Warning {
     },
     /// These serve with a full copy that their disks did not take all of.
     CopyNotOnDisk(Vec<String>),
+    /// These two serve together, and remember pasts that exclude each other.
+    LineagesDiffer(String, String),
+    /// This backup is of data that the cluster never had.
+    BackupOfUnknownData(String),
     /// All members that are not reachable are in this availability zone.
     ZoneUnseen(String),
     /// Members that are not reached from here, and who passed their word on.
@@ -197,6 +201,8 @@ impl Warning {
             Warning::FellBack(..) => WarningCode::PositionFellBack,
             Warning::KeptAside { .. } => WarningCode::DataKeptAside,
             Warning::CopyNotOnDisk(_) => WarningCode::CopyNotOnDisk,
+            Warning::LineagesDiffer(..) => WarningCode::LineagesDiffer,
+            Warning::BackupOfUnknownData(_) => WarningCode::BackupOfUnknownData,
             Warning::ZoneUnseen(_) => WarningCode::OneAzUnseen,
             Warning::NotFromHere(_) => WarningCode::ObserverCutOff,
             Warning::LinksCut(_) => WarningCode::LinksCut,

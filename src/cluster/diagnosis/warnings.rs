@@ -10,6 +10,7 @@ use super::warning::Absence;
 use super::{MemberCode, Warning, fitness, maintained};
 use crate::cluster::arbitration::ArbitratorWord;
 use crate::cluster::backup::protection::Protection;
+use crate::cluster::lineage::one_past;
 use crate::cluster::observation::{ABANDONED, File, KEPT, MemberView, Observation};
 use crate::cluster::schema;
 use crate::galera::log_lines::LogKind;
@@ -175,6 +176,11 @@ fn galera(look: &Look) -> Vec<Warning> {
     if look.primary_members().any(|(_, w)| !w.evs_evict_list.is_empty()) {
         found.push(Warning::Evicted);
     }
+    let serving = || look.primary_members().filter(|(_, wsrep)| wsrep.is_synced()).map(|(o, _)| o);
+    found.extend(serving().find_map(|one| {
+        let other = serving().find(|other| one_past([&one.memory.lineage, &other.memory.lineage]).is_err())?;
+        Some(Warning::LineagesDiffer(one.member.name.clone(), other.member.name.clone()))
+    }));
     let stale = look.coded(|code| code == MemberCode::StaleMember);
     if look.primary().is_some() && !stale.is_empty() {
         found.push(Warning::BeyondIst(stale));
@@ -189,7 +195,9 @@ fn backups(look: &Look) -> Vec<Warning> {
     let said = || all.said.iter().map(|(name, it)| ((*name).to_owned(), *it));
     let failures: Vec<_> = said().filter_map(|(name, it)| Some((name, it.failures.first()?.clone()))).collect();
     let shipping = said().map(|(name, it)| (name, it.shipping.clone())).collect();
+    let unknown = look.primary().and_then(|primary| all.of_unknown_past(&primary.lineage));
     let found = [
+        unknown.map(|it| Warning::BackupOfUnknownData(it.name.clone())),
         (!all.is_proven()).then(|| Warning::NoProvenBackup(all.proven_seconds())),
         (!failures.is_empty()).then_some(Warning::BackupFailing(failures)),
         all.logs_behind().map(|seconds| Warning::LogShippingBehind(seconds, shipping)),

@@ -13,6 +13,8 @@ use crate::cluster::backup::kept::{Backup, Found, Kept, Verified};
 use crate::cluster::backup::protection::Task;
 use crate::cluster::backup::replay::{Replay, Unreached};
 use crate::galera::binlog::{Gtid, Mark, Transaction};
+use crate::galera::moment::Moment;
+use crate::galera::uuid::Uuid;
 use crate::text::{beside, wrapped};
 
 /// The program, as a person calls it.
@@ -42,6 +44,12 @@ pub enum Told<'a> {
     Unreadable(&'a str),
     /// The transactions after this backup are listed.
     Follows(&'a str),
+    /// The listed logs end then, and later ones follow that backup.
+    LogsEnd(Moment, Option<&'a str>),
+    /// A GTID may follow either of these backups.
+    TwoHistories(&'a str, &'a str),
+    /// Data is taken out of this backup and these logs.
+    Reads(&'a Backup, &'a Replay),
     /// A data directory lies there, and ends with this transaction.
     Unpacked(&'a Path, Option<Gtid>),
     /// Another run has the lock.
@@ -53,7 +61,7 @@ pub enum Told<'a> {
 impl Display for Told<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let text = match self {
-            Self::Another(name, task) => format!("{name} is to {task}, and does so where this runs there too."),
+            Self::Another(name, task) => format!("{name} is to {task}. Nothing is done here."),
             Self::NobodyTakes(why) => format!("Refused: {}. No backup was taken.", nobody(why)),
             Self::Takes(name, cluster, store) => format!("{name} takes a backup of cluster {cluster} into {store}."),
             Self::Taken(Backup { name, position, data_bytes, stored_bytes, .. }, time) => format!(
@@ -77,6 +85,14 @@ impl Display for Told<'_> {
                 "{name} lacks its data, or its backup.json cannot be read. No logs are removed while it is there: `{RUN} remove {name}`"
             ),
             Self::Follows(backup) => format!("Transactions after backup {backup}. Times are in UTC."),
+            Self::LogsEnd(time, None) => format!("These logs end at {time}. Nothing later is shipped yet."),
+            Self::LogsEnd(time, Some(next)) => format!(
+                "These logs end at {time}. A restore or a gap came then. For later ones: `{RUN} transactions {next}`"
+            ),
+            Self::TwoHistories(one, other) => format!(
+                "name the backup. {one} and {other} are of two histories, and each may have a transaction with this GTID"
+            ),
+            Self::Reads(backup, replay) => format!("Read from {}. The cluster is not changed.", source(backup, replay)),
             Self::Unpacked(folder, gtid) => {
                 let replica = gtid.map(|at| format!(" A replica goes on with: `SET GLOBAL gtid_slave_pos = '{at}'`"));
                 format!(
@@ -150,6 +166,11 @@ fn moment(of: &Transaction) -> String {
     format!("GTID {} of {} UTC", of.gtid, of.time)
 }
 
+fn source(backup: &Backup, replay: &Replay) -> String {
+    let logs = replay.last.as_ref().map(|last| format!(", and logs up to {}", moment(last))).unwrap_or_default();
+    format!("backup {} at {}{logs}", backup.name, backup.position)
+}
+
 fn labelled(label: &str, text: &str) -> String {
     beside(&format!("  {label:<10} "), text)
 }
@@ -177,8 +198,13 @@ fn facts(Kept { backup, verified }: &Kept) -> [String; 5] {
     ]
 }
 
-/// A backup in the list, with the last commit of the logs that follow it.
-pub fn row(kept: &Kept, reach: Option<Mark>) -> String {
+/// A backup in the list, with the last commit of the logs that follow it. `present` is the cluster's history.
+pub fn row(kept: &Kept, reach: Option<Mark>, present: Uuid) -> String {
     let logs = reach.map_or("none follow it".into(), |last| format!("up to {}, seqno {}", last.time, last.seqno));
-    format!("{}\n{}\n{}", kept.backup.name, facts(kept).join("\n"), labelled("Logs", &logs))
+    let history = match present {
+        Uuid::NIL => "no member tells the cluster's",
+        _ if present == kept.backup.position.history() => "the one that the cluster has now",
+        _ => "ANOTHER one than the cluster has now",
+    };
+    [kept.backup.name.clone(), facts(kept).join("\n"), labelled("History", history), labelled("Logs", &logs)].join("\n")
 }

@@ -24,15 +24,22 @@ fn named(all: &Protection, it: &Brief) -> String {
 }
 
 fn newest(all: &Protection) -> String {
-    match (all.newest(true), all.newest(false)) {
-        (Some((_, it)), _) => format!("The newest proven backup is {}.", named(all, it)),
-        (None, Some((_, it))) => format!("No backup is proven. The newest is {}.", named(all, it)),
-        (None, None) => "No member sees a backup.".into(),
+    match all.best().map(|(_, it)| it) {
+        Some(it) if all.is_of_other_history(it) => {
+            format!("No backup has the cluster's present data. The store has {}.", named(all, it))
+        }
+        Some(it) if it.proven => format!("The newest proven backup is {}.", named(all, it)),
+        Some(it) => format!("No backup of the cluster's data is proven. The newest is {}.", named(all, it)),
+        None => "No member sees a backup.".into(),
     }
 }
 
 fn way_back(all: &Protection) -> Option<String> {
-    let (member, it) = all.newest(true).or(all.newest(false))?;
+    let (member, it) = all.best()?;
+    // To its end it has the mistake for which a person restored.
+    if all.is_of_other_history(it) {
+        return Some(format!("Choose with care before you restore. The list, on {member}: `{RUN} list`"));
+    }
     let logs =
         if it.has_point && all.said.iter().any(|(_, it)| it.shipping != Shipping::Off) { " --to-end" } else { "" };
     Some(format!(
@@ -45,7 +52,8 @@ fn way_back(all: &Protection) -> Option<String> {
 /// job `backup` runs.
 pub fn summary(views: &[MemberView], code: ClusterCode) -> Option<String> {
     let all = of(views)?;
-    let logs = all.shipped_seconds().map(|seconds| format!("Logs were shipped {} ago.", age(seconds)));
+    let shipped = all.shipped_seconds().filter(|_| all.best().is_some_and(|(_, it)| !all.is_of_other_history(it)));
+    let logs = shipped.map(|seconds| format!("Logs were shipped {} ago.", age(seconds)));
     let back = way_back(&all)
         .filter(|_| matches!(code, NoRecoverablePosition | DivergentHistories | MinorityOnly | PartialKnowledge));
     Some([Some(newest(&all)), logs, back].into_iter().flatten().collect::<Vec<_>>().join(" "))

@@ -2,7 +2,7 @@
 
 use std::fmt::{self, Display};
 
-use super::{RUN, facts, labelled, moment};
+use super::{RUN, facts, labelled, moment, source};
 use crate::cluster::backup::going_back::{Discards, MayNotGoBack, discards, history, missing, room_for, serving};
 use crate::cluster::backup::kept::{Backup, Kept};
 use crate::cluster::backup::replay::{Replay, Target};
@@ -166,7 +166,7 @@ impl Display for Step<'_> {
             Self::Took(me, what) => f.write_str(&wrapped("", &format!("The data that {me} had: {what}"))),
             Self::Begins(me) => write!(f, "Beginning the cluster with the restored data of {me}."),
             Self::BrokeOff => f.write_str("the restore broke off, and no data was deleted (docs/backups.md tells how to go on, and how to undo it)"),
-            Self::Restored(proof, []) => write!(f, "{proof}. All members serve it. Their old data is kept aside until you delete it."),
+            Self::Restored(proof, []) => write!(f, "{proof}. All members serve it. Their old data is kept aside until you delete it. No backup has what is committed from now on, until the next one is taken."),
             Self::Restored(proof, out) => {
                 write!(f, "{proof}. The cluster serves it. Not joined: {}. To see whether they need you, on each: `{REJOIN}`", names(out))
             }
@@ -176,6 +176,5 @@ impl Display for Step<'_> {
 
 /// The proof of the incarnation that begins with a restore.
 pub fn proof(backup: &Backup, replay: &Replay) -> String {
-    let logs = replay.last.as_ref().map(|last| format!(", and logs up to {}", moment(last))).unwrap_or_default();
-    format!("Restored: backup {} at {}{logs}", backup.name, backup.position)
+    format!("Restored: {}", source(backup, replay))
 }

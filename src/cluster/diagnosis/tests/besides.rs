@@ -196,6 +196,8 @@ fn s12_s19_q10_q13_what_should_be_known_besides() {
             Some(WarningCode::CopyNotOnDisk),
             "the disk failed to take a full copy",
         ),
+        (with(1, seen(three(1).remembers(remembering(&[(7, 0)])))), Some(WarningCode::LineagesDiffer), "another past"),
+        (with(1, seen(three(1).remembers(remembering(&[(1, 0), (2, 5)])))), None, "the others learn of it soon"),
         (all([caches(0), caches(1), old]), Some(WarningCode::GcacheTooSmallForIst), "away for too long"),
     ];
     every(rows, |(views, expected, why)| {

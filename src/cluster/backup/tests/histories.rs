@@ -1,0 +1,77 @@
+//! After a restore, or the loss of all disks, the store has backups of more than one history.
+
+use super::*;
+use crate::cluster::backup::going_back::interrupted;
+use crate::cluster::backup::protection::Protection;
+use crate::cluster::lineage::Incarnation;
+
+/// mysql/2 has taken restored data, when the members stood so.
+fn restored(before: [Observation; 3]) -> Observation {
+    let (past, next) = begun_by(&before.map(seen), "mysql/2", ORDER, elsewhere());
+    down(2, 0).with(|o| o.memory.go_back(past.with(Incarnation { restored: Some("5".into()), ..next })))
+}
+
+fn brief(name: &str, position: Position, proven: bool) -> Brief {
+    Brief { name: name.into(), position, seconds: 1, proven, has_point: true }
+}
+
+fn sees(of: Observation, kept: Vec<Brief>) -> Observation {
+    of.with(|o| o.host.backups = Some(Box::new(Backups { kept, ..Backups::default() })))
+}
+
+#[test]
+fn a_gtid_that_two_histories_may_have_needs_the_name_of_a_backup() {
+    let all = kept("5h 1 2");
+    let rows = [
+        (Target::BeforeGtid(gtid(7)), Some("5")),
+        (Target::Gtid(gtid(7)), Some("5")),
+        (Target::Gtid(gtid(4)), None),
+        (Target::Time(time(7)), None),
+        (Target::End, None),
+    ];
+    every(rows, |(target, rival)| assert_eq!(target.rival_in(&all).map(|it| &*it.backup.name), rival, "{target:?}"));
+}
+
+#[test]
+fn a_backup_of_the_clusters_history_comes_first_also_while_all_are_down() {
+    let (own, other) = (|proven| brief("own", at(5), proven), || brief("other", elsewhere(), true));
+    let rows = [
+        (primary(0, 9, &[0]), vec![own(false), other()], ("own", false)),
+        (down(0, 9), vec![own(false), other()], ("own", false)),
+        (down(0, 9), vec![own(true), brief("later", at(6), false)], ("own", false)),
+        (down(0, 9), vec![other()], ("other", true)),
+        (empty(0), vec![own(true), other()], ("other", false)),
+    ];
+    every(rows, |(member, kept, expected)| {
+        let member = sees(member, kept);
+        let all = Protection::of([&member].into_iter()).unwrap();
+        assert_eq!(all.best().map(|(_, it)| (&*it.name, all.is_of_other_history(it))), Some(expected));
+    });
+}
+
+#[test]
+fn a_backup_of_unknown_data_is_told_until_a_person_has_restored() {
+    let unknown = Position::new(Uuid::from_u128(6), 1).unwrap();
+    let member = sees(down(0, 9), vec![brief("unknown", unknown, true), brief("own", at(5), true)]);
+    let all = Protection::of([&member].into_iter()).unwrap();
+    let told = |of: &Observation| all.of_unknown_past(&of.memory.lineage).map(|it| &*it.name);
+    assert_eq!([told(&member), told(&restored([0, 1, 2].map(|n| down(n, 9))))], [Some("unknown"), None]);
+}
+
+#[test]
+fn an_interrupted_restore_is_undone_only_from_a_member_that_has_all() {
+    let undone = down(1, 9).remembers(remembering(&[(1, 0), (2, 9)]));
+    let rows = [
+        (down(2, 7), down(1, 9), Some(Some("mysql/1")), "it was furthest"),
+        (down(2, 9), down(1, 9), Some(Some("mysql/1")), "as far as the restored one"),
+        (down(2, 10), down(1, 9), Some(None), "the restored one was ahead"),
+        (empty(2), down(1, 9), Some(None), "the restored one told no position"),
+        (down(2, 7), down(1, 11), Some(None), "that is not the data of then"),
+        (down(2, 7), undone, None, "a person has gone on since"),
+    ];
+    every(rows, |(before, second, expected, why)| {
+        let third = restored([down(0, 8), down(1, 9), before]);
+        let found = interrupted(&[&down(0, 8), &second, &third]);
+        assert_eq!(found.as_ref().map(|it| it.has_all.as_deref()), expected, "{why}");
+    });
+}

@@ -208,6 +208,7 @@ RSpec.describe 'the proxy', type: :cluster do
       wait('the health port to be closed') { health('proxy/0') == ' 000' }
       wait('new clients to be refused') { !new_client('proxy/0').ok? }
       served = one.during('draining') { one.wait_served }
+      expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').to_s).to match(/this proxy drains|HAProxy does not run/)
       expect(served.errors).to eq([])
       expect(drain.value).to eq("0\n")
       lab.start('proxy/0')

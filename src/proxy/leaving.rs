@@ -1,13 +1,14 @@
 //! Drain, reload, the wait after a start, and whether it serves: what BOSH and people ask of a proxy that runs.
 
 use std::fmt::Display;
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::OpenOptionsExt;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
+use nix::fcntl::{Flock, FlockArg};
 use nix::sys::signal::Signal;
 
 use super::config::ProxyConfig;
@@ -28,6 +29,7 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
         return Ok(Told::NothingRuns.to_string());
     };
     let begun = Instant::now();
+    let _no_reload = bar_reloads(config).inspect_err(|e| note(config, Told::ReloadsNotBarred(e)));
     // Where it does not answer, clients are not asked to wait.
     match haproxy::tell(config, "disable frontend health") {
         Ok(_) => std::thread::sleep(config.timeouts.drain_delay),
@@ -42,8 +44,27 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
     Ok(Told::Ended(begun.elapsed().as_secs()).to_string())
 }
 
+/// A new worker would open the ports again, and its clients would be cut. A reload that is under way ends first.
+fn bar_reloads(config: &ProxyConfig) -> Result<Flock<File>> {
+    let begun = Instant::now();
+    loop {
+        match lock(config, FlockArg::LockExclusiveNonblock)? {
+            Some(held) => return Ok(held),
+            None => ensure!(begun.elapsed() < START_LIMIT + RESERVE, "{}", Told::StillReloads),
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+}
+
+/// Reloads share it, and a drain has it alone. It is on the folder, which needs no room on the disk.
+fn lock(config: &ProxyConfig, how: FlockArg) -> Result<Option<Flock<File>>> {
+    let folder = File::open(&config.run_dir).with_context(|| format!("open {}", config.run_dir.display()))?;
+    Ok(Flock::lock(folder, how).ok())
+}
+
 /// Has HAProxy read its configuration anew. Clients stay connected, for `drain.timeout` at most.
 pub fn reload(config: &ProxyConfig) -> Result<String> {
+    let _no_drain = lock(config, FlockArg::LockSharedNonblock)?.with_context(|| Told::Drains.to_string())?;
     let master = haproxy::running(config).context("HAProxy does not run; start it with monit")?;
     haproxy::check(config)?;
     // The worker to come reads the file, until the one to go has told it.

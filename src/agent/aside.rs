@@ -15,12 +15,15 @@ use crate::host::clients;
 use crate::log;
 use crate::peers::answers::problem;
 use crate::peers::api::{ASIDE_FOR, AsideBody, CloseBody};
+use crate::peers::credentials::Credentials;
 
 /// By this header a proxy of this release says who its writer is.
 const PROXY: &str = "x-galera-proxy";
+/// By this one it shows that it is one: health needs no password.
+const KEY: &str = "x-galera-proxy-key";
 /// A proxy that has not checked for so long is gone.
 const HEARD_FOR: Duration = Duration::from_secs(5);
-/// Health needs no password, so anybody may call itself a proxy.
+/// More are not kept in memory.
 const MOST_PROXIES: usize = 64;
 
 #[derive(Debug, Default)]
@@ -41,10 +44,14 @@ impl Aside {
     }
 
     /// Notes a check of health. Returns whether it is a proxy's, and the answer is that this member stands aside.
-    pub(super) fn checked(&self, headers: &HeaderMap, fit: bool) -> bool {
+    pub(super) fn checked(&self, headers: &HeaderMap, credentials: &Credentials, fit: bool) -> bool {
+        let header = |name| headers.get(name)?.to_str().ok();
+        if !header(KEY).is_some_and(|keys| credentials.know_proxy(keys)) {
+            return false;
+        }
         let mut known = self.now();
         let aside = known.asked.is_some();
-        let said = headers.get(PROXY).and_then(|text| ProxyWord::parse(text.to_str().ok()?, aside || !fit));
+        let said = header(PROXY).and_then(|text| ProxyWord::parse(text, aside || !fit));
         let Some(word) = said else { return false };
         known.proxies.retain(|(_, other)| other.name != word.name);
         known.proxies.insert(0, (Instant::now(), word));

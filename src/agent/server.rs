@@ -282,7 +282,7 @@ async fn healthy(State(agent): State<Arc<Agent>>, RawQuery(query): RawQuery, hea
         None => agent.health(),
     };
     // HAProxy's `disable-on-404`.
-    if agent.aside.checked(&headers, health.fit) {
+    if agent.aside.checked(&headers, &agent.credentials, health.fit) {
         return (StatusCode::NOT_FOUND, "aside").into_response();
     }
     let status = if health.fit { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };

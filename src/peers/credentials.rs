@@ -3,6 +3,7 @@
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
 use base64::prelude::{BASE64_STANDARD, Engine};
+use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
 
 use crate::config::Secret;
@@ -27,6 +28,13 @@ impl Credentials {
             .filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))
             .and_then(|(_, encoded)| BASE64_STANDARD.decode(encoded.trim()).ok());
         given.is_some_and(|given| self.0.iter().any(|known| given.ct_eq(known.as_bytes()).into()))
+    }
+
+    /// Whether one of these keys, with commas between, is that of a proxy. `haproxy.cfg` makes it from the password,
+    /// which a proxy must not have: that stops members.
+    pub(crate) fn know_proxy(&self, keys: &str) -> bool {
+        let mut known = self.0.iter().map(|known| format!("{:x}", Sha256::digest(format!("proxy:{known}"))));
+        known.any(|known| keys.split(',').any(|key| key.as_bytes().ct_eq(known.as_bytes()).into()))
     }
 }
 
@@ -53,5 +61,15 @@ mod tests {
             assert_eq!(Credentials::of("me", &new, previous).shown_in(&headers), accepted, "{shown}, {previous:?}");
         }
         assert!(!Credentials::of("me", &new, None).shown_in(&HeaderMap::new()));
+    }
+
+    #[test]
+    fn a_proxy_is_known_by_a_key_that_is_not_the_password() {
+        const KEY: &str = "f13259a6a2303238bd433c7caac3fe75ab4bad3f94d3e57a72af700019f9525a";
+        let secret = |text: &str| serde_json::from_value::<Secret>(text.into()).unwrap();
+        let changing = Credentials::of("me", &secret("new"), Some(&secret("old")));
+        let shown = [KEY, &format!("other,{KEY}"), "", "old"];
+        assert_eq!(shown.map(|keys| changing.know_proxy(keys)), [true, true, false, false]);
+        assert!(!Credentials::of("me", &secret("new"), None).know_proxy(KEY));
     }
 }

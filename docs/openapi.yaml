@@ -317,6 +317,7 @@ paths:
               required: ["on"]
               properties:
                 "on": {type: boolean}
+                order: {type: string, description: "A UUID of whoever asks; nobody ends what another one has asked for"}
       responses:
         "200": *proxies
         "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}

@@ -11,6 +11,7 @@ use axum::response::{IntoResponse, Response};
 
 use super::server::{Agent, Wanted};
 use crate::cluster::moves::ProxyWord;
+use crate::galera::uuid::Uuid;
 use crate::host::clients;
 use crate::log;
 use crate::peers::answers::problem;
@@ -31,16 +32,26 @@ pub(super) struct Aside(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    asked: Option<Instant>,
+    /// When each order last asked for it.
+    asked: Vec<(Instant, Option<Uuid>)>,
     proxies: Vec<(Instant, ProxyWord)>,
 }
 
 impl Aside {
     fn now(&self) -> MutexGuard<'_, Known> {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        known.asked.take_if(|at| at.elapsed() > ASIDE_FOR);
+        known.asked.retain(|(at, _)| at.elapsed() < ASIDE_FOR);
         known.proxies.retain(|(at, _)| at.elapsed() < HEARD_FOR);
         known
+    }
+
+    /// Returns whether that changes anything for the proxies.
+    fn ask(&self, order: Option<Uuid>, on: bool) -> bool {
+        let asked = &mut self.now().asked;
+        let before = asked.is_empty();
+        asked.retain(|(_, other)| *other != order);
+        asked.extend(on.then(|| (Instant::now(), order)));
+        before != asked.is_empty()
     }
 
     /// Notes a check of health. Returns whether it is a proxy's, and the answer is that this member stands aside.
@@ -50,7 +61,7 @@ impl Aside {
             return false;
         }
         let mut known = self.now();
-        let aside = known.asked.is_some();
+        let aside = !known.asked.is_empty();
         let said = header(PROXY).and_then(|text| ProxyWord::parse(text, aside || !fit));
         let Some(word) = said else { return false };
         known.proxies.retain(|(_, other)| other.name != word.name);
@@ -65,12 +76,11 @@ pub(super) async fn proxies(State(agent): State<Arc<Agent>>) -> Response {
 }
 
 pub(super) async fn stand(State(agent): State<Arc<Agent>>, body: Wanted<AsideBody>) -> Response {
-    let on = match body {
-        Ok(Json(body)) => body.on,
+    let AsideBody { on, order } = match body {
+        Ok(Json(body)) => body,
         Err(rejection) => return problem(StatusCode::BAD_REQUEST, rejection.body_text()),
     };
-    let before = std::mem::replace(&mut agent.aside.now().asked, on.then(Instant::now));
-    if before.is_some() != on {
+    if agent.aside.ask(order, on) {
         // The disk that the log is on may hang.
         tokio::task::spawn_blocking(move || log::info("aside.changed", &[("on", &on)]));
     }
@@ -86,5 +96,17 @@ pub(super) async fn close(State(agent): State<Arc<Agent>>, body: Wanted<CloseBod
         Ok(Ok(open)) => Json(open).into_response(),
         Ok(Err(e)) => problem(StatusCode::CONFLICT, format!("SQL: {e}")),
         Err(e) => problem(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn it_stands_aside_until_the_last_order_ends() {
+        let (aside, one, other) = (Aside::default(), None, Some(Uuid::NIL));
+        let asked = [(one, true), (other, true), (one, true), (other, false), (one, false)];
+        assert_eq!(asked.map(|(order, on)| aside.ask(order, on)), [true, false, false, false, true]);
     }
 }

@@ -1,6 +1,7 @@
 //! The clients of this member: whether it is to have any, and their sessions.
 
 use std::path::Path;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use mysql::prelude::Queryable;
@@ -16,6 +17,8 @@ const OUT: &str = "out";
 const SESSIONS: &str = "SELECT ID, COMMAND = 'Sleep' \
     AND ID NOT IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX), QUERY_ID \
     FROM information_schema.PROCESSLIST WHERE HOST LIKE '%:%' AND COMMAND <> 'Binlog Dump'";
+/// Each close reads all sessions, and whoever asks waits for seconds only. The rest is closed when it asks again.
+const CLOSE_FOR: Duration = Duration::from_secs(1);
 /// The session has ended by itself.
 const NO_SUCH_SESSION: u16 = 1094;
 
@@ -33,15 +36,17 @@ pub fn set_out(state_dir: &Path, out: bool) -> Result<()> {
 /// Closes the sessions up to this number that are between two transactions. Returns the numbers of all others.
 pub fn close_idle(server: &MariaDb, up_to: u64) -> mysql::Result<Vec<u64>> {
     let mut connection = sql::connect(&server.socket, &server.admin_user)?;
-    let mut open = Vec::new();
-    for (id, idle, query) in connection.query::<(u64, bool, u64), _>(SESSIONS)? {
+    let sessions: Vec<(u64, bool, u64)> = connection.query(SESSIONS)?;
+    let (begun, mut open) = (Instant::now(), Vec::new());
+    for (id, idle, query) in sessions {
         // MariaDB has no KILL with a condition. Looking again within the server keeps the gap as small as it can be.
         let close = format!(
             "BEGIN NOT ATOMIC IF EXISTS (SELECT 1 FROM information_schema.PROCESSLIST \
              WHERE ID = {id} AND QUERY_ID = {query} AND COMMAND = 'Sleep') \
              THEN KILL SOFT CONNECTION {id}; SELECT 1; ELSE SELECT 0; END IF; END"
         );
-        let closed = if idle && id <= up_to { connection.query_first(close) } else { Ok(None) };
+        let due = idle && id <= up_to && begun.elapsed() < CLOSE_FOR;
+        let closed = if due { connection.query_first(close) } else { Ok(None) };
         match closed {
             Ok(Some(true)) => {}
             Ok(_) => open.push(id),

@@ -179,6 +179,8 @@ pub struct DepartedBody {
 pub struct AsideBody {
     /// Whether the member stands aside.
     pub on: bool,
+    /// Who asks. Nobody ends what another one has asked for.
+    pub order: Option<Uuid>,
 }
 
 /// Body of [`CLOSE`].

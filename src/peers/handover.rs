@@ -10,6 +10,7 @@ use super::api::{self, AsideBody, CloseBody};
 use super::client::Client;
 use crate::cluster::member::Member;
 use crate::cluster::moves::{ProxyWord, all_have_left};
+use crate::host::random::random_uuid;
 use crate::words::moves::Told;
 
 /// More than the 100 ms for which InnoDB's list of transactions must rest.
@@ -51,7 +52,8 @@ pub fn renewing<T>(renew: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
 
 /// These members get no new clients of the proxies for as long as the work takes.
 pub fn aside<T>(client: &Client, members: &[&Member], work: impl FnOnce() -> Result<T>) -> Result<T> {
-    let tell = |member, on| client.post::<_, Vec<ProxyWord>>(member, api::ASIDE, &AsideBody { on }).map(drop);
+    let order = Some(random_uuid()?);
+    let tell = |member, on| client.post::<_, Vec<ProxyWord>>(member, api::ASIDE, &AsideBody { on, order }).map(drop);
     // Whoever is not reached takes clients again by itself.
     let tell_all = |on| members.iter().for_each(|member| drop(tell(member, on)));
     let begun = members.iter().try_for_each(|member| tell(member, true));

@@ -16,18 +16,21 @@ RSpec.describe 'planned moves', type: :cluster do
   def run(member, *words) = said(ctl(member, *words, limit: 200))
 
   # Once the members have heard of it.
-  def the_writer
-    writers.first.tap { |name| wait("#{name} to be known") { lab.members.all? { |m| heard(m).map { |p| "mysql/#{p['writer']}" } == [name, name] } } }
+  def the_writer(members = lab.members)
+    writers.first.tap { |name| wait("#{name} to be known") { members.all? { |m| heard(m).map { |p| "mysql/#{p['writer']}" } == [name, name] } } }
   end
 
   # Through each proxy a client that connects for each write meets no error. One that stays is closed at most once a move.
-  def without_errors(what, &block)
+  def without_errors(...) = expect(with_clients(...)).to(match([[], [], have_attributes(size: 1)]))
+
+  # => the errors of each, once all are served again
+  def with_clients(what, &block)
     given = { user: 'client', password: 'secret', ledger: ledger }
     clients = [*proxies.map { |p| LabParts::Client.new(lab, p, stays: false, **given) }, LabParts::Client.new(lab, 'proxy/0', **given)].each(&:start)
     figures = []
     clients.reduce(block) { |inner, client| -> { figures << client.during(what, &inner) } }.call
     figures.zip(%w[short short staying]) { |f, kind| RSpec.configuration.reporter.message("    #{kind} session, #{f}") }
-    expect(figures.map(&:errors)).to match([[], [], have_attributes(size: 1)])
+    figures.map(&:errors)
   ensure
     clients&.each(&:stop)
   end
@@ -137,5 +140,14 @@ RSpec.describe 'planned moves', type: :cluster do
     drained = the_writer
     without_errors('drain') { across_a_transaction { lab.stop(drained) } }
     expect_nothing_lost(lab.members - [drained])
+  end
+
+  it 'moves it to a member that is out, where a drain leaves no other one' do
+    running = lab.members.select { |m| lab.vm(m).processes('mariadbd').any? }
+    drained = the_writer(running)
+    (running - [drained]).each { |m| expect(run(m, 'member', 'out')).to match([0, /is out/]) }
+    with_clients('drain beside a member that is out') { lab.stop(drained) }
+    expect(log(drained, 'mariadb/drain.log')).to include('Clients are moved away')
+    expect_nothing_lost(running - [drained])
   end
 end

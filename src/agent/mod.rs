@@ -9,5 +9,6 @@ mod metrics;
 mod page;
 mod relay;
 mod reporting;
+mod reserve;
 pub mod server;
 mod watching;

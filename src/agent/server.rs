@@ -22,6 +22,7 @@ use tokio::time::timeout;
 
 use super::aside::{self, Aside};
 use super::maintenance::{self, Keeper};
+use super::reserve::Reserve;
 use super::watching::{self, Watched, last_look};
 use super::{compatible, metrics, page, relay, reporting};
 use crate::cluster::health::{Fitness, Health, health};
@@ -180,7 +181,9 @@ impl Agent {
             Fitness { when_donor: config.available_when_donor, when_read_only: config.available_when_read_only };
         let own = snapshot.clone();
         let recent = move || own.borrow().clone().filter(|s: &Arc<Snapshot>| s.age() < STALE);
-        let watched = watching::begin(member.clone(), fitness, recent)?;
+        let watched = watching::begin(member.clone(), fitness, recent.clone())?;
+        let is_out = move || recent().is_some_and(|s| s.seen.out);
+        let reserve = Reserve::begin(member.clone(), fitness, is_out, nudge.clone())?;
         let others = Arc::clone(&watched);
         std::thread::Builder::new().name("observer".into()).spawn(move || {
             let mut last: Option<Health> = None;
@@ -189,6 +192,7 @@ impl Agent {
                 let begun = Instant::now();
                 let seen = observer.look();
                 let another_serves = last_look(&others).is_some_and(|watched| watched.another_serves);
+                let another_serves = reserve.another_serves().unwrap_or(another_serves);
                 let now = health(&seen, fitness).after(last.as_ref(), fitness).beside(another_serves);
                 if position.0 != seen.position.position() {
                     position = (seen.position.position(), begun);

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::health::{Condition, Fitness, health, unhindered};
 use super::member::Member;
-use super::observation::MemberView;
+use super::observation::{MemberView, Observation};
 use super::primary::{Primaries, primaries};
 
 /// What is planned can wait for a member that is Synced and takes writes.
@@ -66,6 +66,17 @@ pub fn all_have_left(member: &Member, proxies: &[ProxyWord]) -> bool {
     proxies.iter().all(|proxy| proxy.avoids && proxy.writer != Some(member.index))
 }
 
+/// Whether a proxy was told to send no new clients to the member that heard this.
+pub fn avoided(proxies: &[ProxyWord]) -> bool {
+    proxies.iter().any(|proxy| proxy.avoids)
+}
+
+/// Whether one of the others will take the clients of a member that stops. One that is out does, if it must.
+pub fn one_steps_in(others: &[MemberView]) -> bool {
+    let takes = |seen: &Observation| unhindered(&Observation { out: false, ..seen.clone() }, STRICT);
+    undivided(others).is_ok() && others.iter().filter_map(MemberView::seen).any(takes)
+}
+
 /// The first other member that can take the clients of this one.
 pub fn successor<'a>(of: &str, views: &'a [MemberView]) -> Result<&'a Member, Stays> {
     undivided(views)?;
@@ -91,7 +102,6 @@ fn undivided(views: &[MemberView]) -> Result<(), Stays> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::observation::Observation;
     use crate::cluster::situation::{down, member, primary, seen, silent};
     use crate::rows::every;
 
@@ -114,6 +124,17 @@ mod tests {
             (vec![seen(primary(0, 9, &[0])), seen(primary(1, 9, &[1]))], Err(Stays::SplitBrain)),
         ];
         every(rows, |(views, expected)| assert_eq!(successor("mysql/0", &views).map(|m| m.index), expected));
+    }
+
+    #[test]
+    fn a_member_that_is_out_steps_in_for_one_that_stops() {
+        let rows = [
+            ([well(1), silent(2)], true),
+            ([seen(out(1)), silent(2)], true),
+            ([seen(Observation { out: true, ..down(1, 9) }), silent(2)], false),
+            ([seen(primary(1, 9, &[1])), seen(primary(2, 9, &[2]))], false),
+        ];
+        every(rows, |(others, expected)| assert_eq!(one_steps_in(&others), expected));
     }
 
     #[test]

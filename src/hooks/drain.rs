@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 
-use super::gate;
-use crate::cluster::leave::Free;
-use crate::cluster::moves::successor;
+use super::gate::Gate;
+use crate::cluster::leave::{Free, NotNow};
+use crate::cluster::moves::one_steps_in;
 use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::datadir::DataDir;
@@ -61,40 +61,50 @@ enum Drained {
 
 /// `pre-stop` has asked already; much may have happened since, and older agents do not run it.
 fn ask_and_leave(config: &MemberConfig) -> Result<Drained> {
-    let intent = NextState::left(&config.paths).intent();
-    let ask_gate = || gate::wait_to_leave(config, intent, config.timeouts.drain, |what| note(config, what));
-    let mut verdict = ask_gate()?;
-    if matches!(verdict, Ok(Free::Others(_) | Free::Maintenance)) && hand_over(config) {
-        // That took seconds, in which another member may have failed.
-        verdict = ask_gate()?;
-    }
-    let drained = match verdict {
-        Ok(free) => {
-            note(config, Told::MayLeave(&free));
-            // However long that took, there is time to leave.
-            leave(config, Instant::now()).map(Drained::Left)
-        }
-        Err(no) => Ok(Drained::Refused(refusal(&config.instance, &no))),
+    let mut gate = Gate::new(config, NextState::left(&config.paths).intent());
+    let drained = match gate.wait(|what| note(config, what))? {
+        Ok(Free::Others(_) | Free::Maintenance) if can_hand_over(config) => hand_over_and_leave(config, &mut gate),
+        verdict => follow(config, verdict),
     };
     // Not before: until this member is seen to stop, others tell by it that it goes for good.
     NextState::forget(&config.paths);
     drained
 }
 
-/// Moves the clients away, if this member is a proxy's writer and another one can be. Returns whether that was tried.
-/// A move that fails keeps no member from leaving.
-fn hand_over(config: &MemberConfig) -> bool {
-    let (client, Ok((me, _))) = (Client::of(config), config.split()) else { return false };
-    let writes = handover::proxies(&client, me).is_ok_and(|said| said.iter().any(|p| p.writer == Some(me.index)));
-    if !writes || successor(&me.name, &Client::ask_others(config, false)).is_err() {
-        return false;
+fn follow(config: &MemberConfig, verdict: Result<Free, NotNow>) -> Result<Drained> {
+    match verdict {
+        Ok(free) => {
+            note(config, Told::MayLeave(&free));
+            // However long that took, there is time to leave.
+            leave(config, Instant::now()).map(Drained::Left)
+        }
+        Err(no) => Ok(Drained::Refused(refusal(&config.instance, &no))),
     }
+}
+
+/// Whether this member is a proxy's writer, and another one can be.
+fn can_hand_over(config: &MemberConfig) -> bool {
+    let Ok((me, _)) = config.split() else { return false };
+    handover::proxies(&Client::of(config), me).is_ok_and(|said| said.iter().any(|p| p.writer == Some(me.index)))
+        && one_steps_in(&Client::ask_others(config, false))
+}
+
+/// It stands aside until it has stopped, so that no client comes back. A move that fails keeps no member from leaving.
+fn hand_over_and_leave(config: &MemberConfig, gate: &mut Gate) -> Result<Drained> {
+    let (client, me) = (Client::of(config), config.split()?.0);
     note(config, moves::Told::Moving(&me.name));
-    match handover::aside(&client, &[me], || handover::let_go(&client, me, config.timeouts.leave_grace)) {
-        Ok(busy) => note(config, moves::Told::Moved(busy)),
+    let moved = handover::aside(&client, &[me], || {
+        note(config, moves::Told::Moved(handover::let_go(&client, me, config.timeouts.leave_grace)?));
+        // That took seconds, in which another member may have failed.
+        Ok(gate.look()?.ok().map(|free| follow(config, Ok(free))))
+    });
+    match moved {
+        Ok(Some(drained)) => return drained,
+        // It does not stand aside while it waits: sessions that are left would write beside the new writer so long.
+        Ok(None) => {}
         Err(e) => note(config, moves::Told::NotMoved(&e)),
     }
-    true
+    follow(config, gate.wait(|what| note(config, what))?)
 }
 
 /// Through the supervisor; directly where there is none.

@@ -79,7 +79,7 @@ fn pre_stop(config: &MemberConfig) -> Result<Exit> {
     let next = NextState::of_environment();
     next.leave(&config.paths)?;
     let tell = |what: &str| say!("{} {} {what}", mariadb_galera::log::now(), config.instance);
-    match gate::wait_to_leave(config, next.intent(), config.timeouts.drain, tell)? {
+    match gate::Gate::new(config, next.intent()).wait(tell)? {
         Ok(free) => {
             say!("{} {}", config.instance, Told::MayLeave(&free));
             Ok(Exit::Done)

@@ -1,0 +1,57 @@
+//! A member that is out serves where no other one does. Clients have no writer until it knows that, so it asks the
+//! others each second.
+
+use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use anyhow::Result;
+
+use crate::cluster::health::{Fitness, unhindered};
+use crate::cluster::moves::avoided;
+use crate::config::MemberConfig;
+use crate::peers::client::Client;
+use crate::peers::handover::proxies;
+
+const EVERY: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct Reserve(Arc<Mutex<Option<bool>>>);
+
+impl Reserve {
+    /// Looks until the process ends, and has health judged anew by `nudge` at each change.
+    pub(super) fn begin(
+        config: MemberConfig,
+        fitness: Fitness,
+        is_out: impl Fn() -> bool + Send + 'static,
+        nudge: SyncSender<()>,
+    ) -> Result<Reserve> {
+        let reserve = Reserve::default();
+        let known = Arc::clone(&reserve.0);
+        std::thread::Builder::new().name("reserve".into()).spawn(move || {
+            loop {
+                let now = is_out().then(|| look(&config, fitness));
+                if std::mem::replace(&mut *known.lock().unwrap_or_else(PoisonError::into_inner), now) != now {
+                    // A nudge that is there already serves as well.
+                    let _ = nudge.try_send(());
+                }
+                std::thread::sleep(EVERY);
+            }
+        })?;
+        Ok(reserve)
+    }
+
+    /// Whether another member takes new clients; known only while this one is out.
+    pub(super) fn another_serves(&self) -> Option<bool> {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// One that stands aside does not count: so its clients can come here before it stops.
+fn look(config: &MemberConfig, fitness: Fitness) -> bool {
+    let (client, Ok((_, others))) = (Client::of(config), config.split()) else { return false };
+    client.observe_latest(&others).iter().any(|view| {
+        view.seen().is_some_and(|seen| unhindered(seen, fitness))
+            && !proxies(&client, &view.member).is_ok_and(|said| avoided(&said))
+    })
+}

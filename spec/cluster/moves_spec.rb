@@ -93,6 +93,14 @@ RSpec.describe 'planned moves', type: :cluster do
   def changed = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
   def servers = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'started') }
 
+  it 'changes no table under a session that is still at work' do
+    member = (lab.members - [the_writer]).first
+    open = connect(member).tap { |c| c.ask('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+    expect(change(member, '--compatible', '--wait', '1s')).to match([1, /still at work: 1.*the table is not changed/])
+  ensure
+    open&.close
+  end
+
   it 'changes a table on one member at a time' do
     first = the_writer
     expect(change(first)).to match([3, /add --compatible/])
@@ -134,6 +142,17 @@ RSpec.describe 'planned moves', type: :cluster do
     # They wait in the queue of a stopped HAProxy, which then takes them in one go.
     at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; sleep 0.3; pkill -CONT -x haproxy; wait"
     expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql/2' => 72)
+  end
+
+  it 'takes no stranger for a proxy, and changes no table without one' do
+    proxies.each { |p| lab.exec(p, 'pkill', '-STOP', '-x', 'haproxy') }
+    wait('the proxies to be forgotten') { heard(0).empty? }
+    lab.exec(1, 'curl', '-H', 'X-Galera-Proxy: proxy-0,1,1', '-H', 'X-Galera-Proxy-Key: guessed', "http://#{lab.address(0)}:9200/")
+    expect(heard(0)).to eq([])
+    expect(change(0, '--compatible')).to match([3, /no proxy of this release checks mysql.0/])
+  ensure
+    proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
+    lab.members.each { |m| wait_avoided(m, false) }
   end
 
   it 'moves the writer before a drain stops it' do

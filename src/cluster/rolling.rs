@@ -3,7 +3,7 @@
 use super::health::{Condition, health, hindrance_begins};
 use super::leave::{Intent, NotNow, may_leave};
 use super::maintenance::Mode;
-use super::moves::{STRICT, Stays, successor};
+use super::moves::{ProxyWord, STRICT, Stays, successor};
 use super::observation::{MemberView, Phase};
 use crate::galera::uuid::Uuid;
 
@@ -18,6 +18,8 @@ pub enum Doubt {
     Held(String, String),
     /// Its `galera-start` does not say that it serves, or writes begin to hang there.
     Unsettled(String),
+    /// No proxy would move the clients of this member, and its health tells other balancers to send more.
+    ClientsStay(String),
     /// A member or an arbitrator is not in the group.
     VoteMissing,
     /// The others cannot do without it.
@@ -37,6 +39,12 @@ pub fn may_work_on(name: &str, order: Uuid, views: &[MemberView], arbitrators: u
         return Err(Doubt::VoteMissing);
     }
     may_leave(own, &others, Intent::default()).map(drop).map_err(|no| Doubt::Needed(Box::new(no)))
+}
+
+/// Whether clients keep away from a member that goes on running. Only proxies of this release learn that it stands
+/// aside. That it is `out`, its health tells everybody.
+pub fn clients_keep_away(name: &str, out: bool, proxies: &[ProxyWord]) -> Result<(), Doubt> {
+    if out || !proxies.is_empty() { Ok(()) } else { Err(Doubt::ClientsStay(name.to_owned())) }
 }
 
 fn calm(view: &MemberView, order: Uuid, mode: &Mode) -> Result<(), Doubt> {
@@ -91,6 +99,14 @@ mod tests {
         every(rows, |(other, order, arbitrators, expected)| {
             let found = format!("{:?}", may_work_on("mysql/0", order, &[seen(well(0)), other], arbitrators));
             assert!(found.contains(expected), "{found} is not {expected}");
+        });
+    }
+
+    #[test]
+    fn without_a_proxy_a_member_must_be_out() {
+        let proxy = || ProxyWord::parse("a,1,1", false);
+        every([(false, proxy(), true), (true, None, true), (false, None, false)], |(out, proxy, expected)| {
+            assert_eq!(clients_keep_away("mysql/0", out, proxy.as_slice()).is_ok(), expected);
         });
     }
 

@@ -14,7 +14,7 @@ use crate::config::MemberConfig;
 use crate::exit::Exit;
 use crate::host::clients;
 use crate::peers::client::Client;
-use crate::peers::handover::{aside, await_proxies, let_go, proxies};
+use crate::peers::handover::{aside, await_proxies, expected_proxies, let_go, proxies};
 use crate::words::moves::Told;
 use crate::{say, words};
 
@@ -27,12 +27,12 @@ pub struct Grace {
 }
 
 impl Grace {
-    /// Lets the clients of a member go that stands aside.
-    pub(super) fn let_go(self, config: &MemberConfig, member: &Member) -> Result<()> {
+    /// Lets the clients of a member go that stands aside. Returns how many are still at work.
+    pub(super) fn let_go(self, config: &MemberConfig, member: &Member) -> Result<usize> {
         say!("{}", Told::Moving(&member.name));
         let busy = let_go(&Client::of(config), member, self.wait.unwrap_or(config.timeouts.leave_grace))?;
         say!("{}", Told::Moved(busy));
-        Ok(())
+        Ok(busy)
     }
 }
 
@@ -67,7 +67,7 @@ impl Service {
         let answers = views.iter().any(|view| view.member == *me && view.seen().is_some_and(|o| o.wsrep.is_some()));
         // Without a proxy of ours, a client whose session is closed would only come back.
         if answers && !clients::is_out(&config.paths.state_dir) && !proxies(&client, me)?.is_empty() {
-            aside(&client, &[me], || grace.let_go(config, me).and_then(|()| set_out(true)))?;
+            aside(&client, &[me], || grace.let_go(config, me).and_then(|_| set_out(true)))?;
         } else {
             set_out(true)?;
         }
@@ -95,7 +95,7 @@ impl Writer {
     pub fn run(self, config: &MemberConfig) -> Result<Exit> {
         let Writer::Move { to, grace } = self;
         let (client, views) = (Client::of(config), look(config));
-        let (from, to) = match ends(&proxies(&client, config.split()?.0)?, to.as_deref(), &views) {
+        let (from, to) = match ends(&expected_proxies(&client, config.split()?.0)?, to.as_deref(), &views) {
             Ok(ends) => ends,
             Err(why) => return Ok(refuse(&why)),
         };
@@ -106,7 +106,7 @@ impl Writer {
             aside(&client, &others, || {
                 others.iter().try_for_each(|m| await_proxies(&client, m, |said| moves::all_have_left(m, said)))?;
                 aside(&client, from.as_slice(), || {
-                    from.map_or(Ok(()), |from| grace.let_go(config, from))?;
+                    from.map_or(Ok(0), |from| grace.let_go(config, from))?;
                     await_proxies(&client, to, |said| moves::writer(said) == Ok(Some(to.index)))
                 })
             })?;

@@ -18,6 +18,8 @@ const LOOK_EVERY: Duration = Duration::from_millis(150);
 const RENEW_EVERY: Duration = Duration::from_secs(2);
 /// How long the proxies may take.
 const PROXIES_LIMIT: Duration = Duration::from_secs(15);
+/// An agent that has just begun has heard of no proxy yet.
+const FIRST_CHECK: Duration = Duration::from_secs(3);
 /// A client that connects for one piece of work has so long to go by itself.
 const SHORT_SESSION: Duration = Duration::from_secs(1);
 
@@ -25,6 +27,18 @@ const SHORT_SESSION: Duration = Duration::from_secs(1);
 pub fn proxies(client: &Client, member: &Member) -> Result<Vec<ProxyWord>> {
     let answer = client.get_all(&[member], api::PROXIES).pop().context("no answer")?;
     answer.with_context(|| format!("ask the agent of {} about the proxies", member.name))
+}
+
+/// The same for whoever refuses without a proxy: one is waited for a little.
+pub fn expected_proxies(client: &Client, member: &Member) -> Result<Vec<ProxyWord>> {
+    let begun = Instant::now();
+    loop {
+        let said = proxies(client, member)?;
+        if !said.is_empty() || begun.elapsed() >= FIRST_CHECK {
+            return Ok(said);
+        }
+        sleep(LOOK_EVERY);
+    }
 }
 
 /// Waits until what the proxies tell this member is `so`.

@@ -33,6 +33,8 @@ pub enum Told<'a> {
     NotLocal,
     /// The operator has not said that the change is compatible.
     NotConfirmed,
+    /// Sessions are left, so the statement is not run.
+    StillBusy,
     /// The statement runs on this member.
     Changing(&'a str),
     /// It has ended well on this member.
@@ -60,6 +62,9 @@ impl fmt::Display for Told<'_> {
                  A new index that is not unique is safe. So is a new last column with a default, while no client \
                  uses it. If rows of the old and the new table fit each other, add --compatible",
             ),
+            Told::StillBusy => f.write_str(
+                "the table is not changed: those sessions would hang meanwhile. Run this again, or give a longer --wait",
+            ),
             Told::Changing(name) => write!(f, "The statement runs on {name}. SHOW PROCESSLIST shows how far it is."),
             Told::Changed(name) => write!(f, "The table is changed on {name}."),
             Told::Next(rest) => write!(f, "Run the same command where it has not run yet: {}.", names(rest)),
@@ -74,6 +79,11 @@ impl fmt::Display for Doubt {
             Doubt::Maintenance(name) => write!(f, "{name} is in maintenance"),
             Doubt::Held(name, owner) => write!(f, "{name} is held by {owner}"),
             Doubt::Unsettled(name) => write!(f, "{name} is Synced, and not well yet"),
+            Doubt::ClientsStay(name) => write!(
+                f,
+                "no proxy of this release checks {name}, so its clients would stay and hang. Run `galera-ctl member \
+                 out` first: its health then tells each load balancer. Run `galera-ctl member in` afterwards"
+            ),
             Doubt::VoteMissing => f.write_str("a member or an arbitrator is not in the primary component"),
             Doubt::Needed(why) => why.fmt(f),
         }

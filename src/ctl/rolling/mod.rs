@@ -42,17 +42,17 @@ impl<'a> Turn<'a> {
         may_work_on(&self.member.name, self.order, views, self.config.cluster.arbitrators.len())
     }
 
-    /// Does the work while the member is held, and its clients are elsewhere.
-    fn take(&self, grace: Grace, work: impl FnOnce() -> Result<()>) -> Result<()> {
+    /// Does the work while the member is held, and its clients are elsewhere, but for so many sessions.
+    fn take(&self, grace: Grace, work: impl FnOnce(usize) -> Result<()>) -> Result<()> {
         let sure = || self.may(&look(self.config)).map_err(|doubt| anyhow!("{doubt}"));
         let held = || {
             sure()?;
             aside(&self.client, &[self.member], || {
-                grace.let_go(self.config, self.member)?;
+                let busy = grace.let_go(self.config, self.member)?;
                 // That took seconds.
                 self.hold(true)?;
                 sure()?;
-                work()
+                work(busy)
             })
         };
         let done = self.hold(false).and_then(|()| renewing(|| drop(self.hold(true)), held));

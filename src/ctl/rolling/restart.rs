@@ -46,7 +46,7 @@ impl Restart {
         for turn in &turns {
             rest.retain(|name| *name != turn.member.name);
             // Once it is released it starts by itself, by the rule for joining.
-            let done = turn.take(self.grace, || stop(turn)).and_then(|()| turn.await_calm());
+            let done = turn.take(self.grace, |_| stop(turn)).and_then(|()| turn.await_calm());
             done.with_context(|| Told::Ends(&turn.member.name, &rest).to_string())?;
         }
         say!("{}", Told::Restarted);

@@ -1,14 +1,15 @@
 //! `schema change`: a rolling schema upgrade (RSU). The statement goes over this VM's socket, and through no agent.
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use clap::Subcommand;
 
 use super::Turn;
-use crate::cluster::rolling::stays_local;
+use crate::cluster::rolling::{clients_keep_away, stays_local};
 use crate::config::MemberConfig;
 use crate::ctl::moves::{Grace, look, refuse};
 use crate::exit::Exit;
-use crate::host::sql;
+use crate::host::{clients, sql};
+use crate::peers::handover::expected_proxies;
 use crate::say;
 use crate::words::rolling::Told;
 
@@ -43,7 +44,13 @@ impl Schema {
         if let Err(doubt) = turn.may(&look(config)) {
             return Ok(refuse(&doubt));
         }
-        turn.take(grace, || {
+        let out = clients::is_out(&config.paths.state_dir);
+        if let Err(doubt) = clients_keep_away(&me.name, out, &expected_proxies(&turn.client, me)?) {
+            return Ok(refuse(&doubt));
+        }
+        turn.take(grace, |busy| {
+            // No proxy cuts them while the member stands aside.
+            ensure!(busy == 0, "{}", Told::StillBusy);
             say!("{}", Told::Changing(&me.name));
             sql::change_here(&server.socket, &server.admin_user, &statement).map_err(sql::in_words)
         })?;

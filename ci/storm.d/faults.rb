@@ -45,6 +45,7 @@ module Storm
       @disks.each_value(&:thaw)
       @lab.vms.each_with_index.map { |_, i| Thread.new { whole(i) } }.each(&:join)
       end_maintenance if maintained?
+      all.each { |i| sh(i, "#{CTL} member in") } if @out
     end
 
     private
@@ -352,6 +353,18 @@ module Storm
       told(index, up?(index) && @lab.exec(at(index), CTL, 'maintenance', 'on', '--reason', 'storm', '--for', '1m', *words))
       yield
       told(index, up?(index) && @lab.exec(at(index), CTL, 'maintenance', 'off', '--force', *words))
+    end
+
+    def move(item)
+      index = item.on.first
+      told(index, sh(index, "#{'timeout -s KILL 1.5' if item.how == 'killed'} #{CTL} writer move #{"--to #{at(index)}" if item.how == 'here'}"))
+    end
+
+    def during_out(item)
+      index, @out = item.on.first, true
+      told(index, sh(index, "#{CTL} member out"))
+      yield
+      told(index, sh(index, "#{CTL} member in"))
     end
 
     # --- SQL

@@ -5,6 +5,7 @@ require_relative 'options'
 require_relative 'schedule'
 require_relative 'clients'
 require_relative 'faults'
+require_relative 'moves'
 require_relative 'person'
 require_relative 'judge'
 require_relative 'restorable'
@@ -28,7 +29,7 @@ module Storm
 
     def failed? = @wrong.any?
 
-    def go(backups: false)
+    def go(backups: false, moves: false)
       await_health('a cluster to begin with', 90)
       Clients.prepare(@lab)
       @lineage, @restorable = lineage, (Restorable.new(@lab) if backups)
@@ -40,6 +41,7 @@ module Storm
       redeploy if @wrong.empty? && @faults.half_deployed?
       verdict if @wrong.empty?
       service if @wrong.empty?
+      writer if moves && @wrong.empty?
       @clients.stop
       @wrong.concat(@judge.compare(given_up: @person.given_up.any?).faults) if @seconds
       @wrong.concat(@person.refused)
@@ -143,6 +145,12 @@ module Storm
       LabParts.wait('writes on every member to be acknowledged', 20, pause: 0.3) { @clients.served?(@peace + (@seconds || 0)) }
     rescue Lab::Failed => e
       @wrong << "#{e.message} (#{@clients.ledger.gone})"
+    end
+
+    def writer
+      LabParts.wait('all proxies to have the same writer', 30, pause: 0.5) { Moves.one_writer?(@lab) }
+    rescue Lab::Failed => e
+      @wrong << e.message
     end
 
     # Of the member that knows most; proofs of all incarnations.

@@ -17,7 +17,12 @@ RSpec.describe 'planned moves', type: :cluster do
 
   # Once the members have heard of it.
   def the_writer(members = lab.members)
-    writers.first.tap { |name| wait("#{name} to be known") { members.all? { |m| heard(m).map { |p| "mysql/#{p['writer']}" } == [name, name] } } }
+    wait('one writer, of which the members know') do
+      name, *others = writers
+      name if others.empty? && members.all? { |m| heard(m).map { |p| "mysql/#{p['writer']}" } == [name, name] }
+    rescue LabParts::Connection::Gone
+      nil
+    end
   end
 
   # Through each proxy a client that connects for each write meets no error. One that stays is closed at most once a move.
@@ -97,6 +102,7 @@ RSpec.describe 'planned moves', type: :cluster do
     member = (lab.members - [the_writer]).first
     open = connect(member).tap { |c| c.ask('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
     expect(change(member, '--compatible', '--wait', '1s')).to match([1, /still at work: 1.*the table is not changed/])
+    wait_avoided(member, false)
   ensure
     open&.close
   end
@@ -153,6 +159,24 @@ RSpec.describe 'planned moves', type: :cluster do
   ensure
     proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
     lab.members.each { |m| wait_avoided(m, false) }
+  end
+
+  { 'the command' => ['galera-ctl'], "the writer's agent" => ['galera-agent'], 'a proxy' => ['haproxy|galera-proxy', 'proxy/0'] }.each do |whom, (programs, on)|
+    it "has one writer again where #{whom} is killed in the middle of a move" do
+      from = the_writer
+      # It keeps the move from ending.
+      open = connect(from).tap { |c| c.ask('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+      with_clients("#{whom} killed") do
+        move = Thread.new { run(from, 'writer', 'move') }
+        wait('the move to begin') { heard(from).any? { |p| p['avoids'] } }
+        expect(lab.exec(on || from, 'pkill', '-KILL', '-x', programs)).to be_ok
+        open.close
+        move.join
+        wait('the agent to answer') { observation(from).any? }
+        lab.members.each { |m| wait_avoided(m, false) }
+      end
+      the_writer
+    end
   end
 
   it 'moves the writer before a drain stops it' do

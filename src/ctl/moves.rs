@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use anyhow::Result;
+use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 
 use crate::cli::duration;
@@ -105,6 +105,9 @@ impl Writer {
             let others: Vec<&Member> = seen.filter(|m| *m != to && Some(*m) != from).collect();
             aside(&client, &others, || {
                 others.iter().try_for_each(|m| await_proxies(&client, m, |said| moves::all_have_left(m, said)))?;
+                // Asked only now: of two moves at once at least one sees the other, and leaves the writer alone.
+                await_proxies(&client, to, |said| !moves::avoided(said))
+                    .with_context(|| Told::Avoided(&to.name).to_string())?;
                 aside(&client, from.as_slice(), || {
                     from.map_or(Ok(0), |from| grace.let_go(config, from))?;
                     await_proxies(&client, to, |said| moves::writer(said) == Ok(Some(to.index)))

@@ -18,6 +18,8 @@ pub enum Told<'a> {
     Writer(&'a str),
     /// The proxies did not follow within this time.
     ProxiesLate(Duration),
+    /// The member that was to be the writer takes no clients.
+    Avoided(&'a str),
     /// This member is out.
     Out(&'a str),
     /// This member is in.
@@ -35,6 +37,7 @@ impl fmt::Display for Told<'_> {
             Told::ProxiesLate(limit) => {
                 write!(f, "the proxies did not follow within {} s. Read haproxy.log on each proxy", limit.as_secs())
             }
+            Told::Avoided(name) => write!(f, "{name} takes no new clients. Another move, restart or drain may run"),
             Told::Out(name) => write!(
                 f,
                 "{name} is out, also after a restart. It still replicates and votes.\n\

@@ -181,7 +181,10 @@ impl Reading {
             }
             // What changes no table of InnoDB ends so, as the next values of a sequence do.
             QUERY => matches!(statement(body), Some(b"COMMIT" | b"ROLLBACK")),
-            QUERY_COMPRESSED => self.standalone,
+            QUERY_COMPRESSED if self.standalone => {
+                open.time = header.time;
+                true
+            }
             XA_PREPARE => true,
             TABLE_MAP if open.subject.is_empty() => {
                 open.subject = table(body).unwrap_or_default();
@@ -233,15 +236,41 @@ mod tests {
     }
 
     fn query(text: &str) -> (u8, Vec<u8>) {
-        (QUERY, [&[0; 14], text.as_bytes(), b"crc!"].concat())
+        let lengths = [0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 9, 0];
+        (QUERY, [&lengths[..], b"variables", b"shop\0", text.as_bytes(), b"crc!"].concat())
+    }
+
+    #[test]
+    fn a_header_tells_seconds_and_counts_itself() {
+        let read = |length| {
+            let bytes = [7, 0, 0, 0, XID, 2, 0, 0, 0, length, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+            Header::parse(&bytes).map(|it| (it.time, it.kind, it.server, it.body))
+        };
+        assert_eq!([31, 18].map(read), [Some((Moment(7000), XID, 2, 12)), None]);
+    }
+
+    #[test]
+    fn what_a_member_writes_alone_is_no_part_of_the_history() {
+        let cases =
+            [(0, [Part::Format, Part::First, Part::Within]), (LOCAL_DOMAIN, [Part::Format, Part::Other, Part::Other])];
+        every(cases, |(domain, parts)| {
+            let (mut reading, events) = (Reading::default(), [(FORMAT, vec![]), gtid(domain, 12), (23, vec![])]);
+            let header = |kind| Header { time: Moment(0), kind, server: 1, body: 0 };
+            assert_eq!(events.map(|(kind, body)| reading.next(header(kind), &body)), parts.map(Some));
+        });
     }
 
     #[test]
     fn events_make_transactions() {
         let (xid, rows) = (|| (XID, 9_u64.to_le_bytes().to_vec()), || (23, vec![]));
         let map = || (TABLE_MAP, b"12345678\x01a\0\x02tt\0".to_vec());
+        let second_map = (TABLE_MAP, b"12345678\x01b\0\x01u\0".to_vec());
         let cases = [
             (vec![gtid(0, 12), map(), rows(), xid()], "0-1-7 at 2 Some(9) a.tt"),
+            (vec![gtid(0, 12), map(), second_map, rows(), xid()], "0-1-7 at 3 Some(9) a.tt"),
+            (vec![gtid(0, 41), (QUERY_COMPRESSED, vec![])], "0-1-7 at 1 None "),
+            (vec![gtid(0, 40), (QUERY_COMPRESSED, vec![]), rows(), xid()], "0-1-7 at 2 Some(9) "),
+            (vec![gtid(0, 76), rows(), query("XA END 'x'"), (XA_PREPARE, vec![])], "0-1-7 at 1 None "),
             (vec![gtid(0, 12), rows(), query("ROLLBACK TO `s`"), rows(), xid()], "0-1-7 at 3 Some(9) "),
             (vec![gtid(0, 41), query("SET PASSWORD\n= 'secret'")], "0-1-7 at 1 None SET PASSWORD ="),
             (vec![gtid(0, 8), rows(), query("COMMIT")], "0-1-7 at 1 None "),
@@ -251,6 +280,7 @@ mod tests {
             (vec![gtid(LOCAL_DOMAIN, 41), query("flush tables")], ""),
             (vec![gtid(0, 12), rows()], ""),
             (vec![gtid(0, 12), rows(), gtid(0, 12)], "unreadable"),
+            (vec![gtid(0, 12), rows(), (FORMAT, vec![])], "unreadable"),
             (vec![(INCIDENT, vec![])], "unreadable"),
             (vec![(START_ENCRYPTION, vec![])], "unreadable"),
         ];

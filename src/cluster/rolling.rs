@@ -88,6 +88,7 @@ mod tests {
         let rows = [
             (seen(well(1)), ORDER, 0, "Ok"),
             (seen(well(1)), ORDER, 1, "VoteMissing"),
+            (seen(well(1).wsrep(|w| w.cluster_size = 3)), ORDER, 1, "VoteMissing"),
             (seen(well(1).held()), Uuid::NIL, 0, "Held"),
             (seen(well(1).held_running()), ORDER, 0, "Ok"),
             (seen(well(1).maintained()), ORDER, 0, "Maintenance"),

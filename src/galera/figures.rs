@@ -96,6 +96,13 @@ mod tests {
     }
 
     #[test]
+    fn write_sets_are_its_own_and_those_of_the_others() {
+        let both = [("wsrep_replicated_bytes", "3"), ("wsrep_received_bytes", "4")];
+        assert_eq!(Figures::of(both.map(|(name, value)| (name.into(), value.into()))).write_set_bytes(), Some(7));
+        assert_eq!(one("wsrep_received_bytes", "4").write_set_bytes(), None);
+    }
+
+    #[test]
     fn which_settings_sync_each_commit() {
         let found = ["0", "1", "2", "3"].map(|it| one("innodb_flush_log_at_trx_commit", it).syncs_commits());
         assert_eq!(found, [false, true, false, true].map(Some));

@@ -69,5 +69,6 @@ mod tests {
         ];
         every(rows, |(text, series)| assert_eq!(Series::named_in(text), series, "{text}"));
         assert!(Series(10, 6) < Series(10, 11) && Series(10, 11) < Series(11, 4));
+        assert_eq!(serde_json::json!(Series::V10_11), "10.11", "as other members are told");
     }
 }

@@ -55,11 +55,12 @@ pub fn end_of(line: &str, backups: &[Kept], segments: &[Segment]) -> Option<Mark
 pub fn path<'a>(from: &Point, segments: &'a [Segment]) -> Vec<&'a Segment> {
     let mut later: Vec<&Segment> =
         segments.iter().filter(|it| it.line == from.line && it.last.seqno > from.mark.seqno).collect();
+    // In this order nothing goes on from a segment whose name leads back.
     later.sort_by_key(|it| it.after);
     let mut reached: BTreeMap<Mark, &Segment> = BTreeMap::new();
     for segment in later {
         let spans = segment.after.seqno < from.mark.seqno || segment.after == from.mark;
-        if segment.after < segment.last && (spans || reached.contains_key(&segment.after)) {
+        if spans || reached.contains_key(&segment.after) {
             reached.entry(segment.last).or_insert(segment);
         }
     }

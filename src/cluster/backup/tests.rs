@@ -141,6 +141,7 @@ fn which_segments_follow_a_backup() {
         (vec![Segment { after: Mark { seqno: 5, time: time(1) }, ..segment((5, 7)) }], vec![], "at the backup too"),
         (vec![Segment { line: "other".into(), ..segment((5, 7)) }], vec![], "another line"),
         (vec![segment((5, 7)), segment((7, 7)), segment((7, 6))], vec![(5, 7)], "names that lead back"),
+        ([(5, 7), (7, 6), (6, 9)].map(segment).into(), vec![(5, 7)], "are no bridge"),
     ];
     every(rows, |(stored, expected, why)| {
         let found: Vec<_> = path(&point(5, 0), &stored).iter().map(|it| (it.after.seqno, it.last.seqno)).collect();
@@ -148,6 +149,17 @@ fn which_segments_follow_a_backup() {
     });
     assert_eq!(end_of("line", &kept("5 9"), &[]), Some(mark(5)), "a later backup leaves no gap behind it");
     assert_eq!(end_of("line", &kept("5 9"), &[segment((5, 7))]), Some(mark(7)));
+}
+
+#[test]
+fn which_segments_are_removed() {
+    let rows = [
+        (segment((3, 5)), true, "the oldest backup has all of it"),
+        (segment((3, 6)), false, "that lacks its last commit"),
+        (segment((6, 9)), false, "a restore may end between two backups"),
+        (Segment { line: "other".into(), ..segment((9, 12)) }, true, "no backup of its line is left"),
+    ];
+    every(rows, |(segment, goes, why)| assert_eq!(unneeded(&kept("5 9"), &segment), goes, "{why}"));
 }
 
 #[test]
@@ -223,6 +235,13 @@ proptest! {
 }
 
 #[test]
+fn no_ddl_that_a_backup_ends_with_is_applied_again() {
+    let point = point(5, 3);
+    let mut sifting = Sifting::new(&point, mark(5), Target::End);
+    assert_eq!([6, 7, 8, 9].map(|n| sifting.take(&ddl(n))), [false, false, false, true].map(Ok));
+}
+
+#[test]
 fn who_takes_it() {
     let full = |n| synced(n).with(|o| o.host.tmp_fault = Some("/tmp: full".into()));
     let names = (0..3).map(|n| member(n).name).collect();
@@ -279,6 +298,7 @@ fn what_is_due() {
         (both, "6! 7", all(synced), vec![Verify], "by one that is proven"),
         (both, "6! 7!", all(synced), vec![], "once"),
         (both, "600*", all(synced), vec![], "clocks are apart"),
+        (both, "86409*", all(synced), vec![], "by a day at most"),
         (both, "90000*", all(synced), vec![Take, Verify], "one was days ahead"),
         (both, "6h*", all(synced), vec![Take], "after a restore"),
         (Timetable { version: Some("11.8.3"), ..both }, "6*", all(synced), vec![Take], "after an upgrade"),
@@ -336,6 +356,8 @@ fn what_a_restore_discards() {
     every(rows, |(view, replayed, expected)| assert_eq!(discards(&view, &backup(5), replayed), expected));
     let (past, next) = begun_by(&[empty(0), down(1, 8), down(2, 9)].map(seen), "mysql/0", ORDER, elsewhere());
     assert_eq!((past, next.gives_up), (down(1, 8).memory.lineage.clone(), vec![at(8), at(9)]));
+    let forked = all(|n| down(n, 9).remembers(remembering(&[(1, 0), (2 + u128::from(n), 7)])));
+    assert_eq!(begun_by(&forked, "mysql/1", ORDER, elsewhere()).0, lineage(&[(1, 0), (3, 7)]), "of branches, its own");
 }
 
 #[test]

@@ -170,6 +170,16 @@ fn g2_g10_g12_g13_h11_a5_a9_d3_t9_every_member_seen() {
             "a new instance that nobody was ever together with has lost nothing",
         ),
         (
+            [0, 1]
+                .map(|n| down(n, 9).with(|o| o.memory.company = company(&["mysql/0", "mysql/1"])))
+                .map(|o| seen(o.with(|o| o.memory.lost_stranger = o.member.id == "id-1").held()))
+                .into_iter()
+                .chain([seen(empty(2).held())])
+                .collect(),
+            "MayHaveLostData",
+            "unless it may be the stranger that one of them has lost",
+        ),
+        (
             with(same.clone(), 1, seen(down(1, 9).saved(view(1, 5, &[1])).held())),
             "EveryMemberSeen mysql/1",
             "a tie: the newest view",

@@ -223,3 +223,24 @@ fn loss(today: &Today, failure: &Failure) -> Option<Loss> {
         (!failure.emptied.is_empty()).then_some(Loss::NotApplied)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster::situation::{cluster, down, member, seen};
+    use crate::rows::every;
+
+    #[test]
+    fn the_member_that_tells_most_speaks_for_the_cluster() {
+        use Course::{Returns, Waits};
+        let ahead = [down(1, 9), down(2, 9)].map(seen);
+        let behind = decide(&cluster(3), AutoRecovery::Provable, &member(0), &down(0, 8), &ahead);
+        let for_another = || Waits(obstacle(Some(behind.clone())));
+        let rows = [
+            (Waits(Obstacle::Errand), Returns(Way::Proof), "one that acts is enough"),
+            (for_another(), Waits(Obstacle::Maintenance), "what keeps the one that is waited for"),
+            (Waits(Obstacle::NobodyRuns), for_another(), "a member runs on the other side"),
+        ];
+        every(rows, |(less, more, why)| assert_eq!(first([less, more.clone()].into_iter()), more, "{why}"));
+    }
+}

@@ -38,15 +38,20 @@ fn three() -> Shape {
 }
 
 fn arbitrated(zone: &str) -> Shape {
+    arbitrated_of(2, zone)
+}
+
+fn arbitrated_of(members: u32, zone: &str) -> Shape {
     let (name, id) = ("arbitrator/0".to_owned(), String::new);
-    let component = Some(Component { primary: true, voters: 3 });
+    let component = Some(Component { primary: true, voters: members + 1 });
     let says = ArbitratorSeen { name: name.clone(), id: id(), component, group: None, detail: id() };
     let word = ArbitratorWord { name: name.clone(), seen: Some(says), why_unseen: None };
-    let mut shape = shape(&[1, 2], 2);
-    for n in [0, 1] {
+    let mut shape = shape(&Vec::from_iter(1..=members), members);
+    let voters = Vec::from_iter((0..members).chain([7]));
+    for n in 0..members {
         shape = shape.one(n, |o| {
-            let o = o.saved(view(n, 4, &[0, 1, 7])).with(|o| o.arbitrators = vec![word.clone()]);
-            o.wsrep(|w| (w.cluster_size, w.incoming_addresses) = (3, "a,b,".into()))
+            let o = o.saved(view(n, 4, &voters)).with(|o| o.arbitrators = vec![word.clone()]);
+            o.wsrep(|w| (w.cluster_size, w.incoming_addresses) = (members + 1, format!("{},", w.incoming_addresses)))
         });
     }
     shape.0.arbitrators.push(Arbitrator { name, id: id(), az: Some(zone.into()), address: id() });
@@ -120,6 +125,7 @@ fn what_the_cluster_does_once_a_failure_is_repaired() {
         (arbitrated("z3"), Zone, "z1", GoesOn, "the arbitrator votes"),
         (arbitrated("z1"), Zone, "z1", Returns(Way::Proof), "not where it fails with the member"),
         (arbitrated("z3"), Power, "", Returns(Way::Proof), "it saves no view"),
+        (arbitrated_of(1, "z2"), Network, "", Returns(Way::Proof), "the only member does not wait for the repair"),
         (arbitrated("z3").each(errand), Power, "", Waits(Obstacle::Errand), "so this is a bootstrap"),
     ];
     every(rows, |(shape, kind, of, course, why)| assert_eq!(shape.case(kind, of).repaired, course, "{why}"));
@@ -182,6 +188,7 @@ fn what_would_make_it_better() {
         (three().each(writes(0)), vec![], "the gcache lasts for ever"),
         (three().each(writes(512)), vec![], "for half an hour"),
         (three().each(writes(513)), vec![Better::Gcache(1026 << 20, 3600)], "for less"),
+        (shape(&[1], 1).each(writes(513)), vec![Better::ThreeVotes], "one alone gives no IST"),
         (three().one(1, waited), vec![Better::Gcache(1200 << 20, 7200)], "for less than a member was away"),
     ];
     every(rows, |(shape, better, why)| assert_eq!(shape.told().better, better, "{why}"));
@@ -197,6 +204,8 @@ fn an_sst_takes_as_long_as_the_last_one_tells() {
         (three().one(0, took(1, 10 << 10, 1015)), 2015, "the data has doubled"),
         (three().one(0, took(2, 20 << 10, 60)).one(1, took(1, 20 << 10, 900)), 60, "the last one"),
         (three().one(0, took(1, 480, 30)), 430, "a small one tells no pace"),
+        (three().one(0, took(1, 1 << 10, 35)), 415, "one of a GiB does"),
+        (three().one(0, took(1, 10 << 10, 20)), 30, "at least half of a quick one was copying"),
     ];
     every(rows, |(shape, seconds, why)| assert_eq!(shape.told().transfers.sst_seconds(), Some(seconds), "{why}"));
     let text = page("galera", &three().one(0, took(1, 480, 30)).told());
@@ -234,6 +243,22 @@ fn nothing_is_forecast_from_what_is_not_known() {
         (shape(&[1; 16], 16), NoForecast::MoreThan(15), "too many pairs"),
     ];
     every(rows, |(shape, no, why)| assert_eq!(forecast(&shape.0, &shape.1), Err(no), "{why}"));
+}
+
+#[test]
+fn who_votes_and_what_can_be_cut_off() {
+    let unseen = ArbitratorWord { name: "arbitrator/0".into(), seen: None, why_unseen: None };
+    let two = shape(&[1, 2], 2).each(|o| o.with(|o| o.arbitrators = vec![unseen.clone()]));
+    let rows = [
+        (arbitrated("z3"), 3, 3, "each has its zone"),
+        (Shape(arbitrated("z3").0, two.1), 2, 3, "the arbitrator is down"),
+        (shape(&[1; 15], 15), 15, 0, "as many as are forecast, and no other zone"),
+    ];
+    every(rows, |(Shape(cluster, views), votes, cuts, why)| {
+        let today = Today::of(&cluster, &views).unwrap();
+        let found = failure::all(&today).iter().filter(|it| it.kind == Kind::ZoneCut).count();
+        assert_eq!((today.voters.len(), found), (votes, cuts), "{why}");
+    });
 }
 
 #[test]

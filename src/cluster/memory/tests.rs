@@ -301,6 +301,20 @@ fn settling_keeps_who_is_away_and_forgives_the_member() {
 }
 
 #[test]
+fn a_member_that_leaves_before_it_is_in_the_company_is_a_lost_stranger() {
+    let rows: [(&[u32], &[u32], bool, &str); 3] = [
+        (&[0, 1], &[0, 1], true, "it came and went"),
+        (&[0, 1, 2], &[0, 1], false, "it is known"),
+        (&[0, 1], &[0, 1, 2], false, "the view still tells of it"),
+    ];
+    every(rows, |(company, then, lost, why)| {
+        let mut memory = after(|m| m.company = companions(company));
+        [saved(7, &[0, 1, 2]), saved(8, then), saved(9, then)].into_iter().for_each(|view| memory.was_in(view));
+        assert_eq!(memory.lost_stranger, lost, "{why}");
+    });
+}
+
+#[test]
 fn what_outlives_the_data_and_what_a_torn_memory() {
     let (lineage, announced, company) = (lineage(&[(1, 0)]), vec![announced()], companions(&[0, 1]));
     let of_the_cluster = Remembered { lineage, announced, company, ..Remembered::default() };
@@ -313,6 +327,7 @@ fn what_outlives_the_data_and_what_a_torn_memory() {
         explained_as: Some(group_uuid(0)),
         copied: Some(Uuid::NIL),
         strange: Some(saved(7, &[0]).id()),
+        lost_stranger: true,
         ..of_the_cluster.clone()
     };
     let mut all = Memory(Remembered { left_alone: Some(at(9)), sole: true, ..of_its_past.clone() });

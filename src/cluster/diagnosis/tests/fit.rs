@@ -33,7 +33,8 @@ fn what_a_member_has_that_hurts_later() {
         (wrote(100, 5), None),
         (wrote(300, 1800), Some("IstWindowShort: the gcache holds the writes of about 10 min.")),
         (away(3600, 1800), None),
-        (away(7200, 60), None),
+        (away(7200, 1499), None),
+        (away(7200, 1500), Some("IstWindowShort: the gcache holds the writes of about 50 min.")),
         (
             away(7200, 1800),
             Some("IstWindowShort: the gcache holds the writes of about 60 min. A member was away for 2 h"),

@@ -249,7 +249,7 @@ impl Memory {
             }
         }
         let before = self.last_view.as_ref().map_or(0, |before| before.members.len());
-        self.0.lost_stranger |= before > view.members.len().max(self.company.len());
+        self.0.lost_stranger |= before > view.members.len().max(self.company.len().saturating_sub(self.away));
         self.0.sole &= view.members.len() == 1;
         self.0.last_view = Some(view);
         self.0.left = false;
@@ -281,6 +281,7 @@ impl Memory {
         // Whoever is expected no more was left behind by a primary component: it has all that it needs.
         let away = std::mem::take(&mut memory.company).into_iter().filter(|c| expected.contains(&c.id));
         let away: Vec<Companion> = away.filter(|c| members.iter().all(|m| m.id != c.id)).collect();
+        memory.away = away.len();
         memory.company = members.into_iter().chain(away).collect();
         if let Some(view) = view {
             // Of another view it says nothing: what came between both may still wait to be applied.

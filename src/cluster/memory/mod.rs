@@ -90,7 +90,10 @@ pub struct Remembered {
     /// since.
     #[serde(default)]
     pub company: Vec<Companion>,
-    /// Whether a member left its view that was in no company yet, and what that one committed may not be applied here.
+    /// How many of these were not in the component then.
+    #[serde(default)]
+    pub away: usize,
+    /// Whether a member left its view before it settled with that one, whose commits may not all be applied here.
     #[serde(default)]
     pub lost_stranger: bool,
     /// Where the data lay with which it was last settled; none while a join may replace it.

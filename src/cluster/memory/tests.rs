@@ -312,6 +312,10 @@ fn a_member_that_leaves_before_it_is_in_the_company_is_a_lost_stranger() {
         [saved(7, &[0, 1, 2]), saved(8, then), saved(9, then)].into_iter().for_each(|view| memory.was_in(view));
         assert_eq!(memory.lost_stranger, lost, "{why}");
     });
+    let mut memory = after(|m| m.company = companions(&[0, 1, 2]));
+    settles(&mut memory, &[0, 1], &[0, 1], &[0, 1, 2, 3]);
+    [saved(8, &[0, 1, 3]), saved(9, &[0, 1])].into_iter().for_each(|view| memory.was_in(view));
+    assert!(memory.lost_stranger, "it is not taken for a companion that is away");
 }
 
 #[test]

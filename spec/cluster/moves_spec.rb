@@ -10,7 +10,7 @@ RSpec.describe 'planned moves', type: :cluster do
   def proxies = %w[proxy/0 proxy/1]
   def connect(proxy) = LabParts::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', patience: 20)
   def writers = proxies.map { |p| connect(p).then { |c| c.ask('SELECT @@wsrep_node_name').dig(0, 0).tap { c.close } } }.uniq
-  def heard(member) = JSON.parse(http(member, '/v1/proxies').last)
+  def heard(member) = wait("the agent of #{member}") { http(member, '/v1/proxies').then { |status, body| JSON.parse(body) if status == 200 } }
   def wait_avoided(member, so) = wait("proxies to avoid #{member}: #{so}") { heard(member).map { |p| p['avoids'] } == [so, so] }
   def said(result) = [result.status, result.to_s.split.join(' ')]
   def run(member, *words) = said(ctl(member, *words, limit: 200))
@@ -190,7 +190,7 @@ RSpec.describe 'planned moves', type: :cluster do
     drained = the_writer(running)
     (running - [drained]).each { |m| expect(run(m, 'member', 'out')).to match([0, /is out/]) }
     with_clients('drain beside a member that is out') { lab.stop(drained) }
-    expect(log(drained, 'mariadb/drain.log')).to include('Clients are moved away')
+    expect(log(drained, 'mariadb/drain.log')).to match(/All sessions have ended|Sessions still at work/)
     expect_nothing_lost(running - [drained])
   end
 end

@@ -1,6 +1,7 @@
 //! A member that is out serves where no other one does. Clients have no writer until it knows that, so it asks the
 //! others each second.
 
+use std::collections::BTreeMap;
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -14,6 +15,8 @@ use crate::peers::client::Client;
 use crate::peers::handover::proxies;
 
 const EVERY: Duration = Duration::from_secs(1);
+/// A member that served is taken to serve on for so many looks at which its agent does not answer.
+const MISSED: u8 = 2;
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reserve(Arc<Mutex<Option<bool>>>);
@@ -29,8 +32,9 @@ impl Reserve {
         let reserve = Reserve::default();
         let known = Arc::clone(&reserve.0);
         std::thread::Builder::new().name("reserve".into()).spawn(move || {
+            let mut served = BTreeMap::new();
             loop {
-                let now = is_out().then(|| look(&config, fitness));
+                let now = is_out().then(|| look(&config, fitness, &mut served));
                 if std::mem::replace(&mut *known.lock().unwrap_or_else(PoisonError::into_inner), now) != now {
                     // A nudge that is there already serves as well.
                     let _ = nudge.try_send(());
@@ -47,11 +51,18 @@ impl Reserve {
     }
 }
 
-/// One that stands aside does not count: so its clients can come here before it stops.
-fn look(config: &MemberConfig, fitness: Fitness) -> bool {
+/// One that stands aside does not count: so its clients can come here before it stops. `served` has for how many
+/// more looks each member counts.
+fn look(config: &MemberConfig, fitness: Fitness, served: &mut BTreeMap<u32, u8>) -> bool {
     let (client, Ok((_, others))) = (Client::of(config), config.split()) else { return false };
-    client.observe_latest(&others).iter().any(|view| {
-        view.seen().is_some_and(|seen| unhindered(seen, fitness))
-            && !proxies(&client, &view.member).is_ok_and(|said| avoided(&said))
-    })
+    for view in client.observe_latest(&others) {
+        let stands_aside = || proxies(&client, &view.member).is_ok_and(|said| avoided(&said));
+        let counts = served.entry(view.member.index).or_default();
+        *counts = match view.seen() {
+            Some(seen) if unhindered(seen, fitness) && !stands_aside() => MISSED + 1,
+            Some(_) => 0,
+            None => counts.saturating_sub(1),
+        };
+    }
+    served.values().any(|counts| *counts > 0)
 }

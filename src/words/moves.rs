@@ -31,7 +31,7 @@ impl fmt::Display for Told<'_> {
         match self {
             Told::Moving(from) => write!(f, "Clients are moved away from {from}. Running transactions may end first."),
             Told::Moved(0) => f.write_str("All sessions have ended."),
-            Told::Moved(busy) => write!(f, "Sessions still at work: {busy}. The time is over. The proxies cut theirs."),
+            Told::Moved(busy) => write!(f, "Sessions still at work: {busy}. The time for them is over."),
             Told::NotMoved(why) => write!(f, "Clients were not moved, and are cut by the stop: {why:#}"),
             Told::Writer(name) => write!(f, "The writer is {name}."),
             Told::ProxiesLate(limit) => {

@@ -14,6 +14,8 @@ module Backups
   def said(instance) = observation(instance).dig('host', 'backups') || {}
   def warnings = ctl(0, 'status').out.scan(/^warning (\w+)/).flatten
   def notes(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
+  def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
+  def wait_shipped(last = gtid) = wait("#{last} to be shipped") { sleep(0.5) && backup(0, 'transactions').out.include?(" #{last} ") }
   def beside_data(instance) = Dir.children(lab.vm(instance).vcap('store/mariadb')) - %w[data galera]
 
   # The command with which a plan ends.

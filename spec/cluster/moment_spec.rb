@@ -19,7 +19,7 @@ RSpec.describe 'encrypted backups and logs in a store that speaks S3, and the wa
     yearly = "0 0 1 #{(Time.now.month + 5) % 12 + 1} *"
     backup = { 's3' => store.properties, 'encryption' => keys, 'interval' => '1s', 'shipped_within' => '8s', 'schedule' => yearly, 'verify_schedule' => yearly }
     lab.up(ops: [*Backups::OPS, File.join(RELEASE_DIR, 'templates/ops/backup-logs.yml')], properties: backup.transform_keys { |name| "backup.#{name}" })
-    wait_healthy
+    wait_acquainted
   end
 
   after(:context) do
@@ -29,8 +29,6 @@ RSpec.describe 'encrypted backups and logs in a store that speaks S3, and the wa
 
   def names = store.keys.filter_map { |key| key[%r{full/(.*)/backup.json}, 1] }
   def segments = store.keys.grep(%r{/logs/})
-  def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
-  def wait_shipped(last = gtid) = wait("#{last} to be shipped") { sleep(0.5) && backup(0, 'transactions').out.include?(" #{last} ") }
   def wait_idle = wait('no run to be at work') { lab.members.none? { |i| File.exist?(lab.vm(i).path('/var/vcap/sys/run/backup/run.pid')) } }
   def wait_protected = wait('a backup to be taken and proven', 180) { sleep(1) && said(2).any? && warnings.grep(/Backup|Shipping/).empty? } && wait_idle
   def dumped(*words) = done(backup(1, 'dump', *words, '--database', 'ledger', '--table', 'entries')).out.scan(/\('([^']*)'\)/).flatten.sort

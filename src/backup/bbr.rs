@@ -22,7 +22,7 @@ use crate::say;
 pub enum Script {
     /// Whether the others are to be run on this instance
     Metadata,
-    /// This member is Synced
+    /// The member that takes the backup is Synced
     PreBackupLock,
     /// Take a backup into BBR_ARTIFACT_DIRECTORY
     Backup,
@@ -38,10 +38,9 @@ pub enum Script {
 
 /// Runs it.
 pub fn run(job: &Job, script: Script) -> Result<Exit> {
-    let me = &job.member.instance;
     // bbr brings a file back to the index that it came from. The order of the link may differ in another deployment.
     let highest = job.member.cluster.members.iter().max_by_key(|member| member.index);
-    let skipped = !job.config.bbr || highest.is_none_or(|member| member.name != *me);
+    let acts = highest.map_or(&job.member.instance, |member| &member.name);
     // `bbr deployment restore` names deployment and artifact: that is the person's word.
     let consent = Consent { stop: true, ..Consent::default() };
     match script {
@@ -50,16 +49,20 @@ pub fn run(job: &Job, script: Script) -> Result<Exit> {
             say!("{}", serde_json::json!({ "skip_bbr_scripts": !job.config.bbr }));
             Ok(Exit::Done)
         }
-        _ if skipped => Ok(Exit::Done),
+        _ if !job.config.bbr => Ok(Exit::Done),
+        // All look beforehand: bbr does not visit an instance without a VM, and would call empty files a success.
+        _ if *acts != job.member.instance && !matches!(script, Script::PreBackupLock | Script::PreRestoreLock) => {
+            Ok(Exit::Done)
+        }
         Script::Backup => taking::here(job),
         Script::PreRestoreLock => {
-            Ok(may_go_back(&job.look(), me, &consent, 0).map_or_else(|why| refused(&why), |()| Exit::Done))
+            Ok(may_go_back(&job.look(), acts, &consent, 0).map_or_else(|why| refused(&why), |()| Exit::Done))
         }
         Script::Restore => carry_out(job, &Wanted::default().source(&job.shelf)?, &consent),
         Script::PreBackupLock | Script::PostBackupUnlock | Script::PostRestoreUnlock => {
             let (begun, limit) = (Instant::now(), job.member.timeouts.gate);
-            while !job.look().iter().any(|view| view.member.name == *me && synced(view)) {
-                ensure!(begun.elapsed() < limit, "{me} is not Synced after {} s", limit.as_secs());
+            while !job.look().iter().any(|view| view.member.name == *acts && synced(view)) {
+                ensure!(begun.elapsed() < limit, "{acts} is not Synced after {} s", limit.as_secs());
                 std::thread::sleep(Duration::from_millis(500));
             }
             Ok(Exit::Done)

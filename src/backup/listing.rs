@@ -4,10 +4,11 @@ use anyhow::{Result, ensure};
 
 use super::job::Job;
 use super::source::{Source, choose};
-use crate::cluster::backup::going_back::history;
+use crate::cluster::backup::going_back::present_histories;
 use crate::cluster::backup::kept::Kept;
 use crate::cluster::backup::line::path;
 use crate::cluster::backup::replay::Target;
+use crate::cluster::observation::MemberView;
 use crate::exit::Exit;
 use crate::galera::moment::Moment;
 use crate::say;
@@ -17,10 +18,10 @@ use crate::words::backup::{Told, row};
 pub fn backups(job: &Job) -> Result<Exit> {
     let (stock, segments) = (job.shelf.stock()?, job.shelf.segments(None)?);
     say!("{}", Told::Stock(stock.kept.len(), &job.shelf));
-    let present = history(&job.look());
+    let present = present_histories(job.look().iter().filter_map(MemberView::seen));
     for kept in stock.kept.iter().rev() {
         let reach = kept.backup.point.as_ref().and_then(|point| Some(path(point, &segments).last()?.last));
-        say!("\n{}", row(kept, reach, present));
+        say!("\n{}", row(kept, reach, &present));
     }
     stock.unreadable.iter().for_each(|name| say!("\n{}", Told::Unreadable(name)));
     Ok(Exit::Done)

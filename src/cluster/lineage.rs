@@ -41,6 +41,9 @@ pub struct Incarnation {
     /// Where the members stood whose data that person gave up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub gives_up: Vec<Position>,
+    /// Another member than the restored one that had all of that data.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub had_all: Option<String>,
 }
 
 /// A member that a person left out, and what may be lost with it. Written as `MEMBER: STAKE`.
@@ -132,6 +135,7 @@ impl Lineage {
             group: self.group().map(str::to_owned),
             restored: None,
             gives_up: Vec::new(),
+            had_all: None,
         }
     }
 

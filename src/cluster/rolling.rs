@@ -1,5 +1,6 @@
 //! May planned work on one member begin? Unlike a drain it can always wait, so any doubt is enough to say no.
 
+use super::backup::protection::Task;
 use super::health::{Condition, health, hindrance_begins};
 use super::leave::{Intent, NotNow, may_leave};
 use super::maintenance::Mode;
@@ -18,6 +19,8 @@ pub enum Doubt {
     Held(String, String),
     /// Its `galera-start` does not say that it serves, or writes begin to hang there.
     Unsettled(String),
+    /// A backup is being taken from this member.
+    BacksUp(String),
     /// No proxy would move the clients of this member, and its health tells other balancers to send more.
     ClientsStay(String),
     /// A member or an arbitrator is not in the group.
@@ -57,6 +60,9 @@ fn calm(view: &MemberView, order: Uuid, mode: &Mode) -> Result<(), Doubt> {
     if let Some(hold) = supervisor.and_then(|s| s.hold.as_ref()).filter(|hold| hold.order != order) {
         return Err(Doubt::Held(name, hold.owner.clone()));
     }
+    if seen.host.backups.as_ref().is_some_and(|it| it.at_work == Some(Task::Take)) {
+        return Err(Doubt::BacksUp(name));
+    }
     let settled = supervisor.is_some_and(|s| s.phase == Phase::Serving) && !hindrance_begins(seen);
     match health(seen, STRICT).condition {
         Condition::Serves { full: false } | Condition::Out => settled.then_some(()).ok_or(Doubt::Unsettled(name)),
@@ -85,8 +91,11 @@ mod tests {
     #[test]
     fn any_doubt_stops_planned_work() {
         let well = |n| primary(n, 9, &[0, 1]).phase(Phase::Serving);
+        let at = |task| well(1).with(|o| o.host.backups.get_or_insert_default().at_work = Some(task));
         let rows = [
             (seen(well(1)), ORDER, 0, "Ok"),
+            (seen(at(Task::Take)), ORDER, 0, "BacksUp"),
+            (seen(at(Task::Verify)), ORDER, 0, "Ok"),
             (seen(well(1)), ORDER, 1, "VoteMissing"),
             (seen(well(1).wsrep(|w| w.cluster_size = 3)), ORDER, 1, "VoteMissing"),
             (seen(well(1).held()), Uuid::NIL, 0, "Held"),

@@ -143,6 +143,7 @@ pub fn lineage(incarnations: &[(u128, u64)]) -> Lineage {
             group: None,
             restored: None,
             gives_up: Vec::new(),
+            had_all: None,
         })
     })
 }

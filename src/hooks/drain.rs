@@ -84,9 +84,7 @@ fn follow(config: &MemberConfig, verdict: Result<Free, NotNow>) -> Result<Draine
 
 /// Whether this member is a proxy's writer, and another one can be.
 fn can_hand_over(config: &MemberConfig) -> bool {
-    let Ok((me, _)) = config.split() else { return false };
-    handover::proxies(&Client::of(config), me).is_ok_and(|said| said.iter().any(|p| p.writer == Some(me.index)))
-        && one_steps_in(&Client::ask_others(config, false))
+    handover::is_writer(config) && one_steps_in(&Client::ask_others(config, false))
 }
 
 /// It stands aside until it has stopped, so that no client comes back. A move that fails keeps no member from leaving.

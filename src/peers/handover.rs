@@ -10,6 +10,7 @@ use super::api::{self, AsideBody, CloseBody};
 use super::client::Client;
 use crate::cluster::member::Member;
 use crate::cluster::moves::{ProxyWord, all_have_left};
+use crate::config::MemberConfig;
 use crate::host::random::random_uuid;
 use crate::words::moves::Told;
 
@@ -39,6 +40,12 @@ pub fn expected_proxies(client: &Client, member: &Member) -> Result<Vec<ProxyWor
         }
         sleep(LOOK_EVERY);
     }
+}
+
+/// Whether a proxy is known to send its clients to this member.
+pub fn is_writer(config: &MemberConfig) -> bool {
+    let Ok((me, _)) = config.split() else { return false };
+    proxies(&Client::of(config), me).is_ok_and(|said| said.iter().any(|proxy| proxy.writer == Some(me.index)))
 }
 
 /// Waits until what the proxies tell this member is `so`.

@@ -79,6 +79,7 @@ impl fmt::Display for Doubt {
             Doubt::Maintenance(name) => write!(f, "{name} is in maintenance"),
             Doubt::Held(name, owner) => write!(f, "{name} is held by {owner}"),
             Doubt::Unsettled(name) => write!(f, "{name} is Synced, and not well yet"),
+            Doubt::BacksUp(name) => write!(f, "a backup is being taken from {name}"),
             Doubt::ClientsStay(name) => write!(
                 f,
                 "no proxy of this release checks {name}, so its clients would stay and hang. Run `galera-ctl member \

@@ -40,6 +40,7 @@ struct Known {
     version: Option<String>,
     /// Why it was not seen since.
     unlisted: Option<Failure>,
+    writer: bool,
     shipping: Shipping,
     /// All that was committed until then is shipped.
     shipped: Option<Instant>,
@@ -143,6 +144,7 @@ impl Keeper<'_> {
         Backups {
             at_work,
             resting,
+            writer: known.writer,
             kept: kept.iter().enumerate().filter(told).map(brief).collect(),
             failures,
             shipping: if known.shipping == Shipping::Ships && late {

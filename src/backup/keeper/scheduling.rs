@@ -16,6 +16,7 @@ use crate::cluster::backup::protection::{Failure, Task};
 use crate::exit::Exit;
 use crate::host::clock;
 use crate::log;
+use crate::peers::handover::is_writer;
 
 /// In so many looks in a row a run must be due here: what members say of each other is a few seconds old.
 const LOOKS: u32 = 4;
@@ -42,6 +43,8 @@ impl Keeper<'_> {
             }
             version = version.or_else(|| unpacking::server_version(self.job).ok());
             self.known().version.clone_from(&version);
+            let writer = is_writer(&self.job.member);
+            self.known().writer = writer;
             let task = self.list().filter(|_| idle).and_then(|kept| self.due(&kept, version.as_deref()));
             looks = if task.is_some() { looks + 1 } else { 0 };
             if let Some(task) = task.filter(|_| looks >= if self.job.is_last() { LOOKS } else { LOOKS_IN_ITS_PLACE }) {

@@ -29,12 +29,13 @@ fn is_whole(of: &Observation) -> bool {
     matches!(state, Some(LocalState::Synced | LocalState::Donor | LocalState::Joined)) && !hindrance_begins(of)
 }
 
-/// Whoever is at it; or else the last of the configuration whose job runs, has not just failed at it, and gives no SST.
-/// Proxies send clients to the first that is fit, so this one is missed least.
+/// Whoever is at it; or else the last of the configuration whose job runs, has not just failed at it, gives no SST, and
+/// is not the writer. Balancers prefer the first that is fit, so this one is missed least.
 fn chosen<'a>(among: impl Iterator<Item = &'a Observation>, task: Task) -> Option<&'a str> {
     let rank = |it: &Backups| (it.at_work == Some(task), !it.resting.contains(&task));
     let gives = |o: &Observation| o.process.as_ref().is_some_and(|it| it.state_transfer);
-    among.max_by_key(|o| (o.host.backups.as_deref().map(rank), !gives(o))).map(|o| o.member.name.as_str())
+    let writes = |o: &Observation| o.host.backups.as_ref().is_some_and(|it| it.writer);
+    among.max_by_key(|o| (o.host.backups.as_deref().map(rank), !gives(o), !writes(o))).map(|o| o.member.name.as_str())
 }
 
 /// The member that takes the backup. `views` are in the order of the configuration.

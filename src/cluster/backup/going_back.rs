@@ -1,6 +1,7 @@
 //! May the whole cluster go back to a backup, and what does each member lose by it?
 
 use super::kept::Backup;
+use crate::cluster::bootstrap::tail_at;
 use crate::cluster::lineage::{Incarnation, Lineage, Tail, one_past};
 use crate::cluster::maintenance::{Act, By, InForce, Mode, may};
 use crate::cluster::observation::{MemberView, Observation};
@@ -100,8 +101,31 @@ pub fn begun_by(at_rest: &[MemberView], me: &str, id: Uuid, at: Position) -> (Li
     let own = || seen().find(|o| o.member.name == me).map(|o| o.memory.lineage.clone()).unwrap_or_default();
     let past = one_past(seen().map(|o| &o.memory.lineage)).unwrap_or_else(|_| own());
     let gives_up = seen().filter_map(|o| o.position.at_most()).collect();
-    let next = Incarnation { gives_up, ..past.next(id, at.history(), at.seqno(), me) };
+    let next = Incarnation { gives_up, had_all: has_all(at_rest, me), ..past.next(id, at.history(), at.seqno(), me) };
     (past, next)
+}
+
+/// Another member than `me` that has all that any member has. Seqnos tell that only where nobody went on separately.
+fn has_all(at_rest: &[MemberView], me: &str) -> Option<String> {
+    let seen = || at_rest.iter().filter_map(MemberView::seen);
+    let past = one_past(seen().map(|o| &o.memory.lineage)).ok()?;
+    let within = |o: &Observation| o.position.position().filter(|at| tail_at(o, *at, &past) == Tail::None);
+    let all: Vec<Position> = seen().map(within).collect::<Option<_>>()?;
+    let covers = |at: &Position| all.iter().all(|it| it.history() == at.history() && it.seqno() <= at.seqno());
+    seen().zip(&all).find(|(o, at)| o.member.name != me && covers(at)).map(|(o, _)| o.member.name.clone())
+}
+
+/// The histories that may be the cluster's: the one that is served, or else those that were served last.
+pub fn present_histories<'a>(seen: impl Iterator<Item = &'a Observation> + Clone) -> Vec<Uuid> {
+    if let Some(at) = seen.clone().filter(|o| serves(o)).find_map(|o| o.position.position()) {
+        return vec![at.history()];
+    }
+    let served = |past: &Lineage| past.incarnations().iter().rfind(|it| it.restored.is_none()).map(|it| it.history);
+    let pasts = seen.map(|o| &o.memory.lineage);
+    match one_past(pasts.clone()) {
+        Ok(past) => served(&past).into_iter().collect(),
+        Err(_) => pasts.filter_map(served).collect(),
+    }
 }
 
 /// A restore that has replaced the data of one member, and has not begun the cluster.
@@ -119,18 +143,11 @@ pub struct Interrupted {
 pub fn interrupted(seen: &[&Observation]) -> Option<Interrupted> {
     let newest = seen.iter().filter_map(|o| o.memory.lineage.newest());
     let last = newest.max_by_key(|it| (it.number, it.restored.is_none()))?;
-    let covers = |at: Position| {
-        last.gives_up.contains(&at)
-            && last.gives_up.iter().all(|it| it.history() == at.history() && it.seqno() <= at.seqno())
+    let as_then = |o: &&Observation| {
+        o.member.name == last.by || o.position.position().is_some_and(|at| last.gives_up.contains(&at))
     };
-    // Nothing is known of a member that told no position.
-    let has_all =
-        seen.iter().find(|o| o.position.position().is_some_and(covers)).filter(|_| last.gives_up.len() == seen.len());
-    Some(Interrupted {
-        member: last.by.clone(),
-        backup: last.restored.clone()?,
-        has_all: has_all.map(|o| o.member.name.clone()),
-    })
+    let has_all = last.had_all.clone().filter(|_| seen.iter().all(as_then));
+    Some(Interrupted { member: last.by.clone(), backup: last.restored.clone()?, has_all })
 }
 
 /// What of a member's data is not in the restored cluster.

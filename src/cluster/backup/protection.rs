@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::going_back::present_histories;
 use super::kept::{Backup, Found, Kept, Verified};
 use crate::cluster::lineage::Lineage;
 use crate::cluster::observation::Observation;
@@ -16,6 +17,9 @@ pub struct Backups {
     pub at_work: Option<Task>,
     /// What it failed at a moment ago, and leaves to others.
     pub resting: Vec<Task>,
+    /// Whether a proxy sends its clients to this member.
+    #[serde(default)]
+    pub writer: bool,
     /// The newest backups that it sees, the oldest first.
     pub kept: Vec<Brief>,
     /// What has failed here, and has not succeeded anywhere since.
@@ -133,7 +137,7 @@ pub struct Protection<'a> {
     pub said: Vec<(&'a str, &'a Backups)>,
     /// Where a member stands that serves.
     pub serves_at: Option<Position>,
-    /// The history that is served; where none is, those that members last had.
+    /// Those that may be the cluster's.
     histories: Vec<Uuid>,
 }
 
@@ -143,9 +147,7 @@ impl<'a> Protection<'a> {
         let said: Vec<_> = seen.clone().filter_map(|o| Some((&*o.member.name, o.host.backups.as_deref()?))).collect();
         let mut serving = seen.clone().filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary()));
         let serves_at = serving.find_map(|o| o.position.position());
-        let remembered = seen.filter_map(|o| Some(o.memory.lineage.newest()?.history));
-        let histories = serves_at.map_or_else(|| remembered.collect(), |at| vec![at.history()]);
-        (!said.is_empty()).then_some(Protection { said, serves_at, histories })
+        (!said.is_empty()).then_some(Protection { said, serves_at, histories: present_histories(seen) })
     }
 
     /// The newest backup of this kind, and a member that sees it.

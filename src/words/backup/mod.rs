@@ -198,12 +198,12 @@ fn facts(Kept { backup, verified }: &Kept) -> [String; 5] {
     ]
 }
 
-/// A backup in the list, with the last commit of the logs that follow it. `present` is the cluster's history.
-pub fn row(kept: &Kept, reach: Option<Mark>, present: Uuid) -> String {
+/// A backup in the list, with the last commit of the logs that follow it. `present` are the cluster's histories.
+pub fn row(kept: &Kept, reach: Option<Mark>, present: &[Uuid]) -> String {
     let logs = reach.map_or("none follow it".into(), |last| format!("up to {}, seqno {}", last.time, last.seqno));
     let history = match present {
-        Uuid::NIL => "no member tells the cluster's",
-        _ if present == kept.backup.position.history() => "the one that the cluster has now",
+        [] => "no member tells the cluster's",
+        _ if present.contains(&kept.backup.position.history()) => "the one that the cluster has now",
         _ => "ANOTHER one than the cluster has now",
     };
     [kept.backup.name.clone(), facts(kept).join("\n"), labelled("History", history), labelled("Logs", &logs)].join("\n")

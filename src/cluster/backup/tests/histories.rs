@@ -1,7 +1,7 @@
 //! After a restore, or the loss of all disks, the store has backups of more than one history.
 
 use super::*;
-use crate::cluster::backup::going_back::interrupted;
+use crate::cluster::backup::going_back::{interrupted, present_histories};
 use crate::cluster::backup::protection::Protection;
 use crate::cluster::lineage::Incarnation;
 
@@ -73,5 +73,25 @@ fn an_interrupted_restore_is_undone_only_from_a_member_that_has_all() {
         let third = restored([down(0, 8), down(1, 9), before]);
         let found = interrupted(&[&down(0, 8), &second, &third]);
         assert_eq!(found.as_ref().map(|it| it.has_all.as_deref()), expected, "{why}");
+    });
+}
+
+#[test]
+fn a_higher_seqno_has_not_all_where_the_restored_member_had_a_tail() {
+    let went_on = |n| down(n, 90).remembers(remembering(&[(1, 0), (2, 40)]));
+    every([(40, Some("mysql/0")), (50, None)], |(seqno, expected)| {
+        let third = restored([went_on(0), went_on(1), down(2, seqno)]);
+        assert_eq!(interrupted(&[&went_on(0), &went_on(1), &third]).unwrap().has_all.as_deref(), expected);
+    });
+}
+
+#[test]
+fn the_present_history_is_the_one_that_was_served_last() {
+    let half_way = restored([0, 1, 2].map(|n| down(n, 9)));
+    let (past, new) = (half_way.memory.lineage.clone(), elsewhere().history());
+    let begun = down(2, 0).with(|o| o.memory.lineage = past.with(past.next(Uuid::from_u128(9), new, 1, "mysql/2")));
+    let apart = down(2, 9).remembers(remembering(&[(7, 0)]));
+    every([(half_way, vec![H]), (begun, vec![new]), (apart, vec![H, H])], |(third, expected)| {
+        assert_eq!(present_histories([&down(0, 9), &third].into_iter()), expected);
     });
 }

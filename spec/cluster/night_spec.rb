@@ -6,7 +6,8 @@ require_relative 'support'
 # done that should not be. mysql/2 has a disk of its own, a file with a file system, so that it can be slow.
 RSpec.describe 'a situation at night', type: :cluster do
   ClusterSpec.with_lab(self, 'night', anew: false, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC,
-                                      properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.join_stall_timeout' => '30s' })
+                                      properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.join_stall_timeout' => '30s',
+                                                    'mariadb.watch_locks' => true })
 
   def client
     'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
@@ -130,13 +131,12 @@ RSpec.describe 'a situation at night', type: :cluster do
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
-                     words: [/writes have not got through for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /may hold the lock: \d+ of vcap, Query/, /KILL/])
-    expect(http(0, '/', auth: false)).to eq([503, 'writes-stalled'])
-    expect(http(1, '/', auth: false).first).to eq(200)
+                     words: [/writes have not got through for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/, /KILL/])
+    wait('clients to be sent elsewhere') { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
     lab.exec(0, 'pkill', '-x', 'mariadb')
     rows(0, holder).flatten.each { |id| lab.sql(0, "KILL #{id}") }
-    wait('it to be over') { look['code'] == 'Healthy' }
+    wait('it to be over') { look['code'] == 'Healthy' && http(0, '/', auth: false) == [200, 'synced'] }
   end
 
   it 'a member dies after each Synced: well at every look, and told (T12)', acts: true do
@@ -198,24 +198,52 @@ RSpec.describe 'a situation at night', type: :cluster do
     wait('it to be over') { look['code'] == 'Healthy' }
   end
 
-  it 'all wait for one that applies nothing: clients stay where they are, for they are no better off elsewhere (T6)' do
-    lock = "(echo 'LOCK TABLES x.t READ; SELECT SLEEP(300)' | #{client}) >/dev/null 2>&1 &"
-    holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP(300)'"
-    lab.exec(2, 'sh', '-c', lock)
-    wait('the lock to be taken') { rows(2, holder).any? }
-    write_many(0, 100_000)
-    wait('replication to stand still') { wsrep(0, 'flow_control_active') == 'true' }
-    # A write that waits would be told of after 30 s.
-    stood, turned_away = Process.clock_gettime(Process::CLOCK_MONOTONIC), []
-    wait('it to last', 60) do
-      turned_away |= [0, 1].map { |i| http(i, '/', auth: false) }.reject { |status, _| status == 200 }
-      Process.clock_gettime(Process::CLOCK_MONOTONIC) - stood > 45
+  it 'all wait for a lock on one: its session is named, and ended once its account rests; a long report and the others are left alone (T6)' do
+    rows(2, "CREATE USER forgets IDENTIFIED BY 'p'; GRANT ALL ON x.* TO forgets; CREATE TABLE x.report (a INT PRIMARY KEY); INSERT INTO x.report VALUES (1)")
+    sessions = ->(such) { rows(2, "SELECT ID FROM information_schema.PROCESSLIST WHERE #{such}").flatten }
+    forgets, report = "#{client} --user=forgets -pp", 'SELECT SLEEP(900) FROM x.report'
+    lab.exec(2, 'sh', '-c', "((echo 'LOCK TABLES x.t READ;'; sleep 900) | #{forgets}) >/dev/null 2>&1 &")
+    [client, forgets].each { |who| lab.exec(2, 'sh', '-c', "#{who} -e '#{report}' >/dev/null 2>&1 &") }
+    holder = nil
+    wait('the lock and the reports') do
+      holder = value(2, "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_READ_ONLY'")
+      holder && sessions["INFO = '#{report}'"].size == 2
     end
-    expect([wsrep(0, 'flow_control_active'), turned_away]).to eq(['true', []])
+    told = -> { [0, 1].map { |i| log(i, 'galera-agent/galera-agent.log').scan(/health.changed.*writes-stalled/) } }
+    before = told.call
+    rows(0, 'INSERT INTO x.t (b) VALUES (606)')
+    write_many(0, 200)
+    wait('it to last beyond the bound', 150) { sleep 2 and observation(2).dig('stalled', 'seconds').to_i > 70 }
+    expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'WritesStalled' }, words: [%r{all wait for mysql/2}, /held by session #{holder} of forgets/])
+    wait('clients to be sent elsewhere') { http(2, '/', auth: false) == [503, 'writes-stalled'] }
+    # So far it could be a dump that locks in one session and reads in another.
+    rows(2, "KILL #{sessions["USER = 'forgets' AND ID <> #{holder}"].first}")
+    wait('the session to be ended') { sessions["ID = #{holder}"].empty? }
+    expect([told.call, sessions["INFO = '#{report}'"].size]).to eq([before, 1])
+    wait('what was acknowledged to be applied') { value(2, 'SELECT COUNT(*) FROM x.t WHERE b = 606') == '1' }
   ensure
     [0, 2].each { |i| lab.exec(i, 'pkill', '-x', 'mariadb') }
-    rows(2, holder).flatten.each { |id| lab.sql(2, "KILL #{id}") }
-    wait('it to be over') { look['code'] == 'Healthy' }
+    lab.exec(2, 'pkill', '-f', '^sleep 900$')
+    wait('it to be over') { look['code'] == 'Healthy' && http(2, '/', auth: false) == [200, 'synced'] }
+  end
+
+  it 'steady writes, a slow link, a long report and the lock of a backup are no stall (T6)' do
+    told = -> { lab.members.map { |i| log(i, 'galera-agent/galera-agent.log').scan(/writes-stalled|session\.ended/) } }
+    sleeping = ->(i, seconds) { rows(i, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND TIME >= #{seconds}").flatten }
+    session = ->(i, statement) { lab.exec(i, 'sh', '-c', "#{client} -e 'SET wsrep_sync_wait = 1; #{statement}' >/dev/null 2>&1 &") }
+    before = told.call
+    expect(lab.exec(1, *%w[tc qdisc add dev eth0 root tbf rate 1mbit burst 32kb latency 1s])).to be_ok
+    session[2, 'BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT; DO SLEEP(900)']
+    wait('the lock to be taken') { sleeping[2, 0].any? }
+    under_load(0) do
+      session[1, 'SELECT SLEEP(900) FROM ledger.entries LIMIT 1']
+      wait('both to last longer than a stall needs') { sleep 2 and [1, 2].all? { |i| sleeping[i, 40].any? } }
+    end
+    expect(told.call).to eq(before)
+  ensure
+    lab.exec(1, *%w[tc qdisc del dev eth0 root])
+    [1, 2].each { |i| sleeping[i, 0].each { |id| lab.sql(i, "KILL #{id}") } }
+    wait('it to be over', 180) { wsrep(2, 'local_recv_queue') == '0' && look['code'] == 'Healthy' }
   end
 
   # code => variable, what makes it so on mysql/2, what ends it, words

@@ -25,8 +25,9 @@ use super::maintenance::{self, Keeper};
 use super::reserve::Reserve;
 use super::watching::{self, Watched, last_look};
 use super::{compatible, metrics, page, relay, reporting};
-use crate::cluster::health::{Fitness, Health, health};
+use crate::cluster::health::{Condition, Fitness, Health, health};
 use crate::cluster::hold::Hold;
+use crate::cluster::hold_down::HoldDown;
 use crate::cluster::maintenance::Mode;
 use crate::cluster::observation::Observation;
 use crate::config::{AgentConfig, MemberConfig};
@@ -187,13 +188,19 @@ impl Agent {
         let others = Arc::clone(&watched);
         std::thread::Builder::new().name("observer".into()).spawn(move || {
             let mut last: Option<Health> = None;
+            let (mut hold_down, origin) = (HoldDown::default(), Instant::now());
             let mut position: (Option<Position>, Instant) = (None, Instant::now());
             loop {
                 let begun = Instant::now();
-                let seen = observer.look();
-                let another_serves = last_look(&others).is_some_and(|watched| watched.another_serves);
-                let another_serves = reserve.another_serves().unwrap_or(another_serves);
-                let now = health(&seen, fitness).after(last.as_ref(), fitness).beside(another_serves);
+                let mut seen = observer.look();
+                let served = last_look(&others).and_then(|watched| watched.another_served);
+                let served = served.map(|at| at.saturating_duration_since(origin));
+                let stalled = matches!(health(&seen, fitness).condition, Condition::WritesStalled(_));
+                seen.held_down = hold_down.keeps_away(origin.elapsed(), stalled, served);
+                let another_serves = reserve.another_serves().unwrap_or(served.is_some());
+                // One that was taken out gets no clients back for a stall.
+                let elsewhere = if stalled && !seen.out { seen.held_down } else { another_serves };
+                let now = health(&seen, fitness).after(last.as_ref(), fitness).beside(elsewhere);
                 if position.0 != seen.position.position() {
                     position = (seen.position.position(), begun);
                 }

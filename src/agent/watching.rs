@@ -1,6 +1,6 @@
 //! Looking at the whole cluster from here: every ten seconds the other agents are asked, and the diagnosis of
 //! what they and this member say is kept for metrics. A change that two looks agree on goes into a journal and
-//! to the hooks. Nothing is ever done to the database for it.
+//! to the hooks. One thing only is done to the database: see [`forgotten_lock`].
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -12,11 +12,14 @@ use serde_json::json;
 use super::server::Snapshot;
 use crate::cluster::diagnosis::{ClusterCode, Diagnosis, diagnose};
 use crate::cluster::forecast::{Forecast, NoForecast, forecast};
+use crate::cluster::forgotten_lock;
 use crate::cluster::health::{Fitness, unhindered};
+use crate::cluster::maintenance::Mode;
 use crate::cluster::observation::{MemberView, Sight};
 use crate::config::MemberConfig;
 use crate::host::journal::Journal;
 use crate::host::operator_hooks::{self, Hook};
+use crate::host::sql;
 use crate::log;
 use crate::peers::client::Client;
 use crate::words::agent::Unheard;
@@ -36,8 +39,8 @@ pub(super) struct Watched {
     pub(super) views: Vec<MemberView>,
     pub(super) when: SystemTime,
     pub(super) at: Instant,
-    /// Whether another member serves clients, and nothing hinders it.
-    pub(super) another_serves: bool,
+    /// When the look began, if another member serves clients and nothing hinders it.
+    pub(super) another_served: Option<Instant>,
     /// Members whose agents answered, this one too.
     pub(super) seen: usize,
     pub(super) changes: u64,
@@ -97,10 +100,12 @@ impl Watcher {
     fn look(&mut self, shared: &Shared, own: &impl Fn() -> Option<Arc<Snapshot>>) -> Duration {
         let Ok((me, others)) = self.config.split() else { return EVERY };
         let (agents, limit) = (&self.config.agents, self.config.timeouts.ask);
+        let asked = Instant::now();
         let mut views = Client::new(agents, limit, self.config.mariadb.galera_port).observe_latest(&others);
         let serves = |view: &MemberView| view.seen().is_some_and(|o| unhindered(o, self.fitness));
-        let another_serves = views.iter().any(serves);
-        views.push(match own() {
+        let another_served = views.iter().any(serves).then_some(asked);
+        let own = own();
+        views.push(match &own {
             Some(own) => MemberView::own(me, own.seen.clone()),
             None => {
                 let why = Unheard::Stale.to_string();
@@ -117,8 +122,10 @@ impl Watcher {
             self.changed(&diagnosis);
         }
         self.last = Some(code);
+        let maintained =
+            Mode::of(views.iter().filter_map(MemberView::seen)).reason_for(&self.config.instance).is_some();
         let watched = Watched {
-            another_serves,
+            another_served,
             forecast: forecast(&self.config.cluster, &views),
             when: SystemTime::now(),
             seen: views.iter().filter(|v| v.seen().is_some()).count(),
@@ -132,7 +139,27 @@ impl Watcher {
         if let Ok(mut shared) = shared.lock() {
             *shared = Some(Arc::new(watched));
         }
-        if self.settled == Some(code) { EVERY } else { AGAIN }
+        if let Some(session) =
+            own.as_ref().and_then(|own| forgotten_lock::to_end(&own.seen, own.position_age(), maintained))
+        {
+            self.end(session);
+        }
+        // Whoever keeps clients away must learn soon that nobody else is left.
+        let held_down = own.is_some_and(|own| own.seen.held_down);
+        if self.settled == Some(code) && !held_down { EVERY } else { AGAIN }
+    }
+
+    /// Where this fails, the next look finds the session again.
+    fn end(&self, session: u64) {
+        let server = &self.config.mariadb;
+        match sql::end_idle(&server.socket, &server.admin_user, session, forgotten_lock::BOUND) {
+            Ok(Some(user)) => {
+                log::warn("session.ended", &[("session", &session), ("user", &user)]);
+                self.journal.record("session.ended", json!({"session": session, "user": user}));
+            }
+            Ok(None) => {}
+            Err(e) => log::warn("session.not_ended", &[("session", &session), ("why", &sql::in_words(e))]),
+        }
     }
 
     fn changed(&mut self, diagnosis: &Diagnosis) {

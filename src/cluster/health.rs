@@ -54,7 +54,9 @@ pub enum Condition {
     /// `wsrep_reject_queries` is set.
     Rejecting,
     /// Writes do not get through.
-    WritesStalled(WriteStall),
+    WritesStalled(Box<WriteStall>),
+    /// They did not a short while ago.
+    StalledLately,
     /// A directory that it needs takes no write.
     DiskFault(String),
     /// It does not answer a new connection in time.
@@ -103,7 +105,7 @@ impl Condition {
             Condition::NilHistory => "nil-history",
             Condition::ReadOnly => "read-only",
             Condition::Rejecting => "rejecting",
-            Condition::WritesStalled(_) => "writes-stalled",
+            Condition::WritesStalled(_) | Condition::StalledLately => "writes-stalled",
             Condition::DiskFault(_) => "disk-fault",
             Condition::Hung => "hung",
             Condition::NoConnectionLeft => "too-many-connections",
@@ -160,6 +162,7 @@ pub struct Fitness {
 pub fn health(of: &Observation, fitness: Fitness) -> Health {
     let condition = match condition(of, fitness) {
         Condition::Serves { .. } if of.out => Condition::Out,
+        Condition::Serves { .. } if of.held_down => Condition::StalledLately,
         other => other,
     };
     Health { fit: matches!(condition, Condition::Serves { .. }), condition }
@@ -219,9 +222,9 @@ fn hindered(of: &Observation) -> Option<Condition> {
     const LASTING: u64 = 30;
     let host = &of.host;
     match (&of.stalled, &host.write_fault, &host.tmp_fault) {
-        (Some(stall), ..) if stall.behind.is_none() => Some(Condition::WritesStalled(stall.clone())),
         (_, Some(fault), _) if host.write_fault_seconds >= LASTING => Some(Condition::DiskFault(fault.clone())),
         (.., Some(fault)) if host.tmp_fault_seconds >= LASTING => Some(Condition::DiskFault(fault.clone())),
+        (Some(stall), ..) if stall.behind.is_none() => Some(Condition::WritesStalled(Box::new(stall.clone()))),
         _ => None,
     }
 }
@@ -353,7 +356,7 @@ mod tests {
         let stalled = |behind: Option<&str>| {
             primary(0, 9, &[0]).with(|o| {
                 let (waits, behind) = ("session 118 (ALTER TABLE) is \"x\"".to_owned(), behind.map(str::to_owned));
-                o.stalled = Some(WriteStall { seconds: 31, waits, behind, before: Vec::new() });
+                o.stalled = Some(WriteStall { seconds: 31, waits, behind, ..WriteStall::default() });
             })
         };
         let full = |seconds| {
@@ -388,6 +391,7 @@ mod tests {
             (receiving, lenient, "joining"),
             (stalled(None), lenient, "writes-stalled"),
             (stalled(Some("session 9 (ALTER TABLE)")), lenient, "synced"),
+            (live(Primary, Synced).with(|o| o.held_down = true), lenient, "writes-stalled"),
             (full(29), lenient, "synced"),
             (full(30), lenient, "disk-fault"),
             (hangs.clone().with(|o| o.host.write_fault_seconds = 29), lenient, "synced"),

@@ -21,6 +21,8 @@
 //! | what must not happen automatically while an operator works on the cluster? | [`maintenance`] |
 //! | what happens once that is over? | [`resuming`] |
 //! | is it fit for clients? | [`health`] |
+//! | when do clients leave it for writes that hang, and when do they come back? | [`hold_down`] |
+//! | may a session be ended for whose lock all members wait? | [`forgotten_lock`] |
 //! | may its clients be moved, and where to? | [`moves`] |
 //! | may planned work on it begin? | [`rolling`] |
 //! | have all members the same tables? | [`schema`] |
@@ -42,8 +44,10 @@ pub mod diagnosis;
 pub mod doing;
 pub mod donors;
 pub mod forecast;
+pub mod forgotten_lock;
 pub mod health;
 pub mod hold;
+pub mod hold_down;
 pub mod join;
 pub mod last_resort;
 pub mod leading;

@@ -89,6 +89,7 @@ pub fn down(n: u32, seqno: u64) -> Observation {
         ports: Ports::default(),
         sql: Sql::Closed { why: "down".into() },
         stalled: None,
+        held_down: false,
         missing_tables: Vec::new(),
         schema: None,
         kept_aside: Vec::new(),

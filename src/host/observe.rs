@@ -64,6 +64,7 @@ pub fn at_hand(
         ports: Ports::default(),
         sql,
         stalled: None,
+        held_down: false,
         missing_tables: Vec::new(),
         schema: None,
         kept_aside: datadir.kept_aside().iter().map(|path| path.display().to_string()).collect(),

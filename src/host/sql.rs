@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use mysql::prelude::Queryable;
 use mysql::{Conn, OptsBuilder};
 
-use super::write_stalls::Session;
+use super::write_stalls::{Lock, Session};
 use crate::cluster::observation::Sql;
 use crate::galera::figures::{Figures, STATUS, VARIABLES};
 use crate::galera::wsrep::Wsrep;
@@ -119,6 +119,11 @@ impl Looks {
         self.ask(socket, user, sessions).0
     }
 
+    /// The locks that are held on tables; none where the server has no plugin to tell.
+    pub fn locks(&self, socket: &Path, user: &str) -> mysql::Result<Vec<Lock>> {
+        self.ask(socket, user, locks).0
+    }
+
     /// Its counts and settings.
     pub fn figures(&self, socket: &Path, user: &str) -> mysql::Result<Figures> {
         self.ask(socket, user, figures).0
@@ -224,6 +229,33 @@ fn sessions(connection: &mut Conn) -> mysql::Result<Vec<Session>> {
         statement: statement.unwrap_or_default(),
     };
     Ok(rows.into_iter().map(session).collect())
+}
+
+fn locks(connection: &mut Conn) -> mysql::Result<Vec<Lock>> {
+    const UNKNOWN_TABLE: u16 = 1109;
+    let statement = "SELECT THREAD_ID, LOCK_MODE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.METADATA_LOCK_INFO \
+                     WHERE LOCK_TYPE = 'Table metadata lock'";
+    let lock = |row| {
+        let (session, mode, schema, table) = mysql::from_row_opt(row).ok()?;
+        Some(Lock { session, mode, table: (schema, table) })
+    };
+    match connection.query_map(statement, lock) {
+        // As an error it would cost the connection that is kept.
+        Err(mysql::Error::MySqlError(e)) if e.code == UNKNOWN_TABLE => Ok(Vec::new()),
+        // All or none: a part of them could make the wrong session the only one.
+        answer => Ok(answer?.into_iter().collect::<Option<_>>().unwrap_or_default()),
+    }
+}
+
+/// Ends a session if it has still been idle for so long, and tells whose it was.
+pub fn end_idle(socket: &Path, user: &str, session: u64, idle: Duration) -> mysql::Result<Option<String>> {
+    let mut connection = connect(socket, user)?;
+    let statement = "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = ? AND COMMAND = 'Sleep' AND TIME >= ?";
+    let owner: Option<String> = connection.exec_first(statement, (session, idle.as_secs()))?;
+    if owner.is_some() {
+        connection.query_drop(format!("KILL CONNECTION {session}"))?;
+    }
+    Ok(owner)
 }
 
 /// Waits until all that the group had delivered by now is applied here; or fails, in bounded time.

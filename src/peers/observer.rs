@@ -25,7 +25,7 @@ use crate::host::past_watch::PastWatch;
 use crate::host::reserves_watch::ReservesWatch;
 use crate::host::schema_watch::SchemaWatch;
 use crate::host::sql::Looks;
-use crate::host::write_stalls::WriteStalls;
+use crate::host::write_stalls::{Server, WriteStalls};
 use crate::host::{ports, ram};
 
 /// Galera's ports for state transfers.
@@ -178,7 +178,10 @@ impl Observer {
             let server = &self.config.mariadb;
             // Without an answer nothing is known; what was known stays until there is one.
             if let Ok(sessions) = self.looks.sessions(&server.socket, &server.admin_user) {
-                known.last = known.stalls.look(&sessions, seen.disk.ddl_under_way(), Instant::now());
+                let makes_all_wait = seen.wsrep.as_ref().is_some_and(|w| w.is_synced() && w.flow_control_requested);
+                let on = Server { ddl_under_way: seen.disk.ddl_under_way(), makes_all_wait, admin: &server.admin_user };
+                let locks = || self.looks.locks(&server.socket, &server.admin_user).unwrap_or_default();
+                known.last = known.stalls.look(&sessions, on, locks, Instant::now());
             }
         }
         known.last.clone()

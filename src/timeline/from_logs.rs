@@ -121,6 +121,7 @@ fn observed(member: &Member, cluster: &Cluster, one: &Read, names: &Names) -> Ob
         ports: Ports { galera: end.runs, sql: end.open, ..Ports::default() },
         sql: if end.open { Sql::Open { milliseconds: 0 } } else { Sql::Closed { why: Inferred::NoSql.to_string() } },
         stalled: None,
+        held_down: false,
         missing_tables: Vec::new(),
         schema: None,
         kept_aside: Vec::new(),

@@ -37,7 +37,7 @@ fn marked(event: &str, details: &Value) -> (Mark, Option<Happening>) {
         }
         "start.decided" | "mariadbd.stopping" | "maintenance.on" | "maintenance.off" | "maintenance.permit"
         | "leave" | "hold.granted" | "hold.released" | "bootstrap.begun" | "recovery.begun" | "recovery.ended"
-        | "data.abandoned" | "data.restored" => (Mark::Order, None),
+        | "data.abandoned" | "data.restored" | "session.ended" => (Mark::Order, None),
         "mariadbd.kept" | "maintenance.expired" | "hold.ended" | "bootstrap.by_hand" => (Mark::Trouble, None),
         "diagnosis.changed" => (Mark::Verdict, None),
         _ => (Mark::Note, None),

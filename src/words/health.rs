@@ -3,6 +3,7 @@
 use std::fmt;
 
 use crate::cluster::health::{Condition, Health};
+use crate::cluster::hold_down::HOLD;
 
 impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -47,6 +48,10 @@ impl fmt::Display for Condition {
             Condition::ReadOnly => "read_only is ON",
             Condition::WritesStalled(stall) => {
                 return write!(f, "writes have not got through for {} s: {}", stall.seconds, stall.waits);
+            }
+            Condition::StalledLately => {
+                let seconds = HOLD.as_secs();
+                return write!(f, "writes hung here a short while ago; it takes clients again {seconds} s after that");
             }
             Condition::Hung => "mariadbd runs and does not answer a new connection in time",
             Condition::NoConnectionLeft => "the server is running and has no free connections (error 1040)",

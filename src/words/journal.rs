@@ -61,6 +61,9 @@ pub fn told(event: &str, details: &Value) -> String {
             let before = if before.is_empty() { String::new() } else { format!(" (before: {before})") };
             format!("{}: {}{before}", word("/code"), word("/sentence"))
         }
+        "session.ended" => {
+            format!("ended the idle session {} of {}: all members waited for its lock", word("/session"), word("/user"))
+        }
         SST_MEASURED => format!("its SST took {} s", word("/seconds")),
         OOM_KILLED => "mariadbd was killed when the kernel ran out of memory".into(),
         "incident.kept" => format!("an incident report was kept in {}", word("/directory")),

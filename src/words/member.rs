@@ -269,7 +269,8 @@ fn stalled(f: &mut fmt::Formatter<'_>, of: &WriteStall) -> fmt::Result {
     match (&of.behind, of.before.as_slice()) {
         (Some(behind), _) => write!(f, ", and waits for {behind}, which is at work"),
         (None, []) => Ok(()),
-        (None, before) => write!(f, "; one of these sessions may hold the lock: {}", before.join("; ")),
+        (None, before) if of.sure => write!(f, "; the lock is held by session {}", before.join("; ")),
+        (None, before) => write!(f, "; a guess: one of these sessions may hold the lock: {}", before.join("; ")),
     }
 }
 

@@ -221,9 +221,10 @@ fn stalled(look: &Look) -> Option<Verdict> {
     let counts = |o: &Observation| matches!(life(o), Life::Primary | Life::Mute);
     let full = look.names(|o| counts(o) && disk_fault(o).is_some());
     let paused = look.primary_members().any(|(_, w)| w.flow_control_active);
-    let pacer = look.coded(|code| code == MemberCode::FlowControlCulprit);
+    let mut pacer = look.coded(|code| code == MemberCode::FlowControlCulprit);
     let hung = look.coded(|code| code == MemberCode::SqlHung);
     let blocked = |o: &Observation| o.stalled.is_some();
+    pacer.extend(look.names(|o| blocked(o) && o.wsrep.as_ref().is_some_and(|w| w.flow_control_requested)));
     let nowhere = look.primary_members().any(|(o, _)| blocked(o))
         && look.primary_members().filter(|(_, w)| w.local_state == LocalState::Synced).all(|(o, _)| blocked(o));
     let (why, sure) = match (full.is_empty(), paused, pacer.is_empty(), hung.is_empty()) {

@@ -61,6 +61,9 @@ pub struct Observation {
     /// Writes that do not get through here, once that has lasted.
     #[serde(default)]
     pub stalled: Option<WriteStall>,
+    /// Whether its agent keeps clients away for that, which lasts longer: [`super::hold_down`].
+    #[serde(default)]
+    pub held_down: bool,
     /// Tables whose files are missing, as `schema/table`, by what MariaDB says of them since it was started.
     #[serde(default)]
     pub missing_tables: Vec<String>,
@@ -482,7 +485,7 @@ impl Deaths {
 }
 
 /// Statements that write and do not come further, on a member that Galera itself calls well.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteStall {
     /// For so many seconds.
     pub seconds: u64,
@@ -492,6 +495,12 @@ pub struct WriteStall {
     pub behind: Option<String>,
     /// Sessions that may hold the lock, the likeliest first.
     pub before: Vec<String>,
+    /// Whether the server's list of locks shows that they do. Otherwise it is a guess.
+    #[serde(default)]
+    pub sure: bool,
+    /// One of them that surely does, by `LOCK TABLES`, and has long been idle.
+    #[serde(default)]
+    pub forgotten: Option<u64>,
 }
 
 /// What tells one process from any other on its VM.

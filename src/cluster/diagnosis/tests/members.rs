@@ -25,6 +25,7 @@ fn stall(behind: Option<&str>) -> WriteStall {
         waits: "session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"".into(),
         behind: behind.map(str::to_owned),
         before: vec!["115 of app, Query for 40 s".into()],
+        ..WriteStall::default()
     }
 }
 

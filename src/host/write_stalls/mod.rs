@@ -1,9 +1,13 @@
 //! Writes that do not get through: Galera calls a member well in which every write waits behind a DDL that waits for a
-//! lock. What sessions are at tells, and needs no write of ours.
+//! lock. What sessions are at tells, and needs no write of ours. That could not be bounded: once it is replicated,
+//! neither a time limit nor `KILL` ends it (docs/measured.md).
+
+mod holders;
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
+pub use self::holders::Lock;
 use crate::cluster::observation::WriteStall;
 
 /// So long at one statement in one of these states, and it is told. A commit takes milliseconds there; what Galera does
@@ -12,6 +16,12 @@ const LONG: Duration = Duration::from_secs(30);
 
 /// Where a statement waits for its turn in the group's order.
 const TURN: [&str; 3] = ["Waiting for certification", "Waiting to execute in isolation", "Waiting for TOI DDL"];
+
+/// Where it waits for a session with `LOCK TABLES`.
+const TABLE_LOCK: &str = "Waiting for table metadata lock";
+
+/// So many sessions are named.
+const MOST: usize = 3;
 
 /// The first words of what all members do at the same place of the order.
 const DDL: [&str; 11] = [
@@ -71,9 +81,12 @@ impl Session {
     }
 
     /// Whether it waits in the group's order, or holds its place there and waits for a lock. A DDL that takes part in
-    /// the order has Galera zero the position in grastate.dat, until it is done.
-    fn stands_in_order(&self, ddl_under_way: bool) -> bool {
-        TURN.contains(&self.state.as_str()) || (ddl_under_way && self.waits() && self.is_ddl())
+    /// the order has Galera zero the position in grastate.dat, until it is done. Rows that wait for a lock count only
+    /// once all members wait: a dump that holds up a few of them is left alone.
+    fn stands_in_order(&self, on: Server) -> bool {
+        TURN.contains(&self.state.as_str())
+            || (on.ddl_under_way && self.waits() && self.is_ddl())
+            || (on.makes_all_wait && self.applies() && self.state == TABLE_LOCK)
     }
 
     /// Whether it is at something that the group's order waits for, and that ends by itself.
@@ -91,11 +104,26 @@ impl Session {
         self.waits() && self.state.ends_with(" lock")
     }
 
+    fn named(&self) -> String {
+        format!("{} of {}, {} for {} s", self.id, self.user, self.command, self.seconds)
+    }
+
     fn told(&self) -> String {
         let words = self.words();
         let what = if words.is_empty() { "a statement".into() } else { words };
         format!("session {} ({what})", self.id)
     }
+}
+
+/// What is known of the server besides its sessions.
+#[derive(Debug, Clone, Copy)]
+pub struct Server<'a> {
+    /// Whether a DDL has its turn.
+    pub ddl_under_way: bool,
+    /// Whether it asks for flow control.
+    pub makes_all_wait: bool,
+    /// Its local administrator.
+    pub admin: &'a str,
 }
 
 /// Since when which statement has waited.
@@ -105,9 +133,15 @@ pub struct WriteStalls {
 }
 
 impl WriteStalls {
-    /// After another look at all sessions.
-    pub fn look(&mut self, sessions: &[Session], ddl_under_way: bool, now: Instant) -> Option<WriteStall> {
-        let standing: Vec<&Session> = sessions.iter().filter(|s| s.stands_in_order(ddl_under_way)).collect();
+    /// After another look at all sessions. Locks are asked for only where writes hang.
+    pub fn look(
+        &mut self,
+        sessions: &[Session],
+        on: Server,
+        locks: impl FnOnce() -> Vec<Lock>,
+        now: Instant,
+    ) -> Option<WriteStall> {
+        let standing: Vec<&Session> = sessions.iter().filter(|s| s.stands_in_order(on)).collect();
         let before = std::mem::take(&mut self.since);
         self.since = standing
             .iter()
@@ -124,15 +158,26 @@ impl WriteStalls {
         // All others wait for the one that holds its place. An applier's is sure to be in the order; a DDL of a client
         // may be outside of it, with `wsrep_on=OFF`.
         let applied = standing.iter().find(|s| s.applies() && s.is_ddl());
-        let first = applied
+        let held_up = sessions.iter().find(|s| s.applies() && s.waits_for_a_lock());
+        let first = held_up
+            .as_ref()
+            .or(applied)
+            .or_else(|| standing.iter().find(|s| s.is_ddl() && s.waits_for_a_lock()))
             .or_else(|| standing.iter().find(|s| s.is_ddl()))
             .or_else(|| standing.iter().max_by_key(|s| waited(s)))?;
         let behind = sessions.iter().find(|s| s.works());
+        let holders = holders::of(first, sessions, &if behind.is_some() { Vec::new() } else { locks() }, on.admin);
+        let before = match (behind, holders.sessions.as_slice()) {
+            (None, []) => there_before(sessions, first),
+            (_, holding) => holding.iter().take(MOST).map(|s| s.named()).collect(),
+        };
         Some(WriteStall {
             seconds: longest.as_secs(),
             waits: format!("{} is \"{}\"", first.told(), first.state),
             behind: behind.map(Session::told),
-            before: if behind.is_some() { Vec::new() } else { there_before(sessions, first) },
+            before,
+            sure: holders.sure,
+            forgotten: holders.forgotten,
         })
     }
 }
@@ -156,12 +201,11 @@ pub fn client_moves(before: &[Session], now: &[Session], user: &str) -> bool {
 /// Who may hold the lock: a DDL that waits for one itself comes first, then whoever is at something. Whoever connected
 /// after a client's session cannot be in its way; an applier has been there from the beginning.
 fn there_before(sessions: &[Session], than: &Session) -> Vec<String> {
-    const MOST: usize = 3;
     let earlier = |s: &Session| than.applies() || s.id < than.id;
     let client = |s: &&Session| !s.applies() && earlier(s) && !TURN.contains(&s.state.as_str());
     let mut found: Vec<&Session> = sessions.iter().filter(client).collect();
     found.sort_by_key(|s| (!(s.is_ddl() && s.waits_for_a_lock()), s.command == "Sleep", -s.seconds));
-    found.iter().take(MOST).map(|s| format!("{} of {}, {} for {} s", s.id, s.user, s.command, s.seconds)).collect()
+    found.iter().take(MOST).map(|s| s.named()).collect()
 }
 
 #[cfg(test)]
@@ -169,7 +213,7 @@ mod tests {
     use super::*;
     use crate::rows::every;
 
-    fn session(id: u64, user: &str, command: &str, state: &str, statement: &str) -> Session {
+    pub(super) fn session(id: u64, user: &str, command: &str, state: &str, statement: &str) -> Session {
         let (user, command, state) = (user.into(), command.into(), state.into());
         Session { id, query: id * 10, user, command, seconds: 40, state, statement: statement.into() }
     }
@@ -190,7 +234,8 @@ mod tests {
     /// The last of looks that lie so many seconds after the first one.
     fn after(looks: &[(u64, Vec<Session>)], ddl_under_way: bool) -> Option<WriteStall> {
         let (begun, mut stalls) = (Instant::now(), WriteStalls::default());
-        let told = looks.iter().map(|(s, now)| stalls.look(now, ddl_under_way, begun + Duration::from_secs(*s)));
+        let on = Server { ddl_under_way, makes_all_wait: false, admin: "vcap" };
+        let told = looks.iter().map(|(s, now)| stalls.look(now, on, Vec::new, begun + Duration::from_secs(*s)));
         told.last().flatten()
     }
 
@@ -203,6 +248,17 @@ mod tests {
         // No write of anybody is needed for that.
         let alone: Vec<Session> = locked().into_iter().filter(|s| !TURN.contains(&s.state.as_str())).collect();
         assert!(after(&[(0, alone.clone()), (31, alone)], true).is_some());
+    }
+
+    #[test]
+    fn t6_rows_that_wait_for_a_lock_are_a_stall_once_all_members_wait() {
+        let sessions = [session(2, OWN_THREADS, "Sleep", TABLE_LOCK, "INSERT INTO t")];
+        every([true, false], |makes_all_wait| {
+            let (begun, mut stalls) = (Instant::now(), WriteStalls::default());
+            let on = Server { ddl_under_way: false, makes_all_wait, admin: "vcap" };
+            assert_eq!(stalls.look(&sessions, on, || unreachable!("nothing hangs yet"), begun), None);
+            assert_eq!(stalls.look(&sessions, on, Vec::new, begun + LONG).is_some(), makes_all_wait);
+        });
     }
 
     /// As seen where `mariadb-upgrade` and another member's DROP DATABASE wait for each other.

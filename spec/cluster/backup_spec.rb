@@ -38,6 +38,17 @@ RSpec.describe 'backups into a directory', type: :cluster do
     expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_proven 1/)
   end
 
+  it 'are taken and proven beside names and statements that are no UTF-8, and no agent dies of these' do
+    odd = ->(statement) { "SET NAMES utf8mb3; EXECUTE IMMEDIATE _utf8mb3 X'#{statement.b.gsub('?', "\xED\xA0\x80".b).unpack1('H*')}'" }
+    agent = lab.vm(2).processes('galera-agent')
+    ['CREATE DATABASE `?`', 'CREATE TABLE `?`.`?` (a INT)', "SELECT SLEEP(8) FROM DUAL WHERE '?' <> ''"].each { |statement| rows(2, odd.(statement)) }
+    take(2)
+    done(backup(2, 'verify'))
+    expect(log(2, 'galera-agent/galera-agent.log')).not_to include('panicked')
+    expect(lab.vm(2).processes('galera-agent')).to eq(agent)
+    rows(2, odd.('DROP DATABASE `?`'))
+  end
+
   it 'keep BOSH from stopping their member, and leave nothing where the run or the server is killed' do
     before, stop = stored, nil
     configure([2], speed_limit: 1)
@@ -80,7 +91,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
 
   it 'are found damaged where bytes or rows differ, and push out no proven one' do
     configure([2], keep: 1, keep_for: '0s')
-    proven = stored.select { |folder| Dir["#{folder}/verified-*"].any? }
+    proven = stored.select { |folder| Dir["#{folder}/verified-*"].any? }.last(1)
     take(2)
     expect(stored).to eq([*proven, stored.max])
     about, data = %w[backup.json data.mbstream.zst].map { |file| File.join(stored.max, file) }

@@ -136,7 +136,7 @@ RSpec.describe 'a situation at night', type: :cluster do
   ensure
     lab.exec(0, 'pkill', '-x', 'mariadb')
     rows(0, holder).flatten.each { |id| lab.sql(0, "KILL #{id}") }
-    wait('it to be over') { look['code'] == 'Healthy' && http(0, '/', auth: false) == [200, 'synced'] }
+    wait('it to be over', 150) { look['code'] == 'Healthy' && http(0, '/', auth: false) == [200, 'synced'] }
   end
 
   it 'a member dies after each Synced: well at every look, and told (T12)', acts: true do
@@ -224,7 +224,7 @@ RSpec.describe 'a situation at night', type: :cluster do
   ensure
     [0, 2].each { |i| lab.exec(i, 'pkill', '-x', 'mariadb') }
     lab.exec(2, 'pkill', '-f', '^sleep 900$')
-    wait('it to be over') { look['code'] == 'Healthy' && http(2, '/', auth: false) == [200, 'synced'] }
+    wait('it to be over', 150) { look['code'] == 'Healthy' && http(2, '/', auth: false) == [200, 'synced'] }
   end
 
   it 'steady writes, a slow link, a long report and the lock of a backup are no stall (T6)' do

@@ -1,10 +1,10 @@
-//! A member that is out serves where no other one does. Clients have no writer until it knows that, so it asks the
-//! others each second.
+//! A member that is out, or held down after a stall, serves where no other one does. Clients have no writer until it
+//! knows that, so it asks the others each second.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::SyncSender;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 
@@ -15,8 +15,8 @@ use crate::peers::client::Client;
 use crate::peers::handover::proxies;
 
 const EVERY: Duration = Duration::from_secs(1);
-/// A member that served is taken to serve on for so many looks at which its agent does not answer.
-const MISSED: u8 = 2;
+/// So long a member is taken to serve on while its agent does not answer: as long as Galera waits for a member.
+const MISSED: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Clone, Default)]
 pub(super) struct Reserve(Arc<Mutex<Option<bool>>>);
@@ -26,7 +26,7 @@ impl Reserve {
     pub(super) fn begin(
         config: MemberConfig,
         fitness: Fitness,
-        is_out: impl Fn() -> bool + Send + 'static,
+        keeps_away: impl Fn() -> bool + Send + 'static,
         nudge: SyncSender<()>,
     ) -> Result<Reserve> {
         let reserve = Reserve::default();
@@ -34,7 +34,10 @@ impl Reserve {
         std::thread::Builder::new().name("reserve".into()).spawn(move || {
             let mut served = BTreeMap::new();
             loop {
-                let now = is_out().then(|| look(&config, fitness, &mut served));
+                let now = keeps_away().then(|| look(&config, fitness, &mut served));
+                if now.is_none() {
+                    served.clear();
+                }
                 if std::mem::replace(&mut *known.lock().unwrap_or_else(PoisonError::into_inner), now) != now {
                     // A nudge that is there already serves as well.
                     let _ = nudge.try_send(());
@@ -45,24 +48,23 @@ impl Reserve {
         Ok(reserve)
     }
 
-    /// Whether another member takes new clients; known only while this one is out.
+    /// Whether another member takes new clients; known only while this one keeps them away.
     pub(super) fn another_serves(&self) -> Option<bool> {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// One that stands aside does not count: so its clients can come here before it stops. `served` has for how many
-/// more looks each member counts.
-fn look(config: &MemberConfig, fitness: Fitness, served: &mut BTreeMap<u32, u8>) -> bool {
+/// One that stands aside does not count: so its clients can come here before it stops. `served` has when each
+/// member last did.
+fn look(config: &MemberConfig, fitness: Fitness, served: &mut BTreeMap<u32, Option<Instant>>) -> bool {
     let (client, Ok((_, others))) = (Client::of(config), config.split()) else { return false };
     for view in client.observe_latest(&others) {
         let stands_aside = || proxies(&client, &view.member).is_ok_and(|said| avoided(&said));
-        let counts = served.entry(view.member.index).or_default();
-        *counts = match view.seen() {
-            Some(seen) if unhindered(seen, fitness) && !stands_aside() => MISSED + 1,
-            Some(_) => 0,
-            None => counts.saturating_sub(1),
+        let last = served.entry(view.member.index).or_insert_with(|| Some(Instant::now()));
+        *last = match view.seen() {
+            Some(seen) => (unhindered(seen, fitness) && !stands_aside()).then(Instant::now),
+            None => last.filter(|at| at.elapsed() < MISSED),
         };
     }
-    served.values().any(|counts| *counts > 0)
+    served.values().any(Option::is_some)
 }

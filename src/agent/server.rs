@@ -183,8 +183,8 @@ impl Agent {
         let own = snapshot.clone();
         let recent = move || own.borrow().clone().filter(|s: &Arc<Snapshot>| s.age() < STALE);
         let watched = watching::begin(member.clone(), fitness, recent.clone())?;
-        let is_out = move || recent().is_some_and(|s| s.seen.out);
-        let reserve = Reserve::begin(member.clone(), fitness, is_out, nudge.clone())?;
+        let keeps_away = move || recent().is_some_and(|s| s.seen.out || s.seen.held_down);
+        let reserve = Reserve::begin(member.clone(), fitness, keeps_away, nudge.clone())?;
         let others = Arc::clone(&watched);
         std::thread::Builder::new().name("observer".into()).spawn(move || {
             let mut last: Option<Health> = None;
@@ -193,13 +193,15 @@ impl Agent {
             loop {
                 let begun = Instant::now();
                 let mut seen = observer.look();
-                let served = last_look(&others).and_then(|watched| watched.another_served);
+                let served = match reserve.another_serves() {
+                    Some(serves) => serves.then_some(begun),
+                    None => last_look(&others).and_then(|watched| watched.another_served),
+                };
                 let served = served.map(|at| at.saturating_duration_since(origin));
                 let stalled = matches!(health(&seen, fitness).condition, Condition::WritesStalled(_));
                 seen.held_down = hold_down.keeps_away(origin.elapsed(), stalled, served);
-                let another_serves = reserve.another_serves().unwrap_or(served.is_some());
                 // One that was taken out gets no clients back for a stall.
-                let elsewhere = if stalled && !seen.out { seen.held_down } else { another_serves };
+                let elsewhere = if stalled && !seen.out { seen.held_down } else { served.is_some() };
                 let now = health(&seen, fitness).after(last.as_ref(), fitness).beside(elsewhere);
                 if position.0 != seen.position.position() {
                     position = (seen.position.position(), begun);

@@ -144,9 +144,7 @@ impl Watcher {
         {
             self.end(session);
         }
-        // Whoever keeps clients away must learn soon that nobody else is left.
-        let held_down = own.is_some_and(|own| own.seen.held_down);
-        if self.settled == Some(code) && !held_down { EVERY } else { AGAIN }
+        if self.settled == Some(code) { EVERY } else { AGAIN }
     }
 
     /// Where this fails, the next look finds the session again.

@@ -7,7 +7,7 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 
 use crate::cluster::backup::kept::TableSum;
-use crate::host::sql::{identifier, quoted};
+use crate::host::sql::{Text, identifier, quoted};
 
 /// The largest of those with up to 1000 pages. From InnoDB's statistics, which name no view: a look at a view runs a
 /// client's functions with our rights.
@@ -19,8 +19,8 @@ pub(super) struct Sample(Vec<(TableSum, String)>);
 
 impl Sample {
     pub fn before(server: &mut Conn) -> Result<Sample> {
-        let tables: Vec<(String, String)> = server.query(TABLES)?;
-        let read = |(database, table): &(String, String)| {
+        let tables: Vec<(Text, Text)> = server.query(TABLES)?;
+        let read = |(Text(database), Text(table)): &(Text, Text)| {
             let changed = last_changed(server, database, table)?;
             Some((sum_of(server, database, table).ok()??, changed))
         };

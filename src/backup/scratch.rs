@@ -143,7 +143,10 @@ pub(super) fn begin_history(job: &Job, data: &Unpacked) -> Result<(Position, Vec
             std::thread::sleep(Duration::from_millis(100));
         }
         // An event runs on the member on which it was made. All others, and whoever applies a log, have it so.
-        Ok(server.query("SELECT CONCAT(db, '.', name) FROM mysql.event WHERE status = 'SLAVESIDE_DISABLED'")?)
+        Ok(server.query_map(
+            "SELECT CONCAT(db, '.', name) FROM mysql.event WHERE status = 'SLAVESIDE_DISABLED'",
+            |sql::Text(name)| name,
+        )?)
     })?;
     server.stop()?;
     remove_durably(&data.folder.join("galera.cache"))?;

@@ -28,6 +28,7 @@ use crate::galera::backup_words;
 use crate::galera::binlog::LOCAL_DOMAIN;
 use crate::galera::moment::Moment;
 use crate::host::datadir::DataDir;
+use crate::host::sql::Text;
 use crate::host::store::Store;
 use crate::host::{backups, clock, mariadbd, seed};
 use crate::say;
@@ -104,7 +105,7 @@ fn take(job: &Job, name: String) -> Result<Backup> {
         seed::read_token(server).context("ask whether this member is still in the primary component")?;
         let settings = server.query_first("SELECT VERSION(), @@lower_case_table_names")?;
         let (version, lower_case_table_names) = settings.context("the server tells no version")?;
-        let mut databases: Vec<String> = server.query("SHOW DATABASES")?;
+        let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |Text(name)| name)?;
         databases.retain(|it| {
             !["information_schema", "mariadb_galera", "mysql", "performance_schema", "sys"].contains(&&**it)
         });

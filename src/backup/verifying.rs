@@ -18,7 +18,8 @@ use crate::cluster::backup::kept::{Backup, Found, Kept, Verified};
 use crate::cluster::backup::protection::Task;
 use crate::cluster::backup::replay::Target;
 use crate::exit::Exit;
-use crate::host::{clock, sql};
+use crate::host::clock;
+use crate::host::sql::Text;
 use crate::say;
 use crate::words::backup::Told;
 
@@ -73,18 +74,20 @@ fn verify(job: &Job, kept: &Kept) -> Result<()> {
 
 /// Has the server read each table with all of its indexes, as `mariadb-check` does. Returns how many there are.
 fn check(server: &mut Conn, backup: &Backup) -> Result<usize> {
-    let tables: Vec<(String, String)> = server
+    // In hex, since not each name is UTF-8.
+    let tables: Vec<String> = server
         .query(
-            "SELECT TABLE_SCHEMA, TABLE_NAME FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', \
-             'SYSTEM VERSIONED') AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema')",
+            "SELECT HEX(CONCAT('CHECK TABLE `', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), \
+             '`')) FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+             AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema')",
         )
         .context("list the tables")?;
     let mut wrong = Vec::new();
-    for (schema, table) in &tables {
-        let statement = format!("CHECK TABLE {}.{}", sql::identifier(schema), sql::identifier(table));
-        let rows: Vec<(String, String, String, String)> = server.query(statement).context("check a table")?;
+    for check in &tables {
+        let statement = format!("EXECUTE IMMEDIATE _utf8mb4 X'{check}'");
+        let rows: Vec<(Text, String, String, Text)> = server.query(statement).context("check a table")?;
         let errors = rows.into_iter().filter(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error"));
-        wrong.extend(errors.map(|(table, _, _, text)| format!("{table}: {text}")));
+        wrong.extend(errors.map(|(Text(table), _, _, Text(text))| format!("{table}: {text}")));
     }
     // Another version may sum in another way.
     let same_version = server

@@ -195,7 +195,11 @@ fn condition(of: &Observation, fitness: Fitness) -> Condition {
         (_, LocalState::Joining) => Condition::Joining,
         (_, LocalState::Joined) => Condition::CatchingUp,
         (_, LocalState::Donor) if !fitness.when_donor => Condition::Donor,
-        (_, LocalState::Synced | LocalState::Donor) => hindered(of).unwrap_or_else(|| serving(wsrep, &of.sql, fitness)),
+        (_, LocalState::Synced | LocalState::Donor) => match serving(wsrep, &of.sql, fitness) {
+            serves @ Condition::Serves { .. } => hindered(of).unwrap_or(serves),
+            // A hindered member may be fit as the last one. This one never is.
+            unfit => unfit,
+        },
         (_, LocalState::Initialized) => Condition::GaleraSays(wsrep.local_state_comment.clone()),
     }
 }
@@ -390,6 +394,7 @@ mod tests {
             (wedged, lenient, "waiting-for-primary"),
             (receiving, lenient, "joining"),
             (stalled(None), lenient, "writes-stalled"),
+            (stalled(None).wsrep(|w| w.reject_queries = true), lenient, "rejecting"),
             (stalled(Some("session 9 (ALTER TABLE)")), lenient, "synced"),
             (live(Primary, Synced).with(|o| o.held_down = true), lenient, "writes-stalled"),
             (full(29), lenient, "synced"),

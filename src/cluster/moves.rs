@@ -71,9 +71,9 @@ pub fn avoided(proxies: &[ProxyWord]) -> bool {
     proxies.iter().any(|proxy| proxy.avoids)
 }
 
-/// Whether one of the others will take the clients of a member that stops. One that is out does, if it must.
+/// Whether another will take the clients of a member that stops. One that keeps clients away does, if it must.
 pub fn one_steps_in(others: &[MemberView]) -> bool {
-    let takes = |seen: &Observation| unhindered(&Observation { out: false, ..seen.clone() }, STRICT);
+    let takes = |seen: &Observation| unhindered(&Observation { out: false, held_down: false, ..seen.clone() }, STRICT);
     undivided(others).is_ok() && others.iter().filter_map(MemberView::seen).any(takes)
 }
 
@@ -131,6 +131,7 @@ mod tests {
         let rows = [
             ([well(1), silent(2)], true),
             ([seen(out(1)), silent(2)], true),
+            ([seen(Observation { held_down: true, ..out(1) }), silent(2)], true),
             ([seen(Observation { out: true, ..down(1, 9) }), silent(2)], false),
             ([seen(primary(1, 9, &[1])), seen(primary(2, 9, &[2]))], false),
         ];

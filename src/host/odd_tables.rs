@@ -23,7 +23,7 @@ const WITHOUT_KEY: &str = "SET STATEMENT max_statement_time = 300 FOR \
 
 /// Those of the server on this data directory.
 pub fn find(connection: &mut Conn, data_dir: &Path) -> anyhow::Result<Odd> {
-    let without_pk = Tables::of(connection.query(WITHOUT_KEY).map_err(sql::in_words)?);
+    let without_pk = Tables::of(connection.query_map(WITHOUT_KEY, |sql::Text(name)| name).map_err(sql::in_words)?);
     Ok(Odd { without_pk, not_innodb: Tables::of(not_innodb(data_dir)?) })
 }
 

@@ -9,7 +9,7 @@ use mysql::prelude::Queryable;
 use sha1::{Digest, Sha1};
 
 use super::files::{read_if_there, write_atomically};
-use super::sql::{identifier, quoted};
+use super::sql::{Text, identifier, quoted};
 use crate::config::{Role, SeedConfig, SeedUser};
 
 /// Our own database: one row, written and read to see that writes reach every member.
@@ -51,10 +51,10 @@ pub fn seed(connection: &mut Conn, wanted: &SeedConfig, known: bool) -> Result<V
     // Known quoting rules, whatever the server's mode is.
     connection.query_drop("SET SESSION sql_mode = ''").context("set the session's mode")?;
     let mut changed = Vec::new();
-    let there: Vec<String> =
+    let there: Vec<Text> =
         connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("list databases")?;
     for database in wanted.databases.iter().map(String::as_str).chain([OWN_DATABASE]) {
-        if !there.iter().any(|d| d == database) {
+        if !there.iter().any(|Text(name)| name == database) {
             connection
                 .query_drop(format!("CREATE DATABASE IF NOT EXISTS {}", identifier(database)))
                 .with_context(|| format!("create database {database}"))?;
@@ -124,7 +124,7 @@ fn seed_user(connection: &mut Conn, user: &SeedUser, known: bool) -> Result<bool
         connection.query_drop(format!("ALTER USER {account} WITH MAX_USER_CONNECTIONS {}", user.max_connections))?;
         changed = true;
     }
-    let granted: Vec<String> = connection.query(format!("SHOW GRANTS FOR {account}"))?;
+    let granted: Vec<String> = connection.query_map(format!("SHOW GRANTS FOR {account}"), |Text(grant)| grant)?;
     let has = |what: &str| granted.iter().any(|line| line.starts_with(what));
     match user.role {
         Role::Minimal => {}

@@ -8,7 +8,7 @@ use std::sync::mpsc::sync_channel;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use mysql::prelude::Queryable;
+use mysql::prelude::{FromValue, Queryable};
 use mysql::{Conn, OptsBuilder};
 
 use super::write_stalls::{Lock, Session};
@@ -20,6 +20,21 @@ use crate::galera::wsrep::Wsrep;
 pub const STEP_LIMIT: Duration = Duration::from_secs(2);
 /// Nor do all steps of a connect together. More than one step, so that what a server says late is still heard.
 const CONNECT_LIMIT: Duration = Duration::from_secs(4);
+
+/// A column with what a client chose: a name, or a statement. MariaDB's UTF-8 has surrogates, and the library panics
+/// where it is to make a `String` of these.
+#[derive(Debug, Default)]
+pub struct Text(pub String);
+
+impl From<Vec<u8>> for Text {
+    fn from(bytes: Vec<u8>) -> Text {
+        Text(String::from_utf8_lossy(&bytes).into_owned())
+    }
+}
+
+impl FromValue for Text {
+    type Intermediate = Vec<u8>;
+}
 
 /// A new connection as the local administrator, in bounded time.
 ///
@@ -205,28 +220,28 @@ pub fn pairs(connection: &mut Conn, statement: &str) -> mysql::Result<Vec<(Strin
 
 /// Who is connected and what for, one line each. Not the statements: they may hold data.
 pub fn connections(connection: &mut Conn) -> mysql::Result<Vec<String>> {
-    type Row = (u64, String, String, Option<String>, String, Option<i64>, Option<String>);
+    type Row = (u64, Text, Text, Option<Text>, String, Option<i64>, Option<Text>);
     let statement = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE FROM information_schema.PROCESSLIST ORDER BY TIME DESC LIMIT 500";
     let rows: Vec<Row> = connection.query(statement)?;
-    let line = |(id, user, host, db, command, time, state): Row| {
-        let (db, time) = (db.unwrap_or_else(|| "-".into()), time.unwrap_or_default());
-        format!("{id:>8} {user:<20} {host:<24} {db:<16} {command:<10} {time:>8} s  {}", state.unwrap_or_default())
+    let line = |(id, Text(user), Text(host), db, command, time, state): Row| {
+        let (db, time) = (db.map_or("-".into(), |db| db.0), time.unwrap_or_default());
+        format!("{id:>8} {user:<20} {host:<24} {db:<16} {command:<10} {time:>8} s  {}", state.unwrap_or_default().0)
     };
     Ok(rows.into_iter().map(line).collect())
 }
 
 fn sessions(connection: &mut Conn) -> mysql::Result<Vec<Session>> {
-    type Row = (u64, u64, String, String, Option<i64>, Option<String>, Option<String>);
+    type Row = (u64, u64, Text, String, Option<i64>, Option<Text>, Option<Text>);
     let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TIME, STATE, LEFT(INFO, 64) FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<Row> = connection.query(statement)?;
-    let session = |(id, query, user, command, seconds, state, statement): Row| Session {
+    let session = |(id, query, Text(user), command, seconds, state, statement): Row| Session {
         id,
         query,
         user,
         command,
         seconds: seconds.unwrap_or_default(),
-        state: state.unwrap_or_default(),
-        statement: statement.unwrap_or_default(),
+        state: state.unwrap_or_default().0,
+        statement: statement.unwrap_or_default().0,
     };
     Ok(rows.into_iter().map(session).collect())
 }
@@ -236,7 +251,7 @@ fn locks(connection: &mut Conn) -> mysql::Result<Vec<Lock>> {
     let statement = "SELECT THREAD_ID, LOCK_MODE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.METADATA_LOCK_INFO \
                      WHERE LOCK_TYPE = 'Table metadata lock'";
     let lock = |row| {
-        let (session, mode, schema, table) = mysql::from_row_opt(row).ok()?;
+        let (session, mode, Text(schema), Text(table)) = mysql::from_row_opt(row).ok()?;
         Some(Lock { session, mode, table: (schema, table) })
     };
     match connection.query_map(statement, lock) {
@@ -250,12 +265,15 @@ fn locks(connection: &mut Conn) -> mysql::Result<Vec<Lock>> {
 /// Ends a session if it has still been idle for so long, and tells whose it was.
 pub fn end_idle(socket: &Path, user: &str, session: u64, idle: Duration) -> mysql::Result<Option<String>> {
     let mut connection = connect(socket, user)?;
-    let statement = "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = ? AND COMMAND = 'Sleep' AND TIME >= ?";
-    let owner: Option<String> = connection.exec_first(statement, (session, idle.as_secs()))?;
+    // Not prepared: any client can use up `max_prepared_stmt_count`.
+    let owner: Option<Text> = connection.query_first(format!(
+        "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = {session} AND COMMAND = 'Sleep' AND TIME >= {}",
+        idle.as_secs()
+    ))?;
     if owner.is_some() {
         connection.query_drop(format!("KILL CONNECTION {session}"))?;
     }
-    Ok(owner)
+    Ok(owner.map(|Text(name)| name))
 }
 
 /// Waits until all that the group had delivered by now is applied here; or fails, in bounded time.
@@ -325,6 +343,7 @@ pub fn in_words(error: mysql::Error) -> anyhow::Error {
         mysql::Error::MySqlError(e) => anyhow::anyhow!("error {}: {}", e.code, e.message),
         mysql::Error::DriverError(e) => anyhow::anyhow!("{e}"),
         mysql::Error::IoError(e) => anyhow::anyhow!("{e}"),
+        mysql::Error::CodecError(e) => anyhow::anyhow!("the connection broke: {e}"),
         other => other.into(),
     }
 }

@@ -11,6 +11,9 @@ const NO_WRITES: [&str; 2] = ["MDL_SHARED_NO_WRITE", "MDL_EXCLUSIVE"];
 /// What an `ALTER TABLE` holds while it waits to have the table alone.
 const ALTERS: &str = "MDL_SHARED_UPGRADABLE";
 
+/// The statements that ask for no lock which keeps others from writing.
+const WEAK: [&str; 5] = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE"];
+
 /// A lock that a session holds on a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
@@ -44,8 +47,8 @@ pub(super) fn of<'a>(waiter: &Session, all: &'a [Session], locks: &[Lock], admin
     let sharing = holding(&|lock| held(waiter.id).any(|own| own.mode == ALTERS && own.table == lock.table));
     let (sessions, sure) = if sharing.is_empty() {
         let found = holding(&|lock| waiter.is_ddl() || locks_tables(lock) || NO_WRITES.contains(&lock.mode.as_str()));
-        // A strong lock that is only asked for holds writes up too.
-        let strong = |s: &Session| s.is_ddl() || ["LOCK", "FLUSH"].iter().any(|word| s.words().starts_with(word));
+        // A strong lock that is only asked for holds writes up too. Any statement may be that, which is not known.
+        let strong = |s: &Session| !WEAK.iter().any(|word| s.words().starts_with(word));
         let sure = found.len() == 1 && !clients().any(|s| s.waits_for_a_lock() && strong(s));
         (found, sure)
     } else {
@@ -81,6 +84,7 @@ mod tests {
             ("INSERT", vec![app(), reads(8, "bi")], report(), (vec![7], true, Some(7)), "a report stops no row"),
             ("DROP", vec![app(), reads(8, "bi")], report(), (vec![7, 8], false, None), "it may stop a DDL"),
             ("INSERT", vec![app(), waits("LOCK TABLES")], one(), (vec![7], false, None), "another lock is asked for"),
+            ("INSERT", vec![app(), waits("-- x\nLOCK TABLES")], one(), (vec![7], false, None), "or may be"),
             ("INSERT", vec![app(), waits("UPDATE t")], one(), (vec![7], true, Some(7)), "another victim"),
             ("INSERT", vec![reads(7, "app")], one(), (vec![7], true, None), "a dump"),
             ("INSERT", vec![Session { seconds: 59, ..app() }], one(), (vec![7], true, None), "a pause"),

@@ -38,6 +38,9 @@ const DDL: [&str; 11] = [
     "SET PASSWORD",
 ];
 
+/// These begin like that, and are not in the order.
+const LOCAL: [&str; 2] = ["ANALYZE SELECT", "CREATE TEMPORARY"];
+
 /// The user of the server's own threads.
 const OWN_THREADS: &str = "system user";
 
@@ -73,7 +76,7 @@ impl Session {
 
     fn is_ddl(&self) -> bool {
         let words = self.words();
-        DDL.iter().any(|begin| words.starts_with(begin))
+        DDL.iter().any(|begin| words.starts_with(begin)) && !LOCAL.contains(&words.as_str())
     }
 
     fn waits(&self) -> bool {
@@ -165,7 +168,7 @@ impl WriteStalls {
             .or_else(|| standing.iter().find(|s| s.is_ddl() && s.waits_for_a_lock()))
             .or_else(|| standing.iter().find(|s| s.is_ddl()))
             .or_else(|| standing.iter().max_by_key(|s| waited(s)))?;
-        let behind = sessions.iter().find(|s| s.works());
+        let behind = sessions.iter().find(|s| s.works() && (s.applies() || on.ddl_under_way));
         let holders = holders::of(first, sessions, &if behind.is_some() { Vec::new() } else { locks() }, on.admin);
         let before = match (behind, holders.sessions.as_slice()) {
             (None, []) => there_before(sessions, first),
@@ -258,6 +261,20 @@ mod tests {
             let on = Server { ddl_under_way: false, makes_all_wait, admin: "vcap" };
             assert_eq!(stalls.look(&sessions, on, || unreachable!("nothing hangs yet"), begun), None);
             assert_eq!(stalls.look(&sessions, on, Vec::new, begun + LONG).is_some(), makes_all_wait);
+        });
+    }
+
+    #[test]
+    fn t6_what_is_not_in_the_order_excuses_no_stall() {
+        let rows =
+            [("ANALYZE SELECT a", true, false), ("CREATE TABLE a", false, false), ("CREATE TABLE a", true, true)];
+        every(rows, |(statement, ddl_under_way, excuses)| {
+            let all = || [locked(), vec![session(7, "app", "Query", "User sleep", statement)]].concat();
+            assert_eq!(
+                after(&[(0, all()), (31, all())], ddl_under_way).unwrap().behind.is_some(),
+                excuses,
+                "{statement}"
+            );
         });
     }
 

@@ -272,6 +272,9 @@ impl Trace {
 
     /// The same of the life of this process, which says these kinds of lines.
     pub fn of(process: Option<i32>, says: impl Fn(LogKind) -> bool, memory: &Memory) -> Trace {
+        // What ran before a restore ran on other data.
+        let replaced = memory.lineage.newest().is_some_and(|it| it.restored.is_some()) && process == memory.accounted;
+        let says = |kind| !replaced && says(kind);
         // Of the join that was under way only the process tells that was started for it: the lines of that one may be
         // lost with the power, and the last life that is there is then an earlier one.
         let of_this_join = process.is_some_and(|process| memory.started.is_some_and(|mark| mark.pid == process));

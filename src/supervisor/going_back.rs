@@ -7,9 +7,11 @@ use super::{Stage, Supervising};
 use crate::cluster::hold::Refusal;
 use crate::cluster::lineage::Lineage;
 use crate::cluster::observation::ABANDONED;
+use crate::galera::log_lines::last_process;
 use crate::galera::uuid::Uuid;
 use crate::host::datadir::{DataDir, RESTORING};
 use crate::host::files::rename_durably;
+use crate::host::mariadbd;
 use crate::host::socket::Reply;
 use crate::log;
 use crate::words::replies::Answer;
@@ -33,10 +35,11 @@ impl Supervising {
         self.store.copy_memory(&data)?;
         let aside = self.datadir.set_aside(&format!("{ABANDONED}{}", log::now().replace([':', '.'], "-")))?;
         log::warn("data.restored", &[("proof", &begins.proof), ("kept", &aside.display())]);
+        let process = last_process(&mariadbd::last_life(&self.config));
         // Without data, this member begins nothing: each step from here on can be done again by another run.
         let taken = self.store.set_damaged_memory_aside().and_then(|()| {
             self.memory = self.store.memory();
-            self.keep(|memory| memory.go_back(lineage))?;
+            self.keep(|memory| memory.go_back(lineage, process))?;
             rename_durably(&restored, &data)
         });
         self.prepare();

@@ -362,8 +362,10 @@ impl Memory {
     }
 
     /// Its data was replaced by that of a backup, on a person's word; the newest of these incarnations begins there.
-    pub fn go_back(&mut self, lineage: Lineage) {
+    /// `process` is the last one in the error log.
+    pub fn go_back(&mut self, lineage: Lineage, process: Option<i32>) {
         self.abandon();
+        self.0.accounted = process;
         self.0.incarnation = lineage.newest().map(|restored| restored.id);
         self.0.lineage = lineage;
     }

@@ -4,11 +4,12 @@ use super::*;
 use crate::cluster::backup::going_back::{interrupted, present_histories};
 use crate::cluster::backup::protection::Protection;
 use crate::cluster::lineage::Incarnation;
+use crate::cluster::standing::Trace;
 
 /// mysql/2 has taken restored data, when the members stood so.
 fn restored(before: [Observation; 3]) -> Observation {
     let (past, next) = begun_by(&before.map(seen), "mysql/2", ORDER, elsewhere());
-    down(2, 0).with(|o| o.memory.go_back(past.with(Incarnation { restored: Some("5".into()), ..next })))
+    down(2, 0).with(|o| o.memory.go_back(past.with(Incarnation { restored: Some("5".into()), ..next }), Some(7)))
 }
 
 fn brief(name: &str, position: Position, proven: bool) -> Brief {
@@ -94,4 +95,11 @@ fn the_present_history_is_the_one_that_was_served_last() {
     every([(half_way, vec![H]), (begun, vec![new]), (apart, vec![H, H])], |(third, expected)| {
         assert_eq!(present_histories([&down(0, 9), &third].into_iter()), expected);
     });
+}
+
+#[test]
+fn the_log_of_before_a_restore_says_nothing_of_the_restored_data() {
+    let memory = restored([0, 1, 2].map(|n| down(n, 9))).memory;
+    let said = |process| Trace::of(Some(process), |_| true, &memory);
+    assert_eq!([7, 8].map(said).map(|it| (it.began, it.voted_out)), [(false, false), (true, true)]);
 }

@@ -125,8 +125,9 @@ fn only_who_is_named_and_not_in_hand_is_left_alone() {
 fn from_where_a_person_is_advised_to_go_on() {
     let past = lineage(&[(1, 0)]);
     let backup = Incarnation { restored: Some("monday".into()), ..past.next(Uuid::from_u128(2), H, 5, "mysql/0") };
-    let went_back =
-        |o: Observation| o.remembers(remembering(&[(1, 0)])).with(|o| o.memory.go_back(past.with(backup.clone())));
+    let went_back = |o: Observation| {
+        o.remembers(remembering(&[(1, 0)])).with(|o| o.memory.go_back(past.with(backup.clone()), None))
+    };
     let rows = [
         (went_back(down(0, 5)), down(1, 9), Some("mysql/0"), "a person went back to a backup there"),
         (went_back(empty(0).unknown(Unknown::DataGone)), down(1, 9), Some("mysql/1"), "which is lost since"),

@@ -1,5 +1,6 @@
 # Alert rules for Prometheus, on the metrics of galera-agent (docs/interface.md). How to scrape them: job
 # galera-agent, path /metrics, basic auth with its user name and password, HTTPS where its tls properties are set.
+# Metrics named haproxy_* are those of job proxy: /metrics of its statistics port (docs/proxy.md).
 # The code that a rule names is a heading of docs/runbook.md.
 groups:
 - name: mariadb-galera
@@ -181,12 +182,36 @@ groups:
       description: The errand diagnose names the member. Runbook, {{ $labels.code }}.
 
   - alert: GaleraHurtsAtNextFailure
-    expr: max by (job, code) (mariadb_galera_warning{code=~"IstWindowShort|TablesNotInnoDb|ClocksApart|DiesAgainAndAgain"}) == 1
+    expr: max by (job, code) (mariadb_galera_warning{code=~"IstWindowShort|TablesNotInnoDb|TablesWithoutPrimaryKey|ClocksApart|DiesAgainAndAgain"}) == 1
     for: 60m
     labels: {severity: warning}
     annotations:
       summary: The next failure will be worse than it needs to be ({{ $labels.code }})
       description: The errand diagnose tells more. Runbook, {{ $labels.code }}.
+
+  - alert: GaleraSchemasDiffer
+    expr: max by (job) (max_over_time(mariadb_galera_warning{code=~"SchemasDiffer"}[15m])) == 1
+    for: 60m
+    labels: {severity: warning}
+    annotations:
+      summary: Members have different tables
+      description: A write may get a member voted out. It is expected during a rolling schema change. Runbook, SchemasDiffer.
+
+  - alert: GaleraDataInDoubt
+    expr: max by (job, code) (mariadb_galera_warning{code=~"LineagesDiffer|BackupOfUnknownData"}) == 1
+    for: 5m
+    labels: {severity: critical}
+    annotations:
+      summary: The cluster serves, but data may be missing ({{ $labels.code }})
+      description: Delete no disk and no backup yet. The errand diagnose tells more. Runbook, {{ $labels.code }}.
+
+  - alert: GaleraProxyHasNoMember
+    expr: haproxy_backend_status{proxy="mariadb",state="UP"} == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: Proxy {{ $labels.instance }} finds no member that takes new clients
+      description: Run `galera-ctl status` on a member. If all is well there, haproxy.log of the proxy says why its checks fail.
 
   - alert: GaleraConnectionsNearLimit
     expr: mysql_global_status_threads_connected / mysql_global_variables_max_connections > 0.9 and on (job, instance) mariadb_galera_synced

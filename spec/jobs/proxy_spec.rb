@@ -148,11 +148,12 @@ RSpec.describe 'job proxy', type: :rendering do
         haproxy -db -f "$CONFIG" >/dev/null 2>&1 & haproxy=$!
         ask() { curl --silent --output /dev/null --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 --write-out '%{http_code} ' "$@" "http://127.0.0.1:8080/$page"; }
         for page in '' metrics; do ask --user "proxy:$PASSWORD"; ask --user "proxy:$PASSWORD."; ask; done
-        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics | grep -c '^haproxy_backend_current_sessions{proxy="mariadb"}'
+        curl --silent --max-time 20 --user "proxy:$PASSWORD" http://127.0.0.1:8080/metrics | grep -cF -e 'haproxy_backend_status{proxy="mariadb",state="UP"}' \\
+          -e 'haproxy_server_current_sessions{proxy="mariadb",server="mysql-0"}' # as alert and dashboard use them
         kill $haproxy; wait $haproxy
       SH
       output, = Open3.capture2({ 'CONFIG' => path, 'PASSWORD' => password }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
-      expect(output).to eq("200 401 401 200 401 401 1\n"), password
+      expect(output).to eq("200 401 401 200 401 401 2\n"), password
     end
   end
 

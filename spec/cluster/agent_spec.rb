@@ -66,6 +66,27 @@ RSpec.describe 'the agent of a real cluster', type: :cluster do
     pid = lab.mariadbd(0)
     sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])
+
+    rows(2, 'SET GLOBAL wsrep_desync = ON')
+    wait('the desync on the page') { http(0, '/page').last.include?('wsrep_desync') }
+    live = wait('the browser to show it') do
+      LabParts.run!(*browser, "#{agent}/page?live").then { |it| it if it.match?(%r{<title>galera: Degraded</title>.*wsrep_desync}m) }
+    rescue LabParts::Failed
+      nil # the page reloaded itself under a slow browser
+    end
+    reload = '<meta http-equiv="refresh" content="10">'
+    expect([shown, live].map { |it| it.include?(reload) }).to eq([false, true])
+    # The agent allows no script, so a copy is measured. Text for a terminal keeps its columns, and scrolls in its own box.
+    File.write("#{lab.dir}/page.html", live.sub(reload, '') + <<~HTML)
+      <script>
+        const wide = [...document.querySelectorAll(':not(pre)')].filter(it => it.checkVisibility() && it.scrollWidth > it.clientWidth)
+        document.title = `wider than ${innerWidth}: [${wide.map(it => it.tagName)}]`
+      </script>
+    HTML
+    expect(LabParts.run!(*browser, '--window-size=360,800', "file://#{lab.dir}/page.html")[/<title>([^<]*)/, 1]).to eq('wider than 360: []')
+  ensure
+    lab.sql(2, 'SET GLOBAL wsrep_desync = OFF')
+    wait_healthy
   end
 
   it 'C5: tells everybody a word, and why only to whoever shows the password' do

@@ -118,7 +118,7 @@ module LabParts
       cert.issuer = signer ? OpenSSL::X509::Certificate.new(signer['certificate']).subject : cert.subject
       cert.public_key = key.public_key
       cert.not_before = Time.now - 3600
-      cert.not_after = Time.now + (365 * 24 * 3600)
+      cert.not_after = Time.now + (options.fetch('duration', 365) * 24 * 3600)
       extend_with(cert, options)
       cert
     end

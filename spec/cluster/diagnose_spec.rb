@@ -86,7 +86,6 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
 
   # code => sentence
   def warnings(*options) = JSON.parse(ctl(0, *options, 'status', '--json').out).dig('diagnosis', 'warnings').to_h { |w| w.values_at('code', 'sentence') }
-  def warned(code) = wait("the warning #{code}") { warnings[code] }
 
   it 'warns of tables that Galera replicates badly or not at all, and of no others' do
     expect(warnings.keys.grep(/Tables/)).to eq([])
@@ -115,14 +114,20 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.sql(0, 'DROP TABLE x.wide')
   end
 
-  it 'warns of the member that does not sync commits, and of the one with little room for temporary files' do
-    tmp = '/var/vcap/data/mariadb/tmp'
+  it 'warns of the member that does not sync commits, and of those with little room for temporary files or logs' do
+    tmp, logs = '/var/vcap/data/mariadb/tmp', '/var/vcap/sys/log/mariadb'
     expect(lab.exec(1, 'sh', '-c', "mount -t tmpfs -o size=600m none #{tmp} && chown vcap #{tmp}")).to be_ok
     wait('no such warning') { (warnings.keys & %w[CommitsNotSynced EphemeralDiskNearlyFull]).empty? }
     lab.exec(1, 'mount', '-o', 'remount,size=400m', tmp)
     rows(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 0')
     expect([warned('EphemeralDiskNearlyFull'), warned('CommitsNotSynced')]).to match([end_with('files: mysql/1'), include('at mysql/2.')])
+    # The same files, in a folder on a small disk.
+    small = "mkdir /tmp/logs; mount -t tmpfs -o size=400m,mode=755 none /tmp/logs; chown vcap /tmp/logs; cd #{logs}; " \
+            "for f in *; do if [ -f $f ]; then touch /tmp/logs/$f; mount --bind $f /tmp/logs/$f; fi; done; mount --rbind /tmp/logs #{logs}"
+    expect(lab.exec(2, 'sh', '-ec', small)).to be_ok
+    wait('the room for logs to be told') { warnings['EphemeralDiskNearlyFull']&.end_with?('mysql/2') }
   ensure
+    lab.exec(2, 'umount', '--lazy', logs, '/tmp/logs')
     lab.exec(1, 'umount', '--lazy', tmp)
     lab.sql(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
   end
@@ -143,9 +148,21 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait_healthy
   end
 
-  it 'warns of a zone with most votes' do
+  # Nothing is swapped: a file takes the place of what the kernel says of the process.
+  it 'warns of a server in swap' do
+    status = "/proc/#{lab.mariadbd(1)}/status"
+    fake = "sed 's/^VmSwap:.*/VmSwap: 307200 kB/' #{status} >/tmp/status; chmod 644 /tmp/status; mount --bind /tmp/status #{status}"
+    expect(lab.exec(1, 'sh', '-ec', fake)).to be_ok
+    expect(warned('ServerInSwap')).to include('swap: 300 MiB at mysql/1.')
+  ensure
+    lab.exec(1, 'umount', '--lazy', status)
+  end
+
+  it 'warns of a zone with most votes, or with all members' do
     lab.exec(0, 'sh', '-c', %(sed 's/"z3"/"z1"/' /var/vcap/jobs/diagnose/config/galera-ctl.yml >/tmp/zones.yml))
     expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 2 of 3 votes/])
+    lab.exec(0, 'sed', '-i', 's/"z2"/"z1"/', '/tmp/zones.yml')
+    expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['MembersInOneAz'] }).to match([nil, /zone z1/])
   end
 
   it 'warns of a clock that is ahead' do

@@ -26,9 +26,13 @@ RSpec.describe 'the lifecycle hooks', type: :cluster do
 
   describe 'pre-stop and drain' do
     it 'refuse where the rest would lose its quorum, in a sentence that says so and what to do (Q12, S1)' do
+      restart = -> { JSON.parse(ctl(0, 'forecast', '--json').out).dig('forecast', 'restart') }
+      wait('a forecast that all would restart') { restart.call == { 'order' => %w[mysql/0 mysql/1 mysql/2], 'refused_by' => nil } }
       lab.power_off(2)
       wait_healthy_among([0, 1])
       refused(1, %r{mysql/1 does not leave: it would leave 1 serving; .*not reachable: mysql/2: .*--skip-drain})
+      wait('a forecast that the first one would refuse') { restart.call&.fetch('refused_by') == 'mysql/0' }
+      expect { lab.stop(0) }.to raise_error(Lab::Failed, %r{mysql/0 does not leave})
     end
 
     it 'refuse while another member is down for a reason of its own; --skip-drain is graceful all the same' do

@@ -87,6 +87,7 @@ RSpec.describe 'planned moves', type: :cluster do
   it 'takes members out and in, and never the last one' do
     [1, 0].each { |m| expect(run(m, 'member', 'out')).to match([0, /is out/]) }
     wait('health to say so') { http(0, '/', auth: false) == [503, 'out'] }
+    wait('both to be warned of') { warned('MemberOut').match?(%r{clients: mysql/0.*mysql/1\. }) }
     expect(run(2, 'member', 'out')).to match([3, /no other member can take/])
     expect(writers).to eq(['mysql/2'])
     [0, 1].each { |m| expect(run(m, 'member', 'in')).to match([0, /is in/]) }

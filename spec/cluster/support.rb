@@ -119,6 +119,11 @@ module ClusterSpec
   # Empty where the agent does not answer, or not yet.
   def observation(instance) = http(instance, '/v1/observation').then { |status, body| status == 200 ? JSON.parse(body) : {} }
 
+  # Its sentence, once it is given.
+  def warned(code)
+    wait("the warning #{code}") { JSON.parse(ctl(0, 'status', '--json').out).dig('diagnosis', 'warnings').find { |w| w['code'] == code } }['sentence']
+  end
+
   def supervisor(instance)
     socket = UNIXSocket.new(lab.vm(instance).path('/var/vcap/sys/run/mariadb/galera-start.sock'))
     socket.puts('{"op":"status"}')

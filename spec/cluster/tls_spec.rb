@@ -6,7 +6,7 @@ require_relative 'support'
 RSpec.describe 'a cluster with TLS', type: :cluster do
   proxies = %w[colocated-proxy smoke-tests].map { |o| File.join(RELEASE_DIR, "templates/ops/#{o}.yml") }
   # The errand is to find a cluster that waits for it.
-  ClusterSpec.with_lab(self, 'tls', ops: ClusterSpec::SMALL + proxies + ClusterSpec::TLS,
+  ClusterSpec.with_lab(self, 'tls', ops: ClusterSpec::SMALL + proxies + ClusterSpec::TLS + [File.join(__dir__, 'short-certificate.yml')],
                                     properties: { 'mariadb.tls.required' => true, 'mariadb.auto_recovery' => 'errand',
                                                   'proxy.healthcheck.timeout' => '10s' })
 
@@ -21,6 +21,10 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
   it 'came up with encrypted replication and full copies by mariabackup' do
     expect(log(1, 'mariadb/mariadb.err.log')).to include('mariabackup SST completed on joiner')
     expect(value(0, 'SELECT @@wsrep_provider_options')).to include('socket.ssl = YES')
+  end
+
+  it 'warns of the certificate that ends soon' do
+    expect(warned('CertificateEnds')).to include('tls.server.certificate ends in 9 days')
   end
 
   it 'refuses clients without TLS where it is required' do

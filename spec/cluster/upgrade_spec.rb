@@ -16,6 +16,7 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
     removed = lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => { 'max_tmp_tables' => 5 } })
     expect { lab.deploy(series: '11.8', properties: removed) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
     expect(files).not_to include('opened-by')
+    expect(check(0)).to match([3, /does not start with the option max_tmp_tables. Remove it/])
     rows(1, 'SET GLOBAL innodb_fast_shutdown = 2')
     expect(check(1)).to match([3, %r{mysql/0 is not reachable.*innodb_fast_shutdown is 2}])
     rows(1, 'SET GLOBAL innodb_fast_shutdown = 1')

@@ -10,6 +10,7 @@ require_relative 'support'
     it 'has a segment for each AZ, and replicates over a slow link to one of them' do
       segments = lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/gmcast.segment = (\d+)/, 1] }
       expect(segments).to eq(%w[1 2 3 1].take(nodes))
+      expect(warned('EvenSizedCluster')).to start_with("#{nodes} votes")
       expect(lab.exec(1, *%w[tc qdisc add dev eth0 root tbf rate 256kbit burst 16kb latency 1s])).to be_ok
       under_load(1) { write(0, 'beside a slow link') }
       expect_nothing_lost

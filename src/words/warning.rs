@@ -16,11 +16,9 @@ impl fmt::Display for Warning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Warning::SingleNode => f.write_str("there is one member: no failure is survived"),
-            Warning::EvenSized(members) => write!(
-                f,
-                "{members} members survive no more failures than {}, and half of them is no quorum",
-                members - 1
-            ),
+            Warning::EvenSized(votes) => {
+                write!(f, "{votes} votes survive no more failures than {}, and half of them is no quorum", votes - 1)
+            }
             Warning::OneMoreLoss => {
                 f.write_str("two members are primary: if one is lost without a clean stop, the other loses its quorum")
             }

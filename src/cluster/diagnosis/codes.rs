@@ -169,7 +169,7 @@ pub enum MemberCode {
 pub enum WarningCode {
     /// Members expect other members than this configuration; normal while a deploy runs.
     MembershipConfigMismatch,
-    /// An even number of members (Q13).
+    /// An even number of votes (Q13).
     EvenSizedCluster,
     /// One member: no failure is survived.
     SingleNode,

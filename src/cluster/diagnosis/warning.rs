@@ -12,7 +12,7 @@ use crate::cluster::schema::Tables;
 pub enum Warning {
     /// There is one member.
     SingleNode,
-    /// There is an even number of members, and no arbitrator.
+    /// There is an even number of votes: members and arbitrators together.
     EvenSized(usize),
     /// Two vote: one more loss without a clean stop loses the quorum.
     OneMoreLoss,

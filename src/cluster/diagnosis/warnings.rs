@@ -34,10 +34,11 @@ pub(super) fn of(look: &Look, diagnosis: ClusterCode) -> Vec<Warning> {
 fn structure(look: &Look) -> Vec<Warning> {
     let mut found = Vec::new();
     let members = look.expected();
+    let ours = members + look.cluster.arbitrators.len();
     if members == 1 {
         found.push(Warning::SingleNode);
-    } else if members.is_multiple_of(2) && look.cluster.arbitrators.is_empty() {
-        found.push(Warning::EvenSized(members));
+    } else if ours.is_multiple_of(2) {
+        found.push(Warning::EvenSized(ours));
     }
     if look.primary().is_some_and(|p| p.size + p.arbitrators == 2) {
         found.push(Warning::OneMoreLoss);
@@ -45,7 +46,6 @@ fn structure(look: &Look) -> Vec<Warning> {
     let absent: Vec<Absence> = look.cluster.arbitrators.iter().filter_map(|a| absent(look, &a.name)).collect();
     found.extend((!absent.is_empty()).then_some(Warning::ArbitratorsAbsent(absent)));
     let group = look.seen.iter().filter_map(|o| o.wsrep.as_ref()).filter(|w| w.is_primary()).map(|w| w.cluster_size);
-    let ours = members + look.cluster.arbitrators.len();
     if let Some(group) = group.min().filter(|size| usize::try_from(*size).is_ok_and(|size| size > ours)) {
         found.push(Warning::Stranger { group, ours });
     }

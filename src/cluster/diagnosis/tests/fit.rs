@@ -60,6 +60,18 @@ fn what_a_member_has_that_hurts_later() {
 }
 
 #[test]
+fn q13_members_and_arbitrators_are_even_together() {
+    let rows = [(3, 0, None), (4, 0, Some(4)), (2, 1, None), (3, 1, Some(4)), (2, 2, Some(4)), (4, 1, None)];
+    every(rows, |(members, arbitrators, votes)| {
+        let one = Arbitrator { name: "x/0".into(), id: "x".into(), az: None, address: "x".into() };
+        let cluster = Cluster { arbitrators: vec![one; arbitrators], ..cluster(members) };
+        let views: Vec<MemberView> = (0..members).map(silent).collect();
+        let found = diagnose(&cluster, &views).warnings.into_iter().find(|w| w.code() == WarningCode::EvenSizedCluster);
+        assert_eq!(found, votes.map(Warning::EvenSized), "{members} and {arbitrators}");
+    });
+}
+
+#[test]
 fn a_zone_that_takes_the_quorum_with_it() {
     let rows = [
         ("abc", "", None, "one each"),

@@ -89,6 +89,15 @@ RSpec.describe 'backups into a directory', type: :cluster do
     wait_healthy
   end
 
+  it 'are not kept where a database is dropped and made again meanwhile, whose tables they would lack' do
+    before, make = stored, 'CREATE DATABASE again; CREATE TABLE again.t (a INT PRIMARY KEY)'
+    rows(2, make)
+    configure([2], speed_limit: 1)
+    ended = during_a_backup { rows(2, "DROP DATABASE again; #{make}") }
+    configure([2], speed_limit: 0)
+    expect([ended.status, ended.err, stored]).to match([1, /database again was dropped and made again/, before])
+  end
+
   it 'are found damaged where bytes or rows differ, and push out no proven one' do
     configure([2], keep: 1, keep_for: '0s')
     proven = stored.select { |folder| Dir["#{folder}/verified-*"].any? }.last(1)

@@ -95,10 +95,7 @@ fn take(job: &Job, name: String) -> Result<Backup> {
     })?;
     let logged = mariadbd::error_log_length(&job.member);
     let (told, data_bytes, (stored_bytes, sha256)) = copy(job, &name)?;
-    if backup_words::did_not_pause(&mariadbd::error_log_since(&job.member, logged)) {
-        job.shelf.remove(&name)?;
-        bail!("the server did not pause for the backup, so its position is not known");
-    }
+    is_whole(job, logged).inspect_err(|_| drop(job.shelf.remove(&name)))?;
     let at = clock::now();
     asking(job, move |job, server| {
         // A causal read. It fails where this member was cut off or voted out meanwhile.
@@ -137,6 +134,19 @@ fn take(job: &Job, name: String) -> Result<Backup> {
             sha256,
         })
     })
+}
+
+/// `mariadb-backup` calls some backups complete that are not. The error log had this length before.
+fn is_whole(job: &Job, logged: u64) -> Result<()> {
+    // At once: the next backup or SST empties it.
+    let ddl = std::fs::read(job.member.mariadb.data_dir.join("ddl.log")).context("read the server's ddl.log")?;
+    if let Some(name) = backup_words::made_again(&String::from_utf8_lossy(&ddl)) {
+        bail!("database {name} was dropped and made again meanwhile, so mariadb-backup has left its tables out");
+    }
+    if backup_words::did_not_pause(&mariadbd::error_log_since(&job.member, logged)) {
+        bail!("the server did not pause for the backup, so its position is not known");
+    }
+    Ok(())
 }
 
 /// Asks the member's server, which may wait for a DDL or hang.

@@ -41,6 +41,20 @@ pub fn did_not_pause(error_log: &str) -> bool {
     error_log.contains("Server not desynched from group") && !error_log.contains("Server desynched from group")
 }
 
+/// A database that was dropped and made again, by the `ddl.log` that the server writes during a backup. The backup
+/// lacks all its tables, and calls itself complete: it removes their folder last (`process_database` in ddl_log.cc).
+pub fn made_again(ddl_log: &str) -> Option<&str> {
+    let mut dropped = Vec::new();
+    for line in ddl_log.lines() {
+        match line.split('\t').collect::<Vec<_>>()[..] {
+            [_, "DROP", "DATABASE", _, name, ..] => dropped.push(name),
+            [_, "CREATE", "DATABASE", _, name, ..] if dropped.contains(&name) => return Some(name),
+            _ => {}
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -84,10 +98,24 @@ mod tests {
         assert_eq!([donor, usual, later].map(did_not_pause), [true, false, false]);
     }
 
+    #[test]
+    fn a_database_that_is_dropped_and_made_again_is_found() {
+        let rows = [
+            (["DROP DATABASE 0 a", "CREATE DATABASE 0 a"], Some("a")),
+            (["CREATE DATABASE 0 a", "DROP DATABASE 0 a"], None),
+            (["DROP DATABASE 0 a", "CREATE DATABASE 0 b"], None),
+            (["DROP InnoDB 0 a t", "CREATE InnoDB 0 a t"], None),
+        ];
+        crate::rows::every(rows, |(lines, expected)| {
+            let log = lines.map(|line| format!("2026-12-25 12:26:03\t{}\t\n", line.replace(' ', "\t"))).concat();
+            assert_eq!(made_again(&log), expected, "{log}");
+        });
+    }
+
     proptest! {
         #[test]
         fn whatever_it_says_is_read(output in "\\PC*") {
-            let _ = told(&output);
+            let _ = (told(&output), made_again(&output));
         }
     }
 }

@@ -152,6 +152,24 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lab.sql(0, 'DROP TABLE ledger.whole')
   end
 
+  it 'T14: a database is dropped and made again during an SST: mariabackup leaves its tables out, and the page says so' do
+    make = 'CREATE DATABASE again; CREATE TABLE again.t (a INT PRIMARY KEY); INSERT INTO again.t VALUES (1)'
+    rows(0, make)
+    [0, 1].each do |i|
+      remove(i, 'ddl.log')
+      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 2mbit burst 64kb latency 200ms])).to be_ok
+    end
+    lose_disk_of_two
+    giver = wait('the copy to be under way') { [0, 1].find { |i| lab.exec(i, 'test', '-e', data(i, 'ddl.log')).ok? } }
+    rows(giver, "DROP DATABASE again; #{make}")
+    [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
+    wait_healthy(limit: 240)
+    wait('the page to say so') { ctl(0, 'status').words.include?('mysql/2: TableMissing: again/t') }
+    lose_disk_of_two
+    wait_healthy(limit: 240)
+    expect(value(2, 'SELECT a FROM again.t')).to eq('1')
+  end
+
   # What is restored together need not be equally far, and whoever is behind asks for its state then.
   it 'by kill -9 of a member that restored its view and was behind: half a copy does not pass for its data' do
     write(0, "before #{SecureRandom.hex(4)}")

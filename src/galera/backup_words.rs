@@ -55,6 +55,13 @@ pub fn made_again(ddl_log: &str) -> Option<&str> {
     None
 }
 
+/// The tables, as `schema/table`, whose files the preparation of a copy has missed. It goes on without them.
+pub fn left_out(output: &str) -> impl Iterator<Item = &str> {
+    let tables =
+        output.lines().filter_map(|line| line.split_once(" was not found at ./")?.1.split_once(".ibd when restoring"));
+    tables.map(|(table, _)| table).filter(|table| !table.contains("/#sql"))
+}
+
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -110,6 +117,14 @@ mod tests {
             let log = lines.map(|line| format!("2026-12-25 12:26:03\t{}\t\n", line.replace(' ', "\t"))).concat();
             assert_eq!(made_again(&log), expected, "{log}");
         });
+    }
+
+    #[test]
+    fn a_preparation_names_the_tables_that_it_misses() {
+        let output = "[Note] InnoDB: At LSN: 2: unable to open file ./a/dropped.ibd for tablespace 10\n\
+            [Warning] InnoDB: Tablespace 12 was not found at ./a/t.ibd when restoring a (partial?) backup.\n\
+            [Warning] InnoDB: Tablespace 13 was not found at ./a/#sql-ib9.ibd when restoring a (partial?) backup.";
+        assert_eq!(left_out(output).collect::<Vec<_>>(), ["a/t"]);
     }
 
     proptest! {

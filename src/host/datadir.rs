@@ -10,6 +10,7 @@ use anyhow::{Context, Result, bail};
 use super::files::{read_if_there, remove_durably, rename_durably, write_atomically};
 use crate::cluster::memory::{DataPlace, DataPrint};
 use crate::cluster::observation::{ABANDONED, Disk, File, KEPT};
+use crate::galera::backup_words;
 use crate::galera::grastate::{self, Grastate};
 use crate::galera::gvwstate::{self, SavedView};
 use crate::galera::position::Position;
@@ -225,10 +226,21 @@ impl DataDir {
         there(defined, "frm") && !there(name, "ibd") && !there(name, "isl")
     }
 
+    /// The first few tables that an SST has not brought: see [`backup_words::made_again`]. Their definitions are gone
+    /// too, so the server never misses them.
+    pub fn left_out_of_sst(&self) -> Vec<String> {
+        let said = fs::read(self.path.join("mariabackup.prepare.log")).unwrap_or_default();
+        let still = |table: &&str| {
+            let file = self.path.join(format!("{table}.ibd"));
+            !file.exists() && file.parent().is_some_and(Path::exists)
+        };
+        backup_words::left_out(&String::from_utf8_lossy(&said)).filter(still).take(20).map(str::to_owned).collect()
+    }
+
     /// The tables of InnoDB without a file of their own, as `schema/table`; the first few of them.
     pub fn tables_without_file(&self) -> std::io::Result<Vec<String>> {
         const MOST: usize = 20;
-        let mut found = Vec::new();
+        let mut found = self.left_out_of_sst();
         for schema in self.databases()? {
             for entry in fs::read_dir(self.path.join(&schema))? {
                 let path = entry?.path();

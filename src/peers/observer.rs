@@ -114,6 +114,7 @@ impl Observer {
             seen.log = words.proves;
             let datadir = DataDir::at(&self.config.mariadb.data_dir);
             seen.missing_tables = words.missing.into_iter().filter(|table| datadir.lacks(table)).collect();
+            seen.missing_tables.extend(datadir.left_out_of_sst());
             seen.stalled = self.stalled(&seen);
             if let (Some(_), Ok(mut reserves)) = (&seen.wsrep, self.reserves.lock()) {
                 seen.reserves = reserves.ask(&self.looks, server, begun.elapsed());

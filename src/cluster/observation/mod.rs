@@ -64,7 +64,7 @@ pub struct Observation {
     /// Whether its agent keeps clients away for that, which lasts longer: [`super::hold_down`].
     #[serde(default)]
     pub held_down: bool,
-    /// Tables whose files are missing, as `schema/table`, by what MariaDB says of them since it was started.
+    /// Tables whose files are missing, as `schema/table`, by what MariaDB says since its start, or its last SST said.
     #[serde(default)]
     pub missing_tables: Vec<String>,
     /// Its tables as they were last looked at, while it is Synced.

@@ -96,6 +96,11 @@ RSpec.describe 'backups into a directory', type: :cluster do
     ended = during_a_backup { rows(2, "DROP DATABASE again; #{make}") }
     configure([2], speed_limit: 0)
     expect([ended.status, ended.err, stored]).to match([1, /database again was dropped and made again/, before])
+    # As an SST leaves it that met the same (transfer_spec).
+    missed = 'InnoDB: Tablespace 12 was not found at ./again/gone.ibd when restoring a (partial?) backup.'
+    lab.exec(2, 'sh', '-c', 'cat >"$0"; chown vcap "$0"', data(2, 'mariabackup.prepare.log'), stdin: missed)
+    expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, %r{lacks table again/gone}])
+    remove(2, 'mariabackup.prepare.log')
   end
 
   it 'are found damaged where bytes or rows differ, and push out no proven one' do

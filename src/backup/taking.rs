@@ -86,6 +86,10 @@ fn remove_unfinished(job: &Job) -> Result<()> {
 
 fn take(job: &Job, name: String) -> Result<Backup> {
     ensure!(job.shelf.stock()?.kept.iter().all(|it| it.backup.name != name), "{name} exists already");
+    // No proof would miss these, and such backups would push out the whole ones.
+    if let Some(table) = DataDir::at(&job.member.mariadb.data_dir).left_out_of_sst().first() {
+        bail!("this member lacks table {table} since its last SST");
+    }
     let (sample, log_from) = asking(job, |_, server| {
         let from = OwnLog::of(server)?.and_then(|log| log.end());
         if from.is_some() {
@@ -138,7 +142,7 @@ fn take(job: &Job, name: String) -> Result<Backup> {
 
 /// `mariadb-backup` calls some backups complete that are not. The error log had this length before.
 fn is_whole(job: &Job, logged: u64) -> Result<()> {
-    // At once: the next backup or SST empties it.
+    // An SST that began while the last bytes were stored has emptied it: then this finds nothing.
     let ddl = std::fs::read(job.member.mariadb.data_dir.join("ddl.log")).context("read the server's ddl.log")?;
     if let Some(name) = backup_words::made_again(&String::from_utf8_lossy(&ddl)) {
         bail!("database {name} was dropped and made again meanwhile, so mariadb-backup has left its tables out");

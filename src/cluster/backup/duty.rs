@@ -43,7 +43,10 @@ pub fn taker(views: &[MemberView]) -> Result<&str, NobodyTakes> {
     let seen = || views.iter().filter_map(MemberView::seen);
     match primaries(seen()) {
         Primaries::One(primary) => {
-            chosen(seen().filter(|o| is_whole(o)), Task::Take).ok_or(NobodyTakes::NobodyWhole(primary.members))
+            let serving = || seen().filter(|o| is_whole(o));
+            chosen(serving().filter(|o| o.missing_tables.is_empty()), Task::Take)
+                .or_else(|| chosen(serving(), Task::Take))
+                .ok_or(NobodyTakes::NobodyWhole(primary.members))
         }
         Primaries::None => Err(NobodyTakes::NoPrimary),
         Primaries::Split(_) => Err(NobodyTakes::SplitBrain),

@@ -255,6 +255,7 @@ fn who_takes_it() {
         (all(|n| says(n, |it| it.at_work = (n == 0).then_some(Task::Take))), Ok("mysql/0"), "another is at it"),
         (all(full), Err(NobodyTakes::NobodyWhole(names)), "all disks are full"),
         (all(|n| down(n, 9)), Err(NobodyTakes::NoPrimary), "nobody is primary"),
+        (with_third(synced(2).with(|o| o.missing_tables = vec!["a/t".into()])), Ok("mysql/1"), "it lacks a table"),
         (with_third(says(2, |it| it.writer = true)), Ok("mysql/1"), "the last one is the writer"),
     ];
     every(rows, |(views, expected, why)| assert_eq!(taker(&views), expected, "{why}"));

@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'backups'
+require_relative 'changing_databases'
 
 RSpec.describe 'backups into a directory', type: :cluster do
   include Backups
@@ -11,9 +12,9 @@ RSpec.describe 'backups into a directory', type: :cluster do
   def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
 
   # A slow backup that is under way on mysql/2 while the block runs. Returns how it ended.
-  def during_a_backup
+  def during_a_backup(said = 'Streaming')
     run = Thread.new { backup(2, 'take') }
-    wait('the copy to be under way') { lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? && log(2, 'backup/mariadb-backup.log').include?('Streaming') }
+    wait('the copy to be under way') { lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? && log(2, 'backup/mariadb-backup.log').include?(said) }
     yield
     run.value
   end
@@ -89,17 +90,23 @@ RSpec.describe 'backups into a directory', type: :cluster do
     wait_healthy
   end
 
-  it 'are not kept where a database is dropped and made again meanwhile, whose tables they would lack' do
-    before, make = stored, 'CREATE DATABASE again; CREATE TABLE again.t (a INT PRIMARY KEY)'
-    rows(2, make)
+  it 'have what the member has where databases are dropped, made again and emptied meanwhile' do
+    rows(2, "#{ChangingDatabases::BEFORE}; #{ChangingDatabases::FLUSH}")
     configure([2], speed_limit: 1)
-    ended = during_a_backup { rows(2, "DROP DATABASE again; #{make}") }
+    ended = during_a_backup(ChangingDatabases::COPIED) { rows(2, ChangingDatabases::MEANWHILE) }
     configure([2], speed_limit: 0)
-    expect([ended.status, ended.err, stored]).to match([1, /database again was dropped and made again/, before])
-    # As an SST leaves it that met the same (transfer_spec).
-    missed = 'InnoDB: Tablespace 12 was not found at ./again/gone.ibd when restoring a (partial?) backup.'
+    done(ended)
+    expect(log(2, 'backup/mariadb-backup.log')).to include(ChangingDatabases::MOVED)
+    done(backup(2, 'verify'))
+    { 'ch_again' => 'again', 'ch_to' => 'moved' }.each { |name, row| expect(done(backup(2, 'dump', '--database', name)).out).to include("('#{row}')") }
+    expect(backup(2, 'dump', '--database', 'ch_late').err).to include('Unknown database')
+    rows(2, ChangingDatabases::AWAY)
+  end
+
+  it 'are not taken from a member whose SST left a table out' do
+    missed = 'InnoDB: Tablespace 12 was not found at ./ledger/gone.ibd when restoring a (partial?) backup.'
     lab.exec(2, 'sh', '-c', 'cat >"$0"; chown vcap "$0"', data(2, 'mariabackup.prepare.log'), stdin: missed)
-    expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, %r{lacks table again/gone}])
+    expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, %r{lacks table ledger/gone}])
     remove(2, 'mariabackup.prepare.log')
   end
 

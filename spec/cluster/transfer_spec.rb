@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require_relative 'changing_databases'
 require_relative 'incremental'
 require_relative 'support'
 
@@ -152,22 +153,22 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lab.sql(0, 'DROP TABLE ledger.whole')
   end
 
-  it 'T14: a database is dropped and made again during an SST: mariabackup leaves its tables out, and the page says so' do
-    make = 'CREATE DATABASE again; CREATE TABLE again.t (a INT PRIMARY KEY); INSERT INTO again.t VALUES (1)'
-    rows(0, make)
+  it 'T14: not by databases that are dropped, made again and emptied during an SST: the joiner has what the others have' do
+    rows(0, ChangingDatabases::BEFORE)
     [0, 1].each do |i|
-      remove(i, 'ddl.log')
+      rows(i, ChangingDatabases::FLUSH)
       expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 2mbit burst 64kb latency 200ms])).to be_ok
     end
     lose_disk_of_two
-    giver = wait('the copy to be under way') { [0, 1].find { |i| lab.exec(i, 'test', '-e', data(i, 'ddl.log')).ok? } }
-    rows(giver, "DROP DATABASE again; #{make}")
+    said = ->(i) { lab.exec(i, 'cat', data(i, 'mariabackup.backup.log')).out }
+    giver = wait('the copy to be under way') { [0, 1].find { |i| said.(i).include?(ChangingDatabases::COPIED) } }
+    rows(giver, ChangingDatabases::MEANWHILE)
     [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
     wait_healthy(limit: 240)
-    wait('the page to say so') { ctl(0, 'status').words.include?('mysql/2: TableMissing: again/t') }
-    lose_disk_of_two
-    wait_healthy(limit: 240)
-    expect(value(2, 'SELECT a FROM again.t')).to eq('1')
+    expect(said.(giver)).to include(ChangingDatabases::MOVED)
+    expect(rows(2, ChangingDatabases::ASK).flatten).to eq(ChangingDatabases::AFTER)
+    expect(observation(2)['missing_tables']).to eq([])
+    rows(0, ChangingDatabases::AWAY)
   end
 
   # What is restored together need not be equally far, and whoever is behind asks for its state then.

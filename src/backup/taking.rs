@@ -3,8 +3,8 @@
 //! For the seconds in which it blocks DDL and commits, the server desyncs itself, so that no other member waits. That
 //! ends with the program's session, however the run ends. `wsrep_desync` would outlive a run that is killed.
 
-use std::io::{Read, Write};
-use std::process::Stdio;
+use std::io::Read;
+use std::process::{ChildStdout, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
@@ -17,7 +17,7 @@ use super::job::Job;
 use super::moving::{Running, while_it_moves, widen};
 use super::own_log::{OwnLog, Stretch};
 use super::sample::Sample;
-use super::shelf::{CHUNK, data_key};
+use super::shelf::data_key;
 use super::unpacking::completed;
 use crate::cluster::backup::duty::{is_read, taker};
 use crate::cluster::backup::kept::{Backup, Kept, surplus};
@@ -30,7 +30,7 @@ use crate::galera::moment::Moment;
 use crate::host::datadir::DataDir;
 use crate::host::sql::Text;
 use crate::host::store::Store;
-use crate::host::{backups, clock, mariadbd, seed};
+use crate::host::{backups, clock, mariadbd, seed, stream};
 use crate::say;
 use crate::words::backup::Told;
 
@@ -99,7 +99,10 @@ fn take(job: &Job, name: String) -> Result<Backup> {
     })?;
     let logged = mariadbd::error_log_length(&job.member);
     let (told, data_bytes, (stored_bytes, sha256)) = copy(job, &name)?;
-    is_whole(job, logged).inspect_err(|_| drop(job.shelf.remove(&name)))?;
+    if backup_words::did_not_pause(&mariadbd::error_log_since(&job.member, logged)) {
+        job.shelf.remove(&name)?;
+        bail!("the server did not pause for the backup, so its position is not known");
+    }
     let at = clock::now();
     asking(job, move |job, server| {
         // A causal read. It fails where this member was cut off or voted out meanwhile.
@@ -138,19 +141,6 @@ fn take(job: &Job, name: String) -> Result<Backup> {
             sha256,
         })
     })
-}
-
-/// `mariadb-backup` calls some backups complete that are not. The error log had this length before.
-fn is_whole(job: &Job, logged: u64) -> Result<()> {
-    // An SST that began while the last bytes were stored has emptied it: then this finds nothing.
-    let ddl = std::fs::read(job.member.mariadb.data_dir.join("ddl.log")).context("read the server's ddl.log")?;
-    if let Some(name) = backup_words::made_again(&String::from_utf8_lossy(&ddl)) {
-        bail!("database {name} was dropped and made again meanwhile, so mariadb-backup has left its tables out");
-    }
-    if backup_words::did_not_pause(&mariadbd::error_log_since(&job.member, logged)) {
-        bail!("the server did not pause for the backup, so its position is not known");
-    }
-    Ok(())
 }
 
 /// Asks the member's server, which may wait for a DDL or hang.
@@ -205,30 +195,41 @@ fn copy(job: &Job, name: &str) -> Result<(backup_words::Told, u64, (u64, String)
             .stdout(Stdio::piped())
             .stderr(log),
     )?;
-    let stream = child.0.stdout.take().context("its output")?;
-    widen(&stream);
+    let from = child.0.stdout.take().context("its output")?;
+    widen(&from);
     let came = Arc::new(AtomicU64::new(0));
-    let (shelf, counts, limit) = (job.shelf.clone(), Arc::clone(&came), job.config.speed_limit);
+    let paced = Paced { from, came: Arc::clone(&came), limit: job.config.speed_limit, due: Instant::now() };
+    let shelf = job.shelf.clone();
     let key = data_key(name, shelf.keys.seal());
-    let store = move || shelf.store(&key, expected, |into| pump(stream, into, &counts, limit));
-    let stored = while_it_moves("the backup", member.timeouts.join_stall, || came.load(Ordering::Relaxed), store)?;
+    let store = move || shelf.store(&key, expected, |into| stream::mend(paced, into));
+    let stored = while_it_moves("the backup", member.timeouts.join_stall, || came.load(Ordering::Relaxed), store);
+    if stored.as_ref().is_err_and(|e| e.is::<stream::BrokeOff>()) {
+        // It has ended, and says why.
+        completed(job, &mut child, &said)?;
+    }
+    let stored = stored?;
     let told = completed(job, &mut child, &said).inspect_err(|_| drop(job.shelf.remove(name)))?;
     Ok((told, came.load(Ordering::Relaxed), stored))
 }
 
-/// `limit` is in MiB a second.
-fn pump(mut from: impl Read, into: &mut dyn Write, came: &AtomicU64, limit: u32) -> Result<()> {
-    let mut chunk = Vec::with_capacity(CHUNK);
-    loop {
+/// What `mariadb-backup` sends, counted, and no quicker than it may.
+struct Paced {
+    from: ChildStdout,
+    came: Arc<AtomicU64>,
+    /// MiB a second; 0 is none.
+    limit: u32,
+    /// When what has come so far was due.
+    due: Instant,
+}
+
+impl Read for Paced {
+    fn read(&mut self, into: &mut [u8]) -> std::io::Result<usize> {
+        std::thread::sleep(self.due.saturating_duration_since(Instant::now()));
         let begun = Instant::now();
-        chunk.clear();
-        if (&mut from).take(CHUNK as u64).read_to_end(&mut chunk).context("read what mariadb-backup sends")? == 0 {
-            return Ok(());
-        }
-        into.write_all(&chunk)?;
-        came.fetch_add(chunk.len() as u64, Ordering::Relaxed);
-        std::thread::sleep(
-            Duration::from_secs(1).checked_div(limit).unwrap_or_default().saturating_sub(begun.elapsed()),
-        );
+        let read = self.from.read(into)?;
+        self.came.fetch_add(read as u64, Ordering::Relaxed);
+        let mib = read as f64 / f64::from(1 << 20);
+        self.due = begun + Duration::from_secs_f64(mib).checked_div(self.limit).unwrap_or_default();
+        Ok(read)
     }
 }

@@ -1,7 +1,5 @@
 //! What `mariadb-backup` says while it copies data, and while it makes a copy whole.
 
-use std::collections::BTreeMap;
-
 use super::position::Position;
 
 /// What one run of it told.
@@ -41,20 +39,6 @@ pub fn told(output: &str) -> Told {
 /// The position that is told is then later than the data (measured: by 14).
 pub fn did_not_pause(error_log: &str) -> bool {
     error_log.contains("Server not desynched from group") && !error_log.contains("Server desynched from group")
-}
-
-/// A database that was dropped and made again, by the `ddl.log` that the server writes during a backup. The backup
-/// lacks all its tables, and calls itself complete: it removes their folder last (`process_database` in ddl_log.cc).
-pub fn made_again(ddl_log: &str) -> Option<&str> {
-    let mut dropped = BTreeMap::new();
-    for line in ddl_log.lines() {
-        match line.split('\t').collect::<Vec<_>>()[..] {
-            [_, "DROP", "DATABASE", _, name, ..] => drop(dropped.insert(name, false)),
-            [_, "CREATE", "DATABASE", _, name, ..] => drop(dropped.entry(name).and_modify(|is_back| *is_back = true)),
-            _ => {}
-        }
-    }
-    dropped.into_iter().find_map(|(name, is_back)| is_back.then_some(name))
 }
 
 /// The tables, as `schema/table`, whose files the preparation of a copy has missed. It goes on without them.
@@ -108,22 +92,6 @@ mod tests {
     }
 
     #[test]
-    fn a_database_that_is_dropped_and_made_again_is_found() {
-        let rows = [
-            ("DROP DATABASE 0 a, CREATE DATABASE 0 a", Some("a")),
-            ("DROP DATABASE 0 a, CREATE DATABASE 0 a, DROP DATABASE 0 a", None),
-            ("CREATE DATABASE 0 a, DROP DATABASE 0 a", None),
-            ("DROP DATABASE 0 a, CREATE DATABASE 0 b", None),
-            ("DROP InnoDB 0 a t, CREATE InnoDB 0 a t", None),
-        ];
-        crate::rows::every(rows, |(lines, expected)| {
-            let log: String =
-                lines.split(", ").map(|line| format!("2026-12-25 12:26:03\t{}\t\n", line.replace(' ', "\t"))).collect();
-            assert_eq!(made_again(&log), expected, "{log}");
-        });
-    }
-
-    #[test]
     fn a_preparation_names_the_tables_that_it_misses() {
         let output = "[Note] InnoDB: At LSN: 2: unable to open file ./a/dropped.ibd for tablespace 10\n\
             [Warning] InnoDB: Tablespace 12 was not found at ./a/t.ibd when restoring a (partial?) backup.\n\
@@ -134,7 +102,7 @@ mod tests {
     proptest! {
         #[test]
         fn whatever_it_says_is_read(output in "\\PC*") {
-            let _ = (told(&output), made_again(&output));
+            let _ = (told(&output), left_out(&output).count());
         }
     }
 }

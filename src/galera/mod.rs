@@ -10,6 +10,7 @@ pub mod gvwstate;
 pub mod log_events;
 pub mod log_identities;
 pub mod log_lines;
+pub mod mbstream;
 pub mod moment;
 pub mod options;
 pub mod position;

@@ -226,8 +226,8 @@ impl DataDir {
         there(defined, "frm") && !there(name, "ibd") && !there(name, "isl")
     }
 
-    /// The first few tables that an SST has not brought: see [`backup_words::made_again`]. Their definitions are gone
-    /// too, so the server never misses them.
+    /// The first few tables that an SST has not brought, in a way that [`crate::galera::mbstream`] does not know. Where
+    /// their definitions are gone too, the server never misses them.
     pub fn left_out_of_sst(&self) -> Vec<String> {
         let said = fs::read(self.path.join("mariabackup.prepare.log")).unwrap_or_default();
         let still = |table: &&str| {

@@ -16,7 +16,7 @@ use mariadb_galera::host::stream;
 enum Arguments {
     /// Compress with zstd, on the donor
     Pack,
-    /// Undo that, on the joiner; what is not compressed passes as it is
+    /// Undo that if it was done, and keep the tables that mariadb-backup would remove, on the joiner
     Unpack,
 }
 

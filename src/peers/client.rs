@@ -55,11 +55,26 @@ impl Client {
 
     /// What the agents of all other members say, as this member asks them; with `applied`, once all that their group
     /// had delivered by then is applied there.
+    ///
+    /// Silence is evidence, so whoever is silent gets all its time. What the others said is old by then: they are asked
+    /// again, briefly.
     pub fn ask_others(config: &MemberConfig, applied: bool) -> Vec<MemberView> {
         let others: Vec<&Member> = config.cluster.members.iter().filter(|m| m.name != config.instance).collect();
         let client = Client::of(config);
         let route = if applied { format!("{}?{}", api::OBSERVATION, api::APPLIED) } else { api::OBSERVATION.into() };
-        client.observe_by(&others, &route)
+        let begun = Instant::now();
+        let mut views = client.observe_by(&others, &route);
+        if begun.elapsed() > PATIENCE && views.iter().any(|view| view.seen().is_none()) {
+            let quick = Client { limit: PATIENCE, ..client };
+            let anew = async |view: &mut MemberView| {
+                if let seen @ Sight::Seen(_) = quick.told(&view.member, &route).await {
+                    view.sight = seen;
+                }
+            };
+            // What is not said anew stands.
+            let _ = run(join_all(views.iter_mut().filter(|view| view.seen().is_some()).map(anew)));
+        }
+        views
     }
 
     /// What the agents of these members say, all asked at once.

@@ -54,7 +54,8 @@ impl Journal {
             let status = || event.pointer("/details/status").and_then(Value::as_str).map(str::to_owned);
             match event.get("event").and_then(Value::as_str) {
                 Some("mariadbd.died") => {
-                    deaths = Deaths { in_a_row: deaths.in_a_row + 1, last_end: status(), ..deaths };
+                    let killed = event.pointer("/details/killed") == Some(&Value::Bool(true));
+                    deaths = Deaths { in_a_row: deaths.in_a_row + 1, last_end: status(), killed, ..deaths };
                     died.extend(event.get("at").and_then(Value::as_str).and_then(Moment::parse));
                 }
                 Some("mariadbd.stopped") => deaths.last_end = status(),
@@ -163,7 +164,9 @@ mod tests {
         assert_eq!(deaths().in_a_row, 2);
         assert_eq!(deaths().last_end, Some("signal 6".into()));
         journal.record("leave", json!({}));
-        assert_eq!(deaths().in_a_row, 0);
+        assert_eq!((deaths().in_a_row, deaths().killed), (0, false));
+        journal.record("mariadbd.died", json!({ "killed": true }));
+        assert!(deaths().killed);
     }
 
     #[test]

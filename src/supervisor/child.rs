@@ -5,6 +5,7 @@ use std::sync::mpsc::Sender;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
+use nix::sys::signal::Signal;
 
 use super::Event;
 use crate::host::mariadbd::passed_on;
@@ -17,6 +18,13 @@ pub(super) struct Ended {
     pub(super) code: u8,
     /// The same in words.
     pub(super) text: String,
+}
+
+impl Ended {
+    /// Whether it was by SIGKILL.
+    pub(super) fn killed(&self) -> bool {
+        self.code == 128 + Signal::SIGKILL as u8
+    }
 }
 
 /// A running `mariadbd`.

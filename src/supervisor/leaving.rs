@@ -271,7 +271,7 @@ impl Supervising {
                 log::error("mariadbd.died", &[("status", &ended.text), ("mode", &mode), ("errors", &errors)]);
                 self.journal.record(
                     "mariadbd.died",
-                    json!({ "status": ended.text, "mode": running.life.mode, "errors": errors }),
+                    json!({ "status": ended.text, "killed": ended.killed(), "mode": running.life.mode, "errors": errors }),
                 );
                 self.end_orphaned_transfers();
                 // Galera zeroes grastate.dat where it was ahead, as an interrupted transfer does; the next start must

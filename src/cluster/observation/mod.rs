@@ -466,6 +466,9 @@ pub struct Deaths {
     pub in_a_row: u32,
     /// How it last ended, in words.
     pub last_end: Option<String>,
+    /// Whether its last death was by SIGKILL.
+    #[serde(default)]
+    pub killed: bool,
     /// How often it died within the last hour, also where it was Synced in between.
     #[serde(default)]
     pub last_hour: u32,

@@ -78,18 +78,17 @@ fn a_copy_is_timed_until_its_server_has_the_data() {
 #[test]
 fn a_kill_for_memory_is_ours_only_where_our_server_was_killed() {
     let rows = [
-        (5, 35, "signal: 9 (SIGKILL)", 1, "it took its time to be gone"),
-        (6, 5, "signal: 9 (SIGKILL)", 1, "the count was read a moment too early"),
-        (5, 36, "signal: 9 (SIGKILL)", 0, "long after"),
-        (99, 5, "signal: 9 (SIGKILL)", 0, "by hand"),
-        (5, 5, "signal: 6 (SIGABRT)", 0, "it crashed"),
-        (5, 99, "signal: 9 (SIGKILL)", 0, "in another container"),
+        (5, 35, true, 1, "it took its time to be gone"),
+        (6, 5, true, 1, "the count was read a moment too early"),
+        (5, 36, true, 0, "long after"),
+        (99, 5, true, 0, "by hand"),
+        (5, 5, false, 0, "it crashed"),
+        (5, 99, true, 0, "in another container"),
     ];
-    every(rows, |(counted, died, end, times, why)| {
+    every(rows, |(counted, died, killed, times, why)| {
         let mut witness = Witness::default();
         let met = (0..60).flat_map(|at| {
-            let o =
-                down(0, 1).with(|o| (o.deaths.counted, o.deaths.last_end) = (u64::from(at >= died), Some(end.into())));
+            let o = down(0, 1).with(|o| (o.deaths.counted, o.deaths.killed) = (u64::from(at >= died), killed));
             witness.sees(&o, Some(7 + u64::from(at >= counted)), second(at))
         });
         assert_eq!(met.count(), times, "{why}");

@@ -52,7 +52,7 @@ impl Witness {
         if self.oom_kills.is_some() && kills > self.oom_kills {
             self.kernel_killed = Some(now);
         }
-        if o.deaths.counted > self.deaths && o.deaths.last_end.as_ref().is_some_and(|end| end.contains("signal: 9")) {
+        if o.deaths.counted > self.deaths && o.deaths.killed {
             self.was_killed = Some(now);
         }
         (self.oom_kills, self.deaths) = (kills, o.deaths.counted);

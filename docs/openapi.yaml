@@ -16,7 +16,7 @@ paths:
       parameters:
       - {name: current, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: "For readers: 503 `behind` where it is not Synced, and has transactions to apply"}
       responses:
-        "200": {description: "`synced`: it serves; `writes-stalled` or `disk-fault`: so does it, where no other member serves without such a fault; with `: sentence` for whoever shows the password, where there is more to say", content: {text/plain: {schema: {type: string, pattern: "^(synced|writes-stalled|disk-fault)(: .+)?$"}}}}
+        "200": {description: "`synced`: it serves; `out`, `writes-stalled` or `disk-fault`: so does it, where no other member serves without such a fault; with `: sentence` for whoever shows the password, where there is more to say", content: {text/plain: {schema: {type: string, pattern: "^(synced|out|writes-stalled|disk-fault)(: .+)?$"}}}}
         "404": {description: "It stands aside; only with the headers X-Galera-Proxy and X-Galera-Proxy-Key", content: {text/plain: {schema: {type: string}}}}
         "503": {description: "It does not serve: a word, and `word: sentence` for whoever shows the password", content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}}
   /galera_status:

@@ -193,5 +193,11 @@ RSpec.describe 'planned moves', type: :cluster do
     with_clients('drain beside a member that is out') { lab.stop(drained) }
     expect(log(drained, 'mariadb/drain.log')).to match(/All sessions have ended|Sessions still at work/)
     expect_nothing_lost(running - [drained])
+    # It is alone: an agent that begins anew waits for no word of the others.
+    last, = running - [drained]
+    lab.exec(last, 'pkill', '-KILL', '-x', 'galera-agent')
+    before = log(last, 'galera-agent/galera-agent.log').size
+    told = wait('the next agent to say how it is') { log(last, 'galera-agent/galera-agent.log')[before..].lines.grep(/health\.changed.*\bout\b/).first }
+    expect(told).to include('fit=true')
   end
 end

@@ -10,6 +10,7 @@ use anyhow::Result;
 
 use crate::cluster::health::{Fitness, unhindered};
 use crate::cluster::moves::avoided;
+use crate::cluster::observation::Observation;
 use crate::config::MemberConfig;
 use crate::peers::client::Client;
 use crate::peers::handover::proxies;
@@ -48,9 +49,10 @@ impl Reserve {
         Ok(reserve)
     }
 
-    /// Whether another member takes new clients; known only while this one keeps them away.
-    pub(super) fn another_serves(&self) -> Option<bool> {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    /// Whether another member takes new clients; known only while this one keeps them away, or is alone in its group.
+    pub(super) fn another_serves(&self, own: &Observation) -> Option<bool> {
+        let alone = own.wsrep.as_ref().is_some_and(|wsrep| wsrep.members_with_data() == 1);
+        if alone { Some(false) } else { *self.0.lock().unwrap_or_else(PoisonError::into_inner) }
     }
 }
 

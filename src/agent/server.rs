@@ -193,7 +193,7 @@ impl Agent {
             loop {
                 let begun = Instant::now();
                 let mut seen = observer.look();
-                let served = match reserve.another_serves() {
+                let served = match reserve.another_serves(&seen) {
                     Some(serves) => serves.then_some(begun),
                     None => last_look(&others).and_then(|watched| watched.another_served),
                 };

@@ -62,7 +62,7 @@ paths:
                   ports: {type: object, required: [sql, galera, ist, sst]}
                   sql: {type: object, required: [is]}
                   stalled: {type: object, nullable: true, required: [seconds, waits, behind, before, sure, forgotten]}
-                  held_down: {type: boolean, description: "Whether clients are kept away because writes hang, or did within 45 s"}
+                  held_down: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did within 45 s"}
                   schema: {type: object, nullable: true, required: [print, server, from, to, odd]}
                   missing_tables: {type: array, items: {type: string}}
                   kept_aside: {type: array, items: {type: string}}

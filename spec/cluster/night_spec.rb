@@ -157,9 +157,11 @@ RSpec.describe 'a situation at night', type: :cluster do
     full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
     lab.exec(0, 'sh', '-c', full)
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, words: [%r{#{tmp}: a small write fails: No space left}])
-    wait('clients to be sent elsewhere', 45) { http(0, '/', auth: false) == [503, 'disk-fault'] }
+    wait('clients to be sent elsewhere', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
     expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
     lab.exec(0, 'sh', '-c', "umount #{tmp}")
+    # One write that succeeds brings no clients back.
+    expect(wait('the fault to be over') { http(0, '/', auth: false).then { |it| it if it.last != 'disk-fault' } }).to eq([503, 'writes-stalled'])
     expect_diagnosis('Healthy', 0, warns: %w[DdlDiffers], words: [%r{mysql/0 ignored the failure of a DDL}])
   ensure
     lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; true")
@@ -185,6 +187,7 @@ RSpec.describe 'a situation at night', type: :cluster do
     tmp = '/var/vcap/data/mariadb/tmp'
     full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
     turned_away = []
+    wait('all to take clients') { lab.instances.all? { |i| http(i, '/', auth: false) == [200, 'synced'] } }
     lab.instances.each { |i| lab.exec(i, 'sh', '-c', full) }
     wait('all to say so, and to serve', 60) do
       told = lab.instances.to_h { |i| [i, http(i, '/', auth: false)] }

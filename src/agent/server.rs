@@ -25,7 +25,7 @@ use super::maintenance::{self, Keeper};
 use super::reserve::Reserve;
 use super::watching::{self, Watched, last_look};
 use super::{compatible, metrics, page, relay, reporting};
-use crate::cluster::health::{Condition, Fitness, Health, health};
+use crate::cluster::health::{Fitness, Health, health};
 use crate::cluster::hold::Hold;
 use crate::cluster::hold_down::HoldDown;
 use crate::cluster::maintenance::Mode;
@@ -198,7 +198,7 @@ impl Agent {
                     None => last_look(&others).and_then(|watched| watched.another_served),
                 };
                 let served = served.map(|at| at.saturating_duration_since(origin));
-                let stalled = matches!(health(&seen, fitness).condition, Condition::WritesStalled(_));
+                let stalled = health(&seen, fitness).condition.hinders_writes();
                 seen.held_down = hold_down.keeps_away(origin.elapsed(), stalled, served);
                 // One that was taken out gets no clients back for a stall.
                 let elsewhere = if stalled && !seen.out { seen.held_down } else { served.is_some() };

@@ -55,7 +55,7 @@ pub enum Condition {
     Rejecting,
     /// Writes do not get through.
     WritesStalled(Box<WriteStall>),
-    /// They did not a short while ago.
+    /// They did not a short while ago, or a directory took none.
     StalledLately,
     /// A directory that it needs takes no write.
     DiskFault(String),
@@ -86,6 +86,11 @@ pub enum Condition {
 }
 
 impl Condition {
+    /// Whether writes hang or fail at a member that Galera calls well. That may come and go: see [`super::hold_down`].
+    pub fn hinders_writes(&self) -> bool {
+        matches!(self, Condition::WritesStalled(_) | Condition::DiskFault(_))
+    }
+
     /// The same in one word, which programs may rely on.
     pub fn word(&self) -> &'static str {
         match self {
@@ -143,7 +148,7 @@ impl Health {
     /// The same where clients have another member to go to, or none. Where a disk is full or writes hang on all, each
     /// goes on with what it can do: all that clients read would be gone otherwise. So does one that was taken out.
     pub fn beside(self, another_serves: bool) -> Health {
-        let hindered = matches!(self.condition, Condition::WritesStalled(_) | Condition::DiskFault(_) | Condition::Out);
+        let hindered = self.condition.hinders_writes() || self.condition == Condition::Out;
         Health { fit: self.fit || hindered && !another_serves, ..self }
     }
 }

@@ -1,5 +1,5 @@
-//! When are clients sent away from a member whose writes hang, and when may they come back? Each 503 makes proxies cut
-//! sessions, so it is slow to come and slow to go. It goes at once where nobody else serves.
+//! When are clients sent away from a member whose writes hang or fail, and when may they come back? Each 503 makes
+//! proxies cut sessions, so it is slow to come and slow to go. It goes at once where nobody else serves.
 
 use std::time::Duration;
 

@@ -51,7 +51,7 @@ impl fmt::Display for Condition {
             }
             Condition::StalledLately => {
                 let seconds = HOLD.as_secs();
-                return write!(f, "writes hung here a short while ago; it takes clients again {seconds} s after that");
+                return write!(f, "writes hung or failed here a short while ago; it takes clients again {seconds} s after that");
             }
             Condition::Hung => "mariadbd runs and does not answer a new connection in time",
             Condition::NoConnectionLeft => "the server is running and has no free connections (error 1040)",

@@ -48,7 +48,7 @@ pub(super) fn of<'a>(waiter: &Session, all: &'a [Session], locks: &[Lock], admin
     let (sessions, sure) = if sharing.is_empty() {
         let found = holding(&|lock| waiter.is_ddl() || locks_tables(lock) || NO_WRITES.contains(&lock.mode.as_str()));
         // A strong lock that is only asked for holds writes up too. Any statement may be that, which is not known.
-        let strong = |s: &Session| !WEAK.iter().any(|word| s.words().starts_with(word));
+        let strong = |s: &Session| !WEAK.iter().any(|word| s.words(2).starts_with(word));
         let sure = found.len() == 1 && !clients().any(|s| s.waits_for_a_lock() && strong(s));
         (found, sure)
     } else {

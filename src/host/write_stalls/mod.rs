@@ -31,7 +31,7 @@ const DDL: [&str; 11] = [
     "TRUNCATE",
     "RENAME",
     "OPTIMIZE",
-    "ANALYZE",
+    "ANALYZE TABLE",
     "REPAIR",
     "GRANT",
     "REVOKE",
@@ -39,7 +39,7 @@ const DDL: [&str; 11] = [
 ];
 
 /// These begin like that, and are not in the order.
-const LOCAL: [&str; 2] = ["ANALYZE SELECT", "CREATE TEMPORARY"];
+const LOCAL: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLACE TEMPORARY", "DROP TEMPORARY"];
 
 /// The user of the server's own threads.
 const OWN_THREADS: &str = "system user";
@@ -64,19 +64,20 @@ pub struct Session {
 }
 
 impl Session {
-    /// The first words of its statement; what follows may be data.
-    fn words(&self) -> String {
+    /// So many first words of its statement; what follows may be data.
+    fn words(&self, most: usize) -> String {
         let mut text = self.statement.trim_start();
         while let Some((_, after)) = text.strip_prefix("/*").and_then(|inside| inside.split_once("*/")) {
             text = after.trim_start();
         }
         let plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphabetic());
-        text.split_whitespace().take_while(plain).take(2).collect::<Vec<_>>().join(" ").to_uppercase()
+        text.split_whitespace().take_while(plain).take(most).collect::<Vec<_>>().join(" ").to_uppercase()
     }
 
     fn is_ddl(&self) -> bool {
-        let words = self.words();
-        DDL.iter().any(|begin| words.starts_with(begin)) && !LOCAL.contains(&words.as_str())
+        let words = self.words(4);
+        let begins = |begin: &&str| words.starts_with(begin);
+        DDL.iter().any(begins) && !LOCAL.iter().any(begins)
     }
 
     fn waits(&self) -> bool {
@@ -112,7 +113,7 @@ impl Session {
     }
 
     fn told(&self) -> String {
-        let words = self.words();
+        let words = self.words(2);
         let what = if words.is_empty() { "a statement".into() } else { words };
         format!("session {} ({what})", self.id)
     }
@@ -168,7 +169,9 @@ impl WriteStalls {
             .or_else(|| standing.iter().find(|s| s.is_ddl() && s.waits_for_a_lock()))
             .or_else(|| standing.iter().find(|s| s.is_ddl()))
             .or_else(|| standing.iter().max_by_key(|s| waited(s)))?;
-        let behind = sessions.iter().find(|s| s.works() && (s.applies() || on.ddl_under_way));
+        // One DDL has its turn. Where that is an applier's, what clients work at is outside the order.
+        let clients_turn = on.ddl_under_way && !held_up.is_some_and(Session::is_ddl);
+        let behind = sessions.iter().find(|s| s.works() && (s.applies() || clients_turn));
         let holders = holders::of(first, sessions, &if behind.is_some() { Vec::new() } else { locks() }, on.admin);
         let before = match (behind, holders.sessions.as_slice()) {
             (None, []) => there_before(sessions, first),
@@ -266,8 +269,18 @@ mod tests {
 
     #[test]
     fn t6_what_is_not_in_the_order_excuses_no_stall() {
-        let rows =
-            [("ANALYZE SELECT a", true, false), ("CREATE TABLE a", false, false), ("CREATE TABLE a", true, true)];
+        let beside_applier = || [crossed(), vec![session(7, "app", "Query", "User sleep", "CREATE TABLE a")]].concat();
+        assert_eq!(after(&[(0, beside_applier()), (31, beside_applier())], true).unwrap().behind, None);
+        let rows = [
+            ("ANALYZE SELECT a", true, false),
+            ("ANALYZE UPDATE a", true, false),
+            ("ANALYZE FORMAT=JSON SELECT a", true, false),
+            ("CREATE OR REPLACE TEMPORARY TABLE a", true, false),
+            ("DROP TEMPORARY TABLE a", true, false),
+            ("CREATE TABLE a", false, false),
+            ("CREATE TABLE a", true, true),
+            ("ANALYZE TABLES a", true, true),
+        ];
         every(rows, |(statement, ddl_under_way, excuses)| {
             let all = || [locked(), vec![session(7, "app", "Query", "User sleep", statement)]].concat();
             assert_eq!(

@@ -166,14 +166,30 @@ RSpec.describe 'backups into a directory', type: :cluster do
     expect_exactly(kept)
   end
 
+  def store(instance) = lab.vm(instance).vcap('store/mariadb')
+  def snapshot(instance) = LabParts.run!('cp', '-a', store(instance), "#{store(instance)}.snapshot")
+  def roll_back(instance) = FileUtils.rm_r(store(instance)) && FileUtils.mv("#{store(instance)}.snapshot", store(instance))
+
+  it 'G14: show that all disks went back to snapshots, which no member can know' do
+    lab.members.each { |i| FileUtils.rm_r(Dir["#{store(i)}/data.*"]) }
+    wait_on_disk
+    lab.power_off(0, 1, 2)
+    lab.members.each { |i| snapshot(i) }
+    lab.power_on(0, 1, 2)
+    wait_healthy
+    rows(2, "CREATE TABLE ledger.later (a INT PRIMARY KEY); #{Array.new(50) { |n| "INSERT INTO ledger.later VALUES (#{n})" }.join('; ')}")
+    name = take(2)
+    lab.power_off(0, 1, 2)
+    lab.members.each { |i| roll_back(i) }
+    lab.power_on(0, 1, 2)
+    wait_healthy
+    expect(warned('BackupOfUnknownData')).to include("backup #{name} has transactions that this cluster lacks")
+  end
+
   it 'G14: and snapshots of disks are told apart: one of before a restore, and all of different moments' do
-    store = ->(i) { lab.vm(i).vcap('store/mariadb') }
-    snapshot = ->(i) { LabParts.run!('cp', '-a', store.(i), "#{store.(i)}.snapshot") }
-    roll_back = ->(i) { FileUtils.rm_r(store.(i)) && FileUtils.mv("#{store.(i)}.snapshot", store.(i)) }
-    lab.members.each { |i| FileUtils.rm_r(Dir["#{store.(i)}/data.*"]) }
     wait_on_disk
     lab.power_off(0)
-    snapshot.(0)
+    snapshot(0)
     wait_healthy_among([1, 2])
     write(1, 'mysql/0 is only behind')
     take(2)
@@ -187,12 +203,12 @@ RSpec.describe 'backups into a directory', type: :cluster do
 
     wait_on_disk
     lab.power_off(1)
-    snapshot.(1)
+    snapshot(1)
     lab.power_on(1)
     wait_healthy
     write(2, 'only the last snapshot has it')
     lab.power_off(0, 1, 2)
-    [0, 1].each(&roll_back)
+    [0, 1].each { |i| roll_back(i) }
     lab.power_on(0, 1, 2)
     page = wait('a person to be asked') { ctl(2, 'status').then { |it| it.words if it.words.match?(/DivergentHistories.*bootstrap.bin.run --node/) } }
     lab.exec(2, *page[%r{/var/vcap/jobs/bootstrap/bin/run --node mysql/2( --accept-missing \S+)*}].split, limit: 120)

@@ -452,7 +452,9 @@ fn of_member(code: MemberCode) -> &'static str {
         MemberCode::SstStuck => "read mariadb.err.log, its own and the donor's",
         MemberCode::DonorStuck => "look at the joiner and at the network to it; wait: the transfer is ended",
         MemberCode::DesyncedLeftOn => "`SET GLOBAL wsrep_desync=OFF` there, if no backup runs",
-        MemberCode::FlowControlCulprit => "look at its disk, and for long statements there",
+        MemberCode::FlowControlCulprit => {
+            "look at its disk, and for long statements there; `galera-ctl member out` there takes its clients away"
+        }
         MemberCode::Flapping => "look at the network to it",
         MemberCode::TooManyConnections => "find the client that leaks connections",
         MemberCode::SqlHung => "look at its disk, and for the session that holds a lock",

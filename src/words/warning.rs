@@ -141,6 +141,10 @@ impl fmt::Display for Warning {
                 f,
                 "backup {name} is of data that this cluster never had. If all disks were lost, this cluster began EMPTY: keep clients away, and see docs/backups.md"
             ),
+            Warning::BackupAhead(name) => write!(
+                f,
+                "backup {name} has transactions that this cluster lacks. If disks went back to snapshots, this cluster serves OLD data: keep clients away, and see docs/backups.md"
+            ),
             Warning::ZoneUnseen(zone) => {
                 write!(f, "all members that are not reachable are in availability zone {zone}")
             }

@@ -137,6 +137,8 @@ pub struct Protection<'a> {
     pub said: Vec<(&'a str, &'a Backups)>,
     /// Where a member stands that serves.
     pub serves_at: Option<Position>,
+    /// Where the furthest one stands that is Synced.
+    synced_at: Option<u64>,
     /// Those that may be the cluster's.
     histories: Vec<Uuid>,
 }
@@ -147,7 +149,9 @@ impl<'a> Protection<'a> {
         let said: Vec<_> = seen.clone().filter_map(|o| Some((&*o.member.name, o.host.backups.as_deref()?))).collect();
         let mut serving = seen.clone().filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary()));
         let serves_at = serving.find_map(|o| o.position.position());
-        (!said.is_empty()).then_some(Protection { said, serves_at, histories: present_histories(seen) })
+        let synced = seen.clone().filter(|o| o.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_synced()));
+        let synced_at = synced.filter_map(|o| Some(o.position.position()?.seqno())).max();
+        (!said.is_empty()).then_some(Protection { said, serves_at, synced_at, histories: present_histories(seen) })
     }
 
     /// The newest backup of this kind, and a member that sees it.
@@ -174,6 +178,17 @@ impl<'a> Protection<'a> {
         let unknown =
             |it: &Brief| past.iter().all(|had| had.restored.is_none() && had.history != it.position.history());
         self.newest(|it| self.is_of_other_history(it) && unknown(it)).map(|(_, it)| it)
+    }
+
+    /// The newest backup of this history that is further than all Synced members. Where all disks went back to
+    /// snapshots, the members agree, and only the store knows that there was more. The lineage does not tell: where a
+    /// cluster was begun by hand, it has only a seqno before which that was not.
+    pub fn ahead(&self) -> Option<&'a Brief> {
+        /// So old it is, in seconds, when each look at the members is later than it.
+        const SETTLED: u64 = 15;
+        let synced_at = self.synced_at?;
+        self.newest(|it| it.seconds >= SETTLED && !self.is_of_other_history(it) && it.position.seqno() > synced_at)
+            .map(|(_, it)| it)
     }
 
     /// How many seconds old the newest proven backup is, if that is of the cluster's data.

@@ -382,6 +382,7 @@ fn what_is_warned_of() {
             Backups { kept: vec![Brief { position: elsewhere(), ..good() }], ..fine() },
             vec![BackupOfUnknownData, NoProvenBackup],
         ),
+        (Backups { kept: vec![Brief { position: at(999), ..good() }], ..fine() }, vec![BackupOfUnknownData]),
         (Backups { failures: vec![failure(Task::Take)], ..fine() }, vec![BackupFailing]),
         (Backups { shipping: Shipping::StandsBy, shipped_seconds: Some(100), ..fine() }, vec![]),
         (Backups { shipping: Shipping::StandsBy, ..fine() }, vec![LogShippingBehind]),

@@ -241,7 +241,7 @@ pub enum WarningCode {
     CopyNotOnDisk,
     /// Members of one primary component remember pasts that exclude each other.
     LineagesDiffer,
-    /// The store has a backup of data that this cluster never had.
+    /// The store has a backup of data that this cluster never had, or has lost.
     BackupOfUnknownData,
     /// A member that is out is older than what IST can bring.
     GcacheTooSmallForIst,

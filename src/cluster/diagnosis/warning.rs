@@ -112,6 +112,8 @@ pub enum Warning {
     LineagesDiffer(String, String),
     /// This backup is of data that the cluster never had.
     BackupOfUnknownData(String),
+    /// This one has transactions of the cluster's history that no member has any more.
+    BackupAhead(String),
     /// All members that are not reachable are in this availability zone.
     ZoneUnseen(String),
     /// Members that are not reached from here, and who passed their word on.
@@ -202,7 +204,7 @@ impl Warning {
             Warning::KeptAside { .. } => WarningCode::DataKeptAside,
             Warning::CopyNotOnDisk(_) => WarningCode::CopyNotOnDisk,
             Warning::LineagesDiffer(..) => WarningCode::LineagesDiffer,
-            Warning::BackupOfUnknownData(_) => WarningCode::BackupOfUnknownData,
+            Warning::BackupOfUnknownData(_) | Warning::BackupAhead(_) => WarningCode::BackupOfUnknownData,
             Warning::ZoneUnseen(_) => WarningCode::OneAzUnseen,
             Warning::NotFromHere(_) => WarningCode::ObserverCutOff,
             Warning::LinksCut(_) => WarningCode::LinksCut,

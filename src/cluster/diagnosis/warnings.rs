@@ -196,8 +196,9 @@ fn backups(look: &Look) -> Vec<Warning> {
     let failures: Vec<_> = said().filter_map(|(name, it)| Some((name, it.failures.first()?.clone()))).collect();
     let shipping = said().map(|(name, it)| (name, it.shipping.clone())).collect();
     let unknown = look.primary().and_then(|primary| all.of_unknown_past(&primary.lineage));
+    let ahead = || all.ahead().map(|it| Warning::BackupAhead(it.name.clone()));
     let found = [
-        unknown.map(|it| Warning::BackupOfUnknownData(it.name.clone())),
+        unknown.map(|it| Warning::BackupOfUnknownData(it.name.clone())).or_else(ahead),
         (!all.is_proven()).then(|| Warning::NoProvenBackup(all.proven_seconds())),
         (!failures.is_empty()).then_some(Warning::BackupFailing(failures)),
         all.logs_behind().map(|seconds| Warning::LogShippingBehind(seconds, shipping)),

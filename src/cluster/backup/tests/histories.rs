@@ -60,6 +60,22 @@ fn a_backup_of_unknown_data_is_told_until_a_person_has_restored() {
 }
 
 #[test]
+fn g14_a_backup_is_told_that_has_more_than_the_cluster() {
+    let serves = || primary(0, 9, &[0]);
+    let rows = [
+        (serves(), at(9), 15, false, "the cluster stands there"),
+        (serves(), at(10), 15, true, "all went back"),
+        (serves(), at(10), 14, false, "it may be later than the look"),
+        (serves(), Position::new(Uuid::from_u128(6), 10).unwrap(), 15, false, "another history"),
+        (down(0, 9), at(10), 15, false, "another member may have more"),
+    ];
+    every(rows, |(member, position, seconds, told, why)| {
+        let member = sees(member, vec![Brief { seconds, ..brief("b", position, true) }]);
+        assert_eq!(Protection::of([&member].into_iter()).unwrap().ahead().is_some(), told, "{why}");
+    });
+}
+
+#[test]
 fn an_interrupted_restore_is_undone_only_from_a_member_that_has_all() {
     let undone = down(1, 9).remembers(remembering(&[(1, 0), (2, 9)]));
     let rows = [

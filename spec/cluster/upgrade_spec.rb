@@ -13,8 +13,9 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
 
   it 'says what stands in the way, and refuses an option before 11.8 opens the data' do
     expect(check(1)).to match([0, /Ready for MariaDB 11.8/])
-    removed = lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => { 'max_tmp_tables' => 5 } })
-    expect { lab.deploy(series: '11.8', properties: removed) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
+    with = ->(option) { lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => option }) }
+    expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }.to raise_error(/pre-start.*does not know the option innodb_change_buffer_max,/m)
+    expect { lab.deploy(series: '11.8', properties: with.('max_tmp_tables' => 5)) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
     expect(files).not_to include('opened-by')
     expect(check(0)).to match([3, /does not start with the option max_tmp_tables. Remove it/])
     rows(1, 'SET GLOBAL innodb_fast_shutdown = 2')

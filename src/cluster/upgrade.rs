@@ -38,6 +38,8 @@ pub enum Obstacle {
     StopsLikeCrash,
     /// `my.cnf` has this option.
     Removed(&'static str, Fate),
+    /// 11.8 has read `my.cnf`, and does not take it: this option, where it names one.
+    Rejected(Option<String>),
     /// This account logs in by this plugin, which 11.8 lacks.
     Plugin(String, String),
 }

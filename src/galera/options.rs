@@ -61,10 +61,32 @@ fn fate(written: &str) -> Option<(&'static str, Fate)> {
     Some((option, if refused { Fate::Refused } else { Fate::Ignored }))
 }
 
+/// The option of which a server complains in this output. Not its value: that may be a secret. Of an option of InnoDB
+/// with a wrong value, `--help` complains and ends well.
+pub fn complained_of(output: &str) -> Option<&str> {
+    output.lines().filter(|line| line.contains("[ERROR]")).find_map(|line| {
+        let unknown = ["unknown variable '", "unknown option '--"].iter().find_map(|mark| line.split_once(mark));
+        let wrong = || line.rsplit_once("' to '").filter(|_| line.contains("Error while setting value"));
+        unknown.or_else(wrong)?.1.split(['=', '\'']).next()
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::rows::every;
+
+    #[test]
+    fn the_option_is_named_of_which_a_server_complains() {
+        let rows = [
+            ("0 [ERROR] /usr/sbin/mariadbd: unknown variable 'nonsense=secret'", Some("nonsense")),
+            ("0 [ERROR] mariadbd: unknown option '--nonsense'", Some("nonsense")),
+            ("0 [ERROR] mariadbd: Error while setting value 'x' to 'innodb-flush-method'", Some("innodb-flush-method")),
+            ("0 [Warning] mariadbd: unknown variable 'loose_nonsense=1'", None),
+            ("0 [ERROR] Failed to rename 'a' to 'b'", None),
+        ];
+        every(rows, |(output, expected)| assert_eq!(complained_of(output), expected, "{output}"));
+    }
 
     #[test]
     fn removed_options_are_found_as_the_server_reads_them() {

@@ -7,18 +7,18 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
 use super::datadir::DataDir;
-use super::mariadbd::{search_path, version};
+use super::mariadbd::{Work, search_path, version, wait_while_it_works};
 use super::processes;
 use super::sql::{self, Logs, Looks};
 use super::write_stalls::{Session, client_moves, held_up_applier};
 use crate::cluster::upgrade::Obstacle;
 use crate::config::MemberConfig;
-use crate::galera::options::{Fate, removed};
+use crate::galera::options::{Fate, complained_of, removed};
 use crate::galera::series::Series;
 use crate::log;
 use crate::words::cannot::Cannot;
@@ -63,14 +63,38 @@ pub fn my_cnf(config: &MemberConfig) -> Result<String> {
     fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
 }
 
-/// Fails where 11.8 would end for an option of 10.11. It opens the data first, and then there is no way back.
+/// Fails where 11.8 would end for an option. It opens the data first, and then there is no way back.
 pub fn knows_its_options(config: &MemberConfig) -> Result<()> {
-    if config.mariadb.series >= Some(Series::V11_8)
-        && let Some((option, fate)) = removed(&my_cnf(config)?).into_iter().find(|(_, fate)| *fate == Fate::Refused)
-    {
+    if config.mariadb.series < Some(Series::V11_8) {
+        return Ok(());
+    }
+    if let Some((option, fate)) = removed(&my_cnf(config)?).into_iter().find(|(_, fate)| *fate == Fate::Refused) {
         bail!(Obstacle::Removed(option, fate));
     }
+    // Only before that step: without the data it knows no plugin that `INSTALL SONAME` has brought.
+    if DataDir::at(&config.mariadb.data_dir).series()?.is_some_and(|data| data < Series::V11_8) {
+        let (well, said) = options_tried(config).context("have mariadbd read its options")?;
+        let option = complained_of(&said).map(str::to_owned);
+        ensure!(well && option.is_none(), Obstacle::Rejected(option));
+    }
     Ok(())
+}
+
+/// Whether the server ends well that only reads its options, in an empty directory, and what it says.
+fn options_tried(config: &MemberConfig) -> Result<(bool, String)> {
+    let empty = tempfile::tempdir_in(&config.paths.tmp_dir)?;
+    let said = empty.path().join("said");
+    let mut child = Command::new(&config.mariadb.program)
+        .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
+        .arg(format!("--datadir={}", empty.path().display()))
+        .args(["--help", "--verbose"])
+        .env("PATH", search_path(config))
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(File::create(&said)?)
+        .spawn()?;
+    let status = wait_while_it_works(&mut child, "mariadbd --help", config.timeouts.recover_stall, &Work::default())?;
+    Ok((status.success(), String::from_utf8_lossy(&fs::read(said)?).into_owned()))
 }
 
 /// Runs `mariadb-upgrade`, which ends at once where its mark in the data directory is of this version. Each member does

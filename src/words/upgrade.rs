@@ -35,6 +35,8 @@ impl fmt::Display for Obstacle {
             Obstacle::LeftBehind(member) => write!(f, "{member} cannot join with 10.11, because all donors run 11.8. Go on: deploy 11.8 to it too"),
             Obstacle::NotAsked => f.write_str("The server of this VM did not answer, so accounts were not checked. Run this on a member that is Synced"),
             Obstacle::StopsLikeCrash => f.write_str("innodb_fast_shutdown is 2, so a stop leaves the data as a crash does. Set it to 1 on each member"),
+            Obstacle::Rejected(Some(option)) => write!(f, "MariaDB 11.8 does not know the option {option}, or its value. Correct it. If it belongs to a plugin, write loose_ before its name"),
+            Obstacle::Rejected(None) => f.write_str("MariaDB 11.8 does not start with this my.cnf. Look at additional_my_cnf, and at character sets"),
             Obstacle::Removed(option, fate) => {
                 let does = if *fate == Fate::Refused { "does not start with" } else { "ignores" };
                 let instead = if *option == "wsrep_causal_reads" { ", and set wsrep_sync_wait instead" } else { "" };

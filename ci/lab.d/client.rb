@@ -34,6 +34,8 @@ module LabParts
     def initialize(lab, through, user:, password:, ledger:, port: 3306, stays: true)
       @lab, @through, @ledger, @stays = lab, through, ledger, stays
       @given = { port: port, user: user, password: password, patience: PATIENCE }
+      # It connects so often that it meets each moment in which the machine stands still.
+      @given[:connects_within] = PATIENCE unless stays
       @id, @number, @acknowledged, @errors = SecureRandom.hex(4), 0, [], []
     end
 

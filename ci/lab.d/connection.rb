@@ -13,9 +13,9 @@ module LabParts
     MOVE = Fiddle::Function.new(Fiddle::Handle::DEFAULT['setns'], [Fiddle::TYPE_INT, Fiddle::TYPE_INT], Fiddle::TYPE_INT)
 
     # `patience`: seconds after which an answer is given up, and the connection with it.
-    def initialize(lab, address, user:, password:, patience:, port: 3306)
+    def initialize(lab, address, user:, password:, patience:, port: 3306, connects_within: 4)
       @client = Connection.from("/run/netns/#{lab.clients}") do
-        Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: 4,
+        Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: connects_within,
                            read_timeout: patience, write_timeout: patience, as: :array, cast: false)
       end
     rescue Mysql2::Error => e

@@ -61,8 +61,8 @@ RSpec.describe 'the agent of a real cluster', type: :cluster do
     agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
     browser = ['ip', 'netns', 'exec', lab.clients, 'timeout', (60 * LabParts::PATIENCE).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
                '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
-    shown = LabParts.run!(*browser, "#{agent}/page")
-    expect(shown).to include('<title>galera: Healthy</title>', '<h3>mysql/2</h3>', '<th scope="row">one VM</th><td>goes on</td>', 'Who reaches whom')
+    shown = wait('the browser to show it healthy') { LabParts.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: Healthy</title>') } }
+    expect(shown).to include('<h3>mysql/2</h3>', '<th scope="row">one VM</th><td>goes on</td>', 'Who reaches whom')
     pid = lab.mariadbd(0)
     sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])

@@ -11,11 +11,17 @@ RSpec.describe 'backups into a directory', type: :cluster do
   def stored(instance = 2) = Dir[lab.vm(instance).vcap('store/backups/*/full/*')]
   def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
 
-  # A slow backup that is under way on mysql/2 while the block runs. Returns how it ended.
+  # A slow backup on mysql/2 that stands still while the block runs, from when its log has said this. Returns how it ended.
   def during_a_backup(said = 'Streaming')
+    file = '/var/vcap/sys/log/backup/mariadb-backup.log'
+    lab.exec(2, 'rm', '-f', file)
     run = Thread.new { backup(2, 'take') }
-    wait('the copy to be under way') { lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? && log(2, 'backup/mariadb-backup.log').include?(said) }
-    yield
+    done(lab.exec(2, 'sh', '-c', 'until grep -qsF "$0" "$1"; do sleep 0.1; done; pkill -STOP -x mariadb-backup', said, file))
+    begin
+      yield
+    ensure
+      lab.exec(2, 'pkill', '-CONT', '-x', 'mariadb-backup')
+    end
     run.value
   end
 
@@ -54,7 +60,6 @@ RSpec.describe 'backups into a directory', type: :cluster do
     before, stop = stored, nil
     configure([2], speed_limit: 1)
     during_a_backup do
-      lab.exec(2, 'pkill', '-STOP', '-x', 'mariadb-backup')
       stop = Thread.new { lab.exec(2, '/var/vcap/jobs/backup/bin/pre-stop') }
       expect(backup(2, 'take').status).to eq(3)
       expect(stop.join(2)).to be_nil

@@ -64,7 +64,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait_on_disk
     wait('writes and data to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
     wait('each to tell that it syncs commits') { lab.members.all? { |i| observation(i).dig('reserves', 'syncs_commits') } }
-    page = lab.run_errand('forecast', instance: 1).values.first
+    page = wait('the errand to hear all members') { lab.run_errand('forecast', instance: 1).values.find { |it| it.words.include?('all power STOPS automatic') } }
     expect([page.status, page.words]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
     wait('commits to be at risk') { of.call('power').dig('loss', 'is') == 'not_synced' }

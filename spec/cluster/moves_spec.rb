@@ -4,11 +4,12 @@ require_relative 'client'
 
 RSpec.describe 'planned moves', type: :cluster do
   ops = ClusterSpec::SMALL + ClusterSpec::RSYNC + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')]
-  ClusterSpec.with_lab(self, 'moves', anew: false, ops: ops, properties: ClusterSpec::LOADED.merge('mariadb.drain.grace' => '60s'))
+  ClusterSpec.with_lab(self, 'moves', anew: false, ops: ops,
+                                      properties: ClusterSpec::LOADED.merge('mariadb.drain.grace' => '60s', 'proxy.healthcheck.timeout' => '10s'))
   before(:context) { rows(0, LabParts::Client::OWN_TABLE) }
 
   def proxies = %w[proxy/0 proxy/1]
-  def connect(proxy) = LabParts::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', patience: 20)
+  def connect(proxy) = LabParts::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', patience: 20, connects_within: 20)
   def writers = proxies.map { |p| connect(p).then { |c| c.ask('SELECT @@wsrep_node_name').dig(0, 0).tap { c.close } } }.uniq
   def heard(member) = wait("the agent of #{member}") { http(member, '/v1/proxies').then { |status, body| JSON.parse(body) if status == 200 } }
   def wait_avoided(member, so) = wait("proxies to avoid #{member}: #{so}") { heard(member).map { |p| p['avoids'] } == [so, so] }
@@ -71,8 +72,11 @@ RSpec.describe 'planned moves', type: :cluster do
   end
 
   it 'serves while all members stand aside, which ends by itself' do
-    lab.members.each { |m| http(m, '/v1/aside', method: 'POST', body: { on: true }) }
-    lab.members.each { |m| wait_avoided(m, true) }
+    # Asked again and again, as a move does: it ends after ten seconds.
+    wait('all to be avoided') do
+      lab.members.each { |m| http(m, '/v1/aside', method: 'POST', body: { on: true }) }
+      lab.members.all? { |m| heard(m).map { |p| p['avoids'] } == [true, true] }
+    end
     expect(writers.size).to eq(1)
     lab.members.each { |m| wait_avoided(m, false) }
   end

@@ -20,7 +20,7 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
   def donor = lab.instances.find { |i| wsrep(i, 'local_state_comment') == 'Donor/Desynced' }
   def scripts(instance) = lab.exec(instance, 'pgrep', '-f', '[w]srep_sst_').out.split
 
-  # mysql/2 comes back with an empty disk and begins to receive everything.
+  # mysql/2 comes back with an empty disk and begins to receive everything. Returns its donor.
   def lose_disk_of_two
     write(0, "before #{SecureRandom.hex(4)}")
     # Gracefully: what is left may be one of two, which would lose its quorum.
@@ -65,23 +65,39 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     expect(log(2, 'mariadb/mariadb.err.log')).not_to include('Previous SST is not completed')
   end
 
+  # Before compression is on: with it, no slow link holds this copy up.
+  it 'T14: not by databases that are dropped, made again and emptied during an SST: the joiner has what the others have' do
+    rows(0, ChangingDatabases::BEFORE)
+    [0, 1].each do |i|
+      rows(i, ChangingDatabases::FLUSH)
+      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 2mbit burst 64kb latency 200ms])).to be_ok
+    end
+    lose_disk_of_two
+    said = ->(i) { lab.exec(i, 'cat', data(i, 'mariabackup.backup.log')).out }
+    giver = wait('the copy to be under way') { [0, 1].find { |i| said.(i).include?(ChangingDatabases::COPIED) } }
+    rows(giver, ChangingDatabases::MEANWHILE)
+    [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
+    wait_healthy(limit: 240)
+    expect(said.(giver)).to include(ChangingDatabases::MOVED)
+    expect(rows(2, ChangingDatabases::ASK).flatten).to eq(ChangingDatabases::AFTER)
+    expect(observation(2)['missing_tables']).to eq([])
+    rows(0, ChangingDatabases::AWAY)
+  end
+
   it 'not by a deployment that switches compression on, in which donors and joiners differ' do
     lab.deploy(properties: lab.properties.merge('mariadb.sst_compression' => true, 'mariadb.sst_threads' => 2))
-    lose_disk_of_two
-    from = donor
+    from = lose_disk_of_two
     wait_healthy
     expect(log(from, 'mariadb/mariadb.err.log')).to match(/--parallel=2 .*galera-stream pack \| socat/)
   end
 
   it 'by kill -9 of the donor: both come back' do
-    lose_disk_of_two
-    lab.kill(donor)
+    lab.kill(lose_disk_of_two)
     wait_healthy(limit: 240)
   end
 
   it 'T8: a joiner that is gone without a word: its donor gives the transfer up, and is there for others' do
-    lose_disk_of_two
-    from = donor
+    from = lose_disk_of_two
     lab.cut(2)
     # TCP alone would take minutes to notice.
     wait("#{from} to be Synced again", 120) { synced?(from) }
@@ -135,8 +151,7 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     lab.start(1)
     wait_healthy
     wait('mysql/1 to miss it') { observation(1)['missing_tables'] == ['ledger/whole'] }
-    lose_disk_of_two
-    expect(donor).to eq('mysql/0')
+    expect(lose_disk_of_two).to eq('mysql/0')
     wait_healthy(limit: 240)
     # Preferred only, where the agent of mysql/1 was late.
     expect(log(2)).to match(%r{donor.(chosen|preferred) .*from=mysql/0$})
@@ -151,24 +166,6 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     wait_healthy(limit: 240)
     expect(lab.sql(1, 'SELECT * FROM ledger.whole').out.strip).to eq('1')
     lab.sql(0, 'DROP TABLE ledger.whole')
-  end
-
-  it 'T14: not by databases that are dropped, made again and emptied during an SST: the joiner has what the others have' do
-    rows(0, ChangingDatabases::BEFORE)
-    [0, 1].each do |i|
-      rows(i, ChangingDatabases::FLUSH)
-      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 2mbit burst 64kb latency 200ms])).to be_ok
-    end
-    lose_disk_of_two
-    said = ->(i) { lab.exec(i, 'cat', data(i, 'mariabackup.backup.log')).out }
-    giver = wait('the copy to be under way') { [0, 1].find { |i| said.(i).include?(ChangingDatabases::COPIED) } }
-    rows(giver, ChangingDatabases::MEANWHILE)
-    [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
-    wait_healthy(limit: 240)
-    expect(said.(giver)).to include(ChangingDatabases::MOVED)
-    expect(rows(2, ChangingDatabases::ASK).flatten).to eq(ChangingDatabases::AFTER)
-    expect(observation(2)['missing_tables']).to eq([])
-    rows(0, ChangingDatabases::AWAY)
   end
 
   # What is restored together need not be equally far, and whoever is behind asks for its state then.

@@ -12,7 +12,7 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
   def step(what, &) = expect(under_load_of_client(what, &).longest).to(be < ClusterSpec::TAKE_OVER)
 
   it 'says what stands in the way, and refuses an option before 11.8 opens the data' do
-    expect(check(1)).to match([0, /Ready for MariaDB 11.8/])
+    wait('all to answer, and to be ready') { check(1) in [0, /Ready for MariaDB 11.8/] }
     with = ->(option) { lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => option }) }
     expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }.to raise_error(/pre-start.*does not know the option innodb_change_buffer_max,/m)
     expect { lab.deploy(series: '11.8', properties: with.('max_tmp_tables' => 5)) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)

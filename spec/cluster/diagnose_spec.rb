@@ -114,6 +114,21 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.sql(0, 'DROP TABLE x.wide')
   end
 
+  it 'warns of a member that died three times within the day, hours apart, and not of deaths before that (T12)' do
+    journal = '/var/vcap/store/mariadb/galera/journal.jsonl'
+    note = lambda do |*hours|
+      events = hours.map { |ago| [ago, 'mariadbd.died'] } << [hours.min, 'leave']
+      lines = events.map { |ago, event| "#{JSON.dump(at: (Time.now.utc - (ago * 3600)).strftime('%FT%T.%LZ'), event: event, details: { planted: true })}\n" }
+      expect(lab.exec(2, 'sh', '-c', 'cat >>"$0"', journal, stdin: lines.join)).to be_ok
+    end
+    before = observation(2).dig('past', 'deaths')
+    note.call(26, 25, 20, 9, 2)
+    wait('the warning') { warnings['DiesAgainAndAgain']&.include?("mysql/2: mariadbd died #{before + 3} times within the last 24 h") }
+  ensure
+    lab.exec(2, 'sed', '-i', '/planted/d', journal)
+    wait('it to be forgotten') { observation(2).dig('past', 'deaths') == before }
+  end
+
   it 'warns of the member that does not sync commits, and of those with little room for temporary files or logs' do
     tmp, logs = '/var/vcap/data/mariadb/tmp', '/var/vcap/sys/log/mariadb'
     expect(lab.exec(1, 'sh', '-c', "mount -t tmpfs -o size=600m none #{tmp} && chown vcap #{tmp}")).to be_ok

@@ -3,6 +3,8 @@
 use std::fmt;
 
 use super::names;
+use crate::cluster::health::Condition;
+use crate::cluster::moves::Stays;
 use crate::cluster::rolling::Doubt;
 
 /// Why a member is held.
@@ -37,9 +39,11 @@ pub enum Told<'a> {
     StillBusy,
     /// The statement runs on this member.
     Changing(&'a str),
+    /// It has failed on this member.
+    NotChanged(&'a str),
     /// It has ended well on this member.
     Changed(&'a str),
-    /// These need it too.
+    /// These need it too, or have had it.
     Next(&'a [String]),
 }
 
@@ -50,6 +54,10 @@ impl fmt::Display for Told<'_> {
             Told::Plan(all) => write!(f, "The order of the restart: {}.", names(all)),
             Told::Stopping(name) => write!(f, "{name} is being stopped."),
             Told::NotStopped(name) => write!(f, "{name} did not stop in time. Read galera-start.log there"),
+            // Each server does for a moment, and the cluster has one.
+            Told::Waiting(Doubt::Clients(Stays::Unfit(name, Condition::WaitingForPrimary))) => {
+                write!(f, "Waiting: {name} has started, and has not joined the others yet.")
+            }
             Told::Waiting(why) => write!(f, "Waiting: {why}."),
             Told::Died(name) => write!(f, "mariadbd died on {name}. Read mariadb.err.log there"),
             Told::Back(name) => write!(f, "{name} is Synced again."),
@@ -66,8 +74,9 @@ impl fmt::Display for Told<'_> {
                 "the table is not changed: those sessions would hang meanwhile. Run this again, or give a longer --wait",
             ),
             Told::Changing(name) => write!(f, "The statement runs on {name}. SHOW PROCESSLIST shows how far it is."),
+            Told::NotChanged(name) => write!(f, "the statement failed on {name}, where SHOW CREATE TABLE tells whether it has the change already"),
             Told::Changed(name) => write!(f, "The table is changed on {name}."),
-            Told::Next(rest) => write!(f, "Run the same command where it has not run yet: {}.", names(rest)),
+            Told::Next(rest) => write!(f, "The other members need the same command, once each: {}.", names(rest)),
         }
     }
 }

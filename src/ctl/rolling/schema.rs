@@ -1,6 +1,6 @@
 //! `schema change`: a rolling schema upgrade (RSU). The statement goes over this VM's socket, and through no agent.
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 
 use super::Turn;
@@ -52,7 +52,9 @@ impl Schema {
             // No proxy cuts them while the member stands aside.
             ensure!(busy == 0, "{}", Told::StillBusy);
             say!("{}", Told::Changing(&me.name));
-            sql::change_here(&server.socket, &server.admin_user, &statement).map_err(sql::in_words)
+            sql::change_here(&server.socket, &server.admin_user, &statement)
+                .map_err(sql::in_words)
+                .with_context(|| Told::NotChanged(&me.name).to_string())
         })?;
         say!("{}", Told::Changed(&me.name));
         turn.await_calm()?;

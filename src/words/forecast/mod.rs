@@ -68,7 +68,7 @@ impl fmt::Display for Loss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Loss::NotSynced => "Commits of the last second may be lost: they may not be on disk yet.",
-            Loss::NotApplied => "The last commits of that member may be lost: the others apply them later.",
+            Loss::NotApplied => "The lost disk may have commits that the others had not applied yet.",
             Loss::OnlyCopy => "This disk has the only current copy. What no backup has may be lost.",
         })
     }
@@ -78,7 +78,7 @@ impl fmt::Display for Better {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Better::SyncCommits => f.write_str("Set innodb_flush_log_at_trx_commit to 1."),
-            Better::BringBack => f.write_str("Bring back what is out. `galera-ctl diagnose` tells how."),
+            Better::BringBack => f.write_str("Bring back what is away. `galera-ctl diagnose` tells how."),
             Better::ThreeVotes => f.write_str("Deploy three members, or two and an arbitrator."),
             Better::SpreadZones => f.write_str("Use three AZs. Each must have less than half of the votes."),
             Better::StartSupervisor => f.write_str("Run `monit start mariadb` where galera-start does not run."),

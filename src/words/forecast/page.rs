@@ -30,7 +30,7 @@ impl Told {
 
     /// Of this forecast.
     pub fn of(of: &Forecast) -> Told {
-        let out = if of.out.is_empty() { String::new() } else { format!(" Out: {}.", names(&of.out)) };
+        let out = if of.out.is_empty() { String::new() } else { format!(" Away: {}.", names(&of.out)) };
         let all = of.voters.len() + of.out.len();
         let (rows, notes) = table(of);
         let mut notes: Vec<(String, String)> = (1..).map(|n| format!("[{n}]")).zip(notes).collect();
@@ -99,7 +99,7 @@ fn fails(kind: Kind, those: &[&Case], of: usize) -> String {
         Kind::PowerAndDisk => ("all power, and one disk", "all power, and disk"),
     };
     let each: Vec<String> = those.iter().map(|case| case.failure.of.join("+")).collect();
-    match format!("{some} {}", names(&each)) {
+    match format!("{some} {}", each.join(" or ")) {
         _ if those.len() == of => any.into(),
         named if named.chars().count() <= FAILS => named,
         _ => format!("{some}: {} of {of}", those.len()),

@@ -48,6 +48,7 @@ mod tests {
         let rows = [
             (vec![(10, false, Some(5), false), (16, false, Some(15), false)], "it is well"),
             (vec![(10, true, Some(9), false), (15, true, Some(9), false), (20, true, None, false)], "all stall"),
+            (vec![(10, true, Some(5), false), (12, true, Some(11), false)], "the others may not have seen it yet"),
             (gone(&[(60, false, Some(55), true), (61, false, Some(55), false)]), "it is over"),
             (gone(&[(17, false, Some(15), true), (55, true, Some(50), true), (99, false, Some(95), true)]), "again"),
             (gone(&[(17, false, None, false), (20, false, Some(19), false)]), "it is well, and needed"),

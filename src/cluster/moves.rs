@@ -114,6 +114,12 @@ mod tests {
     }
 
     #[test]
+    fn one_proxy_that_avoids_a_member_is_enough() {
+        let said = |avoids| ProxyWord { name: "proxy/0".into(), writer: None, avoids };
+        assert_eq!([[false, false], [false, true]].map(|all| avoided(&all.map(said))), [false, true]);
+    }
+
+    #[test]
     fn the_last_writer_stays() {
         let last = || Err(Stays::LastWriter("mysql/0".into()));
         let rows = [

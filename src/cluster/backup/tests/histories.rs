@@ -3,6 +3,7 @@
 use super::*;
 use crate::cluster::backup::going_back::{interrupted, present_histories};
 use crate::cluster::backup::protection::Protection;
+use crate::cluster::diagnosis::advice::Step;
 use crate::cluster::lineage::Incarnation;
 use crate::cluster::standing::Trace;
 
@@ -91,6 +92,13 @@ fn an_interrupted_restore_is_undone_only_from_a_member_that_has_all() {
         let found = interrupted(&[&down(0, 8), &second, &third]);
         assert_eq!(found.as_ref().map(|it| it.has_all.as_deref()), expected, "{why}");
     });
+}
+
+#[test]
+fn an_interrupted_restore_is_finished_or_undone_first() {
+    let views = [down(0, 9), down(1, 9), restored([0, 1, 2].map(|n| down(n, 9))).of_history(5)].map(seen);
+    let first = diagnose(&cluster(3), &views).advice.first;
+    assert!(matches!(first[..], [Step::FinishRestore(_), Step::UndoRestore(_)]), "{first:?}");
 }
 
 #[test]

@@ -25,6 +25,15 @@ fn each_step_is_asked_once_and_of_those_whom_it_helps() {
 }
 
 #[test]
+fn a_donor_is_waited_for_and_has_not_to_join() {
+    let serves = |n| primary(n, 9, &[0, 1, 2]);
+    let advice =
+        diagnosed(&all([serves(0), serves(1), serves(2).state(ClusterStatus::Primary, LocalState::Donor)])).advice;
+    assert_eq!(advice.automatic, Automatic::Usual(PrimaryNoUsableMember));
+    assert_eq!(advice.first, [Step::Members { names: names(&[2]), code: MemberCode::Donor, idle: false }]);
+}
+
+#[test]
 fn the_errand_is_advised_only_where_nothing_else_is_missing() {
     let advised = |code| advice::of(code).first == [Step::Errand(None)];
     assert_eq!([AllDownCrashed, SplitBrain, PartialKnowledge].map(advised), [true, false, false]);

@@ -12,16 +12,11 @@ RSpec.describe 'backups into a directory', type: :cluster do
   def bbr(instance, script) = lab.exec(instance, "/var/vcap/jobs/backup/bin/bbr/#{script}", env: { 'BBR_ARTIFACT_DIRECTORY' => '/var/vcap/store/bbr-backup/backup' }, limit: 240)
 
   # A slow backup on mysql/2 that stands still while the block runs, from when its log has said this. Returns how it ended.
-  def during_a_backup(said = 'Streaming')
+  def during_a_backup(said = 'Streaming', &block)
     file = '/var/vcap/sys/log/backup/mariadb-backup.log'
     lab.exec(2, 'rm', '-f', file)
     run = Thread.new { backup(2, 'take') }
-    done(lab.exec(2, 'sh', '-c', 'until grep -qsF "$0" "$1"; do sleep 0.1; done; pkill -STOP -x mariadb-backup', said, file))
-    begin
-      yield
-    ensure
-      lab.exec(2, 'pkill', '-CONT', '-x', 'mariadb-backup')
-    end
+    while_copy_stands(2, file, said, &block)
     run.value
   end
 

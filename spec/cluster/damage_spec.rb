@@ -232,6 +232,8 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
 
   it 'the disk of one member is full: it stands and says so, the others serve, and it comes back' do
     lab.stop(2)
+    # What earlier examples have set aside would fill it at once.
+    lab.exec(2, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.*')
     lab.exec(2, 'sh', '-c', 'cp -a /var/vcap/store /tmp/store && mount -t tmpfs -o size=400m tmpfs /var/vcap/store && cp -a /tmp/store/. /var/vcap/store && rm -rf /tmp/store')
     lab.start(2, await: false)
     wait_healthy

@@ -2,7 +2,7 @@
 
 # For a lab of three, with either SST method: its script runs for an IST too, and Galera zeroes grastate.dat before that.
 RSpec.shared_examples 'an IST that is interrupted' do
-  def full_copies = [0, 1].sum { |i| log(i, 'mariadb/mariadb.err.log').scan(/Running: 'wsrep_sst_\w+ --role 'donor'(?!.*--bypass)/).size }
+  def full_copies = [0, 1].sum { |i| log(i, 'mariadb/mariadb.err.log').scan(/(?:Running: '|on DONOR side \()wsrep_sst_\w+ --role 'donor'(?!.*--bypass)/).size }
 
   def costs_no_full_copy
     lab.stop(2)

@@ -201,6 +201,14 @@ module ClusterSpec
     lab.exec(instance, 'umount', '--lazy', program)
   end
 
+  # mariadb-backup stands still on this VM while the block runs, from when its log has said this.
+  def while_copy_stands(instance, log, said)
+    expect(lab.exec(instance, 'sh', '-c', 'until grep -qsF "$0" "$1"; do sleep 0.1; done; pkill -STOP -x mariadb-backup', said, log)).to be_ok
+    yield
+  ensure
+    lab.exec(instance, 'pkill', '-CONT', '-x', 'mariadb-backup')
+  end
+
   # The others go on without it, and it lives.
   def cut_off(instance)
     lab.cut(instance)

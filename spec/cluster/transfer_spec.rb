@@ -70,15 +70,13 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     rows(0, ChangingDatabases::BEFORE)
     [0, 1].each do |i|
       rows(i, ChangingDatabases::FLUSH)
-      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 2mbit burst 64kb latency 200ms])).to be_ok
+      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 200ms])).to be_ok
     end
-    lose_disk_of_two
-    said = ->(i) { lab.exec(i, 'cat', data(i, 'mariabackup.backup.log')).out }
-    giver = wait('the copy to be under way') { [0, 1].find { |i| said.(i).include?(ChangingDatabases::COPIED) } }
-    rows(giver, ChangingDatabases::MEANWHILE)
+    giver, said = lose_disk_of_two, data(nil, 'mariabackup.backup.log')
+    while_copy_stands(giver, said, ChangingDatabases::COPIED) { rows(giver, ChangingDatabases::MEANWHILE) }
     [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
     wait_healthy(limit: 240)
-    expect(said.(giver)).to include(ChangingDatabases::MOVED)
+    expect(lab.exec(giver, 'cat', said).out).to include(ChangingDatabases::MOVED)
     expect(rows(2, ChangingDatabases::ASK).flatten).to eq(ChangingDatabases::AFTER)
     expect(observation(2)['missing_tables']).to eq([])
     rows(0, ChangingDatabases::AWAY)

@@ -26,6 +26,8 @@ RSpec.shared_examples 'an IST that is interrupted' do
 
   it 'costs no full copy where the joiner is killed while it waits for its donor' do
     costs_no_full_copy do
+      # As it lies there after an SST by mariabackup, until the script runs again.
+      expect(lab.exec(2, *%w[runuser -u vcap -- touch], data(2, 'mariabackup.move.log'))).to be_ok
       lab.close_port(2, 4444)
       lab.start(2, await: false)
       wait('grastate.dat to be zeroed') { grastate(2)['uuid']&.start_with?('00000000') }

@@ -177,7 +177,8 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     # As a power loss leaves it, which tears what nobody synced: then only a full copy is left.
     [0, 1].each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/data/galera.cache') }
     start_all
-    wait('mysql/2 to receive a full copy') { receiving?(2) && donor }
+    # Until then its data is whole, and it keeps its position.
+    wait('a full copy to have removed data of mysql/2') { !File.exist?(lab.vm(2).path(data(2, 'ibdata1'))) }
     before = log(2).size
     lab.kill(2)
     decided = wait('its next start') { log(2)[before..][/mode=RestoreView errors.*?mariadbd\.started/m] }

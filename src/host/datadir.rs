@@ -24,7 +24,7 @@ pub const RESTORING: &str = "restoring";
 const OWN_DATABASES: [&str; 4] = ["mysql", "performance_schema", "sys", "test"];
 
 /// Files at the top of a data directory that hold no data: ours, Galera's, and those of state transfers.
-const NO_DATA: [&str; 13] = [
+const NO_DATA: [&str; 15] = [
     OPENED_BY,
     "grastate.dat",
     "gvwstate.dat",
@@ -37,6 +37,9 @@ const NO_DATA: [&str; 13] = [
     "rsync_sst",
     "xtrabackup_",
     "mariadb_backup_",
+    "donor_galera_info",
+    // The logs of the last SST, which its script moves away whenever it runs: also for an IST.
+    "mariabackup.",
     "GRA_",
 ];
 
@@ -586,7 +589,10 @@ mod tests {
             fs::write(temp.path().join(file), "x").unwrap();
         }
         let print = dir.print().unwrap();
-        for file in ["grastate.dat", "gvwstate.dat", "wsrep_sst.pid", "rsync_sst_complete", "galera.cache"] {
+        let logs = ["mariabackup.move.log", "donor_galera_info"];
+        for file in
+            ["grastate.dat", "gvwstate.dat", "wsrep_sst.pid", "rsync_sst_complete", "galera.cache"].iter().chain(&logs)
+        {
             fs::write(temp.path().join(file), "something else").unwrap();
         }
         fs::create_dir(temp.path().join(".sst")).unwrap();

@@ -199,9 +199,13 @@ RSpec.describe 'planned moves', type: :cluster do
     expect_nothing_lost(running - [drained])
     # It is alone: an agent that begins anew waits for no word of the others.
     last, = running - [drained]
+    agent = -> { log(last, 'galera-agent/galera-agent.log') }
+    wait('it to serve') { http(last, '/', auth: false) == [200, 'out'] }
+    lab.exec(last, 'pkill', '-STOP', '-x', 'galera-agent')
+    before = agent.call.size
     lab.exec(last, 'pkill', '-KILL', '-x', 'galera-agent')
-    before = log(last, 'galera-agent/galera-agent.log').size
-    told = wait('the next agent to say how it is') { log(last, 'galera-agent/galera-agent.log')[before..].lines.grep(/health\.changed.*\bout\b/).first }
-    expect(told).to include('fit=true')
+    # That comes ten seconds after its start. Its first word says nothing: it has asked nobody then.
+    told = wait('the next agent to have a diagnosis') { agent.call[before..].then { |it| it if it.include?('diagnosis.changed') } }
+    expect(told.lines.grep(/health\.changed.*word=out\b/)).to include(/fit=true/).and all(include('fit=true'))
   end
 end

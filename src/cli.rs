@@ -13,7 +13,7 @@ use crate::exit::Exit;
 use crate::galera::moment::Moment;
 use crate::host::detach::Daemon;
 use crate::host::early;
-use crate::text::{folded, wrapped};
+use crate::text::{folded, harmless, wrapped};
 
 /// `println!` for what people read: whoever reads may have gone away (`| head`), which must neither end in a panic nor
 /// break off what is under way.
@@ -21,7 +21,7 @@ use crate::text::{folded, wrapped};
 macro_rules! say {
     ($($words:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(std::io::stdout(), $($words)*);
+        let _ = writeln!(std::io::stdout(), "{}", $crate::text::harmless(&format!($($words)*)));
     }};
 }
 
@@ -107,6 +107,6 @@ pub fn end(program: &str, result: anyhow::Result<Exit>) -> ExitCode {
 
 /// One line on stderr; on a terminal wrapped between words.
 pub fn complain(program: &str, what: impl Display) {
-    let line = format!("{program}: {what}");
+    let line = harmless(&format!("{program}: {what}"));
     eprintln!("{}", if stderr().is_terminal() { wrapped("", &line) } else { line });
 }

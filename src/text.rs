@@ -3,6 +3,14 @@
 /// How wide a terminal is, in columns.
 pub const WIDTH: usize = 80;
 
+/// The text without what commands a terminal, but for ends of lines and the colours of pages. Clients choose the names
+/// of databases and tables, and logs repeat them.
+pub fn harmless(text: &str) -> String {
+    const COLOURS: [&str; 5] = ["\x1b[0m", "\x1b[1m", "\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m"];
+    let colours = |at: usize| text.get(at..).is_some_and(|rest| COLOURS.iter().any(|colour| rest.starts_with(colour)));
+    text.char_indices().map(|(at, c)| if c.is_control() && c != '\n' && !colours(at) { ' ' } else { c }).collect()
+}
+
 /// The text in lines of at most [`WIDTH`] columns; the lines after the first are indented further. A word or a
 /// command that is longer than a line stays whole, so that it can be copied.
 pub fn wrapped(indent: &str, text: &str) -> String {
@@ -79,6 +87,11 @@ pub fn folded(text: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_name_commands_no_terminal() {
+        assert_eq!(harmless("\x1b[1;31mDown\x1b[0m\na\x1b[2J\r\u{9b}b"), "\x1b[1;31mDown\x1b[0m\na [2J  b");
+    }
 
     #[test]
     fn no_line_is_wider_than_a_terminal() {

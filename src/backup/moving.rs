@@ -55,9 +55,11 @@ pub(super) fn widen(pipe: impl std::os::fd::AsFd) {
 }
 
 /// A program that the kernel ends with this thread, however that ends. What it is called with follows.
+///
+/// It has no terminal: that may be root's, and the program reads files that its user can change.
 pub(super) fn tied(program: &Path) -> Command {
-    let mut command = Command::new("setpriv");
-    command.args(["--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
+    let mut command = Command::new("setsid");
+    command.args(["setpriv", "--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
     command
 }
 
@@ -66,7 +68,7 @@ pub(super) struct Running(pub(super) Child);
 
 impl Running {
     pub(super) fn start(command: &mut Command) -> Result<Running> {
-        command.spawn().map(Running).context("start setpriv")
+        command.spawn().map(Running).context("start setsid")
     }
 
     /// Grows while it reads or writes.

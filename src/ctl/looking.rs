@@ -12,6 +12,7 @@ use crate::cluster::observation::MemberView;
 use crate::config::small::Whom;
 use crate::exit::Exit;
 use crate::peers::client::Client;
+use crate::text::harmless;
 use crate::words::page::{Document, Page, Paint};
 use crate::words::short;
 
@@ -108,6 +109,7 @@ fn tell(whom: &Whom, how: &How, detail: Detail, looked: &Looked) -> Result<()> {
     } else {
         page.text(if terminal { paint() } else { Paint::Plain })
     };
+    let text = harmless(&text);
     let shown = match how.watch {
         // In place: home, each line cleared to its end, and what is left below cleared.
         Some(_) if terminal && !how.json => {

@@ -6,7 +6,6 @@
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::os::unix::process::CommandExt;
 use std::path::{self, Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
@@ -157,7 +156,6 @@ impl Daemon {
             .stdin(Stdio::null())
             .stdout(log.try_clone().context("share log")?)
             .stderr(log)
-            .process_group(0)
             .spawn()
             .with_context(|| format!("start {} in the background", self.name))?;
         let begun = Instant::now();
@@ -196,7 +194,7 @@ impl Daemon {
             let _ = setpriority_process(None, 0);
         }
         if Daemon::detached() {
-            // Fails only for a process group's leader, which is as detached as can be.
+            // With the session goes the terminal, which may be root's. Only the leader of a process group cannot.
             let _ = nix::unistd::setsid();
         }
     }

@@ -96,7 +96,7 @@ impl Progress {
     /// Shows a table, above the bar.
     pub(super) fn show(&self, table: &str) {
         match self.voice {
-            Voice::Terminal => say!("\r\x1b[K{table}"),
+            Voice::Terminal => over_the_bar(table),
             Voice::Lines => say!("{table}"),
             Voice::Log => table.lines().for_each(|row| log::info("recovery.seen", &[("row", &row)])),
         }
@@ -107,7 +107,7 @@ impl Progress {
     pub(super) fn finish(&self, verdict: &str) {
         let shown = wrapped("", verdict);
         match self.voice {
-            Voice::Terminal => say!("\r\x1b[K{shown}"),
+            Voice::Terminal => over_the_bar(&shown),
             Voice::Lines => say!("{shown}"),
             Voice::Log => log::info("recovery.seen", &[("row", &verdict)]),
         }
@@ -121,4 +121,9 @@ impl Progress {
             }
         }
     }
+}
+
+fn over_the_bar(text: &str) {
+    let _ = write!(stdout(), "\r\x1b[K");
+    say!("{text}");
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::{Mark, Timeline};
-use crate::text::{beside, wrapped};
+use crate::text::{beside, harmless, wrapped};
 use crate::words::timeline::Caption;
 
 impl Timeline {
@@ -42,11 +42,6 @@ impl Timeline {
         }
         harmless(&out)
     }
-}
-
-/// What comes from logs moves no cursor.
-fn harmless(text: &str) -> String {
-    text.chars().map(|c| if c.is_control() && c != '\n' { ' ' } else { c }).collect()
 }
 
 /// What comes from logs stays on its line.

@@ -94,6 +94,17 @@ RSpec.describe 'root', type: :cluster do
     expect(sh('find /var/vcap/sys/run/mariadb -path "*far*"').out).to eq('')
   end
 
+  it 'lets no client name a database as a file of InnoDB, of backups or of SSTs is named' do
+    expect(%w[ib_logfile1 xtrabackup_checkpoints].map { |name| lab.sql(0, "CREATE DATABASE #{name}").err }).to all(include('Incorrect database name'))
+  end
+
+  it 'leaves no daemon with the terminal of whoever starts it' do
+    with_mariadb_stopped do
+      told = lab.exec(0, 'script', '-qec', "#{start} 2>/dev/null && ps -o tty= -C galera-start", '/dev/null')
+      expect(told.out.split.uniq).to eq(['?']), told.to_s
+    end
+  end
+
   it 'D7: gives its raised priority to nobody' do
     expect(sh('ps -o ni= -C monit').out.split.uniq).to eq(['-10'])
     expect(sh('ps -o ni= -C galera-start,galera-agent,mariadbd').out.split).to eq(%w[0 0 0])

@@ -12,7 +12,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   pem = '/var/vcap/jobs/mariadb/config/tls'
   tls = { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }, 'server' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } }
   stream = '/var/vcap/packages/mariadb-galera/bin/galera-stream'
-  of_mariabackup = { 'sst-initial-timeout' => '0', 'decompressor' => "#{stream} unpack" }
+  of_mariabackup = { 'sst-initial-timeout' => '0', 'sst-log-archive' => '0', 'decompressor' => "#{stream} unpack" }
   sst_files = { 'ssl-mode' => 'VERIFY_CA', 'tca' => "#{pem}/replication-ca.pem", 'tcert' => "#{pem}/replication.pem", 'tkey' => "#{pem}/replication.key" }
 
   it 'is as reviewed for a single node, with TLS, and with TLS and rsync' do

@@ -38,7 +38,7 @@ const NO_DATA: [&str; 15] = [
     "xtrabackup_",
     "mariadb_backup_",
     "donor_galera_info",
-    // The logs of the last SST, which its script moves away whenever it runs: also for an IST.
+    // The logs of the last SST. Without `sst-log-archive = 0` its script moves them away whenever it runs.
     "mariabackup.",
     "GRA_",
 ];

@@ -230,6 +230,15 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
     end
   end
 
+  it 'a view in its tables that is far ahead of its position is not mended: it dies at each start, until its data is given up' do
+    kill_with_view_ahead(2, 2)
+    write(0, 'mysql/2 does not have this')
+    lab.monit(2, 'start', 'mariadb')
+    wait('the page to tell of it') { ctl(0, 'diagnose').out.then { |page| page.include?('MemberCrashLoop') && page.include?('galera-ctl rejoin') } }
+    # galera-start ends with each death, until monit starts it again.
+    wait('its data to be given up') { ctl(2, 'rejoin', '--abandon-data', limit: 120).ok? }
+  end
+
   it 'the disk of one member is full: it stands and says so, the others serve, and it comes back' do
     lab.stop(2)
     # What earlier examples have set aside would fill it at once.

@@ -24,16 +24,17 @@ RSpec.shared_examples 'an IST that is interrupted' do
     end
   end
 
-  it 'costs no full copy where the joiner is killed while it waits for its donor' do
+  it 'costs no full copy where the joiner is killed while it waits for its donor, and keeps the log of the last SST' do
+    prepared = data(2, 'mariabackup.prepare.log')
     costs_no_full_copy do
-      # As it lies there after an SST by mariabackup, until the script runs again.
-      expect(lab.exec(2, *%w[runuser -u vcap -- touch], data(2, 'mariabackup.move.log'))).to be_ok
+      expect(lab.exec(2, *%w[runuser -u vcap -- touch], prepared)).to be_ok
       lab.close_port(2, 4444)
       lab.start(2, await: false)
       wait('grastate.dat to be zeroed') { grastate(2)['uuid']&.start_with?('00000000') }
       lab.kill(2)
       lab.heal
     end
+    expect(lab.exec(2, 'test', '-e', prepared)).to be_ok
   end
 
   it 'costs no full copy where its VM is made anew in the middle of it, and has no log any more' do
@@ -46,6 +47,19 @@ RSpec.shared_examples 'an IST that is interrupted' do
       lab.heal
       lab.recreate(2, await: false)
     end
+  end
+
+  # As a kill leaves it between the commit of a view and the storage engine's note of its seqno (storm, seed 19022).
+  it 'costs no full copy where the view in its tables is one ahead of its position' do
+    kill_with_view_ahead(2, 1)
+    write(0, "mysql/2 does not have this #{SecureRandom.hex(4)}")
+    lives = -> { log(2, 'mariadb/mariadb.err.log').scan(/Starting MariaDB .* as process/).size }
+    aborts = -> { log(2, 'mariadb/mariadb.err.log').scan('SST script passed bogus GTID').size }
+    expect do
+      lab.monit(2, 'start', 'mariadb')
+      wait_healthy
+    end.to change(&aborts).by(1).and change(&lives).by(2).and change { full_copies }.by(0)
+    expect_nothing_lost
   end
 
   it 'is given up within 5 s where the component loses its quorum, and costs no full copy (R3)' do

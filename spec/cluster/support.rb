@@ -155,6 +155,16 @@ module ClusterSpec
     lab.members.map { |i| Thread.new { lab.exec(i, 'pkill', '-KILL', '-x', 'mariadbd') } }.each(&:join)
   end
 
+  # Leaves it down, with a view in its own tables that is so far beyond its position.
+  def kill_with_view_ahead(instance, by)
+    wait('nobody to be held any more') { lab.members.none? { |i| supervisor(i)&.dig('hold') } }
+    write(0, "before the view #{SecureRandom.hex(4)}")
+    expect_nothing_lost
+    lab.monit(instance, 'unmonitor', 'mariadb')
+    rows(instance, "SET wsrep_on = OFF; UPDATE mysql.wsrep_cluster SET view_seqno = #{wsrep(instance, 'last_committed')} + #{by}")
+    lab.kill(instance)
+  end
+
   # All killed, views gone, every supervisor back and waiting.
   def total_outage
     all_down

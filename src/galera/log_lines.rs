@@ -184,6 +184,8 @@ pub enum LogKind {
     HandshakeFailed,
     /// A state transfer failed, and this life leads nowhere.
     TransferFailed,
+    /// The view in the server's own tables is later than the position that it was told; Galera aborts.
+    ViewAhead,
     /// The script of the state transfer says that it was an incremental one: it has touched no data.
     Incremental,
     /// The state that a joiner asked for is complete.
@@ -307,6 +309,7 @@ fn kind_of(line: &str) -> Option<LogKind> {
         () if any(&["inconsistent with group. Leaving", "Inconsistent by consensus", "Inconsistency detected"]) => {
             LogKind::Inconsistent
         }
+        () if has("SST script passed bogus GTID") => LogKind::ViewAhead,
         () if script_copied_nothing(line) => LogKind::Incremental,
         () if any(&["Shifting JOINER -> JOINED", "Shifting JOINED -> SYNCED"]) => LogKind::StateComplete,
         () if has("handshake failed, my group") => LogKind::WrongGroup,
@@ -561,6 +564,10 @@ mod tests {
             ),
             ("[Note] WSREP: Shifting JOINER -> JOINED (TO: 12)", StateComplete),
             ("WSREP_SST: [INFO] rsync IST completed on joiner", Incremental),
+            (
+                "[ERROR] WSREP: sst_received failed: SST script passed bogus GTID: a:7. Preceding view GTID: a:8",
+                ViewAhead,
+            ),
             ("[Note] InnoDB: Shutdown completed; log sequence number 47139; transaction id 14", Ended),
             ("261121  0:39:29 [ERROR] mysqld got signal 11 ;", Crashed),
         ] {

@@ -1,14 +1,14 @@
 //! Running `mariadbd`: to recover its position, and to serve.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{Read, Seek, SeekFrom};
+use std::io::{Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result, bail, ensure};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
@@ -20,6 +20,7 @@ use crate::cluster::observation::StartMode;
 use crate::config::MemberConfig;
 use crate::galera::client_words;
 use crate::galera::log_lines::{LogFinding, evidence, full_copy_came, process_that_starts};
+use crate::galera::position::Position;
 use crate::galera::recovery::{Recovered, recovered_position};
 use crate::log;
 
@@ -211,6 +212,33 @@ fn recover_once(config: &MemberConfig, work: &Work) -> Result<Run> {
             )
         }
     }
+}
+
+/// Sets the view in the server's own tables back to `position`, where it is one ahead of that.
+///
+/// The server commits each view to `mysql.wsrep_cluster`, and gives the storage engine its seqno afterwards
+/// (sql/wsrep_server_service.cc, `log_view`). Killed in between, it aborts at every IST from then on (wsrep-lib,
+/// `sst_received`). A view holds nothing of a client's, and the IST brings it again. One that is further ahead would
+/// tell of commits beyond the position, and is left alone.
+pub fn set_view_back(config: &MemberConfig, position: Position, work: &Work) -> Result<()> {
+    let (history, seqno) = (position.history(), position.seqno());
+    let mut statement = tempfile::tempfile_in(&config.paths.state_dir).context("make a file for a statement")?;
+    let row = format!("cluster_uuid = '{history}' AND view_seqno = {seqno} + 1");
+    writeln!(statement, "UPDATE mysql.wsrep_cluster SET view_seqno = {seqno} WHERE {row};")?;
+    statement.rewind()?;
+    let said = config.paths.state_dir.join("set-view-back.log");
+    let _ = fs::remove_file(&said);
+    let what = "mariadbd --bootstrap";
+    let mut child = command(config)?
+        .args(["--bootstrap", "--wsrep-on=OFF", "--wsrep-provider=none"])
+        // In the error log it would pass for a life of the server that nobody has watched.
+        .arg(format!("--log-error={}", said.display()))
+        .stdin(statement)
+        .spawn()
+        .with_context(|| format!("start {what}"))?;
+    let status = wait_while_it_works(&mut child, what, config.timeouts.recover_stall, work)?;
+    ensure!(status.success(), "{what} ended with {status}; see {}", said.display());
+    Ok(())
 }
 
 /// A recovery whose supervisor died still has the data directory open. It changes nothing that the

@@ -184,7 +184,8 @@ fn described(mark: ProcessMark, arguments: &[String]) -> Process {
         pid: mark.pid,
         started: mark.started,
         new_cluster: has("--wsrep-new-cluster"),
-        recovering: has("--wsrep-recover"),
+        // `--bootstrap` runs statements on data at rest, and has nothing to do with Galera's bootstrap.
+        recovering: has("--wsrep-recover") || has("--bootstrap"),
         start_position: value("--wsrep-start-position").and_then(|p| p.parse().ok()),
         group: value("--wsrep-cluster-name").map(str::to_owned),
         state_transfer: descendants(mark.pid)

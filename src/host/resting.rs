@@ -9,7 +9,7 @@ use crate::cluster::memory::Memory;
 use crate::cluster::observation::Disk;
 use crate::cluster::standing::{Doubt, Found, Standing, Trace, Unknown, begun_unseen, stands_at_rest, unentered};
 use crate::config::MemberConfig;
-use crate::galera::log_lines::begun_at;
+use crate::galera::log_lines::{LogKind, begun_at};
 use crate::log;
 
 /// Looks; this may take as long as the storage engine's recovery. Ends early once `work` is given up.
@@ -21,6 +21,7 @@ pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) ->
     }
     // Only a join that has not ended needs to know whether its data was touched; it may be many files.
     let joins = memory.joining.is_some();
+    let last_life = mariadbd::last_life(config);
     let trace = Trace {
         print: if joins { datadir.print().ok() } else { None },
         half_copied: joins && datadir.half_copied(),
@@ -29,7 +30,7 @@ pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) ->
         put_there: memory
             .lies
             .is_some_and(|known| datadir.lies(&config.paths.state_dir).is_some_and(|now| known.replaced_by(now))),
-        ..Trace::said_by(&mariadbd::last_life(config), memory)
+        ..Trace::said_by(&last_life, memory)
     };
     let recover = || mariadbd::recover(config, work).map_err(|e| format!("{e:#}"));
     let (standing, doubt) = match is_no_downgrade(config) {
@@ -37,6 +38,13 @@ pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) ->
         // After a reboot no pre-start has said so.
         Err(e) => (Standing::unknown(Unknown::Failed, format!("{e:#}")), Doubt::None),
     };
+    if let Some(position) = standing.position().filter(|_| last_life.iter().any(|l| l.kind == LogKind::ViewAhead)) {
+        match mariadbd::set_view_back(config, position, work) {
+            Ok(()) => log::warn("view.set_back", &[("to", &position)]),
+            // The next start aborts as the last one did, and this is tried again.
+            Err(e) => log::warn("view.not_set_back", &[("why", &format!("{e:#}"))]),
+        }
+    }
     // Recovery has written to the data that it looked at; from here on it is to stay the same again.
     let print = (doubt == Doubt::JoinBroke).then(|| datadir.print().ok()).flatten();
     let begun_unseen = begun_unseen(disk, memory, &trace).then(|| begun_at(&mariadbd::error_log_since(config, 0)));

@@ -428,7 +428,9 @@ fn of_member(code: MemberCode) -> &'static str {
             "replace its data by a copy of another member's that has the table. On its VM, as root; all after the first command only once mariadbd has ended"
         }
         MemberCode::MemberDown => "/var/vcap/sys/log/mariadb/galera-start.log on its VM says what it waits for",
-        MemberCode::MemberCrashLoop => "read its mariadb.err.log, repair that, then restart it on its VM",
+        MemberCode::MemberCrashLoop => {
+            "read its mariadb.err.log. If its data is the cause, `galera-ctl rejoin --abandon-data` on its VM replaces that by a copy. If not, repair the cause, then restart it on its VM"
+        }
         MemberCode::AheadOfCluster | MemberCode::OtherHistory => {
             "an operator decides about its data; this shows the choices, on its VM"
         }

@@ -188,6 +188,9 @@ fn what_is_said_is_worded_in_words() {
         ".missing(",
         "problem(",
     ];
+    /// In these the errors too. What a file, a program or a connection did wrong is said where it is met.
+    const CARRY_OUT: [&str; 4] = ["supervisor", "recovery", "hooks", "ctl"];
+    const FAILS: [&str; 3] = ["bail!(", "ensure!(", "anyhow!("];
     /// What is wrong with an input, and the context of an error.
     const STAYS: [&str; 4] = ["expected ", "write : ", "SQL: ", "/dev/kmsg: "];
     let mut all = Vec::new();
@@ -196,7 +199,8 @@ fn what_is_said_is_worded_in_words() {
     let mut wrong = Vec::new();
     for source in all.iter().filter(|s| s.room != "words" && !s.path.ends_with("agent/compatible.rs")) {
         let code: String = source.production().lines().filter(|line| !line.trim_start().starts_with("//")).collect();
-        let calls = SPEAKS.iter().flat_map(|call| code.match_indices(call));
+        let fails = if CARRY_OUT.contains(&source.room.as_str()) { FAILS.as_slice() } else { &[] };
+        let calls = SPEAKS.iter().chain(fails).flat_map(|call| code.match_indices(call));
         let texts = calls.flat_map(|(at, call)| literals(code.split_at(at + call.len()).1));
         let told = texts.filter(is_prose).filter(|text| !STAYS.iter().any(|stays| text.starts_with(stays)));
         wrong.extend(told.map(|text| format!("{}: {text}", source.path.display())));

@@ -21,6 +21,7 @@ use crate::host::observe::{self, free_bytes};
 use crate::host::socket::{Reply, Request, ask};
 use crate::peers::client::Client;
 use crate::text::wrapped;
+use crate::words::failure::Failure;
 use crate::words::rejoin::{Choices, Refusal, Salvage, Told};
 use crate::{say, words};
 
@@ -205,7 +206,7 @@ fn abandon(config: &MemberConfig, seen: &Observation, keep: bool) -> Result<Exit
                 }
                 expect = found;
             }
-            Reply::UnderWay { text } if Instant::now() >= deadline => bail!("its mariadbd does not end: {text}"),
+            Reply::UnderWay { text } if Instant::now() >= deadline => bail!("{}", Failure::ServerStays(&text)),
             Reply::UnderWay { .. } => {
                 if !told {
                     tell(&Told::EndsFirst);
@@ -213,7 +214,7 @@ fn abandon(config: &MemberConfig, seen: &Observation, keep: bool) -> Result<Exit
                 }
                 std::thread::sleep(LOOK_EVERY);
             }
-            other => bail!("galera-start answered {other:?}"),
+            other => bail!("{}", Failure::OddReply(&other)),
         }
     }
 }

@@ -14,6 +14,7 @@ use crate::exit::Exit;
 use crate::host::files::tail;
 use crate::host::files::write_atomically;
 use crate::timeline::{Known, Source, SourceKind, Timeline};
+use crate::words::failure::Failure;
 
 /// More of one file is not read, in bytes; the end counts, and of a packed file the beginning.
 const LARGEST: u64 = 256 * 1024 * 1024;
@@ -47,13 +48,12 @@ impl Wants {
         let (from, to) = self.window.said();
         let timeline = Timeline::of(&sources, Known { from, to, ..Known::default() });
         if timeline.is_empty() {
-            bail!("{}: no error log or journal there tells of anything in this time", self.folder.display());
+            bail!("{}", Failure::NoEvents(&self.folder));
         }
         crate::say!("{}", timeline.text().trim_end());
         if let Some(path) = &self.html {
-            // By root, in a folder that may be another user's: no link is followed.
             if fs::symlink_metadata(path).is_ok_and(|there| !there.is_file()) {
-                bail!("{} is there already, and is no file: choose another name", path.display());
+                bail!("{}", Failure::NoFile(path));
             }
             write_atomically(path, timeline.html().as_bytes(), 0o644)?;
         }
@@ -63,7 +63,9 @@ impl Wants {
 
 fn look_into(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<Source>) -> Result<()> {
     let entries = fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))?;
-    let mut paths: Vec<PathBuf> = entries.flatten().map(|e| e.path()).collect();
+    // By root, in a folder that may be another user's: no link is followed.
+    let no_link = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| !kind.is_symlink());
+    let mut paths: Vec<PathBuf> = entries.flatten().filter(no_link).map(|e| e.path()).collect();
     paths.sort();
     for path in paths {
         if path.is_dir() && depth > 1 {
@@ -113,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn members_are_folders_or_files() {
+    fn members_are_folders_or_files_and_no_links() {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("mysql-1")).unwrap();
         for name in [
@@ -126,6 +128,8 @@ mod tests {
         ] {
             fs::write(dir.path().join(name), "x").unwrap();
         }
+        std::os::unix::fs::symlink("a.err.log", dir.path().join("link.log")).unwrap();
+        std::os::unix::fs::symlink("mysql-1", dir.path().join("linked")).unwrap();
         let mut sources = Vec::new();
         look_into(dir.path(), dir.path(), DEPTH, &mut sources).unwrap();
         let found: Vec<(&str, &str)> = sources.iter().map(|s| (s.member.as_str(), s.file.as_str())).collect();

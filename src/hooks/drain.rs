@@ -24,6 +24,7 @@ use crate::log;
 use crate::peers::client::Client;
 use crate::peers::handover;
 use crate::words::drain::{Drain, Grastate};
+use crate::words::failure::Failure;
 use crate::words::hooks::{Told, refusal};
 use crate::words::moves;
 
@@ -116,18 +117,14 @@ fn leave(config: &MemberConfig, begun: Instant) -> Result<String> {
     let request = Request::Leave { within_seconds: for_stop.as_secs(), reason: "drain".into() };
     match ask(&config.paths.run_dir, &request) {
         Ok(Reply::Done { .. } | Reply::UnderWay { .. }) => {}
-        Ok(Reply::Status(_)) => bail!("galera-start does not stop mariadbd, and tells its status instead"),
+        Ok(status @ Reply::Status(_)) => bail!("{}", Failure::OddReply(&status)),
         // Its socket may be gone while the process is ending, or it is busy; a signal asks for the same, and waits.
         Ok(Reply::Refused { why }) => by_signal(config, supervisor, &why)?,
         Err(e) => by_signal(config, supervisor, &format!("{e:#}"))?,
     }
     while supervisor.lives() {
         if begun.elapsed() > bound {
-            bail!(
-                "galera-start (process {}) did not end within {} s; see galera-start.log",
-                supervisor.pid,
-                bound.as_secs()
-            );
+            bail!("{}", Failure::SupervisorStays(supervisor.pid, bound));
         }
         std::thread::sleep(Duration::from_millis(50));
     }

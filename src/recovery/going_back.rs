@@ -26,6 +26,7 @@ use crate::host::random::random_uuid;
 use crate::host::socket::{Reply, Request, ask};
 use crate::peers::messages::tell;
 use crate::words::backup::restore::Step;
+use crate::words::failure::Failure;
 use crate::words::recovery::doing;
 use crate::{log, say, words};
 
@@ -75,11 +76,7 @@ pub fn go_back(config: &MemberConfig, log_dir: &Path, restored: &Restored, conse
         // What follows is forced, from whatever this member has.
         let has_it = |o: &Observation| o.member.name == *me && o.position.position() == Some(restored.position);
         let at_rest = errand.stop_all(&holder, &members, me)?;
-        ensure!(
-            at_rest.iter().filter_map(MemberView::seen).any(has_it),
-            "{me} does not stand at {}",
-            restored.position
-        );
+        ensure!(at_rest.iter().filter_map(MemberView::seen).any(has_it), "{}", Failure::NotAt(me, restored.position));
         Ok(())
     });
     holder.release(&members, None);
@@ -102,7 +99,7 @@ impl Errand {
     fn stop_all(&self, holder: &Holder, members: &[&Member], me: &str) -> Result<Vec<MemberView>> {
         for member in members {
             match holder.take(member) {
-                Came::HeldBy(leader) => bail!("{} is held by {}", member.name, leader.owner),
+                Came::HeldBy(leader) => bail!("{}", Failure::HeldBy(&member.name, &leader.owner)),
                 Came::Refused(why) => bail!(why),
                 _ => {}
             }
@@ -122,7 +119,7 @@ impl Errand {
                 (since, progress) = (Instant::now(), now);
             } else if since.elapsed() > self.timeouts.stop {
                 told?;
-                bail!("no progress for {} s: {}", self.timeouts.stop.as_secs(), doing(next));
+                bail!("{}", Failure::NoProgress(self.timeouts.stop, &doing(next)));
             }
             std::thread::sleep(LOOK_EVERY);
         }
@@ -141,7 +138,7 @@ impl Errand {
             }
             std::thread::sleep(4 * LOOK_EVERY);
         }
-        bail!("the cluster does not serve the restored data. The recovery said: {}", verdict.text)
+        bail!("{}", Failure::NotServed(&verdict.text))
     }
 }
 
@@ -153,7 +150,7 @@ fn take(config: &MemberConfig, holder: &Holder, at_rest: &[MemberView], restored
         // With a slow disk it is still at it.
         Reply::Done { text } | Reply::UnderWay { text } => say!("{}", Step::Took(&config.instance, &text)),
         Reply::Refused { why } => bail!(why),
-        other => bail!("galera-start answered {other:?}"),
+        other => bail!("{}", Failure::OddReply(&other)),
     }
     Ok(())
 }

@@ -10,6 +10,7 @@ use crate::cluster::observation::{MemberView, Supervisor};
 use crate::galera::uuid::Uuid;
 use crate::peers::api::{self, HoldBody, OutcomeBody, ReleaseBody};
 use crate::peers::client::Client;
+use crate::words::failure::Failure;
 use crate::words::recovery::{BrokeOff, Held};
 
 /// The run of the errand that holds this member.
@@ -79,7 +80,7 @@ impl Holder<'_> {
             let held = supervisor(view).map(|s| s.hold.as_ref().is_some_and(|hold| hold.order == self.order));
             let why = match held {
                 Some(true) => return None,
-                Some(false) => anyhow::anyhow!("it has ended"),
+                Some(false) => anyhow::anyhow!("{}", Failure::HoldEnded),
                 None => self.ask(&view.member, true).err()?,
             };
             Some(BrokeOff::NotRenewed(&view.member.name, &why).to_string())

@@ -15,6 +15,7 @@ use crate::log;
 use crate::peers::api::{self, CheckAnswer, CheckBody};
 use crate::peers::client::Client;
 use crate::peers::messages::tell;
+use crate::words::failure::Failure;
 use crate::words::recovery::{Step, doing};
 use crate::words::table;
 
@@ -158,7 +159,7 @@ fn write_and_read(client: &Client, members: &[&Member]) -> Result<()> {
     for (member, write) in std::iter::once((writer, true)).chain(members.iter().map(|m| (m, false))) {
         let answer: CheckAnswer = client.post_within(member, api::CHECK, &CheckBody { token, write }, CHECK_LIMIT)?;
         if !answer.there {
-            bail!("a write on {} is not seen on {}", writer.name, member.name);
+            bail!("{}", Failure::WriteUnseen(&writer.name, &member.name));
         }
     }
     Ok(())

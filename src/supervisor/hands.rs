@@ -20,6 +20,7 @@ use crate::host::mariadbd;
 use crate::host::processes::find_mariadbd;
 use crate::host::random::random_uuid;
 use crate::log;
+use crate::words::failure::Failure;
 
 /// What no past tells.
 pub(super) fn fresh() -> Result<Fresh> {
@@ -106,7 +107,7 @@ impl Supervising {
         if effects.iter().any(touches_data)
             && let Some((process, _)) = find_mariadbd(&self.config.mariadb.defaults_file)
         {
-            bail!("mariadbd runs already (process {}); somebody else started it", process.pid);
+            bail!("{}", Failure::RunsAlready(process.pid));
         }
         self.carry_out(effects)
     }

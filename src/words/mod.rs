@@ -19,6 +19,7 @@ mod cluster;
 mod codes;
 pub mod commands;
 pub mod drain;
+pub mod failure;
 pub mod forecast;
 mod health;
 pub mod hooks;

@@ -99,6 +99,11 @@ RSpec.describe 'planned moves', type: :cluster do
     expect(writers).to eq(['mysql/2'])
   end
 
+  it 'ends with 2 for a member that does not exist, and for a table without its database' do
+    expect(run(0, *%w[writer move --to mysql/9]).first).to eq(2)
+    expect(run(0, 'schema', 'change', '--compatible', 'CREATE INDEX again ON entries (note(9))').first).to eq(2)
+  end
+
   def change(member, *options) = run(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
   def changed = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
   def servers = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'started') }

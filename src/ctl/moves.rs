@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 
+use crate::cli::complain;
 use crate::cli::duration;
 use crate::cluster::member::Member;
 use crate::cluster::moves::{self, ProxyWord, Stays};
@@ -97,6 +98,10 @@ impl Writer {
         let (client, views) = (Client::of(config), look(config));
         let (from, to) = match ends(&expected_proxies(&client, config.split()?.0)?, to.as_deref(), &views) {
             Ok(ends) => ends,
+            Err(why @ Stays::Stranger(_)) => {
+                complain("galera-ctl", why);
+                return Ok(Exit::Usage);
+            }
             Err(why) => return Ok(refuse(&why)),
         };
         if from != Some(to) {

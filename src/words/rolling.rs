@@ -33,6 +33,8 @@ pub enum Told<'a> {
     Restarted,
     /// The statement is none for RSU.
     NotLocal,
+    /// The statement names no database.
+    NoDatabase,
     /// The operator has not said that the change is compatible.
     NotConfirmed,
     /// Sessions are left, so the statement is not run.
@@ -65,6 +67,7 @@ impl fmt::Display for Told<'_> {
             Told::Ends(name, rest) => write!(f, "the restart ends at {name} (not touched: {})", names(rest)),
             Told::Restarted => f.write_str("All members were restarted."),
             Told::NotLocal => f.write_str("the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX, without PARTITION, RENAME, TABLESPACE, UNIQUE, PRIMARY and CHECK: members would get different rows"),
+            Told::NoDatabase => f.write_str("the statement must name its table as DATABASE.TABLE"),
             Told::NotConfirmed => f.write_str(
                 "members will have different tables for a while. A member that cannot apply a row is voted out. \
                  A new index that is not unique is safe. So is a new last column with a default, while no client \
@@ -74,7 +77,7 @@ impl fmt::Display for Told<'_> {
                 "the table is not changed: those sessions would hang meanwhile. Run this again, or give a longer --wait",
             ),
             Told::Changing(name) => write!(f, "The statement runs on {name}. SHOW PROCESSLIST shows how far it is."),
-            Told::NotChanged(name) => write!(f, "the statement failed on {name}, where SHOW CREATE TABLE tells whether it has the change already"),
+            Told::NotChanged(name) => write!(f, "the change did not end well on {name}, where SHOW CREATE TABLE tells whether it has the change already"),
             Told::Changed(name) => write!(f, "The table is changed on {name}."),
             Told::Next(rest) => write!(f, "The other members need the same command, once each: {}.", names(rest)),
         }

@@ -4,6 +4,7 @@ use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 
 use super::Turn;
+use crate::cli::complain;
 use crate::cluster::rolling::{clients_keep_away, stays_local};
 use crate::config::MemberConfig;
 use crate::ctl::moves::{Grace, look, refuse};
@@ -36,6 +37,11 @@ impl Schema {
         let ((me, others), server) = (config.split()?, &config.mariadb);
         if !stays_local(&statement) {
             return Ok(refuse(&Told::NotLocal));
+        }
+        // The server would say so only after the clients were moved.
+        if !statement.contains('.') {
+            complain("galera-ctl", Told::NoDatabase);
+            return Ok(Exit::Usage);
         }
         if !compatible {
             return Ok(refuse(&Told::NotConfirmed));

@@ -37,6 +37,8 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
   end
 
   it 'goes member by member; a DDL makes the same table on both series, and 10.11 takes no data of 11.8' do
+    rows(0, 'CREATE TABLE ledger.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO ledger.prices VALUES (7)')
+    expect(check(0)).to match([3, /These tables have system versioning: ledger.prices/])
     step('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }
     expect(series).to eq(%w[11.8 11.8 10.11])
     [0, 2].each do |on|
@@ -51,6 +53,7 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
     end
     expect(series).to eq(%w[11.8] * 3)
     expect(lab.members.map { |i| lab.exec(i, 'cat', upgrade_note).out }).to all(start_with('11.8.'))
+    expect(lab.members.map { |i| value(i, 'SELECT id FROM ledger.prices') }).to all(eq('7'))
     # As a promotion does. Galera ignores it where it is primary.
     expect(lab.sql(0, "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'")).to be_ok
     expect(check(2)).to eq([0, 'All members run MariaDB 11.8.'])

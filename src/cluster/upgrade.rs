@@ -3,6 +3,7 @@
 
 use super::donors::all_later;
 use super::observation::{File, MemberView, Observation, Sql};
+use super::schema::Tables;
 use crate::galera::options::{Fate, removed};
 use crate::galera::series::Series;
 
@@ -17,6 +18,8 @@ pub struct Server {
     pub fast_shutdown: u8,
     /// Each account, and the plugin by which it logs in.
     pub accounts: Vec<(String, String)>,
+    /// The tables `WITH SYSTEM VERSIONING`.
+    pub versioned: Tables,
 }
 
 /// What an operator puts right first.
@@ -42,6 +45,8 @@ pub enum Obstacle {
     Rejected(Option<String>),
     /// This account logs in by this plugin, which 11.8 lacks.
     Plugin(String, String),
+    /// These tables have system versioning. Their current rows end in 2038 on 10.11, and in 2106 on 11.8.
+    Versioned(Tables),
 }
 
 /// All of them. `my_cnf` and `server` are those of one member: the manifest and the accounts are the same for all.
@@ -54,6 +59,9 @@ pub fn obstacles(views: &[MemberView], my_cnf: &str, server: Option<&Server>) ->
             found.extend((server.fast_shutdown == 2).then_some(Obstacle::StopsLikeCrash));
             let lacking = server.accounts.iter().filter(|(_, plugin)| !PLUGINS.contains(&plugin.as_str()));
             found.extend(lacking.cloned().map(|(account, plugin)| Obstacle::Plugin(account, plugin)));
+            if server.versioned.count > 0 && !to_go(views).is_empty() {
+                found.push(Obstacle::Versioned(server.versioned.clone()));
+            }
         }
     }
     found
@@ -113,9 +121,18 @@ mod tests {
     }
 
     #[test]
+    fn tables_with_system_versioning_stand_in_the_way_until_all_have_gone() {
+        let server = Server { versioned: Tables::of(vec!["shop.prices".into()]), ..Server::default() };
+        let beside_one_that_went = |other| obstacles(&[seen(up(0).upgraded()), seen(other)], "", Some(&server));
+        assert_eq!(beside_one_that_went(up(1)), [Versioned(server.versioned.clone())]);
+        assert_eq!(beside_one_that_went(up(1).upgraded()), []);
+    }
+
+    #[test]
     fn options_and_accounts_are_those_that_the_next_series_has() {
-        let server =
-            |fast_shutdown, plugin: &str| Some(Server { fast_shutdown, accounts: vec![("app".into(), plugin.into())] });
+        let server = |fast_shutdown, plugin: &str| {
+            Some(Server { fast_shutdown, accounts: vec![("app".into(), plugin.into())], ..Server::default() })
+        };
         let rows = [
             ("", server(1, "ed25519"), None),
             ("", server(2, ""), Some(StopsLikeCrash)),

@@ -3,6 +3,7 @@
 use anyhow::Result;
 use mysql::prelude::Queryable;
 
+use crate::cluster::schema::Tables;
 use crate::cluster::upgrade::{Server, obstacles, to_go};
 use crate::config::{MariaDb, MemberConfig};
 use crate::exit::Exit;
@@ -10,6 +11,9 @@ use crate::host::{sql, upgrade};
 use crate::peers::client::Client;
 use crate::words::upgrade::checked;
 use crate::{log, say};
+
+const VERSIONED: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
+    WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
 
 /// Asks all members, and the server of this VM.
 pub fn check(config: &MemberConfig) -> Result<Exit> {
@@ -25,5 +29,6 @@ fn ask(server: &MariaDb) -> mysql::Result<Server> {
     Ok(Server {
         fast_shutdown: connection.query_first("SELECT @@innodb_fast_shutdown")?.unwrap_or_default(),
         accounts: sql::pairs(&mut connection, "SELECT CONCAT(User, '@', Host), plugin FROM mysql.user")?,
+        versioned: Tables::of(connection.query_map(VERSIONED, |sql::Text(name)| name)?),
     })
 }

@@ -42,6 +42,7 @@ impl fmt::Display for Obstacle {
                 let instead = if *option == "wsrep_causal_reads" { ", and set wsrep_sync_wait instead" } else { "" };
                 write!(f, "MariaDB 11.8 {does} the option {option}. Remove it from additional_my_cnf{instead}")
             }
+            Obstacle::Versioned(tables) => write!(f, "These tables have system versioning: {tables}. 11.8 hides their rows until each member has rebuilt them. Stop their clients until the deploy has ended. Then this is no obstacle"),
             // Whoever makes accounts chooses these names: no control character reaches the terminal.
             Obstacle::Plugin(account, plugin) => write!(f, "The account {account:?} logs in by the plugin {plugin:?}. This release has none of that name for 11.8. Give the account a password, or drop it"),
         }

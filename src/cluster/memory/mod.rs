@@ -165,6 +165,11 @@ pub struct Announced {
 }
 
 impl Announced {
+    /// Whether this member's process was started to take part in it.
+    fn is_entered(&self) -> bool {
+        self.together.as_ref().is_some_and(|together| together.order.is_nil())
+    }
+
     /// Whether this view is what is left of those that began together, where the one that began may be gone: a
     /// component that somebody else made has others in it.
     fn left_of_it(&self, view: &SavedView) -> bool {
@@ -326,9 +331,12 @@ impl Remembered {
     }
 
     /// The beginning that was announced, where this view is what came of it: who was to be promoted is in it, and this
-    /// member was promoted with it.
+    /// member was promoted with it, or was started for that and came a moment later. Whoever was promoted may leave
+    /// again before this member has asked it.
     fn promoted_as_announced(&self, view: &SavedView) -> Option<&Announced> {
-        let promoted = |a: &Announced| view.bootstrap && a.known_as.is_some_and(|uuid| view.has(uuid));
+        // Until that process runs, the view from before may still be there, and has that member too.
+        let came_for = |a: &Announced| a.is_entered() && self.started.is_some();
+        let promoted = |a: &Announced| (view.bootstrap || came_for(a)) && a.known_as.is_some_and(|uuid| view.has(uuid));
         let of_it = |a: &&Announced| (promoted(a) || a.left_of_it(view)) && a.lineage.extends(&self.lineage);
         self.announced.iter().find(of_it)
     }

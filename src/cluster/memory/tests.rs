@@ -151,6 +151,22 @@ fn announced() -> Announced {
     Announced { id: Uuid::from_u128(2), by, known_as: None, lineage: lineage(&[(1, 0), (2, 7)]), together }
 }
 
+/// `mysql/1` lives, and is to be promoted to the second incarnation.
+fn to_be_promoted() -> Announced {
+    let together = Some(Together { order: ORDER, at: String::new(), seats: Vec::new() });
+    Announced { known_as: Some(group_uuid(1)), together, ..announced() }
+}
+
+fn comes_for_a_promotion(memory: &mut Memory) {
+    memory.enters(&to_be_promoted());
+    memory.runs(ProcessMark { pid: 9, started: 1 });
+}
+
+fn lives_and_is_told(memory: &mut Memory) {
+    memory.runs(ProcessMark { pid: 9, started: 1 });
+    memory.hear(to_be_promoted());
+}
+
 /// It settles at 9, sees these members, and is in a view of those.
 fn settles(memory: &mut Memory, seen: &[u32], in_view: &[u32], expected: &[u32]) {
     let (view, members) = (Some(saved(7, in_view)), companions(seen));
@@ -231,7 +247,7 @@ fn a_stop_takes_the_last_position_only_forward() {
 
 #[test]
 fn a_member_is_taken_in_by_its_join_or_by_what_was_announced() {
-    let rows: [(Change, _, _, _, _); 7] = [
+    let rows: [(Change, _, _, _, _); 11] = [
         (joins, saved(7, &[0, 1]), true, 1, "by its join"),
         (joins, saved(7, &[0]), false, 1, "by nobody"),
         (joins, promoted(&[0, 1]), false, 1, "by somebody's hand"),
@@ -239,6 +255,10 @@ fn a_member_is_taken_in_by_its_join_or_by_what_was_announced() {
         (|m| m.enters(&announced()), saved(1, &[0, 1]), true, 2, "they began together"),
         (|m| m.enters(&announced()), saved(2, &[0]), true, 2, "and who began is gone"),
         (|m| m.enters(&announced()), saved(2, &[0, 2]), false, 1, "a component of others"),
+        (comes_for_a_promotion, saved(8, &[0, 1]), true, 2, "it came after the promotion"),
+        (|m| m.enters(&to_be_promoted()), saved(6, &[0, 1]), false, 1, "it was not started: its view from before"),
+        (comes_for_a_promotion, saved(8, &[0, 2]), false, 1, "others have taken it in"),
+        (lives_and_is_told, saved(8, &[0, 1]), false, 1, "it was only told, and Galera merged them"),
     ];
     every(rows, |(before, view, known, incarnation, why)| {
         let mut memory = after(before);

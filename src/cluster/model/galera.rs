@@ -23,6 +23,8 @@ impl World {
             None => has.is_some() && launch.position.is_some(),
         };
         let finds_a_view = node.offered.is_some() || node.saved.is_some();
+        // Of a torn one it takes the same UUID as every other member does that has one.
+        self.started_in_vain |= node.torn_view && node.offered.is_none();
         self.started_in_vain |= match launch.mode {
             StartMode::Bootstrap => !allowed,
             StartMode::Join => finds_a_view,
@@ -89,7 +91,7 @@ impl World {
             let node = &mut self.nodes[i];
             let settled = matches!(node.server, Server::Live { settled: true, .. });
             let whole = node.data == furthest && !node.mixture && !matches!(node.server, Server::Joining { .. });
-            node.offered = None;
+            (node.offered, node.torn_view, node.promotion) = (None, false, None);
             node.saved = Some(SavedView {
                 my_uuid: node.known_as,
                 seq,
@@ -193,6 +195,7 @@ impl World {
             (node.state.seqno, node.state.safe) = (None, false);
         }
         (node.server, node.flushed, node.late, node.restored) = (Server::Down, true, None, None);
+        node.promotion = None;
         if let Some(group) = group {
             self.shrink(group, group & !(1 << i), false);
         }
@@ -215,7 +218,7 @@ impl World {
         let seqno = node.data.as_ref().map(|data| data.len() as u64);
         node.state = State { known: true, seqno, safe: alone };
         (node.server, node.flushed, node.saved, node.life.ended) = (Server::Down, true, None, true);
-        node.late = None;
+        (node.late, node.promotion) = (None, None);
         self.shrink(group, left, primary);
         alone
     }
@@ -270,10 +273,12 @@ impl World {
                 _ => {}
             }
         }
-        let is_there = |name: &Uuid| in_set(there).any(|i| self.nodes[i].known_as.same_member(*name));
+        let found = |i: usize| self.nodes[i].offered.as_ref().or(self.nodes[i].saved.as_ref());
+        // Who was started without a view has a UUID that no view names.
+        let is_there =
+            |name: &Uuid| in_set(there).any(|i| found(i).is_some() && self.nodes[i].known_as.same_member(*name));
         let last = in_set(live).filter_map(|i| self.nodes[i].saved.as_ref()).max_by_key(|view| view.seq);
         let merged = last.is_some_and(|view| view.members.iter().all(is_there));
-        let found = |i: usize| self.nodes[i].offered.as_ref().or(self.nodes[i].saved.as_ref());
         let restored = in_set(there).next().and_then(found).is_some_and(|view| {
             let agree = in_set(there).all(|i| found(i).is_some_and(|theirs| theirs.same_view(view)));
             agree && view.members.len() == there.count_ones() as usize && view.members.iter().all(is_there)

@@ -7,10 +7,13 @@
 //!
 //! What is simplified: agents are asked and members act in one step, except for the leader of a recovery,
 //! whose every message is a step of its own; members keep their UUID in the group, but for one that they are offered.
+//! Who is started without a view counts as none of an earlier one.
 
 mod foreseen;
 mod galera;
+mod leader;
 mod orders;
+mod promotion;
 mod protocol;
 mod sight;
 mod supervisor;
@@ -114,6 +117,7 @@ const WAITS: &str = "nobody waits for ever";
 const MISLED: &str = "Galera is told where the data stands";
 const IN_VAIN: &str = "Galera finds the files that its start needs";
 const FENCED: &str = "what a decision reads was observed after the fence";
+const PRESSED: &str = "a promotion that Galera drops is not waited for in vain";
 const LEFT_ALONE: &str = "in maintenance nothing is begun by itself";
 const A_PRIMARY_COMES: &str = "a primary after a power loss";
 
@@ -162,6 +166,8 @@ impl Model for Protocol {
             Property::always(FENCED, |_: &Protocol, world: &World| !world.read_before_fence),
             // G8, G16: whoever is up, connected and not damaged gets somewhere.
             Property::always(WAITS, |model: &Protocol, world: &World| protocol::goes_on(&model.rules, world)),
+            // R1: whoever ordered it would wait for ten minutes.
+            Property::always(PRESSED, |_: &Protocol, world: &World| !world.dropped_for_good),
             // H1: whatever fails meanwhile.
             Property::always(LEFT_ALONE, |_: &Protocol, world: &World| !world.begun_in_maintenance),
             Property::sometimes(A_PRIMARY_COMES, |_: &Protocol, world: &World| {

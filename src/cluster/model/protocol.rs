@@ -1,19 +1,15 @@
 //! What can happen: faults, each at a price, and what members, leaders and Galera do by themselves.
 
-use std::time::Duration;
-
-use super::world::{Cut, Leader, Members, Node, Server, State, Vm, World, in_set, uuid};
+use super::leader::{carry_out, goes_on_leading, step};
+use super::world::{Cut, Node, Server, State, Vm, World, in_set};
 use super::{Rules, sight};
-use crate::cluster::bootstrap::{Evidence, Fence, Force, Way, proof};
-use crate::cluster::hold::{Hold, OrderedStart, Refusal, grant, renew};
-use crate::cluster::leading::{self, Came, Circumstances, Deed, Leading, Message, Patience, RENEWED_EVERY};
+use crate::cluster::bootstrap::{Evidence, Fence, proof};
+use crate::cluster::leading::{Came, Deed, Leading, Message};
 use crate::cluster::life::ascent::Hopeless;
+use crate::cluster::machine::Launch;
 use crate::cluster::machine::ending::StopReason;
-use crate::cluster::machine::ordered::Ordered;
-use crate::cluster::machine::{Effect, Launch, Machine};
 use crate::cluster::memory::Memory;
 use crate::cluster::observation::StartMode;
-use crate::cluster::standing::{Provenance, Standing};
 use crate::cluster::start::ByItself;
 use crate::galera::gvwstate::SavedView;
 use crate::galera::uuid::Uuid;
@@ -49,9 +45,12 @@ pub enum Move {
     Overwrite(usize),
     /// A live member without quorum asks itself what to do.
     Live(usize),
-    /// Galera makes this member's component primary, as it was asked to. What it drops while its view changes is asked
-    /// for again, so that this comes later, after whatever else.
+    /// Galera makes this member's component primary, as it was asked to.
     Promote(usize),
+    /// It drops that without a word, as it does while its view changes.
+    DropPromotion(usize),
+    /// The supervisor of a member that is still not primary looks after its promotion.
+    Press(usize),
     GiveUp(usize),
     Settle(usize),
     Apply,
@@ -79,6 +78,8 @@ pub enum Move {
     LooksBack(usize),
     /// What this member remembers is torn; whether an earlier copy can be read.
     Tear(usize, bool),
+    /// Its saved view is torn.
+    TearView(usize),
     /// The agent of this member stops to answer.
     Mute(usize),
     Unmute,
@@ -129,7 +130,10 @@ pub fn possible(world: &World, acts: &mut Vec<Move>) {
                 if node.is_offered_a_view() && node.hold.as_ref().is_some_and(|h| orders.contains(&h.order)) => {}
             Server::Restoring | Server::Joining { .. } => acts.push(Move::GiveUp(i)),
             Server::Live { .. } if node.late.is_some() => acts.push(Move::Notice(i)),
-            Server::Live { primary: false, .. } if node.memory.beginning.is_some() => acts.push(Move::Promote(i)),
+            Server::Live { primary: false, .. } if node.memory.beginning.is_some() => {
+                acts.push(Move::Press(i));
+                acts.extend(node.is_being_promoted().then_some(Move::Promote(i)));
+            }
             Server::Live { primary: false, .. } => acts.push(Move::Live(i)),
             Server::Live { settled: false, .. } => acts.push(Move::Settle(i)),
             Server::Live { .. } => {}
@@ -176,6 +180,7 @@ pub fn possible(world: &World, acts: &mut Vec<Move>) {
             if !node.flushed {
                 acts.push(Move::Off { member: i, loses: true });
             }
+            acts.extend(node.is_being_promoted().then_some(Move::DropPromotion(i)));
             if world.network_fails && world.isolated.is_none() {
                 acts.push(Move::Isolate(i));
             }
@@ -195,6 +200,7 @@ pub fn possible(world: &World, acts: &mut Vec<Move>) {
             acts.push(Move::Recreate(i));
             if node.saved.is_some() {
                 acts.push(Move::ForgetView(i));
+                acts.extend(world.tears.then_some(Move::TearView(i)));
             }
             if world.tears && node.memory.damaged.is_none() {
                 acts.extend([true, false].map(|copy| Move::Tear(i, copy)));
@@ -359,6 +365,7 @@ fn happens(rules: &Rules, world: &mut World, act: &Move) {
             world.lost_disk |= node.data.is_some();
             (node.data, node.saved, node.memory, node.hold) = (None, None, Memory::default(), None);
             (node.state, node.life, node.mixture, node.earlier) = (State::default(), Default::default(), false, None);
+            node.torn_view = false;
             if world.nodes.iter().all(|n| n.data.is_none()) {
                 // The only copy there ever was is gone, and with it all that could tell of it.
                 world.acknowledged.clear();
@@ -369,6 +376,10 @@ fn happens(rules: &Rules, world: &mut World, act: &Move) {
             world.nodes[i].saved = None;
             // Beside a member that is empty nothing else tells what that one had.
             world.lost_disk |= world.nodes.iter().any(|n| n.data.is_none());
+        }
+        Move::TearView(i) => {
+            happens(rules, world, &Move::ForgetView(i));
+            world.nodes[i].torn_view = true;
         }
         Move::Isolate(i) => {
             price(world);
@@ -396,7 +407,12 @@ fn happens(rules: &Rules, world: &mut World, act: &Move) {
             (node.life.incremental, node.life.copied) = (false, true);
             (node.data, node.mixture) = (Some(Vec::new()), true);
         }
-        Move::Promote(i) => promote(world, i),
+        Move::Promote(i) => world.promote(i),
+        Move::DropPromotion(i) => {
+            price(world);
+            world.set_under_way(i, false);
+        }
+        Move::Press(i) => world.press(i),
         Move::Live(i) => {
             let (found, others) = rules.without_primary(world, i);
             world.begun_in_maintenance |= world.maintained && !matches!(found, ByItself::Wait(_));
@@ -564,20 +580,8 @@ fn off(world: &mut World, i: usize, loses: bool) {
     world.nodes[i].vm = Vm::Off;
 }
 
-/// An order that nobody has, nor remembers.
-fn next_order(world: &World) -> Uuid {
-    let remembers = |node: &Node, order: Uuid| {
-        let mut announced = node.memory.announced.iter().filter_map(|a| a.together.as_ref());
-        node.hold.as_ref().is_some_and(|h| h.order == order) || announced.any(|together| together.order == order)
-    };
-    let known = |order: &Uuid| {
-        world.leaders.iter().any(|l| l.leading.order() == *order) || world.nodes.iter().any(|n| remembers(n, *order))
-    };
-    (1000..).map(Uuid::from_u128).find(|order| !known(order)).unwrap()
-}
-
 /// A person begins something from member `i`, and gives up what the named members have and this one has not.
-fn decided(world: &mut World, i: usize, accepted: &[String]) {
+pub fn decided(world: &mut World, i: usize, accepted: &[String]) {
     world.decided = true;
     // Nor does a majority that is left out know of it: it may go on by itself.
     let left_out =
@@ -592,200 +596,4 @@ fn decided(world: &mut World, i: usize, accepted: &[String]) {
     let unnamed = |c: &u8| world.members().any(|j| j != i && has(j, c) && !named(j));
     world.unnamed |= !accepted.is_empty() && given_up.iter().any(unnamed);
     world.acknowledged.retain(|c| kept.contains(c));
-}
-
-impl World {
-    /// A member, or an errand on it, begins to bring the cluster back.
-    pub fn lead(&mut self, home: usize, force: Option<Force>) {
-        let to_hold: Vec<usize> = self.members().filter(|j| reaches(self, home, *j)).collect();
-        let leading = Leading::new(next_order(self), force, &to_hold);
-        let leading = if self.one_by_one { leading.one_by_one() } else { leading };
-        let before = if self.answers_late { self.nodes.clone() } else { Vec::new() };
-        self.leaders.push(Leader { home, leading, now: Duration::ZERO, before });
-    }
-}
-
-fn reaches(world: &World, home: usize, i: usize) -> bool {
-    world.heard(home, i) && world.nodes[i].vm == Vm::Up
-}
-
-/// The leader's next message, or its next look.
-fn step(rules: &Rules, world: &mut World, at: usize) {
-    let leader = world.leaders[at].clone();
-    let Ok(deed) = leader.leading.next() else { return };
-    let came = carry_out(rules, world, &leader, &deed);
-    goes_on_leading(rules, world, &leader, came);
-}
-
-/// How long a leader waits is of no matter here, but that it looks after its holds and orders meanwhile, and does not
-/// wait for ever.
-const PATIENCE: Patience = Patience { stop: LONG, start: LONG, join_stall: LONG };
-const LONG: Duration = Duration::from_secs(600);
-
-/// What follows for the leader, up to the next thing that may come too late, or see something else.
-fn goes_on_leading(rules: &Rules, world: &mut World, leader: &Leader, mut came: Came) {
-    let cluster = Rules::cluster(world);
-    let Some(at) = world.leaders.iter().position(|l| l.leading.order() == leader.leading.order()) else {
-        // Its own VM is off since.
-        return;
-    };
-    // Nobody waits for a member of that name.
-    let is_free = |name: &Uuid| {
-        let knows =
-            |node: &Node| node.known_as.same_member(*name) || node.saved.as_ref().is_some_and(|view| view.has(*name));
-        !world.nodes.iter().any(|node| knows(node))
-    };
-    let free = |i: usize| (0..).map(|n| uuid(i + 8 * n)).find(is_free).unwrap();
-    let uuids: Vec<Uuid> = world.members().map(free).collect();
-    let (mut leading, mut now, mut in_vain) = (leader.leading.clone(), leader.now, 0);
-    loop {
-        let before = leading.clone();
-        leading.came(
-            came.clone(),
-            &Circumstances { cluster, patience: PATIENCE, now, fresh: world.fresh(), uuids: &uuids },
-        );
-        if leading == before {
-            if leading.waits_for().iter().any(|i| moves(rules, world, *i)) {
-                break;
-            }
-            // It waits for members of whom none gets any further.
-            assert!(in_vain < 2, "it waits for ever: {leading:?}");
-            now += if in_vain == 0 { RENEWED_EVERY } else { LONG };
-            in_vain += 1;
-            continue;
-        }
-        in_vain = 0;
-        if let (None, Some(beginning), Some(_)) = (before.beginning(), leading.beginning(), leading.force()) {
-            // One that lives where nobody can look is nobody's fault; one whose ports are open is seen, whatever its
-            // agent does.
-            let out_of_sight = |group: &Members| in_set(*group).all(|j| !world.connected(beginning.member(), j));
-            world.second |= world.primaries().iter().any(out_of_sight);
-        }
-        came = match leading.next() {
-            Ok(deed @ (Deed::Prepare(_) | Deed::Renew | Deed::Write(_))) => carry_out(rules, world, leader, &deed),
-            Ok(Deed::Look(_)) if !leading.weighs() => Came::Seen(rules.seen_by(world, leader)),
-            Ok(_) => break,
-            Err(_) => return release(world, at, leading.asked()),
-        };
-    }
-    (world.leaders[at].leading, world.leaders[at].now) = (leading, now);
-}
-
-/// Whether this member gets any further by itself, under its hold.
-fn moves(rules: &Rules, world: &World, i: usize) -> bool {
-    let node = &world.nodes[i];
-    match node.server {
-        _ if node.vm != Vm::Up || node.late.is_some() => true,
-        // Whoever it waits for is there, or does not come.
-        Server::Restoring => false,
-        Server::Joining { .. } | Server::Live { primary: true, settled: false, .. } => true,
-        Server::Live { primary, .. } => !primary && node.memory.beginning.is_some(),
-        Server::Down => {
-            let (decision, _) = rules.decide(world, i);
-            !decision.stands() && decision.is_let(node.hold.is_some())
-        }
-    }
-}
-
-/// What comes of what a leader does.
-fn carry_out(rules: &Rules, world: &mut World, leader: &Leader, deed: &Deed) -> Came {
-    let done = match deed {
-        Deed::Hold(i) => return hold(world, leader, *i, grant),
-        Deed::Renew => {
-            leader.leading.held().iter().filter(|i| hold(world, leader, **i, renew) != Came::Done).count() == 0
-        }
-        Deed::Look(_) => return Came::Seen(rules.seen_by(world, leader)),
-        Deed::Tell(i, message) => reaches(world, leader.home, *i) && obey(rules, world, leader, *i, message),
-        Deed::Prepare(_) | Deed::Write(_) => true,
-    };
-    if done { Came::Done } else { Came::Refused(String::new()) }
-}
-
-fn hold(world: &mut World, leader: &Leader, i: usize, grant: fn(Option<&Hold>, Hold) -> Result<Hold, Refusal>) -> Came {
-    let asked = Hold {
-        order: leader.leading.order(),
-        owner: String::new(),
-        leads: true,
-        reason: String::new(),
-        seconds: 30,
-        bootstrapped: false,
-        started: false,
-    };
-    match grant(world.nodes[i].hold.as_ref(), asked) {
-        _ if !reaches(world, leader.home, i) => Came::Refused(String::new()),
-        Err(Refusal::HeldByAnother(hold)) => Came::HeldBy(leading::Leader { order: hold.order, owner: hold.owner }),
-        Err(why) => Came::Refused(why.to_string()),
-        Ok(hold) => {
-            world.nodes[i].hold = Some(hold);
-            Came::Done
-        }
-    }
-}
-
-/// A message arrives, however late: whether it is obeyed.
-fn obey(rules: &Rules, world: &mut World, leader: &Leader, i: usize, message: &Message) -> bool {
-    let order = leader.leading.order();
-    let (node, ground) = (&world.nodes[i], world.ground(i));
-    let stands = match node.length() {
-        Some(position) if node.is_live() => Standing::At { position, from: Provenance::LiveSql },
-        _ => node.stands.clone(),
-    };
-    let by = Ordered {
-        order,
-        phase: sight::phase(node),
-        runs: node.server != Server::Down,
-        without_quorum: matches!(node.server, Server::Live { primary: false, .. }),
-        stands: &stands,
-        offered: node.is_offered_a_view(),
-        kept: None,
-    };
-    let machine = world.machine(i);
-    let machine = Machine { hold: (rules.holds)(machine.hold.as_ref(), order), ..machine };
-    let start = |start, begin| machine.is_ordered_to_start(&by, start, begin, &ground, String::new());
-    let obeyed = match message {
-        Message::Stop => machine.is_ordered_to_stop(&by, false),
-        Message::Part => machine.is_ordered_to_stop(&by, true),
-        Message::Announce(beginning) => machine.is_told(order, beginning),
-        Message::Join => start(OrderedStart::Join, None),
-        Message::Begin(Way::Promote, begin) => start(OrderedStart::Promote, Some(begin)),
-        Message::Begin(Way::Bootstrap, begin) => start(OrderedStart::Bootstrap, Some(begin)),
-    };
-    let Ok(effects) = obeyed else { return false };
-    if let (Message::Begin(_, begin), Some(force)) = (message, leader.leading.force()) {
-        // Members that begin together have begun nothing before they have found each other.
-        match begin.together {
-            Some(_) => world.forcing = Some((i, force.accept_missing.clone())),
-            None => decided(world, i, &force.accept_missing),
-        }
-    }
-    let own_group = |effect| match effect {
-        Effect::Start(launch) if !rules.own_group => Effect::Start(Launch { group: None, ..launch }),
-        other => other,
-    };
-    world.begin(i, effects.into_iter().map(own_group).collect());
-    true
-}
-
-/// Galera makes the component of this member primary, if that is still wanted: an order that is over is not pressed any
-/// more.
-fn promote(world: &mut World, i: usize) {
-    let Server::Live { group, primary: false, .. } = world.nodes[i].server else { return };
-    if world.nodes[i].hold.is_none() {
-        world.carry_out(i, world.machine(i).is_promoted_no_more(world.nodes[i].saved.as_ref()));
-        return;
-    }
-    world.form(group);
-    world.mark_as_made_primary(group);
-    world.merge();
-}
-
-/// Gives back what can be reached; the rest ends by itself.
-fn release(world: &mut World, at: usize, held: &[usize]) {
-    let leader = world.leaders.remove(at);
-    for i in held {
-        let ours = world.nodes[*i].hold.as_ref().is_some_and(|h| h.order == leader.leading.order());
-        if ours && reaches(world, leader.home, *i) {
-            world.nodes[*i].hold = None;
-        }
-    }
 }

@@ -37,9 +37,15 @@ fn disk(node: &Node) -> Disk {
         initialised: true,
         user_databases: node.data.is_some(),
         grastate: file(node),
-        saved_view: shown_view(node).cloned().map_or(File::Absent, File::Present),
+        saved_view: view_file(node),
         cache_history: node.data.is_some().then_some(H),
     }
+}
+
+/// `gvwstate.dat`.
+pub fn view_file(node: &Node) -> File<SavedView> {
+    let none = if node.torn_view { File::Garbled(String::new()) } else { File::Absent };
+    shown_view(node).cloned().map_or(none, File::Present)
 }
 
 /// Galera's saved view, as it is found at this moment.

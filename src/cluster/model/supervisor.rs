@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use super::orders::swapped;
 use super::sight::{self, file, found, observation, print};
-use super::world::{Node, Server, State, Vm, Weak, World, companion, in_set, mark};
+use super::world::{Node, Promotion, Server, State, Vm, Weak, World, companion, in_set, mark};
 use crate::cluster::leave::withdraws_first;
 use crate::cluster::machine::ending::{Ended, Farewell, LastSeen, Left, StopReason};
 use crate::cluster::machine::settling::ByHand;
 use crate::cluster::machine::{Arrival, Effect, Fresh, Glance, Ground, Machine, Restored};
 use crate::cluster::memory::{CaughtUp, CleanStop, Memory, Settled};
-use crate::cluster::observation::{File, Observation, StartMode};
+use crate::cluster::observation::{Observation, StartMode};
 use crate::cluster::origin::{company, origin};
 use crate::cluster::standing::fell_back;
 use crate::galera::position::Position;
@@ -108,7 +108,10 @@ impl World {
                 }
                 Effect::ForgetHistory => (node.state.known, node.state.seqno) = (false, None),
                 Effect::AllowBootstrap => node.state.safe = true,
-                Effect::SetViewAside => (node.saved, node.offered) = (None, None),
+                Effect::SetViewAside => {
+                    (node.saved, node.offered) = (None, None);
+                    node.torn_view &= self.weak == Some(Weak::LeavesTornViews);
+                }
                 Effect::OfferView(view) => node.offered = Some(view),
                 Effect::RestoreView { view, renamed } => {
                     let renamed = renamed && self.weak != Some(Weak::KeepsNames);
@@ -116,7 +119,7 @@ impl World {
                 }
                 Effect::SetDataAside => {
                     (node.data, node.mixture, node.saved, node.offered) = (None, false, None, None);
-                    node.state = State::default();
+                    (node.state, node.torn_view) = (State::default(), false);
                     if !self.keep(i, Memory::abandon) {
                         return false;
                     }
@@ -132,8 +135,9 @@ impl World {
                 }
                 Effect::Stop(why) => self.stop(i, &why),
                 Effect::Lead(..) if self.leaders.iter().all(|leader| leader.home != i) => self.lead(i, None),
-                // It is asked for again and again, and decides when it does: that is what may happen next.
-                Effect::Promote(_) | Effect::DecideAnew | Effect::Lead(..) | Effect::Tell(_) => {}
+                Effect::Promote(order) => node.promotion = Some(Promotion { order, under_way: true }),
+                // It decides when it does: that is what may happen next.
+                Effect::DecideAnew | Effect::Lead(..) | Effect::Tell(_) => {}
             }
         }
         true
@@ -160,7 +164,7 @@ impl World {
             return;
         }
         let found = found(&self.nodes[i]);
-        let effects = self.machine(i).rests(&found, &present(self.nodes[i].saved.as_ref()), self.fresh());
+        let effects = self.machine(i).rests(&found, &sight::view_file(&self.nodes[i]), self.fresh());
         if self.carry_out(i, effects) {
             self.nodes[i].stands = found.standing;
         }
@@ -296,8 +300,4 @@ impl World {
             *settled = true;
         }
     }
-}
-
-fn present<T: Clone>(of: Option<&T>) -> File<T> {
-    of.cloned().map_or(File::Absent, File::Present)
 }

@@ -107,6 +107,20 @@ fn heard_late() -> World {
     after(World::healthy(3, 0, 2).healing_in_parts(), &acts)
 }
 
+/// mysql/0 lives without quorum, and the other two are back from a crash without their views.
+fn survivor(faults: u8) -> World {
+    let acts = [off(1), off(2), Move::ForgetView(1), Move::ForgetView(2), Move::Boot(1), Move::Boot(2)];
+    after(World::healthy(3, faults, 1), &acts)
+}
+
+/// Galera was just asked to promote it.
+fn promoting(begin: World) -> World {
+    let led = std::iter::successors(Some(after(begin, &[Move::Live(0)])), |world| {
+        Some(after(world.clone(), &[Move::Lead(0)]))
+    });
+    led.take(20).find(|world| world.nodes[0].is_being_promoted()).unwrap()
+}
+
 /// An errand's order to mysql/0 is on its way when all holds of it end.
 fn late_order() -> Vec<Move> {
     let mut acts = vec![Move::Errand(2)];
@@ -158,8 +172,23 @@ fn h14_nor_does_an_answer_from_before_the_holds() {
 
 #[test]
 // S13: whoever cannot read what it remembers is no witness, and nothing is begun beside it.
-fn s13_nor_does_a_memory_that_is_torn() {
-    assert_eq!(broken(World::healthy(3, 2, 1).with_torn_memories(), Rules::PRODUCTION), [""; 0]);
+fn s13_nor_does_a_memory_or_a_view_that_is_torn() {
+    assert_eq!(broken(World::healthy(3, 2, 1).with_torn_files(), Rules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// R1: it is asked for until it takes, or its order ends.
+fn r1_nor_does_a_promotion_that_galera_drops() {
+    for begin in [survivor(0), survivor(0).one_by_one()] {
+        assert_eq!(broken(after(promoting(begin), &[Move::DropPromotion(0)]), Rules::PRODUCTION), [""; 0]);
+    }
+}
+
+#[test]
+// Whoever comes a moment later is not in the view that Galera marks, and is all that is left to tell of the promotion.
+fn h13_nor_does_a_member_that_is_promoted_and_leaves_at_once() {
+    let acts = [Move::Decide(1), Move::Promote(0), Move::Write, Move::Stop(0)];
+    assert_eq!(broken(after(promoting(survivor(0)), &acts), Rules::PRODUCTION), [""; 0]);
 }
 
 #[test]
@@ -266,6 +295,7 @@ fn g9_h12_h13_more_faults_break_nothing() {
         ("3 members, 2 faults, transfers", World::healthy(3, 2, 1).with_transfers()),
         ("3 members, 2 faults between two looks", World::healthy(3, 2, 1).with_haste()),
         ("3 members, 2 faults while one joins", one_joins()),
+        ("3 members, one lives without quorum, 1 more fault", survivor(1)),
         ("4 members, 1 fault", World::healthy(4, 1, 1)),
         ("3 members, begun by hand, 1 more fault", by_hand),
         ("3 members, forced, agents that fail, 1 fault", World::healthy(3, 1, 1).with_force().with_mute_agents()),
@@ -433,6 +463,8 @@ fn h12_t2_each_effect_that_is_taken_away_is_missed() {
         (Weak::RemembersNothing, World::empty(3, 1, 1), WAITS),
         (Weak::ConfirmsNothing, one_joins(), MISLED),
         (Weak::LeavesJoiners, one_joins(), BEHIND),
+        (Weak::AsksOnce, promoting(survivor(1)), PRESSED),
+        (Weak::LeavesTornViews, World::healthy(3, 2, 0).with_torn_files(), IN_VAIN),
         (Weak::KeepsNames, heard_late(), BEHIND),
     ] {
         let broken = broken_among(MISSED_AMONG, begin.weakened(weak), Rules::PRODUCTION);

@@ -87,6 +87,8 @@ pub struct Node {
     pub mixture: bool,
     pub state: State,
     pub saved: Option<SavedView>,
+    /// The file of that is there, and says nothing.
+    pub torn_view: bool,
     /// A view in which nobody was yet, for Galera to restore.
     pub offered: Option<SavedView>,
     /// The UUID of its server in the group: it keeps that, but for one that it was offered.
@@ -105,6 +107,15 @@ pub struct Node {
     /// The name of its server's group, where that is not the cluster's own.
     pub group: Option<String>,
     pub hold: Option<Hold>,
+    pub promotion: Option<Promotion>,
+}
+
+/// A member's supervisor wants its component made primary.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub struct Promotion {
+    pub order: Uuid,
+    /// Galera was asked, and has not dropped that.
+    pub under_way: bool,
 }
 
 /// What a server still tells of a component that it has lost.
@@ -145,6 +156,10 @@ pub enum Weak {
     KeepsNames,
     /// Whoever alone has the state leaves the others behind in its component.
     LeavesJoiners,
+    /// A promotion is asked for once.
+    AsksOnce,
+    /// A saved view that says nothing is left where Galera finds it.
+    LeavesTornViews,
     /// It does the second before the first.
     Swaps(Kind, Kind),
 }
@@ -211,7 +226,7 @@ pub struct World {
     pub notices_late: bool,
     /// An agent may answer with what it saw before it was asked.
     pub answers_late: bool,
-    /// What a member remembers may be torn while its VM is off.
+    /// What a member remembers, and its saved view, may be torn while its VM is off.
     pub tears: bool,
     /// Where the act under way breaks off.
     pub cut: Option<Cut>,
@@ -231,6 +246,8 @@ pub struct World {
     pub read_before_fence: bool,
     /// Galera was started with files that did not let it do what was meant.
     pub started_in_vain: bool,
+    /// A leader has waited for a promotion that Galera dropped, and that nobody asks for again.
+    pub dropped_for_good: bool,
     /// A disk was lost.
     pub lost_disk: bool,
     pub power_lost: bool,
@@ -263,6 +280,11 @@ impl Node {
     /// Whether its server was offered a view in which nobody was yet.
     pub fn is_offered_a_view(&self) -> bool {
         self.offered.is_some() && self.saved.is_none()
+    }
+
+    /// Whether Galera is about to make its component primary.
+    pub fn is_being_promoted(&self) -> bool {
+        self.promotion.is_some_and(|promotion| promotion.under_way)
     }
 
     /// Whether SQL is open.
@@ -329,6 +351,7 @@ impl World {
             mixture: false,
             state: State::default(),
             saved: None,
+            torn_view: false,
             offered: None,
             known_as: Uuid::NIL,
             life: Life::default(),
@@ -340,6 +363,7 @@ impl World {
             late: None,
             group: None,
             hold: None,
+            promotion: None,
         };
         World {
             weak: None,
@@ -376,6 +400,7 @@ impl World {
             misled: false,
             read_before_fence: false,
             started_in_vain: false,
+            dropped_for_good: false,
             lost_disk: false,
             power_lost: false,
             maintained: false,
@@ -432,8 +457,8 @@ impl World {
         World { answers_late: true, ..self }
     }
 
-    /// The same, and disks that may tear what a member remembers.
-    pub fn with_torn_memories(self) -> World {
+    /// The same, and disks that may tear what a member remembers, and its saved view.
+    pub fn with_torn_files(self) -> World {
         World { tears: true, ..self }
     }
 

@@ -7,15 +7,16 @@
 //! - [`cluster`]: JUDGEMENT. What we conclude and decide. Pure.
 //! - [`words`]: WORDS. What an operator reads of what was judged. Pure.
 //! - [`timeline`]: what happened, when, on which member, from logs and journals. Pure.
-//! - [`log`], [`trust`], [`config`]: logs, what root may believe, and one file for each YAML file.
+//! - [`log`], [`trust`], [`config`]: logs, what root may believe, and what the YAML files say.
 //! - [`host`]: HANDS. Files, processes, SQL of this VM.
 //! - [`cli`]: what the command lines of all programs share.
 //! - [`peers`]: what VMs say to each other.
 //! - [`report`]: an incident report: what every member has to tell.
 //! - [`recovery`]: carries out [`cluster::recovery`] on all members, for the errand and for a member that leads.
 //! - [`supervisor`]: what `galera-start` is: owns `mariadbd`.
+//! - [`arbitrator`]: the same for `garbd`.
 //! - [`agent`]: what `galera-agent` is: says how the member is, and passes orders on.
-//! - [`arbitrator`], [`proxy`], [`smoke`], [`hooks`], [`ctl`], [`backup`]: one folder for each further program.
+//! - [`proxy`], [`smoke`], [`hooks`], [`ctl`], [`backup`]: one folder for each further program.
 
 pub mod agent;
 pub mod arbitrator;

@@ -177,7 +177,10 @@ fn literals(rest: &str) -> Vec<String> {
 
 #[test]
 fn what_is_said_is_worded_in_words() {
-    const SPEAKS: [&str; 9] = [
+    const SPEAKS: [&str; 12] = [
+        "log::info(",
+        "log::warn(",
+        "log::error(",
         "say!(",
         "println!(",
         "progress.line(",
@@ -189,7 +192,7 @@ fn what_is_said_is_worded_in_words() {
         "problem(",
     ];
     /// In these the errors too. What a file, a program or a connection did wrong is said where it is met.
-    const CARRY_OUT: [&str; 4] = ["supervisor", "recovery", "hooks", "ctl"];
+    const CARRY_OUT: [&str; 5] = ["supervisor", "recovery", "hooks", "ctl", "smoke"];
     const FAILS: [&str; 3] = ["bail!(", "ensure!(", "anyhow!("];
     /// What is wrong with an input, and the context of an error.
     const STAYS: [&str; 4] = ["expected ", "write : ", "SQL: ", "/dev/kmsg: "];
@@ -220,9 +223,11 @@ fn the_diagram_of_the_supervisor_has_its_phases() {
 
 #[test]
 // rustfmt leaves them as they are. A row of a table cannot be broken.
-fn comments_are_no_wider_than_code() {
+fn comments_and_sentences_are_no_wider_than_code() {
     let mut all = Vec::new();
     sources(Path::new(env!("CARGO_MANIFEST_DIR")), &mut all);
     let wide = |line: &&str| line.trim_start().starts_with("//") && !line.ends_with('|') && line.chars().count() > 120;
     assert_eq!(all.iter().flat_map(|source| source.text.lines()).filter(wide).collect::<Vec<_>>(), [""; 0]);
+    let sentences = all.iter().filter(|source| source.room == "words").flat_map(|source| source.production().lines());
+    assert_eq!(sentences.filter(|line| line.chars().count() > 120).collect::<Vec<_>>(), [""; 0]);
 }

@@ -25,6 +25,7 @@ use crate::peers::answers::problem;
 use crate::peers::api::{self, Accepted, MaintenanceBody, PermitBody};
 use crate::peers::client::Client;
 use crate::words::agent::{Answer, Origin};
+use crate::words::gloss::Gloss;
 
 /// How often the others are asked what they know.
 const ASK_EVERY: Duration = Duration::from_secs(4);
@@ -176,10 +177,7 @@ impl Keeper {
         if still && nagged.is_none_or(|at| at.elapsed() > NAG_EVERY) {
             *nagged = Some(Instant::now());
             for notice in expired {
-                log::warn(
-                    "maintenance.expired",
-                    &[("notice", notice), ("why", &"it is still on, until all is well or a person ends it")],
-                );
+                log::warn("maintenance.expired", &[("notice", notice), ("why", &Gloss::StillOn)]);
                 self.journal.record("maintenance.expired", json!({ "notice": notice }));
             }
         }

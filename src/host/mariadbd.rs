@@ -23,6 +23,7 @@ use crate::galera::log_lines::{LogFinding, evidence, full_copy_came, process_tha
 use crate::galera::position::Position;
 use crate::galera::recovery::{Recovered, recovered_position};
 use crate::log;
+use crate::words::gloss::Gloss;
 
 /// Starts `mariadbd` for service, in a process group of its own, so that it can be killed together
 /// with its state transfer scripts and does not get a terminal's signals.
@@ -198,7 +199,7 @@ fn recover_once(config: &MemberConfig, work: &Work) -> Result<Run> {
         Some(recovered) if status.success() => {
             if torn {
                 datadir.set_commit_log_aside()?;
-                log::warn("tc_log.set_aside", &[("why", &"it is torn, and no transaction waited for it")]);
+                log::warn("tc_log.set_aside", &[("why", &Gloss::TornAndEmpty)]);
             }
             Ok(Run::Told(recovered))
         }

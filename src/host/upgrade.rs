@@ -22,6 +22,7 @@ use crate::galera::options::{Fate, complained_of, removed};
 use crate::galera::series::Series;
 use crate::log;
 use crate::words::cannot::Cannot;
+use crate::words::gloss::Gloss;
 
 /// Pause between two looks at whether it has ended.
 const LOOK_EVERY: Duration = Duration::from_millis(100);
@@ -113,7 +114,7 @@ pub fn system_tables(config: &MemberConfig, steps: &AtomicU64) -> Result<()> {
     let (socket, user) = (&config.mariadb.socket, &config.mariadb.admin_user);
     // One that a supervisor left behind when it died would be beside ours, and nobody would look whether it makes way.
     if processes::end_clients_of(&config.mariadb.upgrade_program, socket) {
-        log::warn("upgrade.ended_one_left_behind", &[("logs", &"general_log and slow_query_log may be off since")]);
+        log::warn("upgrade.ended_one_left_behind", &[("logs", &Gloss::LogsMayBeOff)]);
     }
     let logs = sql::logs(socket, user).map_err(sql::in_words).context("ask which logs the server writes")?;
     for tried in 1..=TRIES {

@@ -13,6 +13,7 @@ use super::haproxy;
 use crate::host::files::{read_if_there, write_atomically};
 use crate::host::resolving::address_blocking;
 use crate::log;
+use crate::words::gloss::Gloss;
 
 /// Names are looked up so often.
 const LOOK_UP_EVERY: Duration = Duration::from_secs(10);
@@ -80,16 +81,9 @@ impl Admitted {
             let looks = self.apart.entry(proxy.to_owned()).or_default();
             match (connected, *looks) {
                 (true, LOOKS..) => log::info("proxy.together", &[("proxy", &proxy)]),
-                (false, looks) if looks + 1 == LOOKS => log::warn(
-                    "proxy.apart",
-                    &[
-                        ("proxy", &proxy),
-                        (
-                            "why",
-                            &"it does not run, is not reached, or comes from an address that is not its own (peers_from)",
-                        ),
-                    ],
-                ),
+                (false, looks) if looks + 1 == LOOKS => {
+                    log::warn("proxy.apart", &[("proxy", &proxy), ("why", &Gloss::NoPeer)])
+                }
                 _ => {}
             }
             *looks = if connected { 0 } else { looks.saturating_add(1) };

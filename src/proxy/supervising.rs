@@ -19,6 +19,7 @@ use crate::host::renewal::Renewal;
 use crate::host::signals;
 use crate::log;
 use crate::peers::tls::use_ring;
+use crate::words::gloss::Gloss;
 
 /// HAProxy is looked at so often.
 const LOOK_EVERY: Duration = Duration::from_millis(500);
@@ -162,10 +163,7 @@ impl Watch<'_> {
     /// HAProxy itself says nothing where clients wait for a connection, and they only see that nobody answers.
     fn tell_full(&mut self, now: Vec<String>) {
         for frontend in now.iter().filter(|frontend| !self.full.contains(frontend)) {
-            log::warn(
-                "proxy.full",
-                &[("frontend", frontend), ("why", &"all connections that max_connections allows are taken")],
-            );
+            log::warn("proxy.full", &[("frontend", frontend), ("why", &Gloss::AllTaken)]);
         }
         for frontend in self.full.iter().filter(|frontend| !now.contains(frontend)) {
             log::info("proxy.full_no_more", &[("frontend", frontend)]);
@@ -187,7 +185,7 @@ impl Watch<'_> {
     /// proxy may learn one check sooner that a member stands aside.
     fn cut(&mut self, now: Vec<String>) {
         for server in now.iter().filter(|s| self.misplaced.iter().all(|before| before.contains(s))) {
-            log::warn("proxy.cut", &[("server", server), ("why", &"another member is the writer")]);
+            log::warn("proxy.cut", &[("server", server), ("why", &Gloss::OtherWriter)]);
             if let Err(e) = haproxy::tell(self.config, &format!("shutdown sessions server {server}")) {
                 log::error("proxy.cut_failed", &[("server", server), ("why", &format!("{e:#}"))]);
             }

@@ -26,10 +26,7 @@ pub fn run(config: &SmokeConfig) -> Result<Exit> {
     }
     let (entries, members) = (config.entries.len(), config.members.len());
     if failures > 0 {
-        bail!(
-            "{failures} of {} checks failed. What the members say of themselves: bosh run-errand diagnose",
-            entries * (members + 1)
-        );
+        bail!("{}", Told::Fails(failures, entries * (members + 1)));
     }
     say!("{}", folded(&Told::Serves(written, entries, members).to_string()));
     Ok(Exit::Done)
@@ -70,7 +67,7 @@ fn write(config: &SmokeConfig, entry: &Address) -> Result<Session> {
         Ok(found) if found.as_deref() == Some(&*token) => Ok(session),
         Ok(found) => {
             let _ = session.drop_table();
-            bail!("wrote {token} and read {}", found.unwrap_or_else(|| "nothing".into()))
+            bail!("{}", Told::Differs(&token, found.as_deref()))
         }
         Err(e) => {
             let _ = session.drop_table();
@@ -83,9 +80,6 @@ fn read(config: &SmokeConfig, member: &Address, written: &Session) -> Result<()>
     let mut session = Session::open(config, member, written.token())?;
     session.wait_for_what_was_committed()?;
     let found = session.read_back()?;
-    ensure!(
-        found.as_deref() == Some(written.token()),
-        "does not have what was written; it may serve old data: compare wsrep_cluster_state_uuid and wsrep_cluster_conf_id of the members"
-    );
+    ensure!(found.as_deref() == Some(written.token()), "{}", Told::Lacks);
     Ok(())
 }

@@ -21,6 +21,7 @@ use crate::host::processes::find_mariadbd;
 use crate::host::random::random_uuid;
 use crate::log;
 use crate::words::failure::Failure;
+use crate::words::gloss::Gloss;
 
 /// What no past tells.
 pub(super) fn fresh() -> Result<Fresh> {
@@ -165,8 +166,7 @@ impl Supervising {
                 self.journal.record("bootstrap.by_hand", json!({ "incarnation": incarnation }));
             }
             News::PastGivenUp { own, theirs } => {
-                let why = "this member was started by hand, among members of another past";
-                log::warn("lineage.given_up", &[("why", &why)]);
+                log::warn("lineage.given_up", &[("why", &Gloss::OtherPast)]);
                 self.journal.record("lineage.given_up", json!({ "own": own, "theirs": theirs }));
             }
         }

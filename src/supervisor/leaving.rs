@@ -21,6 +21,7 @@ use crate::host::{mariadbd, processes};
 use crate::log;
 use crate::peers::api::{self, DepartedBody};
 use crate::peers::client::Client;
+use crate::words::gloss::Gloss;
 
 /// Pause between two looks at the clients of a leaving member.
 const CLIENTS_EVERY: Duration = Duration::from_millis(200);
@@ -218,7 +219,7 @@ impl Supervising {
         };
         farewell.is_over();
         if why == StopReason::Part && !found_nobody {
-            log::info("stop.taken_back", &[("why", &"it has found those with which it was to begin")]);
+            log::info("stop.taken_back", &[("why", &Gloss::FoundThem)]);
             return Ok(());
         }
         let (child, mode, log_since) = (running.child.clone(), running.life.mode, running.log_since);

@@ -74,6 +74,7 @@ use crate::host::socket::{self, Reply, Request};
 use crate::host::store::Store;
 use crate::log;
 use crate::recovery::Verdict;
+use crate::words::gloss::Gloss;
 use crate::words::replies::Answer;
 
 /// How often the loop looks at what it has begun and only waits for: a stop, a look at the data.
@@ -331,7 +332,7 @@ impl Supervising {
 
     fn requested(&mut self, asked: Asked) -> Result<Option<Exit>> {
         let Some((request, reply)) = asked.begin() else {
-            log::warn("request.withdrawn", &[("why", &"it waited for too long, and whoever asked was told so")]);
+            log::warn("request.withdrawn", &[("why", &Gloss::WaitedTooLong)]);
             return Ok(None);
         };
         let (answer, exit) = match request {

@@ -21,6 +21,7 @@ use crate::host::clock::Uptime;
 use crate::host::socket::{Reply, Request};
 use crate::host::{mariadbd, upgrade};
 use crate::log;
+use crate::words::gloss::Gloss;
 use crate::words::replies::{Answer, UNREADABLE_HOLD};
 
 /// What comes of asking for a hold, given the one there is.
@@ -128,10 +129,7 @@ impl Supervising {
 
     /// Whoever held this member is gone, and with it what it was let do in maintenance.
     pub(super) fn hold_ended(&mut self, hold: &Hold) -> Result<()> {
-        log::warn(
-            "hold.ended",
-            &[("order", &hold.order), ("owner", &hold.owner), ("why", &"its time is over and nobody released it")],
-        );
+        log::warn("hold.ended", &[("order", &hold.order), ("owner", &hold.owner), ("why", &Gloss::NotReleased)]);
         self.journal.record("hold.ended", json!({ "hold": hold }));
         self.maintained.take_back(&hold.owner);
         self.store.drop_hold()

@@ -25,6 +25,7 @@ use crate::galera::wsrep::Wsrep;
 use crate::host::mariadbd;
 use crate::host::sql::{self, Looks};
 use crate::log;
+use crate::words::gloss::Gloss;
 
 /// A `mariadbd` under watch.
 pub(super) struct Running {
@@ -280,10 +281,13 @@ impl Supervising {
             (Told::ViewChanged | Told::Synced(_), None) => {}
             (Told::Promoted, _) => log::info("promoted", &[]),
             (Told::PromotionRefused(why), _) => {
-                log::warn("promotion.refused", &[("why", why), ("then", &"asked again until it is primary")]);
+                log::warn("promotion.refused", &[("why", why), ("then", &Gloss::AskedAgain)]);
             }
             (Told::PromotionGivenUp(why), _) => {
-                log::warn("promotion.given_up", &[("why", &why.as_deref().unwrap_or("nobody asks for it any more"))]);
+                log::warn(
+                    "promotion.given_up",
+                    &[("why", &why.clone().unwrap_or_else(|| Gloss::NotAskedAgain.to_string()))],
+                );
             }
             (Told::Seeded(seeded), _) => log::info("seeded", &[("seeded", &seeded.join(", "))]),
             (Told::NotSettled(why), _) => log::error("settle.failed", &[("why", why)]),

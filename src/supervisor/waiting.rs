@@ -26,6 +26,7 @@ use crate::host::processes::{Handle, end_orphaned_transfers, find_mariadbd};
 use crate::host::{mariadbd, prepare, resting};
 use crate::log;
 use crate::peers::client::Client;
+use crate::words::gloss::Gloss;
 
 impl Supervising {
     /// A `mariadbd` that runs already is taken over as it is (H17): this process may be a successor. How it came to its
@@ -57,7 +58,7 @@ impl Supervising {
         }
         let changed = self.datadir.look().grastate != self.rested;
         if changed {
-            log::warn("data.changed", &[("why", &"grastate.dat is not what it was when the position was found")]);
+            log::warn("data.changed", &[("why", &Gloss::GrastateChanged)]);
             self.recover();
         }
         Ok(changed)

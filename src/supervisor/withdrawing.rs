@@ -22,6 +22,7 @@ use crate::host::mariadbd;
 use crate::host::sql::Looks;
 use crate::log;
 use crate::peers::client::Client;
+use crate::words::gloss::Gloss;
 
 /// How long the others may take to notice: Galera suspects a silent member after 5 s, and gives it up after 15 s.
 const NOTICED_WITHIN: Duration = Duration::from_secs(20);
@@ -83,10 +84,7 @@ impl LastLook {
             return (met, seen);
         }
         self.farewell.withdraws.store(true, Ordering::Relaxed);
-        log::info(
-            "leave.alone",
-            &[("why", &"the others in its component are still to receive their state, and would go on without it")],
-        );
+        log::info("leave.alone", &[("why", &Gloss::JoinersOnly)]);
         let until = Instant::now() + NOTICED_WITHIN;
         let left = self.withdraw_by(until);
         loop {

@@ -49,11 +49,11 @@ impl Timeline {
         let Some(verdict) = &self.verdict else { return };
         let _ = write!(
             page,
-            "<section class=\"verdict\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n<p>{}.</p>\n<p class=\"small\">By {}; {}.</p>\n",
+            "<section class=\"verdict\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">By {}; {}.</p>\n",
             verdict.code,
             escaped(&verdict.finding.to_string()),
-            escaped(&verdict.advice.to_string()),
-            escaped(&self.verdict_of),
+            if self.observed { format!("<p>{}.</p>\n", escaped(&verdict.advice.to_string())) } else { String::new() },
+            escaped(&self.verdict_of().to_string()),
             verdict.confidence
         );
         page.push_str("<table class=\"members\">\n");

@@ -121,8 +121,8 @@ pub struct Timeline {
     pub notes: Vec<String>,
     /// What it all means.
     pub verdict: Option<Diagnosis>,
-    /// What the verdict rests on, in words.
-    pub verdict_of: String,
+    /// Whether agents were asked for the verdict. Logs alone do not tell what runs, so no advice follows from them.
+    pub observed: bool,
 }
 
 /// What is known besides the texts.
@@ -179,12 +179,15 @@ impl Timeline {
         said_by_many(&mut events);
         bands::note_unclean_ends(&mut events, lanes.len());
         let bands = bands::of(&events, lanes.len(), shown_until(&events, known.to));
-        let (verdict, verdict_of) = match known.verdict {
-            Some(verdict) => (Some(verdict), Inferred::FromAgents.to_string()),
-            None => (from_logs::verdict(&read, &names, known.cluster.as_ref()), Inferred::FromLogs.to_string()),
-        };
+        let observed = known.verdict.is_some();
+        let verdict = known.verdict.or_else(|| from_logs::verdict(&read, &names, known.cluster.as_ref()));
         let cluster = known.cluster.map(|c| c.name).unwrap_or_default();
-        Timeline { cluster, lanes, events, bands, notes: known.notes, verdict, verdict_of }
+        Timeline { cluster, lanes, events, bands, notes: known.notes, verdict, observed }
+    }
+
+    /// What the verdict rests on.
+    fn verdict_of(&self) -> Inferred {
+        if self.observed { Inferred::FromAgents } else { Inferred::FromLogs }
     }
 
     /// The name of a lane.

@@ -20,6 +20,7 @@ fn k1_k8_k13_seed_000_from_its_log_alone() {
     assert_eq!(timeline.lanes, ["node"]);
     let verdict = timeline.verdict.as_ref().unwrap();
     assert_eq!((verdict.code, verdict.confidence), (ClusterCode::PartialKnowledge, Confidence::Unknown));
+    assert!(!timeline.text().contains("monit start"), "a log does not tell what runs");
     assert_eq!(verdict.members.len(), 3, "it met two others: {verdict}");
     let own = verdict.members.iter().find(|m| m.name == "node").unwrap();
     assert_eq!(own.code, MemberCode::WedgedAtStart);

@@ -11,7 +11,8 @@ impl Timeline {
     pub fn text(&self) -> String {
         let mut out = String::new();
         if let Some(verdict) = &self.verdict {
-            let _ = writeln!(out, "By {}:\n{verdict}\n", self.verdict_of);
+            let said = if self.observed { verdict.to_string() } else { verdict.findings() };
+            let _ = writeln!(out, "{}\n{said}\n", wrapped("", &format!("By {}:", self.verdict_of())));
         }
         for note in &self.notes {
             let _ = writeln!(out, "{}", wrapped("", &format!("note: {note}")));

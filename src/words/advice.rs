@@ -147,14 +147,16 @@ impl Automatic {
                 let mut told = joins(stay, join);
                 if let Some((by, left_out)) = left_out {
                     told.push_str(&format!(
-                        "; what was left out when {by} was bootstrapped joins only if the cluster lacks nothing of it ({})",
+                        "; what was left out when {by} was bootstrapped joins only if the cluster lacks nothing of it \
+                         ({})",
                         listed_out(left_out)
                     ));
                 }
                 told
             }
             Automatic::HoldsEnd(seconds) => format!(
-                "the owner of the holds continues. If it has died, the holds end within {seconds} s, and the members decide again"
+                "the owner of the holds continues. If it has died, the holds end within {seconds} s, and the members \
+                 decide again"
             ),
             Automatic::StartsAnew(then) => {
                 // What each member does meanwhile is told with that member.
@@ -208,7 +210,9 @@ impl fmt::Display for Step {
             Step::Members { names: who, code, .. } => write!(f, "{}: {}", names(who), of_member(*code)),
             Step::LookAgain => f.write_str("wait, and look again"),
             Step::WaitFor(Awaited::Bootstrap) => f.write_str("wait a minute, and look again"),
-            Step::WaitFor(Awaited::Merge) => f.write_str("wait a minute: Galera often merges the members automatically"),
+            Step::WaitFor(Awaited::Merge) => {
+                f.write_str("wait a minute: Galera often merges the members automatically")
+            }
             Step::WaitFor(Awaited::GivenUp) => f.write_str("wait two minutes, and look again"),
             Step::Free(who) => write!(
                 f,
@@ -216,7 +220,9 @@ impl fmt::Display for Step {
                 names(who)
             ),
             Step::Start(who) => write!(f, "start what does not run, on {}", names(who)),
-            Step::StartAll => f.write_str("start the jobs: where you deploy from, or with `monit start all` as root on each VM"),
+            Step::StartAll => {
+                f.write_str("start the jobs: where you deploy from, or with `monit start all` as root on each VM")
+            }
             Step::Errand(None) => f.write_str("run the errand"),
             Step::Errand(Some(member)) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
@@ -224,26 +230,26 @@ impl fmt::Display for Step {
             Step::Unblock => f.write_str("remove the reason that is named under Automatic"),
             Step::FinishRestore(Interrupted { member, backup, .. }) => write!(
                 f,
-                "a restore of backup {backup} on {member} has not ended. If it runs no more, you can finish it: run the same command again"
+                "a restore of backup {backup} on {member} has not ended. If it runs no more, you can finish it: run \
+                 the same command again"
             ),
-            Step::UndoRestore(Interrupted { member, has_all: Some(other), .. }) => write!(
-                f,
-                "or undo it: {other} has all the old data. Run both commands on {member}"
-            ),
+            Step::UndoRestore(Interrupted { member, has_all: Some(other), .. }) => {
+                write!(f, "or undo it: {other} has all the old data. Run both commands on {member}")
+            }
             Step::UndoRestore(Interrupted { member, .. }) => write!(
                 f,
-                "or undo it: {member} may have been ahead, so give it its old data back. See \"If it is interrupted\" in docs/backups.md"
+                "or undo it: {member} may have been ahead, so give it its old data back. See \"If it is \
+                 interrupted\" in docs/backups.md"
             ),
-            Step::Designate => f.write_str(
-                "give one member `bootstrap: true`; BOSH does so for the first instance of the group",
-            ),
+            Step::Designate => {
+                f.write_str("give one member `bootstrap: true`; BOSH does so for the first instance of the group")
+            }
             Step::EndMaintenance(_) => f.write_str(
-                "maintenance is on, so nothing is started or recovered automatically. To end it, which first shows what would happen",
+                "maintenance is on, so nothing is started or recovered automatically. To end it, which first shows \
+                 what would happen",
             ),
             Step::LetStart(who) => write!(f, "to let {} join now, with maintenance on", names(who)),
-            Step::ChooseInMaintenance => {
-                f.write_str("to bootstrap from a member that you choose, with maintenance on")
-            }
+            Step::ChooseInMaintenance => f.write_str("to bootstrap from a member that you choose, with maintenance on"),
         }
     }
 }
@@ -257,7 +263,8 @@ impl LastResort {
     fn text(&self, a_choice: bool) -> String {
         match self {
             LastResort::Later(seconds) => format!(
-                "not yet: members may still be starting. Once all that run have waited for {seconds} s, the command is named here"
+                "not yet: members may still be starting. Once all that run have waited for {seconds} s, the command is \
+                 named here"
             ),
             LastResort::Force { force, left_out, notes, .. } => {
                 let node = &force.node;
@@ -312,13 +319,17 @@ fn usual(code: ClusterCode) -> Usual {
         ),
         ClusterCode::MembershipConfigMismatch => (
             "nothing is bootstrapped",
-            "let the deployment finish, and look again. If it failed, or does not finish, deploy the last manifest that succeeded (`bosh manifest`): all members have one configuration then. `bosh recreate` a VM that a successful deployment left out",
+            "let the deployment finish, and look again. If it failed, or does not finish, deploy the last manifest \
+             that succeeded (`bosh manifest`): all members have one configuration then. `bosh recreate` a VM that a \
+             successful deployment left out",
             "bootstrap while members disagree on who they are",
         ),
         ClusterCode::SplitBrain => (
             "no member joins either side",
-            "send clients to one side only, at once. An operator chooses the side. Stop every member of the other one with `monit stop mariadb`, and keep a copy of their data. After `monit start mariadb` they wait; `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on each shows how it joins",
-            "bootstrap, or merge by restarting members",
+            "send clients to one side only, at once. An operator chooses the side. Stop every member of the other one \
+             with `monit stop mariadb`, and keep a copy of their data. After `monit start mariadb` they wait; \
+             `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on each shows how it joins",
+            "bootstrap, or give up the data of a side before you have a copy of it",
         ),
         ClusterCode::NilHistory => (
             "no member joins",
@@ -331,7 +342,8 @@ fn usual(code: ClusterCode) -> Usual {
         }
         ClusterCode::PrimaryNoUsableMember => (
             "a donor serves again once nothing holds it. No lock is released, and no setting is changed",
-            "remove the reason of each member: a backup, a session with a global read lock, wsrep_desync, wsrep_reject_queries or read_only. If another member is joining, wait",
+            "remove the reason of each member: a backup, a session with a global read lock, wsrep_desync, \
+             wsrep_reject_queries or read_only. If another member is joining, wait",
             "bootstrap: the cluster is running",
         ),
         ClusterCode::PrimaryWritesStalled => (
@@ -364,7 +376,8 @@ fn usual(code: ClusterCode) -> Usual {
         ),
         ClusterCode::PartialKnowledge => (
             "",
-            "bring back each member that is not reachable: `bosh start` where its jobs do not run, `bosh cck` where its VM is gone",
+            "bring back each member that is not reachable: `bosh start` where its jobs do not run, `bosh cck` where \
+             its VM is gone",
             "bootstrap by hand (safe_to_bootstrap, pc.bootstrap): that checks nothing",
         ),
         ClusterCode::DivergentHistories => (
@@ -404,7 +417,8 @@ impl Never {
             Never::Usual(code) => usual(code).never,
             Never::BeforeAllRun => "bootstrap before all jobs run: with all members there, nothing has to be guessed",
             Never::Terminate => {
-                "bootstrap a member by hand (--wsrep-new-cluster), or end one with SIGTERM: mariadbd ignores that here, and obeys it in the middle of the recovery"
+                "bootstrap a member by hand (--wsrep-new-cluster), or end one with SIGTERM: mariadbd ignores that \
+                 here, and obeys it in the middle of the recovery"
             }
         }
     }
@@ -425,11 +439,13 @@ fn of_member(code: MemberCode) -> &'static str {
             "end the session that holds the lock (SHOW PROCESSLIST, KILL); one that is at work ends on its own"
         }
         MemberCode::TableMissing => {
-            "replace its data by a copy of another member's that has the table. On its VM, as root; all after the first command only once mariadbd has ended"
+            "replace its data by a copy of another member's that has the table. On its VM, as root; all after the \
+             first command only once mariadbd has ended"
         }
         MemberCode::MemberDown => "/var/vcap/sys/log/mariadb/galera-start.log on its VM says what it waits for",
         MemberCode::MemberCrashLoop => {
-            "read its mariadb.err.log. If its data is the cause, `galera-ctl rejoin --abandon-data` on its VM replaces that by a copy. If not, repair the cause, then restart it on its VM"
+            "read its mariadb.err.log. If its data is the cause, `galera-ctl rejoin --abandon-data` on its VM replaces \
+             that by a copy. If not, repair the cause, then restart it on its VM"
         }
         MemberCode::AheadOfCluster | MemberCode::OtherHistory => {
             "an operator decides about its data; this shows the choices, on its VM"

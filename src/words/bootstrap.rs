@@ -20,7 +20,8 @@ impl fmt::Display for Proof {
             }
             Rule::LastViewComplete => write!(
                 f,
-                "LastViewComplete: all members of the last primary view are there, so no member went on without them, and none is ahead of {member}{at}"
+                "LastViewComplete: all members of the last primary view are there, so no member went on without them, \
+                 and none is ahead of {member}{at}"
             ),
             Rule::Forced => write!(f, "Forced: an operator chose {member}{at}"),
         }?;
@@ -39,7 +40,8 @@ impl fmt::Display for NoProof {
                 let sides: Vec<String> = sides.iter().map(|side| names(side)).collect();
                 write!(
                     f,
-                    "SplitBrain: there are {} primary components ({}); choose one side, stop the other and keep its data",
+                    "SplitBrain: there are {} primary components ({}); choose one side, stop the other and keep its \
+                     data",
                     sides.len(),
                     sides.join(" | ")
                 )
@@ -53,7 +55,8 @@ impl fmt::Display for NoProof {
             ),
             NoProof::MayBeAlive(members) => write!(
                 f,
-                "MayBeAlive: {}; a member that is running may be primary, and a second cluster is never bootstrapped beside it. Make its agent answer first; an operator who knows better says --accept-alive",
+                "MayBeAlive: {}; a member that is running may be primary, and a second cluster is never bootstrapped \
+                 beside it. Make its agent answer first; an operator who knows better says --accept-alive",
                 each(members)
             ),
             NoProof::Running(members) => write!(f, "mariadbd runs on {}", names(members)),
@@ -65,13 +68,15 @@ impl fmt::Display for NoProof {
             NoProof::NotHeld(members) => write!(f, "not held: {}", names(members)),
             NoProof::NoSupervisor(members) => write!(
                 f,
-                "galera-start does not run on {}, so it can be neither held nor asked for its position; start it there: `monit start mariadb`",
+                "galera-start does not run on {}, so it can be neither held nor asked for its position; start it \
+                 there: `monit start mariadb`",
                 names(members)
             ),
             NoProof::PositionUnknown(members) => write!(f, "unknown position: {}", each(members)),
             NoProof::MayHaveLostData(members) => write!(
                 f,
-                "{} is empty now, and may have been the most advanced member before; no saved view shows that it was not part of the last primary component. If its disk still exists, attach it",
+                "{} is empty now, and may have been the most advanced member before; no saved view shows that it was \
+                 not part of the last primary component. If its disk still exists, attach it",
                 names(members)
             ),
             NoProof::AheadOfChoice(members) => {
@@ -81,7 +86,8 @@ impl fmt::Display for NoProof {
                 let all: Vec<String> = had.iter().map(|(name, at)| format!("{name} had {at}")).collect();
                 write!(
                     f,
-                    "PositionFellBack: {}, and no disk has more than {found}: the disks, or innodb_flush_log_at_trx_commit, lost what was committed. An operator decides to go on without it",
+                    "PositionFellBack: {}, and no disk has more than {found}: the disks, or \
+                     innodb_flush_log_at_trx_commit, lost what was committed. An operator decides to go on without it",
                     all.join(", ")
                 )
             }
@@ -100,12 +106,14 @@ impl fmt::Display for NoProof {
             NoProof::ViewIncomplete => f.write_str("not all members of the last primary view are there"),
             NoProof::NotCaughtUp(members) => write!(
                 f,
-                "PartialKnowledge: the state of {} is not known; it was not in the last primary view, and may have transactions that the members of that view had not applied yet",
+                "PartialKnowledge: the state of {} is not known; it was not in the last primary view, and may have \
+                 transactions that the members of that view had not applied yet",
                 each(members)
             ),
             NoProof::MembershipDiffers(members) => write!(
                 f,
-                "MembershipConfigMismatch: {} is configured for a cluster of another name; wait for the deployment to finish; after one that failed, `bosh deploy` the manifest of before",
+                "MembershipConfigMismatch: {} is configured for a cluster of another name; wait for the deployment to \
+                 finish; after one that failed, `bosh deploy` the manifest of before",
                 names(members)
             ),
             NoProof::CannotForce(why) => why.fmt(f),
@@ -150,7 +158,7 @@ impl fmt::Display for Reason {
             }
             Reason::Forgetful(damage) => write!(f, "what it remembers cannot be read ({damage}); {REST}"),
             Reason::Busy(with) => write!(f, "{REST} ({with})"),
-            Reason::Invisible => write!(f, "{REST} (it is not reachable)"),
+            Reason::Invisible => f.write_str(REST),
             Reason::Tail(transactions, position) => {
                 write!(f, "its last {transactions} transactions (it stands at {position})")
             }
@@ -182,7 +190,8 @@ impl fmt::Display for Divergence {
             Divergence::LeftLastTwice => f.write_str("more than one member was the last to leave"),
             Divergence::BeyondTheLast { last: (last, left_at), further: (further, at) } => write!(
                 f,
-                "{last} was alone in the last primary component when it left it at {left_at}, and {further} of the same incarnation is at {at}: they diverged"
+                "{last} was alone in the last primary component when it left it at {left_at}, and {further} of the \
+                 same incarnation is at {at}: they diverged"
             ),
             Divergence::Tail { of: (member, at), transactions, parted_at, newest } => {
                 write!(f, "{member} at {at} has {transactions} transactions after {parted_at} that are not part of ")?;
@@ -212,7 +221,8 @@ impl fmt::Display for CannotForce {
                 match instead {
                     Instead::NewHistory => write!(
                         f,
-                        "; where its data is what a backup restored, a new history can begin with it: --node {node} --new-history"
+                        "; where its data is what a backup restored, a new history can begin with it: --node {node} \
+                         --new-history"
                     ),
                     Instead::HalfACopy => f.write_str("; a half of a copy is no database"),
                     Instead::OthersHaveData => {
@@ -231,10 +241,13 @@ impl fmt::Display for Note {
             Note::LeftBefore(member) => write!(f, "{member} is not reachable; it had left before"),
             Note::Outside(member) => write!(f, "{member} is not reachable; it was not in the last primary view"),
             Note::FewAreTold => f.write_str(
-                "most members cannot be told of this: where they run and reach none that was told, they may bootstrap automatically. Start them only where they reach this one",
+                "most members cannot be told of this: where they run and reach none that was told, they may bootstrap \
+                 automatically. Start them only where they reach this one",
             ),
             Note::MayBeTorn => f.write_str(
-                "a full copy (SST) may have left torn files on that member: check its tables before clients write: `/var/vcap/packages/mariadb/bin/mariadb-check --all-databases --socket=/var/vcap/sys/run/mariadb/mysqld.sock`",
+                "a full copy (SST) may have left torn files on that member: check its tables before clients write: \
+                 `/var/vcap/packages/mariadb/bin/mariadb-check --all-databases \
+                 --socket=/var/vcap/sys/run/mariadb/mysqld.sock`",
             ),
         }
     }

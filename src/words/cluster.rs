@@ -14,7 +14,8 @@ impl fmt::Display for ClusterFinding {
                 "no agent of {members} members is reachable, which says nothing about the database; {perhaps}"
             ),
             ClusterFinding::ConfigDiffers => f.write_str(
-                "no member is primary, and the members do not agree on who they are: a deployment is under way, or a VM has an old configuration",
+                "no member is primary, and the members do not agree on who they are: a deployment is under way, or a \
+                 VM has an old configuration",
             ),
             ClusterFinding::SplitBrain(sides) => {
                 let sides: Vec<String> = sides.iter().map(|side| names(side)).collect();
@@ -26,16 +27,18 @@ impl fmt::Display for ClusterFinding {
                 )
             }
             ClusterFinding::NilHistory => f.write_str(
-                "the cluster runs with the all-zero UUID, so positions cannot be compared: all members crashed in a DDL, and nobody has compared their data since",
+                "the cluster runs with the all-zero UUID, so positions cannot be compared: all members crashed in a \
+                 DDL, and nobody has compared their data since",
             ),
-            ClusterFinding::Healthy { members } => write!(f, "all {members} members are Synced in one primary component"),
-            ClusterFinding::Bootstrapping(member) => write!(f, "{member} is being bootstrapped"),
-            ClusterFinding::Held { compatible: false } => {
-                f.write_str("an order holds members; its owner is at work")
+            ClusterFinding::Healthy { members } => {
+                write!(f, "all {members} members are Synced in one primary component")
             }
+            ClusterFinding::Bootstrapping(member) => write!(f, "{member} is being bootstrapped"),
+            ClusterFinding::Held { compatible: false } => f.write_str("an order holds members; its owner is at work"),
             ClusterFinding::Held { compatible: true } => write!(
                 f,
-                "{COMPATIBLE_OWNER} holds members; that ends automatically, seconds after its last request, and at once by the errand: `/var/vcap/jobs/bootstrap/bin/run`"
+                "{COMPATIBLE_OWNER} holds members; that ends automatically, seconds after its last request, and at \
+                 once by the errand: `/var/vcap/jobs/bootstrap/bin/run`"
             ),
             ClusterFinding::OnTheWay(who) => write!(f, "no member is primary yet; on the way: {}", names(who)),
             ClusterFinding::NoneUsable(who) => {
@@ -66,7 +69,8 @@ impl fmt::Display for ClusterFinding {
             }
             ClusterFinding::Minority { alive, missing, of } => write!(
                 f,
-                "{} runs without quorum; {missing} of the {of} members of the last primary view are not reachable, and may have a quorum without it",
+                "{} runs without quorum; {missing} of the {of} members of the last primary view are not reachable, and \
+                 may have a quorum without it",
                 names(alive)
             ),
             ClusterFinding::Partial { seen, members, unseen, connected } => {
@@ -75,17 +79,15 @@ impl fmt::Display for ClusterFinding {
                     "{seen} of {members} members are reachable, and none of them is primary; not reachable: {}",
                     names(unseen)
                 )?;
-                connected.as_ref().map_or(Ok(()), |member| {
-                    write!(f, "; {member} is connected to all of them, and none has quorum")
-                })
+                connected
+                    .as_ref()
+                    .map_or(Ok(()), |member| write!(f, "; {member} is connected to all of them, and none has quorum"))
             }
             ClusterFinding::Histories => f.write_str("members have data of different histories"),
             ClusterFinding::Diverged(how) => how.fmt(f),
-            ClusterFinding::LeftLast(who) => write!(
-                f,
-                "{} each left the cluster last, which only one can: they were bootstrapped apart",
-                names(who)
-            ),
+            ClusterFinding::LeftLast(who) => {
+                write!(f, "{} each left the cluster last, which only one can: they were bootstrapped apart", names(who))
+            }
             ClusterFinding::Partitioned { members, cut } => write!(
                 f,
                 "all {members} members run, in several components, and none has a quorum; {}",
@@ -100,7 +102,8 @@ impl fmt::Display for ClusterFinding {
             }
             ClusterFinding::Wedged { members } => write!(
                 f,
-                "all {members} members wait at start-up for a primary component that none of them will be; port 4567 is open, 3306 is not, and Galera has no time-out for that"
+                "all {members} members wait at start-up for a primary component that none of them will be; port 4567 \
+                 is open, 3306 is not, and Galera has no time-out for that"
             ),
             ClusterFinding::Survivors { alive, down } => {
                 write!(f, "{} runs, and lost its quorum when {} went down", names(alive), names(down))
@@ -108,7 +111,9 @@ impl fmt::Display for ClusterFinding {
             ClusterFinding::Stuck(who) => {
                 write!(f, "no member has a quorum, and {} cannot get one without a restart", names(who))
             }
-            ClusterFinding::Stopping(who) => write!(f, "no member is primary; mariadbd is being stopped on {}", names(who)),
+            ClusterFinding::Stopping(who) => {
+                write!(f, "no member is primary; mariadbd is being stopped on {}", names(who))
+            }
             ClusterFinding::Unknown => f.write_str("what the members report fits no known situation"),
         }
     }

@@ -18,9 +18,7 @@ impl fmt::Display for Condition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             Condition::Serves { full: false } => "serves",
-            Condition::Serves { full: true } => {
-                "serves, and has no connection left for others (error 1040)"
-            }
+            Condition::Serves { full: true } => "serves, and has no connection left for others (error 1040)",
             Condition::Leaving => "this member is being stopped",
             Condition::Out => "an operator has taken this member out; `galera-ctl member in` on its VM ends that",
             Condition::OutsideGalera => "wsrep_on is OFF: what is written here reaches no other member",
@@ -38,11 +36,14 @@ impl fmt::Display for Condition {
             Condition::Joining => "this member is receiving its state",
             Condition::CatchingUp => "this member has its state and is catching up",
             Condition::Donor => "this member is a donor, or desynced by hand",
-            Condition::Behind(queue) => return write!(f, "this member is not Synced, and has {queue} transactions to apply"),
+            Condition::Behind(queue) => {
+                return write!(f, "this member is not Synced, and has {queue} transactions to apply");
+            }
             Condition::GaleraSays(comment) => return write!(f, "Galera says {comment}"),
             Condition::NotReady => "wsrep_ready is OFF: statements are refused",
             Condition::NilHistory => {
-                "the cluster runs with the all-zero UUID, so positions cannot be compared. Stop all members, then bootstrap"
+                "the cluster runs with the all-zero UUID, so positions cannot be compared. Stop all members, then \
+                 bootstrap"
             }
             Condition::Rejecting => "wsrep_reject_queries is set: statements are refused (error 1047)",
             Condition::ReadOnly => "read_only is ON",
@@ -51,7 +52,10 @@ impl fmt::Display for Condition {
             }
             Condition::StalledLately => {
                 let seconds = HOLD.as_secs();
-                return write!(f, "writes hung or failed here a short while ago; it takes clients again {seconds} s after that");
+                return write!(
+                    f,
+                    "writes hung or failed here a short while ago; it takes clients again {seconds} s after that"
+                );
             }
             Condition::Hung => "mariadbd runs and does not answer a new connection in time",
             Condition::NoConnectionLeft => "the server is running and has no free connections (error 1040)",
@@ -60,7 +64,8 @@ impl fmt::Display for Condition {
             Condition::NoStatus => "the server answers, and has no Galera status",
             Condition::Recovering => "finding its position after a crash",
             Condition::WaitingForPrimary => {
-                "mariadbd is connected to its group (4567) and has not opened SQL (3306): it waits for a primary component"
+                "mariadbd is connected to its group (4567) and has not opened SQL (3306): it waits for a primary \
+                 component"
             }
             Condition::Starting => "mariadbd runs and has not opened SQL yet",
             Condition::DiskFault(why) | Condition::Held(why) | Condition::Stopped(why) => why,

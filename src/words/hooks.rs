@@ -56,12 +56,15 @@ impl fmt::Display for Ended<'_> {
 pub fn refusal(instance: &str, no: &NotNow) -> String {
     if let NotNow::OnlyCopy { .. } = no {
         return format!(
-            "{instance} does not leave: {no}. BOSH would take its disk away. Have other members first, and wait until they are \
-             Synced: a deployment that replaces all of them adds the new ones in one deploy, and removes the old ones in the next"
+            "{instance} does not leave: {no}. BOSH would take its disk away. Have other members first, and wait until \
+             they are \
+             Synced: a deployment that replaces all of them adds the new ones in one deploy, and removes the old ones \
+             in the next"
         );
     }
     format!(
-        "{instance} does not leave: {no}. Fix that first (bosh run-errand diagnose). To stop it all the same: --skip-drain, \
+        "{instance} does not leave: {no}. Fix that first (bosh run-errand diagnose). To stop it all the same: \
+         --skip-drain, \
          which still stops mariadbd gracefully"
     )
 }

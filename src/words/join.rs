@@ -13,15 +13,18 @@ impl fmt::Display for MayJoin {
             MayJoin::Behind { position } => write!(f, "all up to {position} is part of the cluster's history"),
             MayJoin::Replaced { at_most } => write!(
                 f,
-                "its own state is unusable, and all that it can have, up to {at_most}, is part of the cluster's history; its data is kept aside, and a full copy (SST) follows"
+                "its own state is unusable, and all that it can have, up to {at_most}, is part of the cluster's \
+                 history; its data is kept aside, and a full copy (SST) follows"
             ),
             MayJoin::Unremembered { position } => write!(
                 f,
-                "it stands at {position} and remembers no incarnation of the cluster, so nothing proves that the cluster has all of it; its data is kept aside, and a full copy (SST) follows"
+                "it stands at {position} and remembers no incarnation of the cluster, so nothing proves that the \
+                 cluster has all of it; its data is kept aside, and a full copy (SST) follows"
             ),
             MayJoin::GivenUp { position } => write!(
                 f,
-                "an operator restored a backup, and gave up its data at {position}; that is kept aside, and a full copy (SST) follows"
+                "an operator restored a backup, and gave up its data at {position}; that is kept aside, and a full \
+                 copy (SST) follows"
             ),
             MayJoin::ResumeTransfer => f.write_str("its full copy (SST) was interrupted, and starts again"),
         }
@@ -53,23 +56,28 @@ impl fmt::Display for MayNotJoin {
 pub(super) fn reason(no: &MayNotJoin) -> String {
     match no {
         MayNotJoin::AheadOfCluster { position, transactions, parted_at } => format!(
-            "this member stands at {position}, and its last {transactions} transactions (after {parted_at}) are not in the running cluster; joining would discard them. Its data is kept until an operator decides"
+            "this member stands at {position}, and its last {transactions} transactions (after {parted_at}) are not in \
+             the running cluster; joining would discard them. Its data is kept until an operator decides"
         ),
         MayNotJoin::OtherHistory { position, cluster } => format!(
-            "this member's data is of history {}, the running cluster's is {cluster}; joining would discard all of it. Its data is kept until an operator decides",
+            "this member's data is of history {}, the running cluster's is {cluster}; joining would discard all of it. \
+             Its data is kept until an operator decides",
             position.history()
         ),
         MayNotJoin::ClusterUnknown => {
             "the running cluster reports no history (nil, or its members disagree); no member joins that".into()
         }
         MayNotJoin::NotAppliedYet { position, applied } => format!(
-            "this member stands at {position}, and the running cluster has applied {applied} so far; it joins once the rest is applied there"
+            "this member stands at {position}, and the running cluster has applied {applied} so far; it joins once the \
+             rest is applied there"
         ),
         MayNotJoin::BootstrapUnrecorded(member) => format!(
-            "{member} was bootstrapped by hand, and its galera-start has not recorded from where; this member joins once that is done (on {member}: `monit start mariadb`)"
+            "{member} was bootstrapped by hand, and its galera-start has not recorded from where; this member joins \
+             once that is done (on {member}: `monit start mariadb`)"
         ),
         MayNotJoin::Branches(members) => format!(
-            "{} are in one primary component, and remember different incarnations of the cluster; this member joins once they agree. A member that was started by hand agrees with the others when its galera-start runs",
+            "{} are in one primary component, and remember different incarnations of the cluster; this member joins \
+             once they agree. A member that was started by hand agrees with the others when its galera-start runs",
             names(members)
         ),
         MayNotJoin::OwnPositionUnknown(why) => {
@@ -101,17 +109,19 @@ impl fmt::Display for NotGivenUp {
         match self {
             NotGivenUp::Unlooked(member) => write!(
                 f,
-                "galera-start does not run on {member}, so its data is not known. Start it there: it looks, and mostly joins without help: `monit start mariadb`"
+                "galera-start does not run on {member}, so its data is not known. Start it there: it looks, and mostly \
+                 joins without help: `monit start mariadb`"
             ),
             NotGivenUp::NoDonor => f.write_str(
-                "no member of the primary component has all of its data yet, so none can give it; run this again in a moment",
+                "no member of the primary component has all of its data yet, so none can give it; run this again in a \
+                 moment",
             ),
             NotGivenUp::NoPrimary => f.write_str(
                 "no primary component is reachable, so there is nothing to join; this data may be all there is",
             ),
-            NotGivenUp::SplitBrain => f.write_str(
-                "there is more than one primary component; first it must be settled which one stays",
-            ),
+            NotGivenUp::SplitBrain => {
+                f.write_str("there is more than one primary component; first it must be settled which one stays")
+            }
             NotGivenUp::Wait(no) => no.fmt(f),
         }
     }

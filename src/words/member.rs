@@ -116,7 +116,8 @@ impl fmt::Display for MemberFinding {
             }
             MemberFinding::TransferStuck(Standstill { seconds, limit, full }) => write!(
                 f,
-                "nothing of its {} has arrived for {seconds} s; galera-start gives the transfer up after {limit} s, and restarts it",
+                "nothing of its {} has arrived for {seconds} s; galera-start gives the transfer up after {limit} s, \
+                 and restarts it",
                 if *full == Some(true) { "full copy (SST)" } else { "state" }
             ),
             MemberFinding::Incremental { at, still } => incremental(f, *at, *still),
@@ -145,7 +146,8 @@ impl fmt::Display for MemberFinding {
                 };
                 write!(
                     f,
-                    "it waits at start-up in a component{group} without quorum: port 4567 is open and 3306 is not{stale}; Galera has no time-out for that, and mariadbd ignores SIGTERM meanwhile"
+                    "it waits at start-up in a component{group} without quorum: port 4567 is open and 3306 is \
+                     not{stale}; Galera has no time-out for that, and mariadbd ignores SIGTERM meanwhile"
                 )
             }
             MemberFinding::LooksInVain(position) => {
@@ -159,18 +161,21 @@ impl fmt::Display for MemberFinding {
             MemberFinding::Gives => f.write_str("it gives its state to another member, or to a backup"),
             MemberFinding::GivesNothing(Standstill { seconds, limit, .. }) => write!(
                 f,
-                "its transfer has sent nothing for {seconds} s; galera-start ends it after {limit} s, and this member is Synced again"
+                "its transfer has sent nothing for {seconds} s; galera-start ends it after {limit} s, and this member \
+                 is Synced again"
             ),
             MemberFinding::Locked { queue } => write!(
                 f,
-                "no member joins from it: a backup, or a session with a global read lock (FLUSH TABLES WITH READ LOCK), holds it{}",
+                "no member joins from it: a backup, or a session with a global read lock (FLUSH TABLES WITH READ \
+                 LOCK), holds it{}",
                 queued(*queue)
             ),
             MemberFinding::RejectsQueries => f.write_str("wsrep_reject_queries turns clients away"),
             MemberFinding::WritesStalled(stall) => stalled(f, stall),
             MemberFinding::TablesMissing(tables) => write!(
                 f,
-                "{}: the file of this table is missing here. After the first write to it, the others vote this member out",
+                "{}: the file of this table is missing here. After the first write to it, the others vote this member \
+                 out",
                 names(tables)
             ),
             MemberFinding::ReadOnly => f.write_str("read_only is ON"),
@@ -185,7 +190,8 @@ impl fmt::Display for MemberFinding {
             MemberFinding::MayNotJoin(no) => f.write_str(&reason(no)),
             MemberFinding::Reversed(line) => write!(
                 f,
-                "it is ahead of the cluster: Galera found out, aborted, and zeroed its position; its data is still there ({line})"
+                "it is ahead of the cluster: Galera found out, aborted, and zeroed its position; its data is still \
+                 there ({line})"
             ),
             MemberFinding::DiesAtStart { times, last_end } => {
                 write!(f, "its mariadbd died {times} times in a row before it was Synced")?;
@@ -228,11 +234,16 @@ fn queued(queue: u64) -> String {
 
 fn voted_out(f: &mut fmt::Formatter<'_>, succeeded_alone: bool, unsupervised: bool) -> fmt::Result {
     f.write_str(
-        "the others voted it out: its data differs from theirs, and the minority may be right; its data is kept until an operator decides",
+        "the others voted it out: its data differs from theirs, and the minority may be right; its data is kept until \
+         an operator decides",
     )?;
     // Galera counts members, and not what they say.
     if succeeded_alone {
-        f.write_str(". It carried out what the others failed at: look what they failed with (\"initiates vote\" in mariadb.err.log). Where their disks were full, say, it has what clients were told is committed, and they do not")?;
+        f.write_str(
+            ". It carried out what the others failed at: look what they failed with (\"initiates vote\" in \
+             mariadb.err.log). Where their disks were full, say, it has what clients were told is committed, and they \
+             do not",
+        )?;
     }
     if unsupervised {
         f.write_str(". galera-start does not run, and is needed for that: `monit start mariadb` first")?;
@@ -257,7 +268,8 @@ fn incremental(f: &mut fmt::Formatter<'_>, at: Option<(u64, u64)>, still: Option
         None => write!(f, "it receives what it has missed (IST){far}"),
         Some(still) => write!(
             f,
-            "IST stands{far} for {} s: is port 4568 open between it and the others? galera-start gives it up after {} s, and restarts it",
+            "IST stands{far} for {} s: is port 4568 open between it and the others? galera-start gives it up after {} \
+             s, and restarts it",
             still.seconds, still.limit
         ),
     }

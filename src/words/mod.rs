@@ -21,6 +21,7 @@ pub mod commands;
 pub mod drain;
 pub mod failure;
 pub mod forecast;
+pub mod gloss;
 mod health;
 pub mod hooks;
 mod join;

@@ -39,7 +39,7 @@ impl fmt::Display for Told<'_> {
             Self::StillReloads => write!(f, "a reload or another drain does not end"),
             Self::Drains => write!(f, "this proxy drains, and is not reloaded. Its next start reads all files"),
             Self::Closes => write!(f, "no new clients; those that are connected may go on"),
-            Self::Stopped => write!(f, "HAProxy did not end by itself, and is stopped"),
+            Self::Stopped => write!(f, "HAProxy did not end on its own, and is stopped"),
             Self::Ended(seconds) => write!(f, "HAProxy has ended after {seconds} s"),
             Self::Reloaded => write!(f, "reloaded"),
         }

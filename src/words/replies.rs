@@ -46,7 +46,8 @@ impl fmt::Display for Answer<'_> {
             Answer::Ends => f.write_str("galera-start is ending; nothing was changed"),
             Answer::Withdrawn(late) => write!(
                 f,
-                "galera-start was busy for {late} s, and the request was withdrawn: nothing was changed by it; ask again"
+                "galera-start was busy for {late} s, and the request was withdrawn: nothing was changed by it; ask \
+                 again"
             ),
             Answer::Late(late) => write!(
                 f,

@@ -39,10 +39,9 @@ impl fmt::Display for NotRestored {
             NotRestored::Dies(name, times) => write!(f, "mariadbd of {name} died at each of its last {times} starts"),
             NotRestored::KeptDown(name, why) => write!(f, "{name} does not start automatically: {why}"),
             NotRestored::NoPosition(name, position) => write!(f, "the position of {name} is {position}"),
-            NotRestored::LivesBehind(name) => write!(
-                f,
-                "{name} lives without quorum, and is behind: Galera would go on from what it has"
-            ),
+            NotRestored::LivesBehind(name) => {
+                write!(f, "{name} lives without quorum, and is behind: Galera would go on from what it has")
+            }
             NotRestored::NotReady(name, what) => write!(f, "{name} is not ready: {what}"),
             NotRestored::Ahead(name, position) => {
                 write!(f, "{name} at {position} is ahead of all members of the saved view")
@@ -51,7 +50,8 @@ impl fmt::Display for NotRestored {
                 write!(f, "{name} had {position}, and no member of the saved view has that much")
             }
             NotRestored::NotAllSeen => f.write_str(
-                "not all members are reachable with their data, and no member of the saved view is known to have applied all that came before it",
+                "not all members are reachable with their data, and no member of the saved view is known to have \
+                 applied all that came before it",
             ),
             NotRestored::DifferentHistories => f.write_str("the members of the saved view have different histories"),
         }

@@ -66,7 +66,10 @@ impl fmt::Display for Told<'_> {
             Told::Ends(name, []) => write!(f, "the restart ends at {name}, the last member"),
             Told::Ends(name, rest) => write!(f, "the restart ends at {name} (not touched: {})", names(rest)),
             Told::Restarted => f.write_str("All members were restarted."),
-            Told::NotLocal => f.write_str("the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX, without PARTITION, RENAME, TABLESPACE, UNIQUE, PRIMARY and CHECK: members would get different rows"),
+            Told::NotLocal => f.write_str(
+                "the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX, without PARTITION, RENAME, \
+                 TABLESPACE, UNIQUE, PRIMARY and CHECK: members would get different rows",
+            ),
             Told::NoDatabase => f.write_str("the statement must name its table as DATABASE.TABLE"),
             Told::NotConfirmed => f.write_str(
                 "members will have different tables for a while. A member that cannot apply a row is voted out. \
@@ -74,10 +77,14 @@ impl fmt::Display for Told<'_> {
                  uses it. If rows of the old and the new table fit each other, add --compatible",
             ),
             Told::StillBusy => f.write_str(
-                "the table is not changed: those sessions would hang meanwhile. Run this again, or give a longer --wait",
+                "the table is not changed: those sessions would hang meanwhile. Run this again, or give a longer \
+                 --wait",
             ),
             Told::Changing(name) => write!(f, "The statement runs on {name}. SHOW PROCESSLIST shows how far it is."),
-            Told::NotChanged(name) => write!(f, "the change did not end well on {name}, where SHOW CREATE TABLE tells whether it has the change already"),
+            Told::NotChanged(name) => write!(
+                f,
+                "the change did not end well on {name}, where SHOW CREATE TABLE tells whether it has the change already"
+            ),
             Told::Changed(name) => write!(f, "The table is changed on {name}."),
             Told::Next(rest) => write!(f, "The other members need the same command, once each: {}.", names(rest)),
         }

@@ -28,7 +28,8 @@ impl fmt::Display for Unsettled {
         match self {
             Unsettled::Unknown(why) => why.fmt(f),
             Unsettled::Branches => f.write_str(
-                "the others remember another lineage of this cluster than this member does, and neither continues the other: an operator must choose whose data is given up (galera-ctl rejoin)",
+                "the others remember another lineage of this cluster than this member does, and neither continues the \
+                 other: an operator must choose whose data is given up (galera-ctl rejoin)",
             ),
         }
     }
@@ -40,7 +41,8 @@ impl fmt::Display for Untold {
             Untold::NoPrimary => "this member is in no primary component any more",
             Untold::DifferentPasts => "the others remember different lineages of this cluster",
             Untold::NotAllSeen => {
-                "this member does not know how its component came about, and not all members of it are reachable to tell"
+                "this member does not know how its component came about, and not all members of it are reachable to \
+                 tell"
             }
             Untold::NotRecorded => {
                 "this component was bootstrapped by hand, and the member that represents it has not recorded that"

@@ -53,13 +53,22 @@ impl fmt::Display for Diagnosis {
 }
 
 impl Diagnosis {
-    /// What it is, and what to do.
-    fn verdict(&self) -> String {
+    /// The same without advice.
+    pub fn findings(&self) -> String {
+        [vec![self.headline()], self.notes()].concat().join("\n")
+    }
+
+    fn headline(&self) -> String {
         let sure = match self.confidence {
             Confidence::Certain => String::new(),
             other => format!(" ({other})"),
         };
-        let mut lines = vec![wrapped("", &format!("{}: {}{sure}.", self.code, self.finding))];
+        wrapped("", &format!("{}: {}{sure}.", self.code, self.finding))
+    }
+
+    /// What it is, and what to do.
+    fn verdict(&self) -> String {
+        let mut lines = vec![self.headline()];
         if self.code != ClusterCode::Healthy {
             lines.extend(self.advice.lines());
         }

@@ -46,17 +46,20 @@ impl fmt::Display for Detail<'_> {
             }
             Detail::JoinBroke(position) => write!(
                 f,
-                "a join of this member broke off, and a full copy (SST) may have written over its data; what the storage engine has goes to {position}"
+                "a join of this member broke off, and a full copy (SST) may have written over its data; what the \
+                 storage engine has goes to {position}"
             ),
             Detail::PutThere(position) => write!(
                 f,
-                "this is not the data that this member had when it was last Synced: somebody has put it there since; it goes to {position}"
+                "this is not the data that this member had when it was last Synced: somebody has put it there since; \
+                 it goes to {position}"
             ),
             Detail::NotOnDisk(Ok(position)) => write!(f, "{TORN}; what the storage engine has goes to {position}"),
             Detail::NotOnDisk(Err(why)) => write!(f, "{TORN}, and the storage engine tells no position: {why}"),
             Detail::NoHistory(position) => write!(
                 f,
-                "grastate.dat knows no history (a crash in a DDL, an abort by Galera, or the file is lost); what the storage engine has goes to {position}"
+                "grastate.dat knows no history (a crash in a DDL, an abort by Galera, or the file is lost); what the \
+                 storage engine has goes to {position}"
             ),
             Detail::Unconfirmed(position) => write!(
                 f,

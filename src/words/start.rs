@@ -34,7 +34,8 @@ impl fmt::Display for Wait {
             }
             Wait::LaterSeries(series) => write!(
                 f,
-                "all donors run MariaDB {series}, and this member has an earlier series. It cannot take their data. Deploy MariaDB {series} to this member too"
+                "all donors run MariaDB {series}, and this member has an earlier series. It cannot take their data. \
+                 Deploy MariaDB {series} to this member too"
             ),
             Wait::AboutToFall(falls) => falls.fmt(f),
             Wait::Unsettled(members) => {
@@ -92,7 +93,8 @@ impl fmt::Display for PersonDecides {
             PersonDecides::Configured => f.write_str("auto_recovery is `errand`"),
             PersonDecides::RemembersNothing(name) => write!(
                 f,
-                "{name} has data and remembers no incarnation of the cluster (its memory is lost, or it is new to this release)"
+                "{name} has data and remembers no incarnation of the cluster (its memory is lost, or it is new to this \
+                 release)"
             ),
         }
     }

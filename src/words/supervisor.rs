@@ -54,7 +54,8 @@ impl fmt::Display for Running {
             Running::Synced(size) => write!(f, "Synced, in a primary component of {size}"),
             Running::Primary(state) => write!(f, "{state}: in a primary component"),
             Running::VotedOut => f.write_str(
-                "the others voted this member out, because its data differs from theirs; it is kept until an operator decides",
+                "the others voted this member out, because its data differs from theirs; it is kept until an operator \
+                 decides",
             ),
             Running::InNoGroup(seconds) => {
                 write!(f, "in no group of members; it is restarted when that has lasted {seconds} s")
@@ -64,9 +65,7 @@ impl fmt::Display for Running {
             Running::WithoutQuorum(state, None) => write!(f, "{state}: no quorum"),
             Running::WithoutQuorum(state, Some(why)) => write!(f, "{state}: no quorum: {why}"),
             Running::Silent => f.write_str("mariadbd runs, and does not answer at the moment"),
-            Running::Starts(StartMode::Join) => {
-                f.write_str("mariadbd was started to join, and has not opened SQL yet")
-            }
+            Running::Starts(StartMode::Join) => f.write_str("mariadbd was started to join, and has not opened SQL yet"),
             Running::Starts(StartMode::Bootstrap) => {
                 f.write_str("mariadbd was started to begin a new incarnation, and has not opened SQL yet")
             }

@@ -31,7 +31,10 @@ impl fmt::Display for Inferred {
             Self::NoSupervisor => write!(f, "only its log is there"),
             Self::NoSql => write!(f, "not opened yet"),
             Self::FromAgents => write!(f, "what the agents and processes showed when this was collected"),
-            Self::FromLogs => write!(f, "what the logs alone say of the members at their end"),
+            Self::FromLogs => write!(
+                f,
+                "what the logs alone say of the members at their end (one without a log counts as not reachable)"
+            ),
         }
     }
 }

@@ -60,7 +60,8 @@ impl fmt::Display for Warning {
             ),
             Warning::IstWindowBelowAbsence { window, absence } => write!(
                 f,
-                "the gcache holds the writes of about {}. A member was away for {} within the last 30 days. That would need an SST now",
+                "the gcache holds the writes of about {}. A member was away for {} within the last 30 days. That would \
+                 need an SST now",
                 about(*window),
                 about(*absence)
             ),
@@ -104,13 +105,15 @@ impl fmt::Display for Warning {
                 let end = deaths.last_end.as_ref().map_or(String::new(), |end| format!(", last with {end}"));
                 write!(
                     f,
-                    "{member}: mariadbd died {} times within {} s{end}, and came back each time: its mariadb.err.log and the kernel's log (OOM) tell why",
+                    "{member}: mariadbd died {} times within {} s{end}, and came back each time: its mariadb.err.log \
+                     and the kernel's log (OOM) tell why",
                     deaths.last_hour, deaths.within_seconds
                 )
             }
             Warning::DdlDiffers(member, line) => write!(
                 f,
-                "{member} ignored the failure of a DDL that others may have carried out, so its tables may differ: {line}"
+                "{member} ignored the failure of a DDL that others may have carried out, so its tables may differ: \
+                 {line}"
             ),
             Warning::SchemasDiffer(groups) => {
                 let groups: Vec<String> = groups.iter().map(|group| group.join(", ")).collect();
@@ -122,7 +125,8 @@ impl fmt::Display for Warning {
             }
             Warning::FellBack(member, fell) => write!(
                 f,
-                "{member} had {}, and after its last start its disk had {}: it lost {} transactions that were committed (innodb_flush_log_at_trx_commit, or a disk that says that it wrote and did not)",
+                "{member} had {}, and after its last start its disk had {}: it lost {} transactions that were \
+                 committed (innodb_flush_log_at_trx_commit, or a disk that says that it wrote and did not)",
                 fell.had,
                 fell.found,
                 fell.had.seqno().saturating_sub(fell.found.seqno())
@@ -130,20 +134,24 @@ impl fmt::Display for Warning {
             Warning::KeptAside { member, abandoned, kept } => kept_aside(f, member, abandoned, kept),
             Warning::CopyNotOnDisk(who) => write!(
                 f,
-                "{} serves with what a full copy (SST) brought, and its disk did not take all of it: its files may be torn. Look at the disk, and then `bosh restart` it: it keeps what it has aside, and takes a new copy",
+                "{} serves with what a full copy (SST) brought, and its disk did not take all of it: its files may be \
+                 torn. Look at the disk, and then `bosh restart` it: it keeps what it has aside, and takes a new copy",
                 names(who)
             ),
             Warning::LineagesDiffer(one, other) => write!(
                 f,
-                "{one} and {other} serve together, and remember different pasts. Their data may differ, and the next outage may need a person. See the runbook"
+                "{one} and {other} serve together, and remember different pasts. Their data may differ, and the next \
+                 outage may need a person. See the runbook"
             ),
             Warning::BackupOfUnknownData(name) => write!(
                 f,
-                "backup {name} is of data that this cluster never had. If all disks were lost, this cluster began EMPTY: keep clients away, and see docs/backups.md"
+                "backup {name} is of data that this cluster never had. If all disks were lost, this cluster began \
+                 EMPTY: keep clients away, and see docs/backups.md"
             ),
             Warning::BackupAhead(name) => write!(
                 f,
-                "backup {name} has transactions that this cluster lacks. If disks went back to snapshots, this cluster serves OLD data: keep clients away, and see docs/backups.md"
+                "backup {name} has transactions that this cluster lacks. If disks went back to snapshots, this cluster \
+                 serves OLD data: keep clients away, and see docs/backups.md"
             ),
             Warning::ZoneUnseen(zone) => {
                 write!(f, "all members that are not reachable are in availability zone {zone}")
@@ -185,7 +193,8 @@ impl fmt::Display for Warning {
             }
             Warning::MaintenanceExpired(notice, now) => write!(
                 f,
-                "maintenance of {} should be over (it is {}), and ends automatically only when all is well and nothing would happen; it is still on: `{}`",
+                "maintenance of {} should be over (it is {}), and ends automatically only when all is well and nothing \
+                 would happen; it is still on: `{}`",
                 notice.scope,
                 moment(*now),
                 notice.scope.ends_by()
@@ -194,7 +203,8 @@ impl fmt::Display for Warning {
                 let (word, other) = if *on { ("on", "off") } else { ("off", "on") };
                 write!(
                     f,
-                    "maintenance of {scope} is {word} by the newest notice ({agree} of {seen} reachable members say so), and {} still says {other}; it takes the newer one over once its agent hears of it",
+                    "maintenance of {scope} is {word} by the newest notice ({agree} of {seen} reachable members say \
+                     so), and {} still says {other}; it takes the newer one over once its agent hears of it",
                     names(differ)
                 )
             }
@@ -219,7 +229,9 @@ fn kept_aside(f: &mut fmt::Formatter<'_>, member: &str, abandoned: &[String], ke
         [of(abandoned, "an operator gave it up"), of(kept, "it was not known that the cluster has all of it")];
     write!(
         f,
-        "{member} keeps data that was set aside, and that may have transactions that no other member has ({}). To read it: `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on its VM tells how. Delete it (rm -r) once nobody needs it",
+        "{member} keeps data that was set aside, and that may have transactions that no other member has ({}). To read \
+         it: `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on its VM tells how. Delete it (rm -r) once \
+         nobody needs it",
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
     )
 }

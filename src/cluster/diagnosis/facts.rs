@@ -24,6 +24,8 @@ pub(super) struct Look<'a> {
     pub(super) primaries: Primaries,
     /// The members' own diagnoses, once there are any.
     pub(super) members: Vec<MemberDiagnosis>,
+    /// The same seqno is other data on another member, once that is found.
+    pub(super) diverged: bool,
 }
 
 /// What a member's `mariadbd` is at.
@@ -62,6 +64,7 @@ impl<'a> Look<'a> {
             unseen: views.iter().filter(|v| v.seen().is_none()).collect(),
             primaries: primaries(seen.iter().copied()),
             seen,
+            diverged: false,
             members: Vec::new(),
         }
     }

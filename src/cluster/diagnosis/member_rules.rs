@@ -301,7 +301,7 @@ pub(super) fn not_looked_yet(of: &Observation) -> bool {
 /// Whether the member is behind in a way that matters: IST does not reach back to it, or others are ahead
 /// while nobody is primary.
 fn behind(look: &Look, of: &Observation) -> Option<Found> {
-    let position = of.position.position()?;
+    let position = of.position.position().filter(|_| !look.diverged)?;
     if look.primary().is_some() {
         let oldest = look.primary_members().filter_map(|(_, w)| w.local_cached_downto).min()?;
         return (position.seqno() + 1 < oldest).then_some(Found::BeyondIst(oldest));

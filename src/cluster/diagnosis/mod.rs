@@ -102,9 +102,14 @@ pub fn is_well(members: &[MemberDiagnosis], name: &str) -> bool {
 /// Concludes from what was seen of every expected member.
 pub fn diagnose(cluster: &Cluster, views: &[MemberView]) -> Diagnosis {
     let mut look = Look::of(cluster, views);
-    look.members = views.iter().map(|view| member_rules::diagnose(&look, view)).collect();
+    let members = |look: &Look| views.iter().map(|view| member_rules::diagnose(look, view)).collect();
+    look.members = members(&look);
     let verdict = cluster_rules::first_match(&look);
     let code = verdict.finding.code();
+    if code == ClusterCode::DivergentHistories {
+        look.diverged = true;
+        look.members = members(&look);
+    }
     Diagnosis {
         code,
         class: class::of(code, &look),

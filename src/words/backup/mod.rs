@@ -73,7 +73,8 @@ impl Display for Told<'_> {
             Self::Removed(name) => format!("Removed: {name}."),
             Self::Verifies(name, backup) => format!("{name} restores {backup} beside its data, and checks it."),
             Self::Proven(Backup { name, sample, .. }, tables, seconds) => format!(
-                "Proven: {name} was restored in {seconds} s. All its {tables} tables are whole. Tables compared with the member's: {}.",
+                "Proven: {name} was restored in {seconds} s. All its {tables} tables are whole. Tables compared with \
+                 the member's: {}.",
                 sample.len()
             ),
             Self::Replayed(Replay { last: None, .. }) => "No logs follow it yet.".into(),
@@ -82,7 +83,8 @@ impl Display for Told<'_> {
             }
             Self::Stock(count, store) => format!("Backups in {store}: {count}. Times are in UTC."),
             Self::Unreadable(name) => format!(
-                "{name} lacks its data, or its backup.json cannot be read. No logs are removed while it is there: `{RUN} remove {name}`"
+                "{name} lacks its data, or its backup.json cannot be read. No logs are removed while it is there: \
+                 `{RUN} remove {name}`"
             ),
             Self::Follows(backup) => format!("Transactions after backup {backup}. Times are in UTC."),
             Self::LogsEnd(time, None) => format!("These logs end at {time}. Nothing later is shipped yet."),
@@ -90,7 +92,8 @@ impl Display for Told<'_> {
                 "These logs end at {time}. A restore or a gap came then. For later ones: `{RUN} transactions {next}`"
             ),
             Self::TwoHistories(one, other) => format!(
-                "name the backup. {one} and {other} are of two histories, and each may have a transaction with this GTID"
+                "name the backup. {one} and {other} are of two histories, and each may have a transaction with this \
+                 GTID"
             ),
             Self::Reads(backup, replay) => format!("Read from {}. The cluster is not changed.", source(backup, replay)),
             Self::Unpacked(folder, gtid) => {
@@ -145,7 +148,8 @@ impl Display for Unreached {
             }
             Self::Gap(gtid, time) => write!(
                 f,
-                "a file of its logs is missing in the store, after GTID {gtid} of {time} UTC. To go that far: `--to-gtid {gtid}`"
+                "a file of its logs is missing in the store, after GTID {gtid} of {time} UTC. To go that far: \
+                 `--to-gtid {gtid}`"
             ),
             Self::OtherBranch => f.write_str("the logs do not go on from this backup. Try the backup before it"),
         }

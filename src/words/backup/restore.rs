@@ -115,7 +115,8 @@ impl Display for MayNotGoBack {
             }
             Self::Missing(who) => write!(
                 f,
-                "galera-start or galera-agent does not answer on {}. Start the jobs there: `monit start all`. On the command line, --accept-missing leaves out another member than this one",
+                "galera-start or galera-agent does not answer on {}. Start the jobs there: `monit start all`. On the \
+                 command line, --accept-missing leaves out another member than this one",
                 names(who)
             ),
             Self::Serving(who) => {
@@ -157,18 +158,36 @@ impl Display for Step<'_> {
         match self {
             Self::OtherCluster(cluster, given) => write!(f, "this is cluster {cluster}, and not {given}"),
             Self::Owner(me) => write!(f, "the restore on {me}"),
-            Self::Unpacks => f.write_str("Restoring beside this member's data. Until that is done, nothing is changed."),
+            Self::Unpacks => {
+                f.write_str("Restoring beside this member's data. Until that is done, nothing is changed.")
+            }
             Self::Waits(why, seconds) => write!(f, "waiting for {seconds} s at most: {why}"),
-            Self::EventsOff(events) => f.write_str(&wrapped("", &format!(
-                "These events are switched off in the restored data: {}. Have the owner of each that is to run say `ALTER EVENT name ENABLE` on one member.", events.join(", ")
-            ))),
+            Self::EventsOff(events) => f.write_str(&wrapped(
+                "",
+                &format!(
+                    "These events are switched off in the restored data: {}. Have the owner of each that is to run say \
+                     `ALTER EVENT name ENABLE` on one member.",
+                    events.join(", ")
+                ),
+            )),
             Self::Stops => f.write_str("Stopping all members."),
             Self::Took(me, what) => f.write_str(&wrapped("", &format!("The data that {me} had: {what}"))),
             Self::Begins(me) => write!(f, "Beginning the cluster with the restored data of {me}."),
-            Self::BrokeOff => f.write_str("the restore broke off, and no data was deleted (docs/backups.md tells how to go on, and how to undo it)"),
-            Self::Restored(proof, []) => write!(f, "{proof}. All members serve it. Their old data is kept aside until you delete it. No backup has what is committed from now on, until the next one is taken."),
+            Self::BrokeOff => f.write_str(
+                "the restore broke off, and no data was deleted (docs/backups.md tells how to go on, and how to undo \
+                 it)",
+            ),
+            Self::Restored(proof, []) => write!(
+                f,
+                "{proof}. All members serve it. Their old data is kept aside until you delete it. No backup has what \
+                 is committed from now on, until the next one is taken."
+            ),
             Self::Restored(proof, out) => {
-                write!(f, "{proof}. The cluster serves it. Not joined: {}. To see whether they need you, on each: `{REJOIN}`", names(out))
+                write!(
+                    f,
+                    "{proof}. The cluster serves it. Not joined: {}. To see whether they need you, on each: `{REJOIN}`",
+                    names(out)
+                )
             }
         }
     }

@@ -30,14 +30,16 @@ impl Kind {
 impl fmt::Display for NoForecast {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            NoForecast::NotServing => f.write_str(
-                "No forecast: the cluster is down, split or not reachable now. Run `galera-ctl diagnose`.",
-            ),
+            NoForecast::NotServing => {
+                f.write_str("No forecast: the cluster is down, split or not reachable now. Run `galera-ctl diagnose`.")
+            }
             NoForecast::VotesUnknown => f.write_str(
-                "No forecast: it is not known who votes. A member joins or leaves, an agent does not answer, or this configuration lacks an arbitrator. Run `galera-ctl status`, and try again.",
+                "No forecast: it is not known who votes. A member joins or leaves, an agent does not answer, or this \
+                 configuration lacks an arbitrator. Run `galera-ctl status`, and try again.",
             ),
             NoForecast::QuorumIgnored => f.write_str(
-                "No forecast: a member ignores the quorum. A network failure may split the cluster, and lose commits. Run `galera-ctl diagnose`.",
+                "No forecast: a member ignores the quorum. A network failure may split the cluster, and lose commits. \
+                 Run `galera-ctl diagnose`.",
             ),
             NoForecast::MoreThan(most) => write!(f, "No forecast: the cluster has more than {most} members."),
         }

@@ -50,7 +50,8 @@ impl<'a> Members<'a> {
         let size = self.cluster.members.len() - of.unjoined.len();
         if of.unjoined.is_empty() {
             return format!(
-                "Recovered: {begun}, and all {size} members are Synced in one primary component; a write was seen on each.{notes}{left_out}"
+                "Recovered: {begun}, and all {size} members are Synced in one primary component; a write was seen on \
+                 each.{notes}{left_out}"
             );
         }
         let unjoined = of.unjoined.iter().map(|(member, why)| self.not_joined(*member, why));

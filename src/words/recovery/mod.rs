@@ -79,7 +79,8 @@ impl fmt::Display for Outcome<'_> {
                 let ends: Vec<String> = mode.on().iter().map(|scope| format!("`{}`", scope.ends_by())).collect();
                 write!(
                     f,
-                    "Refused: {why}, so nothing is bootstrapped. Nothing was changed. End it with {}, or go on all the same: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
+                    "Refused: {why}, so nothing is bootstrapped. Nothing was changed. End it with {}, or go on all the \
+                     same: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
                     ends.join(" and ")
                 )
             }
@@ -87,7 +88,9 @@ impl fmt::Display for Outcome<'_> {
                 let out: Vec<String> = out.iter().copied().map(doing).collect();
                 write!(
                     f,
-                    "Refused: a primary component exists ({}), so nothing is bootstrapped. Not Synced in it: {}. A member joins it automatically once its galera-start runs (monit start mariadb) and reaches the others; what it waits for is in its galera-start.log.",
+                    "Refused: a primary component exists ({}), so nothing is bootstrapped. Not Synced in it: {}. A \
+                     member joins it automatically once its galera-start runs (monit start mariadb) and reaches the \
+                     others; what it waits for is in its galera-start.log.",
                     names(primary),
                     out.join("; ")
                 )
@@ -101,7 +104,8 @@ impl fmt::Display for Outcome<'_> {
             Self::ProofLost(no) => write!(f, "Refused: {no}. All data is as it was."),
             Self::Vetoed(said) => write!(
                 f,
-                "Refused by a pre-bootstrap hook: {said}. Nothing was changed. Fix what the hook reports, or remove the hook."
+                "Refused by a pre-bootstrap hook: {said}. Nothing was changed. Fix what the hook reports, or remove \
+                 the hook."
             ),
             Self::HoldLost(why) => write!(f, "Refused: while the hooks ran, {why}. Nothing was changed."),
             Self::NotHeld(name, why) => write!(f, "Failed: {}. Nothing was changed.", BrokeOff::NotHeld(name, why)),
@@ -111,11 +115,13 @@ impl fmt::Display for Outcome<'_> {
             }
             Self::GivenUp(why, attempts) => write!(
                 f,
-                "Failed: {why}. That was attempt {attempts} of {attempts}. mariadb.err.log and galera-start.log of the members tell why. Run the errand again: that is safe."
+                "Failed: {why}. That was attempt {attempts} of {attempts}. mariadb.err.log and galera-start.log of the \
+                 members tell why. Run the errand again: that is safe."
             ),
             Self::StillUnderWay(limit, what) => write!(
                 f,
-                "Failed: for {limit} s nothing has come further, and this is still under way: {what}. Nothing was changed."
+                "Failed: for {limit} s nothing has come further, and this is still under way: {what}. Nothing was \
+                 changed."
             ),
             Self::Followed(leader, said) => write!(f, "{} ended: {said}", leader.owner),
             Self::Unreleased(said, held) => write!(

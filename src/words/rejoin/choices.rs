@@ -35,7 +35,8 @@ impl fmt::Display for Choices<'_> {
         if self.errand {
             writeln!(
                 f,
-                "     rejoin.instance: {me}\n     rejoin.abandon_position: {at}\n     (properties; then deploy, and run this errand again)"
+                "     rejoin.instance: {me}\n     rejoin.abandon_position: {at}\n     (properties; then deploy, and \
+                 run this errand again)"
             )?;
             writeln!(f, "   or on that VM:")?;
         }

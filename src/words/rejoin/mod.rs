@@ -76,7 +76,8 @@ impl fmt::Display for Refusal<'_> {
             ),
             Self::Unnamed(at) => write!(
                 f,
-                "nothing tells which data this is, and a decision in a manifest may be an old one. Delete it on its VM: `{GIVE_UP}={at} --delete`"
+                "nothing tells which data this is, and a decision in a manifest may be an old one. Delete it on its \
+                 VM: `{GIVE_UP}={at} --delete`"
             ),
             Self::NoRoom(at, errand) => {
                 let way = if *errand { "rejoin.delete: true".into() } else { format!("`{GIVE_UP}={at} --delete`") };

@@ -78,13 +78,15 @@ impl fmt::Display for Refusal<'_> {
             }
             Self::NotReady(why) => write!(
                 f,
-                "not all is well, or something would be started or recovered automatically ({why}). To end it all the same: --force"
+                "not all is well, or something would be started or recovered automatically ({why}). To end it all the \
+                 same: --force"
             ),
             Self::Blind(unseen) => write!(f, "no agent is reachable ({})", unseen.join("; ")),
             Self::AnotherOwner(other) => write!(f, "{other}. To put yours in its place: --replace"),
             Self::Unreadable(name, why) => write!(
                 f,
-                "what {name} knows of maintenance cannot be read ({why}), which counts as on. To set that aside: --replace"
+                "what {name} knows of maintenance cannot be read ({why}), which counts as on. To set that aside: \
+                 --replace"
             ),
         }
     }

@@ -52,7 +52,8 @@ module Storm
       self
     ensure
       @clients.stop
-      record
+      # One that was broken off is not judged, and must not count as one that went well.
+      record if failed? || !$!
       keep if failed?
     end
 

@@ -122,7 +122,7 @@ RSpec.describe 'planned moves', type: :cluster do
     expect(change(first)).to match([3, /add --compatible/])
     without_errors('schema change') { expect(change(first, '--compatible')).to match([0, /is Synced again/]) }
     expect(changed).to eq([first])
-    expect(change(first, '--compatible')).to match([1, /failed on #{first}.*error 1061/])
+    expect(change(first, '--compatible')).to match([1, /did not end well on #{first}.*error 1061/])
     expect(supervisor(first)['hold']).to be_nil
     wait_healthy
     (lab.members - [first]).each { |m| expect(change(m, '--compatible')).to match([0, /is Synced again/]) }

@@ -521,5 +521,6 @@ mod tests {
         let process = described(ProcessMark { pid: 0, started: 0 }, &arguments);
         assert_eq!(process.start_position.unwrap().seqno(), 20_626_756);
         assert!(process.new_cluster && !process.recovering);
+        assert!(described(ProcessMark { pid: 0, started: 0 }, &["--bootstrap".into()]).recovering);
     }
 }

@@ -17,7 +17,7 @@ use crate::cluster::life::LOOK_EVERY;
 use crate::cluster::machine::Ground;
 use crate::cluster::maintenance::KeptFrom;
 use crate::cluster::observation::{FellBack, MemberView, Observation, Process, StartMode};
-use crate::cluster::standing::{Found, fell_back};
+use crate::cluster::standing::{Detail, Found, Standing, Unknown, fell_back};
 use crate::cluster::start::{Start, Wait, decide};
 use crate::cluster::waiting::{Around, Duty, Event as Waited};
 use crate::galera::log_lines::asks_for_state;
@@ -66,6 +66,9 @@ impl Supervising {
 
     /// Makes the data directory if there is none.
     pub(super) fn prepare(&mut self) {
+        // What was found before is of data that has been set aside since.
+        self.standing = Standing::unknown(Unknown::NotLookedYet, Detail::NotRecovered);
+        log::set_position(None);
         self.enter(Stage::Preparing);
         let (config, events, work) = (Arc::clone(&self.config), self.events.clone(), Arc::clone(&self.work));
         std::thread::spawn(move || {

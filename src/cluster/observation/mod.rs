@@ -448,7 +448,7 @@ pub struct Process {
     pub started: u64,
     /// Whether it has `--wsrep-new-cluster`.
     pub new_cluster: bool,
-    /// Whether it only recovers its position (`--wsrep-recover`).
+    /// Whether it only works on data at rest (`--wsrep-recover`, `--bootstrap`), and joins no group.
     pub recovering: bool,
     /// `--wsrep_start_position`, if it has one with a known position.
     pub start_position: Option<Position>,

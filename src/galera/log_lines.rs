@@ -246,6 +246,12 @@ pub fn last_process(evidence: &[LogFinding]) -> Option<i32> {
     process_that_starts(&evidence.iter().find(|e| e.kind == LogKind::Started)?.text)
 }
 
+/// The view in the server's own tables, where it aborted because that is later than its position.
+pub fn view_ahead(evidence: &[LogFinding]) -> Option<Position> {
+    let line = &evidence.iter().find(|e| e.kind == LogKind::ViewAhead)?.text;
+    line.rsplit_once("Preceding view GTID: ")?.1.parse().ok()
+}
+
 /// The process whose life begins with this line, if one does.
 pub fn process_that_starts(line: &str) -> Option<i32> {
     let (_, number) = line.rsplit_once("as process ").filter(|_| kind_of(line) == Some(LogKind::Started))?;
@@ -367,6 +373,16 @@ mod tests {
         ] {
             assert_eq!(full_copy_came(&log), full, "{log}");
         }
+    }
+
+    #[test]
+    fn a_server_tells_which_view_is_ahead_of_its_position() {
+        let [at, view] = [1533, 1534].map(|seqno| format!("21fb2d34-00a5-11f2-ab73-cf00f0410b7f:{seqno}"));
+        let line = format!(
+            "2026-12-25 20:56:13 3 [ERROR] WSREP: sst_received failed: SST script passed bogus GTID: {at}. \
+             Preceding view GTID: {view}"
+        );
+        assert_eq!(view_ahead(&evidence(&line)), Some(view.parse().unwrap()));
     }
 
     #[test]

@@ -9,7 +9,8 @@ use crate::cluster::memory::Memory;
 use crate::cluster::observation::Disk;
 use crate::cluster::standing::{Doubt, Found, Standing, Trace, Unknown, begun_unseen, stands_at_rest, unentered};
 use crate::config::MemberConfig;
-use crate::galera::log_lines::{LogKind, begun_at};
+use crate::galera::log_lines::{begun_at, view_ahead};
+use crate::galera::position::Position;
 use crate::log;
 
 /// Looks; this may take as long as the storage engine's recovery. Ends early once `work` is given up.
@@ -38,7 +39,8 @@ pub fn find(config: &MemberConfig, disk: &Disk, memory: &Memory, work: &Work) ->
         // After a reboot no pre-start has said so.
         Err(e) => (Standing::unknown(Unknown::Failed, format!("{e:#}")), Doubt::None),
     };
-    if let Some(position) = standing.position().filter(|_| last_life.iter().any(|l| l.kind == LogKind::ViewAhead)) {
+    let next = |at: &Position| Position::new(at.history(), at.seqno().saturating_add(1));
+    if let Some(position) = standing.position().filter(|at| view_ahead(&last_life) == next(at)) {
         match mariadbd::set_view_back(config, position, work) {
             Ok(()) => log::warn("view.set_back", &[("to", &position)]),
             // The next start aborts as the last one did, and this is tried again.

@@ -117,7 +117,7 @@ fn leave(config: &MemberConfig, begun: Instant) -> Result<String> {
     let request = Request::Leave { within_seconds: for_stop.as_secs(), reason: "drain".into() };
     match ask(&config.paths.run_dir, &request) {
         Ok(Reply::Done { .. } | Reply::UnderWay { .. }) => {}
-        Ok(status @ Reply::Status(_)) => bail!("{}", Failure::OddReply(&status)),
+        Ok(Reply::Status(_)) => bail!("{}", Failure::OddReply(&"status")),
         // Its socket may be gone while the process is ending, or it is busy; a signal asks for the same, and waits.
         Ok(Reply::Refused { why }) => by_signal(config, supervisor, &why)?,
         Err(e) => by_signal(config, supervisor, &format!("{e:#}"))?,

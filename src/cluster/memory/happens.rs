@@ -85,9 +85,7 @@ impl Memory {
     /// Galera's file may still have its name in a view that it was offered: what somebody begins by hand under that
     /// name is not what was announced.
     pub fn loses_seat(&mut self) {
-        for known in &mut self.0.announced {
-            known.together.take_if(|together| together.order.is_nil());
-        }
+        self.0.announced.iter_mut().filter(|known| known.is_entered()).for_each(|known| known.together = None);
     }
 
     /// The order to begin is over, and this member was never primary by it: there is no such incarnation.

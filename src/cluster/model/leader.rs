@@ -138,17 +138,21 @@ pub fn carry_out(rules: &Rules, world: &mut World, leader: &Leader, deed: &Deed)
     if done { Came::Done } else { Came::Refused(String::new()) }
 }
 
-fn hold(world: &mut World, leader: &Leader, i: usize, grant: fn(Option<&Hold>, Hold) -> Result<Hold, Refusal>) -> Came {
-    let asked = Hold {
-        order: leader.leading.order(),
+/// What a leader asks for.
+pub fn hold_by(order: Uuid) -> Hold {
+    Hold {
+        order,
         owner: String::new(),
         leads: true,
         reason: String::new(),
         seconds: 30,
         bootstrapped: false,
         started: false,
-    };
-    match grant(world.nodes[i].hold.as_ref(), asked) {
+    }
+}
+
+fn hold(world: &mut World, leader: &Leader, i: usize, grant: fn(Option<&Hold>, Hold) -> Result<Hold, Refusal>) -> Came {
+    match grant(world.nodes[i].hold.as_ref(), hold_by(leader.leading.order())) {
         _ if !reaches(world, leader.home, i) => Came::Refused(String::new()),
         Err(Refusal::HeldByAnother(hold)) => Came::HeldBy(leading::Leader { order: hold.order, owner: hold.owner }),
         Err(why) => Came::Refused(why.to_string()),

@@ -561,13 +561,5 @@ fn as_if_held(view: MemberView, fence: Fence) -> MemberView {
 }
 
 fn held_by_any(_: Option<&Hold>, order: Uuid) -> Option<Hold> {
-    Some(Hold {
-        order,
-        owner: String::new(),
-        leads: true,
-        reason: String::new(),
-        seconds: 30,
-        bootstrapped: false,
-        started: false,
-    })
+    Some(leader::hold_by(order))
 }

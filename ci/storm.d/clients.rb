@@ -63,8 +63,8 @@ module Storm
       @threads.each(&:join)
     end
 
-    # Everybody's writes are acknowledged again.
-    def served?(since) = @lab.members.all? { |at| @ledger.entries.reverse_each.take_while { |e| e.at > since }.any? { |e| e.writer == writer_name(at) } }
+    # Everybody's writes are acknowledged again. A member that a broken-off scaling has left has no client.
+    def served?(since) = (@lab.members & @addresses.keys).all? { |at| @ledger.entries.reverse_each.take_while { |e| e.at > since }.any? { |e| e.writer == writer_name(at) } }
 
     private
 

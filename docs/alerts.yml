@@ -90,7 +90,7 @@ groups:
     for: 0m
     labels: {severity: warning}
     annotations:
-      summary: mariadbd of {{ $labels.instance }} died {{ $value }} times within an hour, and came back each time
+      summary: mariadbd of {{ $labels.instance }} died {{ $value }} times within an hour
       description: mariadb.err.log and the kernel's log (OOM) say why. Runbook, DiesAgainAndAgain.
 
   - alert: GaleraWaitsLong

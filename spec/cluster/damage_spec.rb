@@ -237,6 +237,7 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
     wait('the page to tell of it') { ctl(0, 'diagnose').out.then { |page| page.include?('MemberCrashLoop') && page.include?('galera-ctl rejoin') } }
     expect(log(2)).not_to include('view.set_back')
     # galera-start ends with each death, until monit starts it again.
+    wait('rejoin to promise no join') { ctl(2, 'rejoin').words.include?('dies at each start') }
     wait('its data to be given up') { ctl(2, 'rejoin', '--abandon-data', limit: 120).ok? }
     expect(supervisor(2).dig('position', 'is')).to eq('unknown'), 'it tells the position of data that it has not any more'
   end

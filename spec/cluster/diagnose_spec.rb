@@ -304,7 +304,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.exec(1, 'sh', '-c', 'cat >/tmp/galera-ctl.yml', stdin: JSON.dump(small.call({})))
     outside = ->(*words) { ctl(1, '--config', '/tmp/galera-ctl.yml', *words).then { |r| [r.status, r.out.chomp, r.err.chomp] } }
     expect([outside.call('state'), outside.call('seqno')]).to match([[0, 'running', ''], [0, a_string_matching(/\A[1-9]\d*\z/), '']])
-    expect(outside.call('diagnose')).to match([2, '', a_string_including('agents: port, username and password')])
+    expect(%w[diagnose healthy rejoin].map(&outside)).to all(match([2, '', a_string_including('agents: port, username and password')]))
 
     username, password = credentials(1)
     members = lab.instances.map { |i| { name: i, id: lab.vm(i).instance['id'], address: lab.address(i) } }

@@ -9,7 +9,7 @@ use clap::Args;
 use serde::Deserialize;
 
 use crate::cluster::join::{AtStake, may_abandon, may_join};
-use crate::cluster::observation::Observation;
+use crate::cluster::observation::{MemberView, Observation};
 use crate::cluster::primary::{Primaries, primaries};
 use crate::cluster::standing::{Standing, Unknown};
 use crate::config::{self, Config, MemberConfig};
@@ -117,10 +117,12 @@ impl Rejoin {
         }
         tell(&Told::AtStake(&stake));
         if wish == Wish::Tell && joins(&seen, &primaries) {
-            say!("{}", Told::Joins);
+            tell(if seen.deaths.recur() { &Told::Dies } else { &Told::Joins });
             return Ok(Exit::Done);
         }
-        tell(&words::backup::protection::before_abandoning(&others));
+        // The store may be a disk of this VM.
+        let own = MemberView::own(config.split()?.0, seen.clone());
+        tell(&words::backup::protection::before_abandoning(&[others.as_slice(), &[own]].concat()));
         let room = room(config)?;
         match wish {
             Wish::Tell => {

@@ -99,7 +99,9 @@ fn run(arguments: Arguments) -> Result<Exit> {
         What::Status(how) => return looking::run(&known.whom()?, how, Detail::Short),
         What::Diagnose(how) => return looking::run(&known.whom()?, how, Detail::Whole),
         What::Forecast(wanted) => return wanted.run(&known.whom()?),
-        _ => {}
+        What::Seqno | What::State | What::Events(_) => {}
+        // All others ask agents, and a small file need not say how.
+        _ => drop(known.whom()?),
     }
     let config: MemberConfig = known.member()?;
     match arguments.what {

@@ -105,8 +105,8 @@ impl fmt::Display for Warning {
                 let end = deaths.last_end.as_ref().map_or(String::new(), |end| format!(", last with {end}"));
                 write!(
                     f,
-                    "{member}: mariadbd died {} times within {} s{end}, and came back each time: its mariadb.err.log \
-                     and the kernel's log (OOM) tell why",
+                    "{member}: mariadbd died {} times within {} s{end}: its mariadb.err.log and \
+                     the kernel's log (OOM) tell why",
                     deaths.last_hour, deaths.within_seconds
                 )
             }

@@ -71,8 +71,7 @@ pub fn section(views: &[MemberView], code: ClusterCode) -> Vec<String> {
 
 /// For a person who is about to give data up (G14).
 pub fn before_abandoning(views: &[MemberView]) -> String {
-    summary(views, DivergentHistories)
-        .unwrap_or_else(|| "No backup is known: job backup runs on no other member.".into())
+    summary(views, DivergentHistories).unwrap_or_else(|| "No backup is known: job backup runs on no member.".into())
 }
 
 impl Display for Failure {

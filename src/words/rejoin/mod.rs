@@ -23,6 +23,8 @@ pub enum Told<'a> {
     AtStake(&'a AtStake),
     /// It need not give anything up.
     Joins,
+    /// It may join, and its server dies whenever it tries.
+    Dies,
     /// Bytes of its data, and bytes that are free.
     Room(u64, u64),
     /// Its server still runs.
@@ -40,6 +42,9 @@ impl fmt::Display for Told<'_> {
             Self::NoData => write!(f, "It has no data, and joins automatically."),
             Self::AtStake(stake) => write!(f, "At stake: {stake}."),
             Self::Joins => write!(f, "It joins automatically; no data has to be given up."),
+            Self::Dies => {
+                write!(f, "Its mariadbd dies at each start. If its data is the cause, this replaces that: `{GIVE_UP}`")
+            }
             Self::Room(size, free) => write!(
                 f,
                 "Its data takes {} MiB; {} MiB are free for the copy of the cluster's.",

@@ -163,7 +163,7 @@ fn k5_k14_s2_s9_s19_q1_a_member_that_runs() {
         (stalled(Some("session 9 (ALTER TABLE)")), WritesStalled, "t6: a long DDL"),
         (three(2).with(|o| o.missing_tables = vec!["ledger/entries".into()]), TableMissing, "t14: its file is gone"),
         (three(2).with(|o| o.host.free_bytes = Some(4096)), DiskFull, "s19: its disk is full"),
-        (receiving(), SstReceiving, "a full copy"),
+        (receiving(), SstReceiving, "a transfer of which the kind is not told yet"),
         (copied(), SstReceiving, "c5: how far it has come, and how long it takes"),
         (still(59), SstReceiving, "s10: nothing comes at the moment"),
         (still(60), SstStuck, "s10: nothing has come for half of the time that it is given"),

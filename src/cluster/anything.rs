@@ -21,7 +21,7 @@ use super::recovery::{Recovery, joiners, recovery};
 use super::restore::{Restore, may_restore};
 use super::situation::*;
 use super::standing::{Standing, Unknown};
-use super::start::{AutoRecovery, Start, decide};
+use super::start::{AutoRecovery, ByItself, Start, decide, without_primary};
 use crate::galera::log_lines::evidence;
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::{ClusterStatus, LocalState};
@@ -207,7 +207,11 @@ proptest! {
             };
             let at_hand = own.clone().with(|o| {
                 (o.log, o.ports, o.stalled, o.missing_tables, o.schema, o.host, o.peers, o.arbitrators) = Default::default();
+                (o.held_down, o.reserves, o.past) = Default::default();
             });
+            let lives_on = |own| without_primary(&cluster, AutoRecovery::Provable, &cluster.members[n], own, &without(&views, n));
+            let acts = |own| Some(lives_on(own)).filter(|it| !matches!(it, ByItself::Wait(_)));
+            prop_assert_eq!(acts(own), acts(&at_hand));
             prop_assert_eq!(start(own), start(&at_hand));
         }
     }

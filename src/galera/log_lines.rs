@@ -46,7 +46,7 @@ pub fn has_the_only_state(log: &str) -> Option<bool> {
         line.contains("State transfer from ") && line.ends_with(" complete.")
             || line.ends_with(" synced with group.") && number(line, "Member") != own
     };
-    Some(alone && !lines.any(got_it))
+    Some(alone && !lines.any(|line| got_it(line) || asks_for_state(line)))
 }
 
 /// The line by which Galera says that this life leads nowhere, where there is one: the process goes on,
@@ -445,6 +445,7 @@ mod tests {
             (alone.clone() + &synced("1.0 (mysql/1)"), true),
             (alone.clone() + &transferred.replace("complete.", "failed: -32 (Broken pipe)"), true),
             (alone.clone() + transferred, false),
+            (alone.clone() + "[Note] WSREP: State transfer required: \n", false),
             (alone.clone() + &synced("0.0 (mysql/0)"), false),
             (alone.clone() + transferred + &view("yes", "1/3"), true),
             (alone.clone() + &view("no", "1/2"), false),

@@ -173,7 +173,8 @@ impl Supervising {
         if asks {
             let process = running.child.process().mark();
             let (config, looks) = (Arc::clone(&self.config), Arc::clone(&running.looks));
-            let last_look = LastLook { config, looks, process, log_since: running.log_since, farewell };
+            let had_state = running.life.last().is_some_and(|w| w.local_state.has_data());
+            let last_look = LastLook { config, looks, process, log_since: running.log_since, had_state, farewell };
             self.since = Instant::now();
             self.beside(move |_, _| {
                 let (met, seen) = last_look.take();
@@ -218,7 +219,7 @@ impl Supervising {
             return Ok(());
         };
         farewell.is_over();
-        if why == StopReason::Part && !found_nobody {
+        if why == StopReason::Part && !found_nobody && !farewell.has_left() {
             log::info("stop.taken_back", &[("why", &Gloss::FoundThem)]);
             return Ok(());
         }

@@ -38,6 +38,8 @@ const AS_EVER: &str = "pc.weight=1";
 pub(super) struct Farewell {
     /// It asks the other members.
     asks: AtomicBool,
+    /// The log says that it has to leave them first.
+    matters: AtomicBool,
     /// It leaves them first.
     withdraws: AtomicBool,
     /// Nobody waits for it any more.
@@ -48,7 +50,8 @@ impl Farewell {
     /// How long it may take more than a look at the own server, where a member is asked for `ask` at most.
     pub(super) fn more_time(&self, ask: Duration) -> Duration {
         let asks = if self.asks.load(Ordering::Relaxed) { 2 * ask } else { Duration::ZERO };
-        asks + if self.has_left() { NOTICED_WITHIN } else { Duration::ZERO }
+        let waited_for = u32::from(self.matters.load(Ordering::Relaxed)) + u32::from(self.has_left());
+        asks + waited_for * NOTICED_WITHIN
     }
 
     /// Whether it has left the others, or is about to.
@@ -69,15 +72,20 @@ pub(super) struct LastLook {
     pub(super) process: ProcessMark,
     /// Where the error log's lines of this life begin.
     pub(super) log_since: u64,
+    /// Whether it had all of its state at the look before: a joiner's log tells the same numbers.
+    pub(super) had_state: bool,
     pub(super) farewell: Arc<Farewell>,
 }
 
 impl LastLook {
     /// What is met, once the others are left that have to be left first.
     pub(super) fn take(&self) -> (Sql, Option<Wsrep>) {
+        // Where the log tells so, a server that is slow to answer is no reason to leave the joiners behind.
+        let told = self.had_state && self.has_the_only_state() == Some(true);
+        self.farewell.matters.store(told, Ordering::Relaxed);
         let (met, seen) = self.look();
         let has_state = |w: &Wsrep| w.is_primary() && w.cluster_size > 1 && w.local_state.has_data();
-        if !seen.as_ref().is_some_and(has_state)
+        if !seen.as_ref().map_or(told && !matches!(met, Sql::Closed { .. }), has_state)
             || !self.withdraws_first(self.has_the_only_state())
             || self.farewell.over.load(Ordering::Relaxed)
         {

@@ -25,9 +25,8 @@ use self::following::Followed;
 use self::incident::Packing;
 use self::progress::Progress;
 use crate::cluster::bootstrap::{Evidence, Fence, Force, NoProof, Proof, proven};
-use crate::cluster::hold::LONGEST_HOLD;
 use crate::cluster::last_resort::last_resort;
-use crate::cluster::leading::{Arrivals, Leader, arrived, synced};
+use crate::cluster::leading::{Arrivals, LEASE, Leader, arrived, synced};
 use crate::cluster::maintenance::{Act, By, Mode, may};
 use crate::cluster::member::{Cluster, Member};
 use crate::cluster::observation::{MemberView, Sight, looked};
@@ -307,11 +306,11 @@ impl Errand {
     }
 
     /// Where a person begins in spite of maintenance, the members that are to be held are let obey: once it is known
-    /// that it begins. With the hold that ends.
+    /// that it begins. That lasts as long as the hold, and no longer where none comes.
     fn let_obey(&self, views: &[MemberView], held: &[Member]) -> Result<()> {
         let mode = Mode::of(views.iter().filter_map(MemberView::seen));
         let Err(reason) = may(Act::Begin, By::Itself, "", &mode) else { return Ok(()) };
-        let body = PermitBody { by: self.owner.clone(), reason: reason.to_string(), seconds: LONGEST_HOLD };
+        let body = PermitBody { by: self.owner.clone(), reason: reason.to_string(), seconds: LEASE.as_secs() };
         let waits = |v: &&MemberView| {
             held.contains(&v.member) && hold::supervisor(v).is_some_and(|s| s.stance.permit.is_none()) && !synced(v)
         };

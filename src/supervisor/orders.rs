@@ -1,6 +1,6 @@
 //! Requests over the socket: holds, orders, and what is refused.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use serde_json::json;
@@ -100,6 +100,8 @@ impl Supervising {
             Ok(granted) => {
                 let renewed = self.hold.is_some();
                 self.keep_hold(granted.clone())?;
+                let now = Instant::now();
+                self.maintained.goes_with_hold(&granted.owner, now + Duration::from_secs(granted.seconds), now);
                 if !renewed {
                     log::info(
                         "hold.granted",

@@ -25,6 +25,13 @@ impl Heeding {
         self.permit = Some((by.to_owned(), until));
     }
 
+    /// This one holds the member until then: a permit that it gave, and that has not ended, lasts as long.
+    pub fn goes_with_hold(&mut self, by: &str, until: Instant, now: Instant) {
+        if let Some((_, ends)) = self.permit.as_mut().filter(|(permitted, ends)| permitted == by && now < *ends) {
+            *ends = until.max(*ends);
+        }
+    }
+
     /// Who was let act in maintenance is done: what was not carried out is not to happen later.
     pub fn take_back(&mut self, by: &str) {
         self.permit.take_if(|(permitted, _)| permitted == by);
@@ -61,11 +68,15 @@ mod tests {
     #[test]
     fn q21_a_permit_is_good_for_one_start() {
         type Then = fn(&mut Heeding);
-        let rows: [(&[bool], Then, u32, bool, &str); 7] = [
+        let rows: [(&[bool], Then, u32, bool, &str); 11] = [
             (&[true, true], |_| (), 9, true, "in maintenance"),
             (&[false, false], |_| (), 9, true, "without"),
             (&[true, false, true], |_| (), 9, false, "not in the next one"),
             (&[], |_| (), 10, false, "its time is over"),
+            (&[], |it| it.goes_with_hold("ann", second(20), second(9)), 19, true, "who gave it holds the member"),
+            (&[], |it| it.goes_with_hold("ann", second(5), second(1)), 9, true, "that makes it no shorter"),
+            (&[], |it| it.goes_with_hold("ann", second(20), second(10)), 19, false, "it had ended"),
+            (&[], |it| it.goes_with_hold("bob", second(20), second(9)), 19, false, "another one holds it"),
             (&[], Heeding::lapse, 9, false, "it has started"),
             (&[], |it| it.take_back("ann"), 9, false, "who gave it is done"),
             (&[], |it| it.take_back("bob"), 9, true, "another one is"),

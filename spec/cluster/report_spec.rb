@@ -125,6 +125,13 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     expect(ctl(vetoed, 'events').words).to include('an incident report was kept in', 'Refused by a pre-bootstrap hook')
   end
 
+  it "asks the hook too where the routes of Cloud Foundry's errand are used" do
+    wait('all to be stopped by these') { lab.instances.all? { |i| http(i, '/stop_mysql', method: 'POST').first == 200 } }
+    best = lab.instances.max_by { |i| http(i, '/sequence_number').last.to_i }
+    expect(http(best, '/start_mysql_bootstrap', method: 'POST', limit: 60)).to match([500, /Refused by a pre-bootstrap hook.*not today/])
+    expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
+  end
+
   it 'ends a hook at its limit, and refuses (S20)' do
     hook('pre-bootstrap', 'sleep 77')
     results = errand('mysql/0')
@@ -162,5 +169,13 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     expect(lines.map { |l| l['event'] }).to include('diagnosis.changed', 'mariadbd.died', 'synced')
     expect(ctl(0, 'events').out).to match(/verdict +Healthy: /)
     expect(metrics(0)).to include('mariadb_galera_bootstraps_total{proof="EveryMemberSeen"} 1')
+  end
+
+  it "tells hooks of a bootstrap by the routes of Cloud Foundry's errand" do
+    lab.instances.each { |i| lab.exec(i, 'rm', '-f', "#{hooks}/after") }
+    lab.instances.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
+    best = lab.instances.max_by { |i| http(i, '/sequence_number').last.to_i }
+    expect(http(best, '/start_mysql_bootstrap', method: 'POST', limit: 120).first).to eq(200)
+    wait('the hook to be told') { lab.exec(best, 'cat', "#{hooks}/after").out.include?('cluster bootstrap successful') }
   end
 end

@@ -18,16 +18,18 @@ use axum::response::{IntoResponse, Response};
 use serde_json::json;
 
 use super::server::{Agent, Snapshot, no_supervisor};
-use crate::cluster::bootstrap::{Evidence, Fence, proof};
+use crate::cluster::bootstrap::{Evidence, Fence, Proof, proof};
 use crate::cluster::health::monit_word;
 use crate::cluster::hold::{COMPATIBLE, COMPATIBLE_OWNER, Hold};
+use crate::cluster::maintenance::{Act, By, Mode, may};
 use crate::cluster::member::Member;
-use crate::cluster::observation::{Observation, Phase};
+use crate::cluster::observation::{MemberView, Observation, Phase};
 use crate::config::MemberConfig;
 use crate::host::socket::{Reply, Request};
 use crate::peers::api::{self, HoldBody, ReleaseBody, StartBody};
 use crate::peers::client::Client;
 use crate::peers::messages::order_to_begin;
+use crate::recovery::{objection, tell_ending};
 
 /// For so long a member stays held after the last sign of life of the client that stopped it.
 const LEASE: Duration = Duration::from_secs(45);
@@ -198,30 +200,44 @@ async fn begin(agent: Arc<Agent>, success: &'static str) -> Response {
 async fn bootstrap(agent: &Agent, success: &str) -> Result<String, String> {
     let config = agent.member.clone();
     let begun = tokio::task::spawn_blocking(move || begin_where_proven(&config));
-    let by = begun.await.map_err(|e| e.to_string())??;
-    if by == agent.member.instance {
-        return ended(agent, success).await;
-    }
-    join(agent, success).await
+    let (proof, ordered) = begun.await.map_err(|e| e.to_string())??;
+    let ending = match ordered {
+        Ok(()) if proof.member() == agent.member.instance => ended(agent, success).await,
+        Ok(()) => join(agent, success).await,
+        Err(e) => Err(format!("{e:#}")),
+    };
+    tell_ending(&agent.member, COMPATIBLE_OWNER, &proof, &ending);
+    ending
 }
 
 /// Has the member begin that the proof names, which stands where this one does. Among equals their errand picks at
 /// random, and two of them may pick two: the one that is named begins, once, and this member joins it.
-fn begin_where_proven(config: &MemberConfig) -> Result<String, String> {
-    let members: Vec<&Member> = config.cluster.members.iter().collect();
+fn begin_where_proven(config: &MemberConfig) -> Result<(Proof, anyhow::Result<()>), String> {
     let client = Client::of(config);
-    let views = client.observe(&members);
+    if let Some(why) = objection(config, COMPATIBLE_OWNER, &proven(config, &client)?.0) {
+        return Err(why);
+    }
+    // Hooks take their time.
+    let (proof, views) = proven(config, &client)?;
+    let held = |i: &usize| views.get(*i).and_then(|v| v.seen()).is_some_and(holds);
+    let held: Vec<usize> = (0..views.len()).filter(held).collect();
+    let ordered = order_to_begin(&client, &config.cluster, COMPATIBLE, &proof, &held, &views);
+    Ok((proof, ordered))
+}
+
+/// The proof for a bootstrap from where this member stands, and what it rests on.
+fn proven(config: &MemberConfig, client: &Client) -> Result<(Proof, Vec<MemberView>), String> {
+    let views = client.observe(&config.cluster.members.iter().collect::<Vec<_>>());
     let evidence = Evidence::of(&config.cluster, &views, Fence::HeldBy(COMPATIBLE));
     let proof = proof(&evidence).map_err(|no| format!("refused: {no}"))?;
+    let mode = Mode::of(views.iter().filter_map(MemberView::seen));
+    may(Act::Begin, By::Itself, "", &mode).map_err(|why| format!("refused: {why}"))?;
     let own = views.iter().find(|v| v.member.name == config.instance);
     let own = own.and_then(|v| v.seen()).and_then(|o| o.position.position());
     if own.is_none() || own != proof.position() {
         return Err(format!("refused: {proof}; bootstrap that member"));
     }
-    let held = |i: &usize| views.get(*i).and_then(|v| v.seen()).is_some_and(holds);
-    let held: Vec<usize> = (0..views.len()).filter(held).collect();
-    order_to_begin(&client, &config.cluster, COMPATIBLE, &proof, &held, &views).map_err(|e| format!("{e:#}"))?;
-    Ok(proof.member().to_owned())
+    Ok((proof, views))
 }
 
 /// Who is to join is free again: where no member is primary any more, it would wait for one under its hold as long as

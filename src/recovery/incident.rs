@@ -112,20 +112,26 @@ impl Errand {
 
     /// Asks the operator's hooks whether this may be done. The holds are renewed meanwhile.
     fn ask_hooks(&mut self, leading: &Leading, proof: &Proof) -> Came {
-        let Some(wanted) = self.hooks.clone() else { return Came::Done };
         let (holder, held) = (self.holder(leading), self.named(leading.held()));
         let (mut renewed, mut lost) = (Instant::now(), None);
-        let ran = operator_hooks::run(&wanted, Hook::PreBootstrap, &self.facts(Some(proof), None), &mut || {
+        let objection = self.objection(proof, &mut || {
             if renewed.elapsed() > RENEWED_EVERY {
                 renewed = Instant::now();
                 lost = holder.renew(&held).err().or(lost.take());
             }
         });
-        match (ran.iter().find(|r| !r.succeeded()), lost) {
-            (Some(ran), _) => Came::Refused(Outcome::Vetoed(&ran.sentence()).to_string()),
+        match (objection, lost) {
+            (Some(why), _) => Came::Refused(why),
             (None, Some(e)) => Came::HoldLost(format!("{e:#}")),
             (None, None) => Came::Done,
         }
+    }
+
+    /// What the first hook says that is against it. `meanwhile` is called while they run.
+    pub(super) fn objection(&self, proof: &Proof, meanwhile: &mut dyn FnMut()) -> Option<String> {
+        let facts = self.facts(Some(proof), None);
+        let ran = operator_hooks::run(self.hooks.as_ref()?, Hook::PreBootstrap, &facts, meanwhile);
+        ran.iter().find(|ran| !ran.succeeded()).map(|ran| Outcome::Vetoed(&ran.sentence()).to_string())
     }
 
     /// Tells the operator's hooks how it ended; what they make of it changes nothing. A member waits for none: it

@@ -35,6 +35,7 @@ use crate::cluster::recovery::{Recovery, joiners, recovery};
 use crate::config::{BootstrapConfig, BootstrapTimeouts, Hooks, MemberConfig};
 use crate::exit::Exit;
 use crate::host::journal::Journal;
+use crate::host::operator_hooks::Hook;
 use crate::peers::api::{self, PermitBody};
 use crate::peers::client::Client;
 use crate::words::recovery::{Held, Outcome, Step, doing};
@@ -122,6 +123,20 @@ pub fn by_itself(config: &MemberConfig, seen: &[Member], again: bool) -> Result<
         Led::Overtaken(why) => Verdict::done(Outcome::Overtaken(&why)),
         Led::ByAnother(leader) => Verdict::refused(Outcome::LeftTo(&leader)),
     })
+}
+
+/// What the operator's hooks have against this bootstrap, which somebody else leads and holds the members for.
+pub fn objection(config: &MemberConfig, owner: &str, proof: &Proof) -> Option<String> {
+    Errand { owner: owner.to_owned(), ..Errand::of_member(config) }.objection(proof, &mut || ())
+}
+
+/// Tells them how that ended, and waits for none.
+pub fn tell_ending(config: &MemberConfig, owner: &str, proof: &Proof, ending: &Result<String, String>) {
+    let mut errand = Errand { owner: owner.to_owned(), ..Errand::of_member(config) };
+    match ending {
+        Ok(result) => errand.tell_hooks(Hook::PostBootstrap, Some(proof), Some(result)),
+        Err(why) => errand.tell_hooks(Hook::OnFailed, None, Some(why)),
+    }
 }
 
 /// On the persistent disk of a member; beside the log where this VM has none.

@@ -155,6 +155,27 @@ RSpec.describe 'backups into a directory', type: :cluster do
     expect(lab.members.map { |i| beside_data(i) }).to all(include(/\Adata\.(kept|abandoned)-/))
   end
 
+  it 'are not restored on one side of a cut that comes once the data is taken: the other side goes on with the old data' do
+    take(2)
+    write(0, 'after the backup')
+    command = command_of(ctl(2, 'restore'))
+    run = Thread.new { signal_at('STOP', 'Beginning the cluster', 2, *command) }
+    wait('the restore to stand still') { lab.exec(2, 'pgrep', '--runstates', 'T', '-x', 'galera-backup').ok? }
+    lab.cut(2)
+    lab.exec(2, 'pkill', '-CONT', '-x', 'galera-backup')
+    wait_healthy_among([0, 1])
+    write(0, 'beside the cut')
+    wait('the restore to wait for them') { log(2, 'backup/galera-bootstrap.log').include?('cannot be held any more') }
+    expect(lab.mariadbd(2)).to be_nil
+    lab.heal
+    expect([run.value.status, run.value.words]).to match([1, /the restore broke off.*went on with the old data/])
+    wait('mysql/2 to keep what it has') { supervisor(2)&.dig('refused') }
+    done(ctl(2, 'rejoin', '--abandon-data'))
+    expect_exactly(ledger.dup)
+  ensure
+    lab.heal
+  end
+
   it 'are one artifact for BOSH Backup and Restore' do
     expect(lab.members.map { |i| YAML.safe_load(done(bbr(i, 'metadata')).out)['skip_bbr_scripts'] }).to eq([false, false, false])
     done(lab.exec(2, 'sh', '-c', 'umask 077; mkdir -p /var/vcap/store/bbr-backup/backup'))

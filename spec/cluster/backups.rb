@@ -36,14 +36,16 @@ module Backups
     end
   end
 
-  # Starts a run, and kills it once it has said this.
-  def kill_at(words, instance, *arguments)
-    killed = lab.exec(instance, 'bash', '-c', <<~SHELL, limit: 240)
+  # Starts a run, and sends it a signal once it has said this. Returns how it ended.
+  def signal_at(signal, words, instance, *arguments)
+    lab.exec(instance, 'bash', '-c', <<~SHELL, limit: 240)
       coproc { exec #{RUN} #{arguments.shelljoin} 2>&1; }
       run=$COPROC_PID
-      while read -r line; do echo "$line"; [[ $line == *#{words.shellescape}* ]] && kill -KILL $run && exit; done <&"${COPROC[0]}"
-      exit 1
+      exec 3<&"${COPROC[0]}"
+      while read -r line; do echo "$line"; [[ $line == *#{words.shellescape}* ]] && kill -#{signal} $run; done <&3
+      wait -f $run
     SHELL
-    done(killed)
   end
+
+  def kill_at(...) = expect(signal_at('KILL', ...).status).to eq(137)
 end

@@ -230,6 +230,18 @@ RSpec.describe 'damaged and misleading evidence', type: :cluster do
     end
   end
 
+  it 'T1: a position that is not found: the member says so also while it looks again, so that nobody waits for each look' do
+    tablespace = '/var/vcap/store/mariadb/data/ibdata1'
+    lab.exec(2, 'chmod', '0', tablespace)
+    lab.kill(2)
+    again = LabParts.wait('it to look again', 90, pause: 0.01) do
+      supervisor(2)&.then { |said| said if said['phase'] == 'recovering' && said['unfound'].positive? }
+    end
+    expect(again.dig('position', 'why')).to eq('failed')
+  ensure
+    lab.exec(2, 'chmod', '660', tablespace)
+  end
+
   it 'a view in its tables that is far ahead of its position is not mended: it dies at each start, until its data is given up' do
     kill_with_view_ahead(2, 2)
     write(0, 'mysql/2 does not have this')

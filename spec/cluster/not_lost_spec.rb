@@ -32,6 +32,26 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
 
   def entries(instance) = rows(instance, 'SELECT note FROM ledger.entries').flatten
 
+  it 'A1: an errand that tries again leaves out nobody who has joined since the person chose' do
+    lab.power_off(0, 1, 2)
+    [1, 2].each { |i| lab.vm(i).remove_disk }
+    lab.power_on(0)
+    [1, 2].each { |i| lab.recreate(i, await: false) }
+    wait_saying('mysql/0', %r{empty now.*--accept-missing mysql/1 --accept-missing mysql/2})
+    run = nil
+    before_program(2, 'wsrep_sst_mariabackup', 'sleep 25') do
+      run = Thread.new { force(0, 'mysql/0', 'mysql/1', 'mysql/2') }
+      wait('mysql/1 to have its state, and mysql/2 a vote', 180) { wsrep(1, 'cluster_size') == '3' && lab.exec(2, 'pgrep', '-fx', 'sleep 25').ok? }
+    end
+    begun = lineage(0)
+    lab.cut(0)
+    expect([run.value.status, lineage(0)]).to eq([3, begun]), run.value.to_s
+    expect(run.value.words).to include('The cluster may have served since your choice')
+    lab.heal
+    wait_healthy(limit: 240)
+    expect_nothing_lost
+  end
+
   it 'A1: a member whose join broke off before anything came has all of its data, and is a stake' do
     lab.stop(1)
     write(2, "without mysql/1 #{SecureRandom.hex(4)}")

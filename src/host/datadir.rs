@@ -425,10 +425,15 @@ impl DataDir {
         below(&self.path, without).with_context(|| format!("measure {}", self.path.display()))
     }
 
+    /// The folder beside this one whose name ends so.
+    pub fn beside(&self, name: &str) -> PathBuf {
+        self.path.with_extension(name)
+    }
+
     /// Moves the data beside, under this name, in one step: what a crash leaves behind is then no data directory any
     /// more. Returns where it is.
     pub fn set_aside(&self, name: &str) -> Result<PathBuf> {
-        let aside = self.path.with_extension(name);
+        let aside = self.beside(name);
         rename_durably(&self.path, &aside)?;
         Ok(aside)
     }

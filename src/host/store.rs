@@ -85,17 +85,9 @@ impl Store {
             // A second copy, one change older: should a disk spoil the first, it still tells of the past.
             Ok(Some(before)) => self.write(EARLIER, &before)?,
             Ok(None) => {}
-            Err(_) => self.set_damaged_memory_aside()?,
+            Err(_) => rename_durably(&self.dir.join(MEMORY), &self.dir.join("memory.json.damaged"))?,
         }
         self.write(MEMORY, memory)
-    }
-
-    /// Sets a memory that cannot be read aside, and keeps it; what it told of is over, as a person decided.
-    pub fn set_damaged_memory_aside(&self) -> Result<()> {
-        match self.memory().damaged {
-            None => Ok(()),
-            Some(_) => rename_durably(&self.dir.join(MEMORY), &self.dir.join("memory.json.damaged")),
-        }
     }
 
     /// The hold that was granted, with the seconds that are left at `now`; none if it has ended. A wall clock says
@@ -200,7 +192,7 @@ mod tests {
             assert!(memory.damaged.is_some() && memory.knows_a_cluster());
             assert!(store.keep_memory(&memory).is_err(), "damage is not written over");
         }
-        store.set_damaged_memory_aside().unwrap();
+        store.keep_memory(&Memory::default()).unwrap();
         assert_eq!(store.memory(), Memory::default());
         assert!(temp.path().join("memory.json.damaged").exists(), "and is kept");
     }

@@ -63,6 +63,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<Exit> {
         accept_missing: arguments.accept_missing.clone(),
         accept_alive: arguments.accept_alive.clone(),
         new_history: arguments.new_history,
+        ..Force::default()
     });
     if let Some(why) = force.as_ref().and_then(|force| force.fault(&config.cluster)) {
         return Err(BadConfig::of(why.to_string()).into());

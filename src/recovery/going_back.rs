@@ -3,18 +3,19 @@
 //! All members are held and stopped. This one takes the restored data, with an incarnation that names the positions
 //! which a person gave up. A forced recovery begins from it, and by the join rule the others set their data aside.
 //! Interrupted before that data is taken, the holds end and the cluster comes back as it was. After that, the members
-//! have two histories, and wait for a person.
+//! have two histories, and wait for a person; those that do not reach this one may go on with the old data.
 
 use std::path::Path;
 use std::time::Instant;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, anyhow, bail, ensure};
 
 use super::hold::Holder;
 use super::progress::Progress;
-use super::{ATTEMPTS, Errand, LOOK_EVERY, Verdict};
-use crate::cluster::backup::going_back::{Consent, begun_by, history, may_go_back, obedient, serving};
-use crate::cluster::bootstrap::Force;
+use super::{ATTEMPTS, Errand, LOOK_EVERY, Verdict, following};
+use crate::cluster::backup::going_back::{
+    Consent, begun_by, forced_by, history, may_go_back, may_stop, obedient, present_histories, serving,
+};
 use crate::cluster::leading::{Came, Message};
 use crate::cluster::lineage::Incarnation;
 use crate::cluster::member::Member;
@@ -71,21 +72,18 @@ pub fn go_back(config: &MemberConfig, log_dir: &Path, restored: &Restored, conse
     say!("{}", Step::Stops);
     let members: Vec<&Member> = views.iter().filter(|view| obedient(view).is_some()).map(|view| &view.member).collect();
     let holder = Holder { client: &errand.client, order: random_uuid()?, owner: &errand.owner, by_a_person: true };
-    let taken = errand.stop_all(&holder, &members, me).and_then(|at_rest| {
+    let taken = errand.stop_all(&holder, &members, me, consent).and_then(|at_rest| {
         take(config, &holder, &at_rest, restored)?;
         // What follows is forced, from whatever this member has.
         let has_it = |o: &Observation| o.member.name == *me && o.position.position() == Some(restored.position);
-        let at_rest = errand.stop_all(&holder, &members, me)?;
+        let at_rest = errand.stop_all(&holder, &members, me, consent)?;
         ensure!(at_rest.iter().filter_map(MemberView::seen).any(has_it), "{}", Failure::NotAt(me, restored.position));
-        Ok(())
+        Ok(forced_by(&config.cluster, &at_rest, me, consent))
     });
     holder.release(&members, None);
-    taken.context(Step::BrokeOff.to_string())?;
+    errand.force = Some(taken.context(Step::BrokeOff.to_string())?);
 
     say!("{}", Step::Begins(me));
-    let others = config.cluster.members.iter().map(|m| &m.name).filter(|name| *name != me);
-    let accept_missing = others.chain(&consent.accept_missing).cloned().collect();
-    errand.force = Some(Force { node: me.clone(), accept_missing, ..Force::default() });
     let begun = errand.begin_restored(restored.position);
     errand.wait_for_evidence();
     let out = begun.context(Step::BrokeOff.to_string())?;
@@ -96,7 +94,7 @@ pub fn go_back(config: &MemberConfig, log_dir: &Path, restored: &Restored, conse
 impl Errand {
     /// Holds and stops these, and returns how they stand then. `me` goes first: so another member has all that was
     /// committed, and a person can undo the restore from there.
-    fn stop_all(&self, holder: &Holder, members: &[&Member], me: &str) -> Result<Vec<MemberView>> {
+    fn stop_all(&self, holder: &Holder, members: &[&Member], me: &str, consent: &Consent) -> Result<Vec<MemberView>> {
         for member in members {
             match holder.take(member) {
                 Came::HeldBy(leader) => bail!("{}", Failure::HeldBy(&member.name, &leader.owner)),
@@ -110,6 +108,7 @@ impl Errand {
         loop {
             holder.renew(members)?;
             let views = self.client.observe(members);
+            may_stop(&views, consent).map_err(|why| anyhow!("{why}"))?;
             // One after the other, from the last one: proxies write on the first.
             let running = views.iter().filter(|view| !view.seen().is_some_and(rests));
             let Some(next) = running.max_by_key(|view| view.member.name == me) else { return Ok(views) };
@@ -125,10 +124,35 @@ impl Errand {
         }
     }
 
+    /// The data is taken, and the cluster is down: an agent that misses some looks is waited for. So is a member that
+    /// has begun a recovery by itself, as the only one of a cluster does.
+    fn wait_until_free(&mut self, at: Position) -> Result<()> {
+        let since = Instant::now();
+        loop {
+            let views = self.look();
+            let seen: Vec<&Observation> = views.iter().filter_map(MemberView::seen).collect();
+            let serving = serving(&views);
+            if !serving.is_empty() {
+                let restored = present_histories(seen.iter().copied()) == [at.history()];
+                ensure!(restored, "{}", Failure::OldDataServes(&serving));
+                return Ok(());
+            }
+            let late = since.elapsed() > self.timeouts.stop;
+            match (self.force.as_ref().and_then(|force| force.untold(&seen)), following::leader(&views)) {
+                (Some(why), _) if late => bail!("{why}"),
+                (Some(why), _) => self.progress.line(Step::Waits(&why, self.timeouts.stop.as_secs())),
+                (None, Some(_)) if !late => {}
+                (None, _) => return Ok(()),
+            }
+            std::thread::sleep(LOOK_EVERY);
+        }
+    }
+
     /// Recovers until the restored history serves, and waits for those that join. Returns who does not.
     fn begin_restored(&mut self, at: Position) -> Result<Vec<String>> {
         let mut verdict = Verdict::failed("");
         for _ in 0..ATTEMPTS {
+            self.wait_until_free(at)?;
             verdict = self.recover(false)?;
             let views = self.look();
             if !serving(&views).is_empty() && history(&views) == at.history() {

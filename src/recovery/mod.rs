@@ -24,7 +24,7 @@ use anyhow::Result;
 use self::following::Followed;
 use self::incident::Packing;
 use self::progress::Progress;
-use crate::cluster::bootstrap::{Evidence, Fence, Force, NoProof, Proof, proven};
+use crate::cluster::bootstrap::{Evidence, Fence, Force, NoProof, Once, Proof, proven};
 use crate::cluster::last_resort::last_resort;
 use crate::cluster::leading::{Arrivals, LEASE, Leader, arrived, synced};
 use crate::cluster::maintenance::{Act, By, Mode, may};
@@ -49,6 +49,7 @@ pub struct Errand {
     progress: Progress,
     owner: String,
     force: Option<Force>,
+    once: Once,
     /// A person knows of the maintenance that is on, and goes on all the same.
     during_maintenance: bool,
     /// Where evidence is kept before anything is done.
@@ -97,6 +98,7 @@ pub fn run(config: BootstrapConfig, dry_run: bool, force: Option<Force>, during_
         cluster: config.cluster,
         timeouts: config.timeouts,
         force,
+        once: Once::default(),
         during_maintenance,
         incidents: config.incidents.map(|place| evidence_place(place, &config.log_dir)),
         packing: None,
@@ -182,6 +184,7 @@ impl Errand {
             cluster: config.cluster.clone(),
             timeouts: config.timeouts.of_recovery(),
             force: None,
+            once: Once::default(),
             during_maintenance: false,
             incidents: Some(config.paths.state_dir.join("incidents")),
             packing: None,
@@ -211,6 +214,7 @@ impl Errand {
         loop {
             self.progress.step(1, Step::Looking);
             let views = self.look();
+            self.use_up_choice(&views);
             // A storage engine may have an hour of log to recover.
             if looked(&views) > has_looked {
                 (has_looked, begun) = (looked(&views), Instant::now());
@@ -276,13 +280,24 @@ impl Errand {
             self.progress.step(2, Step::Holding);
             let over = match self.lead(&to_hold, attempts.broken > 0)? {
                 Led::Ended(verdict) => Some(verdict),
-                Led::Fell(why) | Led::Overtaken(why) => self.begins_anew(&why, attempts),
+                Led::Fell(why) | Led::Overtaken(why) => {
+                    // The next look may not reach whoever this attempt saw primary.
+                    self.use_up_choice(&self.seen.clone());
+                    self.begins_anew(&why, attempts)
+                }
                 Led::ByAnother(leader) => self.led_by(&leader, attempts)?,
             };
             if let Some(verdict) = over {
                 return Ok(verdict);
             }
             begun = Instant::now();
+        }
+    }
+
+    fn use_up_choice(&mut self, views: &[MemberView]) {
+        let left = self.force.clone().and_then(|force| self.once.left_of(force, views));
+        if std::mem::replace(&mut self.force, left) != self.force {
+            self.progress.show(&Step::ChoiceIsUsedUp.to_string());
         }
     }
 

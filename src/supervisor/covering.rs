@@ -36,7 +36,7 @@ impl Supervising {
                 log::warn("data.kept_aside", &[("position", &self.standing), ("data", &path.display())]);
                 self.journal.record("data.kept_aside", json!({ "standing": self.standing, "kept_as": path }));
                 self.keep(Memory::abandon)?;
-                self.prepare();
+                self.prepare_anew();
             }
             Err(e) => {
                 let why = format!("{e:#}");

@@ -84,6 +84,9 @@ impl Supervising {
                 self.keep_data_aside();
                 Ok(())
             }
+            Effect::GiveUpData(aside) => self.give_up_data(&aside),
+            Effect::CopyMemoryToData => self.store.copy_memory(&self.config.mariadb.data_dir),
+            Effect::TakeRestored => self.take_restored(),
             Effect::Start(launch) => self.start(&launch),
             Effect::Stop(why) => self.stop_unless_leaving(why),
             Effect::Promote(order) => self.live(life::Event::ToBePromoted(order)),
@@ -104,8 +107,7 @@ impl Supervising {
 
     /// The same where that may end in a start: nothing is touched under a `mariadbd` that somebody else started.
     pub(super) fn begin(&mut self, effects: Vec<Effect>) -> Result<()> {
-        let touches_data = |effect: &Effect| matches!(effect, Effect::Start(_) | Effect::SetDataAside);
-        if effects.iter().any(touches_data)
+        if effects.iter().any(Effect::touches_data)
             && let Some((process, _)) = find_mariadbd(&self.config.mariadb.defaults_file)
         {
             bail!("{}", Failure::RunsAlready(process.pid));

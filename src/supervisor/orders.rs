@@ -5,17 +5,12 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use serde_json::json;
 
-use super::hands::not_kept;
 use super::running::Running;
 use super::{Stage, Supervising};
 use crate::cluster::hold::{self, Begin, Held, Hold, OrderedStart, Outcome, Refusal};
-use crate::cluster::machine::ending::StopReason;
 use crate::cluster::machine::ordered::{Disobeys, Ordered};
-use crate::cluster::memory::{Announced, Memory};
-use crate::cluster::observation::ABANDONED;
+use crate::cluster::memory::Announced;
 use crate::cluster::standing::Standing;
-use crate::galera::log_lines::LogKind;
-use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::host::clock::Uptime;
 use crate::host::socket::{Reply, Request};
@@ -82,9 +77,9 @@ impl Supervising {
         self.datadir.offers_view() || self.running().is_some_and(waits)
     }
 
-    fn disobeys(&self, why: &Disobeys) -> Reply {
+    pub(super) fn disobeys(&self, why: &Disobeys) -> Reply {
         match why {
-            Disobeys::NotNow => Reply::refused(format!("{why}: {}", self.detail())),
+            Disobeys::NotNow | Disobeys::NotAtRest => Reply::refused(format!("{why}: {}", self.detail())),
             why => Reply::refused(why),
         }
     }
@@ -164,53 +159,6 @@ impl Supervising {
             Stage::Preparing | Stage::Recovering => Reply::under_way(Answer::IsLookedAt),
             Stage::Waiting { .. } => Reply::done(Answer::IsDown),
         })
-    }
-
-    /// A person gives this member's data up. Whether there is a cluster to get it from was looked at by who
-    /// asks; here it is made sure that nothing runs on the data, and that it is the data that was meant.
-    fn abandon(&mut self, expect: Option<Position>, keep: bool) -> Result<Reply> {
-        // Galera's log has it before SQL is asked the next time.
-        let running = matches!(self.stage, Stage::Running(_));
-        if running && mariadbd::last_life(&self.config).iter().any(|line| line.kind == LogKind::Inconsistent) {
-            self.keep(Memory::vote_out)?;
-        }
-        // What was voted out runs on and takes part in nothing: it ends for this, and who asks asks again.
-        if self.memory.voted_out && !matches!(self.stage, Stage::Waiting { .. }) {
-            self.stop(StopReason::DataGivenUp, self.config.timeouts.stop)?;
-            return Ok(Reply::under_way(self.detail()));
-        }
-        if !matches!(self.stage, Stage::Waiting { .. }) {
-            return Ok(Reply::refused(Answer::NotAtRest(&self.detail())));
-        }
-        if let Some(Held { hold, .. }) = &self.hold {
-            return Ok(Reply::refused(Answer::HeldBy(&hold.owner)));
-        }
-        if self.standing.at_most() != expect {
-            return Ok(Reply::refused(Answer::StandsAt(&self.standing)));
-        }
-        let name = format!("{ABANDONED}{}", log::now().replace([':', '.'], "-"));
-        self.journal.record("data.abandoned", json!({ "standing": self.standing, "kept": keep, "as": name }));
-        let aside = self.datadir.set_aside(&name)?;
-        // What it remembers of its data is over; of the cluster it still knows. Where a full disk does not take that,
-        // the data is gone all the same, and is found to be.
-        let forgotten = self.store.set_damaged_memory_aside().and_then(|()| {
-            self.memory = self.store.memory();
-            self.keep(Memory::abandon)
-        });
-        forgotten.unwrap_or_else(not_kept);
-        let kept = if keep { Answer::Kept(&aside) } else { Answer::Deleted(&aside) }.to_string();
-        if !keep {
-            // Large data takes its time; what is left of it after a crash is named as given up.
-            std::thread::spawn(move || {
-                if let Err(e) = std::fs::remove_dir_all(&aside) {
-                    log::error("data.not_deleted", &[("data", &aside.display()), ("why", &e)]);
-                }
-            });
-        }
-        log::warn("data.abandoned", &[("position", &self.standing), ("data", &kept)]);
-        self.permit_own("galera-ctl rejoin");
-        self.prepare();
-        Ok(Reply::done(kept))
     }
 
     /// Another member is about to begin by the order that holds this one.

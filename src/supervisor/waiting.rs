@@ -64,11 +64,16 @@ impl Supervising {
         Ok(changed)
     }
 
-    /// Makes the data directory if there is none.
-    pub(super) fn prepare(&mut self) {
-        // What was found before is of data that has been set aside since.
+    /// Its data was set aside: what was found of that is told no more. Where the same data is looked at again, that
+    /// stays told, or the others would wait for each look that fails like the last one.
+    pub(super) fn prepare_anew(&mut self) {
         self.standing = Standing::unknown(Unknown::NotLookedYet, Detail::NotRecovered);
         log::set_position(None);
+        self.prepare();
+    }
+
+    /// Makes the data directory if there is none.
+    pub(super) fn prepare(&mut self) {
         self.enter(Stage::Preparing);
         let (config, events, work) = (Arc::clone(&self.config), self.events.clone(), Arc::clone(&self.work));
         std::thread::spawn(move || {

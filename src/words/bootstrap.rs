@@ -212,6 +212,11 @@ impl fmt::Display for CannotForce {
             }
             CannotForce::LeftOutToo(node) => write!(f, "{node} cannot be bootstrapped and left out"),
             CannotForce::Unreachable(node) => write!(f, "{node} is not reachable, so it cannot be bootstrapped"),
+            CannotForce::Untold(members) => write!(
+                f,
+                "{} cannot be held any more, and may go on with the old data beside the restored cluster",
+                names(members)
+            ),
             CannotForce::Now(node, why) => write!(f, "{node} cannot be bootstrapped now: {why}"),
             CannotForce::HasPosition(node, position) => {
                 write!(f, "{node} stands at {position}; a new history starts only with data that has no position")

@@ -26,6 +26,8 @@ pub enum Failure<'a> {
     NotAt(&'a str, Position),
     /// Nobody serves the restored data; what the recovery said.
     NotServed(&'a str),
+    /// These went on with the data of before a restore.
+    OldDataServes(&'a [String]),
     /// What was written on the first is not on the second.
     WriteUnseen(&'a str, &'a str),
     /// No log in this folder has an event.
@@ -49,6 +51,9 @@ impl fmt::Display for Failure<'_> {
             Self::NotAt(name, position) => write!(f, "{name} does not stand at {position}"),
             Self::NotServed(said) => {
                 write!(f, "the cluster does not serve the restored data. The recovery said: {said}")
+            }
+            Self::OldDataServes(members) => {
+                write!(f, "the cluster went on with the old data ({}), and serves that", members.join(", "))
             }
             Self::WriteUnseen(writer, reader) => write!(f, "a write on {writer} is not seen on {reader}"),
             Self::NoEvents(folder) => {

@@ -3,8 +3,6 @@
 use std::fmt;
 use std::path::Path;
 
-use crate::cluster::standing::Standing;
-
 /// What came of a request, where no rule says it.
 #[derive(Debug, Clone, Copy)]
 pub enum Answer<'a> {
@@ -24,14 +22,8 @@ pub enum Answer<'a> {
     Runs,
     /// The member is held for so many seconds.
     HeldFor(u64),
-    /// This one holds it.
-    HeldBy(&'a str),
     /// No other member has this name.
     Stranger(&'a str),
-    /// Data is not given up while the supervisor is at this.
-    NotAtRest(&'a str),
-    /// The data is not what was meant.
-    StandsAt(&'a Standing),
     /// The data lies here now.
     Kept(&'a Path),
     /// The data lies here until it is gone.
@@ -58,10 +50,7 @@ impl fmt::Display for Answer<'_> {
             Answer::IsLookedAt => f.write_str("mariadbd is down; its position is being found"),
             Answer::Runs => f.write_str("mariadbd runs already"),
             Answer::HeldFor(seconds) => write!(f, "held for {seconds} s"),
-            Answer::HeldBy(owner) => write!(f, "this member is held by {owner}"),
             Answer::Stranger(name) => write!(f, "{name} is not another member of this cluster"),
-            Answer::NotAtRest(doing) => write!(f, "not now, mariadbd must be down and its position found: {doing}"),
-            Answer::StandsAt(standing) => write!(f, "this member stands at {standing} now"),
             Answer::Kept(path) => write!(f, "kept in {}", path.display()),
             Answer::Deleted(path) => write!(f, "{} is being deleted", path.display()),
             Answer::Permitted(name) => write!(f, "{name} may start once, although maintenance may be on"),

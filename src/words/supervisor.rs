@@ -178,6 +178,10 @@ impl fmt::Display for Disobeys {
             Disobeys::NotWithoutQuorum => f.write_str("this member does not live without quorum (any more)"),
             Disobeys::HasFoundThem => f.write_str("it has found those with which it was to begin"),
             Disobeys::MemoryDamaged(damage) => write!(f, "what it remembers cannot be read: {damage}"),
+            Disobeys::NotAtRest => f.write_str("not now, mariadbd must be down and its position found"),
+            Disobeys::HeldBy(owner) => write!(f, "this member is held by {owner}"),
+            Disobeys::OtherData(stands) => write!(f, "this member stands at {stands} now"),
+            Disobeys::NothingRestored => f.write_str("no restored data lies ready"),
         }
     }
 }

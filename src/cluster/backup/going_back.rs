@@ -1,9 +1,12 @@
 //! May the whole cluster go back to a backup, and what does each member lose by it?
 
+use std::collections::BTreeSet;
+
 use super::kept::Backup;
-use crate::cluster::bootstrap::tail_at;
+use crate::cluster::bootstrap::{Force, open_beginnings, serves_in_silence, tail_at, vanished};
 use crate::cluster::lineage::{Incarnation, Lineage, Tail, one_past};
 use crate::cluster::maintenance::{Act, By, InForce, Mode, may};
+use crate::cluster::member::{Cluster, Member};
 use crate::cluster::observation::{MemberView, Observation};
 use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
@@ -31,6 +34,8 @@ pub enum MayNotGoBack {
     MayRun(String),
     /// These cannot be given orders.
     Missing(Vec<String>),
+    /// These were taken out of the deployment without leaving in order.
+    TakenOut(Vec<String>),
     /// These serve clients.
     Serving(Vec<String>),
     /// This member has so many bytes free, and needs so many.
@@ -50,6 +55,18 @@ pub fn missing(views: &[MemberView]) -> Vec<String> {
 /// Those that are in a primary component.
 pub fn serving(views: &[MemberView]) -> Vec<String> {
     views.iter().filter_map(MemberView::seen).filter(|o| serves(o)).map(|o| o.member.name.clone()).collect()
+}
+
+/// Those, and those whose server is open and does not say what it is.
+pub fn may_serve(views: &[MemberView]) -> Vec<String> {
+    let seen = views.iter().filter_map(MemberView::seen);
+    seen.filter(|o| serves(o) || serves_in_silence(o)).map(|o| o.member.name.clone()).collect()
+}
+
+/// Whether these may be stopped as they are now: a cluster that was down may come back at any moment.
+pub fn may_stop(views: &[MemberView], consent: &Consent) -> Result<(), MayNotGoBack> {
+    let serving = may_serve(views);
+    if consent.stop || serving.is_empty() { Ok(()) } else { Err(MayNotGoBack::Serving(serving)) }
 }
 
 fn serves(of: &Observation) -> bool {
@@ -84,9 +101,13 @@ pub fn may_go_back(views: &[MemberView], me: &str, consent: &Consent, bytes: u64
     if !unnamed.is_empty() {
         return Err(MayNotGoBack::Missing(unnamed));
     }
-    if !consent.stop && !serving(views).is_empty() {
-        return Err(MayNotGoBack::Serving(serving(views)));
+    // The bootstrap would refuse too, once the cluster is stopped and the data is taken.
+    let mut gone = taken_out(views);
+    gone.retain(|name| !consent.accept_missing.contains(name));
+    if !gone.is_empty() {
+        return Err(MayNotGoBack::TakenOut(gone));
     }
+    may_stop(views, consent)?;
     let short = views.iter().filter_map(obedient).filter(|o| o.member.name != me).find_map(|o| {
         let free = o.host.free_bytes.filter(|free| *free <= room_for(bytes))?;
         Some(MayNotGoBack::NoRoom(o.member.name.clone(), free, room_for(bytes)))
@@ -103,6 +124,32 @@ pub fn begun_by(at_rest: &[MemberView], me: &str, id: Uuid, at: Position) -> (Li
     let gives_up = seen().filter_map(|o| o.position.at_most()).collect();
     let next = Incarnation { gives_up, had_all: has_all(at_rest, me), ..past.next(id, at.history(), at.seqno(), me) };
     (past, next)
+}
+
+/// The choice by which the cluster begins with the restored data of `me`. It goes without those that were not at rest
+/// with it, whom the person named, and those that can write nothing down. Whoever was held must be held again, named or
+/// not: nobody has said that it stays down.
+pub fn forced_by(cluster: &Cluster, at_rest: &[MemberView], me: &str, consent: &Consent) -> Force {
+    let seen: Vec<&Observation> = at_rest.iter().filter_map(MemberView::seen).collect();
+    let is_told = |name: &String| seen.iter().any(|o| o.member.name == *name && o.memory.damaged.is_none());
+    let others = cluster.members.iter().map(|m| m.name.clone()).filter(|name| name != me);
+    let (given_up, mut accept_missing): (Vec<String>, Vec<String>) = others.partition(is_told);
+    let gone = gone_from(cluster.members.iter(), &seen);
+    accept_missing.extend(gone.into_iter().filter(|name| consent.accept_missing.contains(name)));
+    Force { node: me.to_owned(), accept_missing, given_up, ..Force::default() }
+}
+
+/// Those that are no members any more, and may have transactions that no member has.
+pub fn taken_out(views: &[MemberView]) -> Vec<String> {
+    let seen: Vec<&Observation> = views.iter().filter_map(MemberView::seen).collect();
+    gone_from(views.iter().map(|view| &view.member), &seen)
+}
+
+fn gone_from<'a>(members: impl Iterator<Item = &'a Member>, seen: &[&Observation]) -> Vec<String> {
+    let members: Vec<(&str, &str)> = members.map(|m| (&*m.name, &*m.id)).collect();
+    let all = vanished(seen, &members).into_iter().chain(open_beginnings(seen)).map(|(name, _)| name);
+    let gone: BTreeSet<String> = all.filter(|name| members.iter().all(|(member, _)| member != name)).collect();
+    gone.into_iter().collect()
 }
 
 /// Another member than `me` that has all that any member has. Seqnos tell that only where nobody went on separately.

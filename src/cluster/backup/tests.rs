@@ -320,6 +320,7 @@ fn what_is_due() {
 
 #[test]
 fn when_the_cluster_may_go_back() {
+    use crate::cluster::observation::Phase;
     use MayNotGoBack::*;
     let (nothing, stop) = (Consent::default, || Consent { stop: true, ..Consent::default() });
     let without = |name: &str| Consent { accept_missing: vec![name.into()], ..stop() };
@@ -329,8 +330,15 @@ fn when_the_cluster_may_go_back() {
         (all(synced), nothing(), Err(Serving((0..3).map(|n| member(n).name).collect()))),
         (all(synced), Consent { history: Some(H), ..stop() }, Ok(())),
         (all(synced), Consent { history: Some(Uuid::NIL), ..stop() }, Err(OldDecision(H))),
+        (
+            vec![seen(down(0, 9)), seen(down(1, 9)), seen(synced(2).phase(Phase::Serving).with(|o| o.wsrep = None))],
+            nothing(),
+            Err(Serving(vec!["mysql/2".into()])),
+        ),
         (gone(2), stop(), Err(Missing(vec!["mysql/2".into()]))),
         (gone(2), without("mysql/2"), Ok(())),
+        (with_third(down_of(4, 2, 9)), stop(), Err(TakenOut(vec!["mysql/3".into()]))),
+        (with_third(down_of(4, 2, 9)), without("mysql/3"), Ok(())),
         (gone(0), without("mysql/0"), Err(Missing(vec!["mysql/0".into()]))),
         (with_third(synced(2).without_supervisor()), without("mysql/2"), Err(MayRun("mysql/2".into()))),
         (

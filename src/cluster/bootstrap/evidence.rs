@@ -209,7 +209,7 @@ fn serves(view: &MemberView) -> Option<Reason> {
 }
 
 /// Whether its server serves or served, and does not say what it is: it may be primary.
-pub(super) fn serves_in_silence(of: &Observation) -> bool {
+pub fn serves_in_silence(of: &Observation) -> bool {
     let runs = of.process.as_ref().is_some_and(|p| !p.recovering);
     of.wsrep.is_none() && of.supervisor.present().map_or(runs, |s| s.phase == Phase::Serving)
 }

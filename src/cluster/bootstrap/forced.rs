@@ -21,6 +21,9 @@ pub struct Force {
     pub accept_missing: Vec<String>,
     /// The members that may be alive where nobody sees what they are: they may serve clients, and go on doing so.
     pub accept_alive: Vec<String>,
+    /// The members whose data a restore gives up. None of them is left out: each must be held, and is told of the new
+    /// incarnation, or it would go on with the old data as soon as it misses the restored member.
+    pub given_up: Vec<String>,
     /// Its data has no position, as what a backup restored: a new history begins with it.
     pub new_history: bool,
 }
@@ -57,6 +60,13 @@ impl Force {
         Some(no_member(stranger, evidence.cluster))
     }
 
+    /// Those whose data is given up, and that cannot be held for it, where there are any.
+    pub fn untold(&self, seen: &[&Observation]) -> Option<CannotForce> {
+        let can_be_told = |name: &String| seen.iter().any(|o| o.member.name == *name && obstacle(o).is_none());
+        let untold: Vec<String> = self.given_up.iter().filter(|name| !can_be_told(name)).cloned().collect();
+        (!untold.is_empty()).then_some(CannotForce::Untold(untold))
+    }
+
     /// Whether a recovery by this choice leaves the member alone: a person named it, and it cannot be held, or does not
     /// say where it stands.
     pub fn sets_aside(&self, view: &MemberView) -> bool {
@@ -85,12 +95,17 @@ pub fn forced(evidence: &Evidence, force: &Force) -> Result<Proof, NoProof> {
     {
         return Ok(proof);
     }
+    if let Some(why) = force.untold(&evidence.seen) {
+        return Err(NoProof::CannotForce(Box::new(why)));
+    }
     all_that_may_live_is_named(evidence, force)?;
     nobody_comes_up_beside(evidence, force)?;
     let node = gone_on_from(evidence, force)?;
     let chosen = node.position.at_most();
     let at_stake = at_stake(evidence, chosen, force);
-    let missing: Vec<(String, Reason)> = at_stake.iter().filter(|(name, _)| !force.accepts(name)).cloned().collect();
+    let named =
+        |name: &String| force.accepts(name) || force.given_up.contains(name) && !went_back(evidence, node, name);
+    let missing: Vec<(String, Reason)> = at_stake.iter().filter(|(name, _)| !named(name)).cloned().collect();
     if !missing.is_empty() {
         return Err(NoProof::MustAccept(missing));
     }
@@ -116,6 +131,15 @@ pub fn forced(evidence: &Evidence, force: &Force) -> Result<Proof, NoProof> {
         past: past_of(evidence, node),
         notes: notes(node, evidence.majority(told)),
         left_out: at_stake.into_iter().map(|(member, stake)| LeftOut { member, stake: stake.to_string() }).collect(),
+    })
+}
+
+/// Whether this member has had what was restored on `node`: what it has now, no restore gave up.
+fn went_back(evidence: &Evidence, node: &Observation, name: &str) -> bool {
+    let member = evidence.seen.iter().find(|o| o.member.name == name);
+    member.zip(node.memory.lineage.went_back()).is_some_and(|(o, restored)| {
+        let was_in = o.memory.lineage.incarnations().iter().find(|it| Some(it.id) == o.memory.incarnation);
+        [o.position.at_most().map(Position::history), was_in.map(|it| it.history)].contains(&Some(restored.history))
     })
 }
 

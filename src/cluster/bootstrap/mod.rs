@@ -9,7 +9,7 @@
 //! | [`every_member_seen`] | every expected member is seen and fenced: the maximum is the maximum |
 //! | [`last_to_leave`] | this member was alone in the last primary component, and left it |
 //! | [`last_view_complete`] | all members of the last primary view are there, so nobody else went on |
-//! | [`forced`] | a person named the member, and what is knowingly left out |
+//! | [`forced`] | a person named the member, and what is knowingly left out; for [`Once`] |
 
 mod choice;
 mod every_member_seen;
@@ -18,13 +18,17 @@ mod first_deploy;
 mod forced;
 mod last_to_leave;
 mod last_view_complete;
+mod once;
 mod reasons;
 mod refusal;
 mod weighed;
 
-pub use self::evidence::{Evidence, Fence, in_newest_incarnation, open_beginnings, tail_at, vanished};
+pub use self::evidence::{
+    Evidence, Fence, in_newest_incarnation, open_beginnings, serves_in_silence, tail_at, vanished,
+};
 pub use self::first_deploy::first_deploy;
 pub use self::forced::{Force, forced, suggested_force};
+pub use self::once::Once;
 pub use self::reasons::{CannotForce, Divergence, Instead, Note, Reason};
 pub use self::refusal::NoProof;
 use self::weighed::Weighed;

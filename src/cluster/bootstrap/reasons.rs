@@ -95,6 +95,8 @@ pub enum CannotForce {
     LeftOutToo(String),
     /// This one is not reachable.
     Unreachable(String),
+    /// A restore gives up the data of these, and they cannot be told so.
+    Untold(Vec<String>),
     /// Not now.
     Now(String, Reason),
     /// It stands there, and a new history starts only with data that has no position.

@@ -5,6 +5,7 @@
 //! |---|---|
 //! | it has decided how to start, or what to do without quorum | [`deciding`] |
 //! | whoever holds it gives it an order | [`ordered`] |
+//! | a person gives its data up, or has it go back to a backup | [`replaced`] |
 //! | it is Synced | [`settling`] |
 //! | its `mariadbd` is to end, or has ended | [`ending`] |
 //! | a look at its data, or at its `mariadbd` | here |
@@ -19,11 +20,13 @@
 pub mod deciding;
 pub mod ending;
 pub mod ordered;
+pub mod replaced;
 pub mod settling;
 #[cfg(test)]
 mod tests;
 
 use self::ending::StopReason;
+use self::replaced::Aside;
 use self::settling::{WithoutProof, began_at_most};
 use super::bootstrap::Proof;
 use super::donors::Donors;
@@ -68,6 +71,12 @@ pub enum Effect {
     },
     /// The data directory is kept beside, and there is none any more.
     SetDataAside,
+    /// The same on a person's word.
+    GiveUpData(Aside),
+    /// What the member remembers is copied into its data directory, as it is.
+    CopyMemoryToData,
+    /// The restored data that lies ready is the data directory.
+    TakeRestored,
     /// `mariadbd` is started.
     Start(Launch),
     /// What runs is ended.
@@ -80,6 +89,13 @@ pub enum Effect {
     Lead(Box<Proof>, Vec<String>),
     /// The operator's log and the journal say this.
     Tell(News),
+}
+
+impl Effect {
+    /// Whether it must not be done under a `mariadbd` that runs.
+    pub fn touches_data(&self) -> bool {
+        matches!(self, Effect::Start(_) | Effect::SetDataAside | Effect::GiveUpData(_))
+    }
 }
 
 /// How `mariadbd` is started for service.

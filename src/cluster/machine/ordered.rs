@@ -49,6 +49,14 @@ pub enum Disobeys {
     HasFoundThem,
     /// What it remembers cannot be read; why.
     MemoryDamaged(String),
+    /// Its data is to be given up, and its `mariadbd` is not down with its position found.
+    NotAtRest,
+    /// The same, and this one holds it.
+    HeldBy(String),
+    /// The same, and it is not the data that was meant: it stands here.
+    OtherData(Box<Standing>),
+    /// It is to go back to a backup, and no data of that history lies ready.
+    NothingRestored,
 }
 
 impl From<Refusal> for Disobeys {
@@ -130,7 +138,7 @@ impl Machine<'_> {
         Ok(steps.effects)
     }
 
-    fn held_by(&self, order: Uuid) -> Result<&Hold, Refusal> {
+    pub(super) fn held_by(&self, order: Uuid) -> Result<&Hold, Refusal> {
         self.hold.as_ref().filter(|hold| hold.order == order).ok_or(Refusal::NotHeld)
     }
 

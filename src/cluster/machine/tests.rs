@@ -2,6 +2,7 @@
 
 use super::ending::{Ended, LastSeen, Left};
 use super::ordered::{Disobeys, Ordered};
+use super::replaced::GoingBack;
 use super::settling::{ByHand, Unsettled};
 use super::*;
 use crate::cluster::bootstrap::first_deploy;
@@ -433,4 +434,42 @@ fn h17_what_is_taken_over_may_restore_its_view() {
         assert_eq!(free(&memory).adopts(None, asks).is_some(), expected, "{why}")
     });
     assert_eq!(named(&seated(), &free(&seated()).adopts_a_first()), "[announced]");
+}
+
+#[test]
+fn g14_data_is_given_up_before_what_is_remembered_of_it() {
+    let (stands, voted_out, torn) = (down(0, 9).position, with(plain(), Memory::vote_out), Memory::torn("torn".into()));
+    let (memory, other) = (plain(), Disobeys::OtherData(Box::new(stands.clone())));
+    let rows = [
+        (free(&memory), Phase::Waiting, 9, Ok("GiveUpData [incarnation]"), "of the cluster it still knows"),
+        (free(&torn), Phase::Waiting, 9, Ok("GiveUpData [damaged]"), "what that told of is over"),
+        (free(&voted_out), Phase::Serving, 9, Ok("Stop"), "it takes part in nothing, and ends first"),
+        (free(&voted_out), Phase::Waiting, 9, Ok("GiveUpData [incarnation voted_out]"), "and is asked again"),
+        (free(&memory), Phase::Serving, 9, Err(Disobeys::NotAtRest), "a server runs on it"),
+        (free(&memory), Phase::Recovering, 9, Err(Disobeys::NotAtRest), "nobody has looked at it"),
+        (held(&memory, false), Phase::Held, 9, Err(Disobeys::HeldBy("alice".into())), "a recovery counts on it"),
+        (free(&memory), Phase::Waiting, 8, Err(other), "it has more than the person saw"),
+    ];
+    every(rows, |(machine, phase, expects, expected, why)| {
+        let effects = machine.is_given_up(phase, &stands, Some(at(expects)), Aside::default());
+        assert_eq!(effects.map(|all| named(machine.memory, &all)), expected.map(str::to_owned), "{why}");
+    });
+}
+
+#[test]
+fn restored_data_comes_last_and_only_where_it_is_what_was_meant() {
+    let (memory, other) = (plain(), Some(Uuid::from_u128(0xbac)));
+    let all = "CopyMemoryToData GiveUpData [accounted incarnation lineage] TakeRestored";
+    let rows = [
+        (held(&memory, false), Phase::Held, Some(H), Ok(all), "without data it begins nothing"),
+        (free(&memory), Phase::Waiting, Some(H), Err(Refusal::NotHeld.into()), "the hold has ended"),
+        (held(&memory, false), Phase::Stopping, Some(H), Err(Disobeys::NotAtRest), "a server runs on its data"),
+        (held(&memory, false), Phase::Held, other, Err(Disobeys::NothingRestored), "it is of another run"),
+        (held(&memory, false), Phase::Held, None, Err(Disobeys::NothingRestored), "it is gone"),
+    ];
+    every(rows, |(machine, phase, ready, expected, why)| {
+        let to = GoingBack { order: ORDER, lineage: lineage(&[(1, 0), (2, 9)]), ready, process: Some(7) };
+        let effects = machine.goes_back(phase, to, String::new());
+        assert_eq!(effects.map(|all| named(&memory, &all)), expected.map(str::to_owned), "{why}");
+    });
 }

@@ -14,7 +14,7 @@ use crate::cluster::standing::{Provenance, Standing};
 use crate::galera::uuid::Uuid;
 
 /// An order that nobody has, nor remembers.
-fn next_order(world: &World) -> Uuid {
+pub fn next_order(world: &World) -> Uuid {
     let remembers = |node: &Node, order: Uuid| {
         let mut announced = node.memory.announced.iter().filter_map(|a| a.together.as_ref());
         let promoted_by = node.promotion.is_some_and(|promotion| promotion.order == order);
@@ -39,7 +39,7 @@ impl World {
     }
 }
 
-fn reaches(world: &World, home: usize, i: usize) -> bool {
+pub fn reaches(world: &World, home: usize, i: usize) -> bool {
     world.heard(home, i) && world.nodes[i].vm == Vm::Up
 }
 
@@ -95,7 +95,7 @@ pub fn goes_on_leading(rules: &Rules, world: &mut World, leader: &Leader, mut ca
             // One that lives where nobody can look is nobody's fault; one whose ports are open is seen, whatever its
             // agent does.
             let out_of_sight = |group: &Members| in_set(*group).all(|j| !world.connected(beginning.member(), j));
-            world.second |= world.primaries().iter().any(out_of_sight);
+            world.second |= !world.served_since && world.primaries().iter().any(out_of_sight);
         }
         came = match leading.next() {
             Ok(deed @ (Deed::Prepare(_) | Deed::Renew | Deed::Write(_))) => carry_out(rules, world, leader, &deed),

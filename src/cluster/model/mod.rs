@@ -13,6 +13,7 @@ mod foreseen;
 mod galera;
 mod leader;
 mod orders;
+mod person;
 mod promotion;
 mod protocol;
 mod sight;

@@ -4,7 +4,7 @@
 use self::Kind::*;
 use super::Rules;
 use super::protocol::Move;
-use super::tests::{after, broken, forced_without_the_last_to_leave, powered_on};
+use super::tests::{after, ahead_of_its_cluster, broken, forced_without_the_last_to_leave, powered_on};
 use super::world::{Weak, World};
 use crate::cluster::machine::Effect;
 use crate::rows::every;
@@ -13,7 +13,9 @@ use crate::rows::every;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Kind {
     Hold,
+    DataAside,
     Memory,
+    Restored,
     Claim,
     Flag,
     ViewAside,
@@ -24,13 +26,20 @@ pub enum Kind {
 fn kind(effect: &Effect) -> Option<Kind> {
     Some(match effect {
         Effect::KeepHold(_) => Hold,
+        Effect::GiveUpData(_) => DataAside,
         Effect::Remember(_) => Memory,
+        Effect::TakeRestored => Restored,
         Effect::ConfirmHistory(_) | Effect::WithdrawClaim | Effect::ForgetHistory => Claim,
         Effect::AllowBootstrap => Flag,
         Effect::SetViewAside => ViewAside,
         Effect::OfferView(_) | Effect::RestoreView { .. } => View,
         Effect::Start(_) | Effect::Promote(_) => Start,
-        Effect::SetDataAside | Effect::Stop(_) | Effect::DecideAnew | Effect::Lead(..) | Effect::Tell(_) => {
+        Effect::SetDataAside
+        | Effect::CopyMemoryToData
+        | Effect::Stop(_)
+        | Effect::DecideAnew
+        | Effect::Lead(..)
+        | Effect::Tell(_) => {
             return None;
         }
     })
@@ -43,9 +52,12 @@ pub fn swapped(mut effects: Vec<Effect>, first: Kind, second: Kind) -> Vec<Effec
     effects
 }
 
-/// In which all lists of effects come up.
-fn worlds() -> Vec<World> {
+/// In which all lists of effects come up that have both.
+fn worlds(first: Kind, second: Kind) -> Vec<World> {
     let whole = || World::healthy(3, 1, 1);
+    if first == DataAside || second == Restored {
+        return vec![ahead_of_its_cluster(1).with_rejoin(), after(whole().with_restore(), &[Move::Write])];
+    }
     let broke_off = [Move::Stop(0), Move::Write, Move::Boot(0), Move::Decide(0), Move::Off { member: 0, loses: true }];
     vec![
         after(whole().with_transfers(), &broke_off),
@@ -59,7 +71,7 @@ fn worlds() -> Vec<World> {
 /// The first thing that breaks where a member does the second before the first.
 fn breaks((first, second): (Kind, Kind)) -> Option<String> {
     let weakened = |world| World { only_breaks: true, ..world }.weakened(Weak::Swaps(first, second));
-    let found = worlds().into_iter().find_map(|world| broken(weakened(world), Rules::PRODUCTION).pop());
+    let found = worlds(first, second).into_iter().find_map(|world| broken(weakened(world), Rules::PRODUCTION).pop());
     let what = found.as_ref().and_then(|told| told.split(':').next());
     println!("{second:?} before {first:?} breaks: {}", what.unwrap_or("nothing"));
     found
@@ -79,7 +91,10 @@ fn h12_each_order_that_is_needed_is_missed() {
 #[test]
 #[ignore = "takes long; ci/model runs it"]
 fn h12_no_other_order_is() {
-    let all = [Hold, Memory, Claim, Flag, ViewAside, View, Start];
-    let pairs = all.iter().enumerate().flat_map(|(at, first)| all[at + 1..].iter().map(|second| (*first, *second)));
+    let lists = [&[Hold, Memory, Claim, Flag, ViewAside, View, Start][..], &[DataAside, Memory, Restored]];
+    let of = |all: &'static [Kind]| {
+        all.iter().enumerate().flat_map(move |(at, first)| all[at + 1..].iter().map(|second| (*first, *second)))
+    };
+    let pairs = lists.into_iter().flat_map(of);
     every(pairs.filter(|pair| !NEEDED.contains(pair)), |pair| assert_eq!(breaks(pair), None));
 }

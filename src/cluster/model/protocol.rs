@@ -2,7 +2,7 @@
 
 use super::leader::{carry_out, goes_on_leading, step};
 use super::world::{Cut, Node, Server, State, Vm, World, in_set};
-use super::{Rules, sight};
+use super::{Rules, person, sight};
 use crate::cluster::bootstrap::{Evidence, Fence, proof};
 use crate::cluster::leading::{Came, Deed, Leading, Message};
 use crate::cluster::life::ascent::Hopeless;
@@ -65,6 +65,13 @@ pub enum Move {
     /// An operator runs the errand on this member.
     Errand(usize),
     Force(usize),
+    /// That errand tries again.
+    ForceAgain,
+    /// A person looks whether this member's data may be given up; and the order for that arrives.
+    Weigh(usize),
+    Abandon,
+    /// A person takes the cluster back to a backup, on this member.
+    GoBack(usize),
     /// A person starts the server of this member alone, as the first of a component, behind its supervisor's back.
     ByHand(usize),
     /// The same where no supervisor runs. A client writes, and the server is stopped, or dies, before one does.
@@ -107,6 +114,8 @@ pub fn possible(world: &World, acts: &mut Vec<Move>) {
         acts.push(Move::Heal);
         acts.extend((world.heals_in_parts && !world.overheard).then_some(Move::Overhear));
     }
+    acts.extend(world.retry.iter().filter(|it| up(it.home) && world.leaders.is_empty()).map(|_| Move::ForceAgain));
+    acts.extend(world.abandons.filter(|(i, _)| up(*i)).map(|_| Move::Abandon));
     if world.mute.is_some() {
         acts.push(Move::Unmute);
     }
@@ -147,6 +156,8 @@ pub fn possible(world: &World, acts: &mut Vec<Move>) {
         if world.may_force && up(i) && node.data.is_some() && world.leaders.is_empty() {
             acts.push(Move::Force(i));
         }
+        acts.extend((world.may_abandon && up(i) && node.server == Server::Down).then_some(Move::Weigh(i)));
+        acts.extend((world.may_go_back && up(i)).then_some(Move::GoBack(i)));
         let idle = node.server == Server::Down && node.data.is_some() && node.hold.is_none();
         // Beside one that lives, or is about to be started, Galera itself would merge both, whatever they have.
         let quiet = world.nodes.iter().all(|n| n.server == Server::Down)
@@ -245,13 +256,15 @@ fn who_acts(world: &World, act: &Move) -> Option<(usize, u8)> {
         },
         Move::Boot(i) | Move::GiveUp(i) | Move::Stop(i) => Some((*i, 3)),
         Move::Settle(i) => Some((*i, 1)),
+        Move::Abandon => world.abandons.map(|(i, _)| (i, 2)),
+        Move::GoBack(i) => Some((*i, 8)),
         _ => None,
     }
 }
 
 fn breaks((act, (member, effects)): (&Move, (usize, u8))) -> impl Iterator<Item = Move> {
     // A disk that takes no more is found out while a member is about to start; power goes at any moment.
-    let starts = matches!(act, Move::Decide(_) | Move::Lead(_));
+    let starts = matches!(act, Move::Decide(_) | Move::Lead(_) | Move::Abandon | Move::GoBack(_));
     let ways = if starts { &[true, false][..] } else { &[true] };
     (0..=effects).flat_map(|after| ways.iter().map(move |off| (after, *off))).map(move |(after, off)| Move::Breaks {
         act: Box::new(act.clone()),
@@ -311,6 +324,7 @@ pub fn happen(rules: &Rules, world: &mut World, act: &Move) {
             Server::Down => {}
         }
     }
+    world.served_since |= world.retry.is_some() && world.decided && !world.primaries().is_empty();
     for i in world.members() {
         if world.nodes[i].vm == Vm::Up && world.nodes[i].late.is_none() {
             world.look(i);
@@ -457,12 +471,11 @@ fn happens(rules: &Rules, world: &mut World, act: &Move) {
             world.errands -= 1;
             world.lead(i, None);
         }
-        Move::Force(i) => {
-            world.may_force = false;
-            if let Some(force) = rules.suggested(world, i) {
-                world.lead(i, Some(force));
-            }
-        }
+        Move::Force(i) => person::force(rules, world, i),
+        Move::ForceAgain => person::force_again(world),
+        Move::Weigh(i) => person::weigh(world, i),
+        Move::Abandon => person::abandon(world),
+        Move::GoBack(i) => person::go_back(rules, world, i),
         Move::ByHand(i) => {
             by_hand(world, i);
             world.carry_out(i, world.machine(i).adopts_a_first());
@@ -582,18 +595,22 @@ fn off(world: &mut World, i: usize, loses: bool) {
 
 /// A person begins something from member `i`, and gives up what the named members have and this one has not.
 pub fn decided(world: &mut World, i: usize, accepted: &[String]) {
+    if world.served_since {
+        return;
+    }
     world.decided = true;
     // Nor does a majority that is left out know of it: it may go on by itself.
-    let left_out =
-        world.members().filter(|j| accepted.contains(&format!("mysql/{j}")) && world.nodes[*j].data.is_some());
+    let named = |j: usize| accepted.contains(&format!("mysql/{j}"));
+    let is_left_out = |j: usize| world.left_out_of_restore.map_or(named(j), |missing| missing & 1 << j != 0);
+    let left_out = world.members().filter(|j| is_left_out(*j) && world.nodes[*j].data.is_some());
     let majority = 2 * left_out.count() > world.nodes.len();
     world.second |= majority;
     let kept = world.nodes[i].data.clone().unwrap_or_default();
     let given_up: Vec<u8> = world.acknowledged.iter().filter(|c| !kept.contains(c)).copied().collect();
-    let named = |j: usize| accepted.contains(&format!("mysql/{j}"));
     // Whoever has it, and whoever has lost a disk that may have had it.
     let has = |j: usize, c: &u8| world.nodes[j].data.as_ref().is_some_and(|d| d.contains(c));
     let unnamed = |c: &u8| world.members().any(|j| j != i && has(j, c) && !named(j));
-    world.unnamed |= !accepted.is_empty() && given_up.iter().any(unnamed);
+    // Who goes back to a backup gives up all.
+    world.unnamed |= !accepted.is_empty() && world.left_out_of_restore.is_none() && given_up.iter().any(unnamed);
     world.acknowledged.retain(|c| kept.contains(c));
 }

@@ -25,7 +25,7 @@ pub fn file(node: &Node) -> File<Grastate> {
     }
     File::Present(Grastate {
         version: String::new(),
-        uuid: if node.state.known { H } else { Uuid::NIL },
+        uuid: if node.state.known { node.history() } else { Uuid::NIL },
         seqno: node.state.seqno.map_or(-1, |seqno| i64::try_from(seqno).unwrap()),
         safe_to_bootstrap: node.state.safe,
     })
@@ -38,7 +38,7 @@ fn disk(node: &Node) -> Disk {
         user_databases: node.data.is_some(),
         grastate: file(node),
         saved_view: view_file(node),
-        cache_history: node.data.is_some().then_some(H),
+        cache_history: node.data.is_some().then_some(node.history()),
     }
 }
 
@@ -87,7 +87,7 @@ pub fn found(node: &Node) -> Found {
     };
     let recover = || Ok(node.length().map_or(Recovered::Nothing, Recovered::At));
     let (standing, doubt) = stands_at_rest(&disk, memory, &trace, recover);
-    let at = |seqno| Position::new(H, seqno);
+    let at = |seqno| Position::new(node.history(), seqno);
     let begun_unseen = begun_unseen(&disk, memory, &trace).then(|| life.alone.and_then(at));
     let unentered = unentered(node.is_offered_a_view(), &standing, memory);
     Found { standing, doubt, trace, begun_unseen, unentered, lacks_tables: Vec::new(), print: None }
@@ -152,6 +152,9 @@ fn observed(world: &World, i: usize) -> Observation {
             o.phase(Phase::Serving).view_for(3600)
         }
     };
+    if node.history() != H && node.server != Server::Down {
+        in_history(&mut seen, node.history());
+    }
     if let Some(wsrep) = &mut seen.wsrep {
         wsrep.gcomm_uuid = Some(node.known_as);
     }
@@ -171,6 +174,19 @@ fn observed(world: &World, i: usize) -> Observation {
         seen = seen.held_as(hold.clone(), phase(node));
     }
     seen
+}
+
+fn in_history(seen: &mut Observation, history: Uuid) {
+    let moved = |position: Position| Position::new(history, position.seqno());
+    if let Standing::At { position, .. } = &mut seen.position {
+        *position = moved(*position).unwrap();
+    }
+    if let Some(process) = &mut seen.process {
+        process.start_position = process.start_position.and_then(moved);
+    }
+    if let Some(wsrep) = &mut seen.wsrep {
+        (wsrep.cluster_state_uuid, wsrep.local_state_uuid) = (Some(history), Some(history));
+    }
 }
 
 /// What its supervisor is at.

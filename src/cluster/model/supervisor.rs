@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::orders::swapped;
 use super::sight::{self, file, found, observation, print};
-use super::world::{Node, Promotion, Server, State, Vm, Weak, World, companion, in_set, mark};
+use super::world::{Node, Promotion, RESTORED, Server, State, Vm, Weak, World, companion, in_set, mark};
 use crate::cluster::leave::withdraws_first;
 use crate::cluster::machine::ending::{Ended, Farewell, LastSeen, Left, StopReason};
 use crate::cluster::machine::settling::ByHand;
@@ -20,6 +20,14 @@ use crate::galera::wsrep::{ClusterStatus, LocalState};
 
 /// Names of members.
 pub const NAMES: [&str; 8] = ["mysql/0", "mysql/1", "mysql/2", "mysql/3", "mysql/4", "mysql/5", "mysql/6", "mysql/7"];
+
+impl Node {
+    /// Its data directory is another one, in which Galera finds no view.
+    fn has(&mut self, data: Option<Vec<u8>>, state: State) {
+        (self.data, self.state, self.mixture) = (data, state, false);
+        (self.saved, self.offered, self.torn_view) = (None, None, false);
+    }
+}
 
 impl World {
     pub fn machine(&self, i: usize) -> Machine<'_> {
@@ -84,7 +92,7 @@ impl World {
         };
         for effect in effects {
             match (&effect, self.weak) {
-                (Effect::Tell(_), _)
+                (Effect::Tell(_) | Effect::CopyMemoryToData, _)
                 | (Effect::Remember(_), Some(Weak::RemembersNothing))
                 | (Effect::ConfirmHistory(_), Some(Weak::ConfirmsNothing)) => continue,
                 _ => {}
@@ -118,11 +126,16 @@ impl World {
                     node.offered = Some(if renamed { view.renamed() } else { view });
                 }
                 Effect::SetDataAside => {
-                    (node.data, node.mixture, node.saved, node.offered) = (None, false, None, None);
-                    (node.state, node.torn_view) = (State::default(), false);
+                    node.has(None, State::default());
                     if !self.keep(i, Memory::abandon) {
                         return false;
                     }
+                }
+                Effect::GiveUpData(_) => node.has(None, State::default()),
+                Effect::TakeRestored => {
+                    node.has(Some(RESTORED.to_vec()), State { known: true, seqno: Some(1), safe: false });
+                    // From here on they wait for that person.
+                    self.decided = true;
                 }
                 Effect::Start(launch) => {
                     node.restored =
@@ -137,7 +150,7 @@ impl World {
                 Effect::Lead(..) if self.leaders.iter().all(|leader| leader.home != i) => self.lead(i, None),
                 Effect::Promote(order) => node.promotion = Some(Promotion { order, under_way: true }),
                 // It decides when it does: that is what may happen next.
-                Effect::DecideAnew | Effect::Lead(..) | Effect::Tell(_) => {}
+                Effect::DecideAnew | Effect::Lead(..) | Effect::Tell(_) | Effect::CopyMemoryToData => {}
             }
         }
         true
@@ -146,8 +159,7 @@ impl World {
     /// The same of a member that is down, and may be so afterwards: what it started got nowhere, say. Then it looks
     /// anew.
     pub fn begin(&mut self, i: usize, effects: Vec<Effect>) {
-        let touches_data = |effect: &Effect| matches!(effect, Effect::Start(_) | Effect::SetDataAside);
-        let touched = effects.iter().any(touches_data);
+        let touched = effects.iter().any(Effect::touches_data);
         if self.carry_out(i, effects) && touched {
             self.rest(i);
         }
@@ -271,7 +283,7 @@ impl World {
         }
         let node = &self.nodes[i];
         let Some(position) = node.length() else { return };
-        let at = |seqno| Position::new(World::history(), seqno);
+        let at = |seqno| Position::new(node.history(), seqno);
         let by_hand = ByHand { told: node.life.alone.and_then(at), ..ByHand::default() };
         let settled = Settled {
             position,

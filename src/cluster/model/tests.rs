@@ -133,6 +133,25 @@ fn late_order() -> Vec<Move> {
     acts
 }
 
+/// Nothing goes wrong until its leader is done.
+fn led_to_its_end(begin: World) -> World {
+    let goes_on = |world: &World| {
+        let by_itself = |act: &Move| matches!(act, Move::Lead(_) | Move::Settle(_) | Move::Decide(_));
+        let mut possible = Vec::new();
+        protocol::possible(world, &mut possible);
+        Some(after(world.clone(), &possible.into_iter().filter(by_itself).collect::<Vec<_>>()))
+    };
+    std::iter::successors(Some(begin), goes_on).take(99).find(|world| world.leaders.is_empty()).unwrap()
+}
+
+/// mysql/0 has a commit that a person gave up, who went on from mysql/1.
+pub fn ahead_of_its_cluster(faults: u8) -> World {
+    let forced = forced_without_the_last_to_leave(World::healthy(3, faults, 2).one_by_one());
+    let refused = after(led_to_its_end(forced), &[Move::Boot(0), Move::Decide(0)]);
+    assert!(refused.nodes[0].memory.superseded);
+    refused
+}
+
 const POWER_LOSS: Move = Move::PowerLoss { loses: false };
 
 #[test]
@@ -227,6 +246,35 @@ pub fn forced_without_the_last_to_leave(begin: World) -> World {
     after(begin.with_force(), &stopped)
 }
 
+/// The other two have new disks, and a person goes on from mysql/0.
+fn forced_beside_empty_disks() -> World {
+    let lost = [POWER_LOSS, Move::Recreate(1), Move::Recreate(2), Move::Boot(0), Move::Boot(1), Move::Boot(2)];
+    after(World::healthy(3, 1, 1).with_retry(), &[&lost[..], &[Move::Force(0)]].concat())
+}
+
+#[test]
+// A1: those that were named have joined since, and serve where nobody sees them.
+fn a1_nor_does_an_errand_that_tries_again() {
+    assert_eq!(broken(led_to_its_end(forced_beside_empty_disks()), Rules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// G14: the primary component may fall between a person's look and the order, and the power go between data and memory.
+fn g14_nor_does_a_person_who_gives_data_up() {
+    let behind = after(World::healthy(3, 1, 2), &[Move::Stop(2), Move::Write, Move::Boot(2)]);
+    for begin in [behind, ahead_of_its_cluster(1)] {
+        assert_eq!(broken(begin.with_rejoin().with_breaks(), Rules::PRODUCTION), [""; 0]);
+    }
+}
+
+#[test]
+// Until the restored data serves, the old data is all there; and nobody goes on with that beside the restored cluster.
+fn nor_does_one_who_goes_back_to_a_backup() {
+    let written = || after(World::healthy(3, 1, 1).with_restore(), &[Move::Write]);
+    assert_eq!(broken(World { only_breaks: true, ..written() }, Rules::PRODUCTION), [""; 0]);
+    assert_eq!(broken(after(written(), &[Move::GoBack(1)]), Rules::PRODUCTION), [""; 0]);
+}
+
 #[test]
 // What one member began alone, and took away with it, is known to those that were told.
 fn nor_does_one_that_begins_alone_and_is_lost() {
@@ -299,6 +347,9 @@ fn g9_h12_h13_more_faults_break_nothing() {
         ("4 members, 1 fault", World::healthy(4, 1, 1)),
         ("3 members, begun by hand, 1 more fault", by_hand),
         ("3 members, forced, agents that fail, 1 fault", World::healthy(3, 1, 1).with_force().with_mute_agents()),
+        ("3 members, a restore, 1 fault", World::healthy(3, 1, 1).with_restore()),
+        ("3 members, data is given up, 2 faults", ahead_of_its_cluster(2).with_rejoin()),
+        ("3 members, forced beside new disks, tried again, 1 fault", forced_beside_empty_disks()),
         ("3 members, made new, 2 faults", World::empty(3, 2, 1)),
         ("3 members, an errand, 2 faults", World::healthy(3, 2, 1).with_errands(1)),
         ("3 members, forced, 2 faults", World::healthy(3, 2, 1).with_force()),
@@ -308,7 +359,8 @@ fn g9_h12_h13_more_faults_break_nothing() {
         ("3 members, forced, agents that fail, 2 faults", World::healthy(3, 2, 1).with_force().with_mute_agents()),
     ];
     let limit = Duration::from_secs(std::env::var("MODEL_SECONDS").map_or(3600, |seconds| seconds.parse().unwrap()));
-    for (name, begin) in worlds {
+    let wanted = std::env::var("MODEL_WORLDS").unwrap_or_default();
+    for (name, begin) in worlds.into_iter().filter(|(name, _)| name.contains(&wanted)) {
         let since = Instant::now();
         let model = Protocol { rules: Rules::PRODUCTION, begin };
         // Depth first: breadth first would keep millions of worlds at a time, and 10 GiB do not hold them.
@@ -320,7 +372,7 @@ fn g9_h12_h13_more_faults_break_nothing() {
         assert_eq!(failures(&checker), [""; 0], "{name}");
     }
     let ways = 100 * limit.as_secs();
-    for members in [3, 4, 5] {
+    for members in [3, 4, 5].into_iter().filter(|_| wanted.is_empty()) {
         let since = Instant::now();
         assert_eq!(walked(&World::healthy(members, 6, 3).with_errands(2).with_force(), ways), None);
         println!(
@@ -466,6 +518,8 @@ fn h12_t2_each_effect_that_is_taken_away_is_missed() {
         (Weak::AsksOnce, promoting(survivor(1)), PRESSED),
         (Weak::LeavesTornViews, World::healthy(3, 2, 0).with_torn_files(), IN_VAIN),
         (Weak::KeepsNames, heard_late(), BEHIND),
+        (Weak::ForcesAgain, led_to_its_end(forced_beside_empty_disks()), TWO),
+        (Weak::RestoresWithoutAnybody, World::healthy(3, 1, 0).with_restore(), TWO),
     ] {
         let broken = broken_among(MISSED_AMONG, begin.weakened(weak), Rules::PRODUCTION);
         assert!(broken.iter().any(|b| b.starts_with(breaks)), "nobody misses it: {weak:?}: {broken:?}");

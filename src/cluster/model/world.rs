@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use super::orders::Kind;
+use crate::cluster::bootstrap::{Force, Once};
 use crate::cluster::hold::Hold;
 use crate::cluster::leading::Leading;
 use crate::cluster::machine::Restored;
@@ -18,6 +19,10 @@ use crate::galera::uuid::Uuid;
 
 /// A set of members, one bit each.
 pub type Members = u8;
+
+/// What a backup restores. No other history has its first commit.
+pub const RESTORED: [u8; 1] = [15];
+pub const RESTORED_HISTORY: Uuid = Uuid::from_u128(0xbac);
 
 pub fn in_set(members: Members) -> impl Iterator<Item = usize> {
     (0..8).filter(move |i| members & (1 << i) != 0)
@@ -137,6 +142,14 @@ pub struct Leader {
     pub before: Vec<Shared<Node>>,
 }
 
+/// An errand on this member that was given a choice, and tries once more where that breaks off.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub struct Retry {
+    pub home: usize,
+    pub force: Force,
+    pub once: Once,
+}
+
 /// The effects of one member's act end after so many: its power goes, or its disk takes no more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Cut {
@@ -160,6 +173,10 @@ pub enum Weak {
     AsksOnce,
     /// A saved view that says nothing is left where Galera finds it.
     LeavesTornViews,
+    /// A restore goes on without whoever is lost meanwhile.
+    RestoresWithoutAnybody,
+    /// An errand that tries again goes by the choice that it was given, whatever has been since.
+    ForcesAgain,
     /// It does the second before the first.
     Swaps(Kind, Kind),
 }
@@ -205,6 +222,18 @@ pub struct World {
     /// A person may force a bootstrap once, or begin one by hand.
     pub may_force: bool,
     pub may_begin_by_hand: bool,
+    /// That errand may try again.
+    pub retries: bool,
+    pub retry: Option<Retry>,
+    /// A primary component has been since that person chose: what is begun now, nobody has answered for.
+    pub served_since: bool,
+    /// A person may give up the data of a member once, or take the cluster back to a backup.
+    pub may_abandon: bool,
+    pub may_go_back: bool,
+    /// The order to give up this member's data is on its way, with where that is to stand.
+    pub abandons: Option<(usize, Option<Position>)>,
+    /// A person goes back to a backup, and has named these as missing.
+    pub left_out_of_restore: Option<Members>,
     /// The network may fail. What a person began by hand has the name of the cluster's group; beside others that go on
     /// where nobody sees them, Galera would merge both once the network heals, whatever they have.
     pub network_fails: bool,
@@ -272,9 +301,14 @@ pub fn mark(pid: i32) -> ProcessMark {
 }
 
 impl Node {
+    /// The history of its data.
+    pub fn history(&self) -> Uuid {
+        if self.data.as_ref().is_some_and(|data| data.starts_with(&RESTORED)) { RESTORED_HISTORY } else { H }
+    }
+
     /// Where its data goes to.
     pub fn length(&self) -> Option<Position> {
-        Position::new(World::history(), self.data.as_ref()?.len() as u64)
+        Position::new(self.history(), self.data.as_ref()?.len() as u64)
     }
 
     /// Whether its server was offered a view in which nobody was yet.
@@ -380,6 +414,13 @@ impl World {
             errands: 0,
             may_force: false,
             may_begin_by_hand: false,
+            retries: false,
+            retry: None,
+            served_since: false,
+            may_abandon: false,
+            may_go_back: false,
+            abandons: None,
+            left_out_of_restore: None,
             network_fails: true,
             agents_fail: false,
             breaks_off: false,
@@ -420,6 +461,21 @@ impl World {
     /// The same, and a person who may once start a server that is down, alone, as the first of a component.
     pub fn with_hands(self) -> World {
         World { may_begin_by_hand: true, network_fails: false, ..self }
+    }
+
+    /// The same, and that errand may try once more.
+    pub fn with_retry(self) -> World {
+        World { retries: true, ..self.with_force() }
+    }
+
+    /// The same, and a person who may once give up the data of a member.
+    pub fn with_rejoin(self) -> World {
+        World { may_abandon: true, ..self }
+    }
+
+    /// The same, and a person who may once take the cluster back to a backup.
+    pub fn with_restore(self) -> World {
+        World { may_go_back: true, ..self }
     }
 
     /// The same, and agents that fail.
@@ -515,9 +571,5 @@ impl World {
         in_set(members)
             .filter(|i| self.nodes[*i].is_live())
             .all(|i| self.acknowledged.iter().all(|c| self.nodes[i].data.as_ref().is_some_and(|d| d.contains(c))))
-    }
-
-    pub fn history() -> Uuid {
-        H
     }
 }

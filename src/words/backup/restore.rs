@@ -3,7 +3,9 @@
 use std::fmt::{self, Display};
 
 use super::{RUN, facts, labelled, moment, source};
-use crate::cluster::backup::going_back::{Discards, MayNotGoBack, discards, history, missing, room_for, serving};
+use crate::cluster::backup::going_back::{
+    Discards, MayNotGoBack, discards, history, may_serve, missing, room_for, taken_out,
+};
 use crate::cluster::backup::kept::{Backup, Kept};
 use crate::cluster::backup::replay::{Replay, Target};
 use crate::cluster::observation::MemberView;
@@ -41,7 +43,7 @@ impl Display for Plan<'_> {
                 .iter()
                 .map(|view| labelled(&view.member.name, &discards(view, &kept.backup, replay.seqno).to_string())),
         );
-        if !serving(views).is_empty() {
+        if !may_serve(views).is_empty() {
             lines.push(labelled("Also", "all that clients commit until the members are stopped"));
         }
         let needed = room_for(kept.backup.data_bytes);
@@ -80,8 +82,9 @@ impl Plan<'_> {
             Target::BeforeGtid(gtid) => Some(format!("--before-gtid {gtid}")),
         });
         words.extend_from_slice(options);
-        words.extend(missing(self.views).iter().filter(|it| *it != self.me).map(|it| format!("--accept-missing {it}")));
-        words.extend((!serving(self.views).is_empty()).then(|| "--stop-the-cluster".to_owned()));
+        let left_out = [missing(self.views), taken_out(self.views)].concat();
+        words.extend(left_out.iter().filter(|it| *it != self.me).map(|it| format!("--accept-missing {it}")));
+        words.extend((!may_serve(self.views).is_empty()).then(|| "--stop-the-cluster".to_owned()));
         words.push(format!("--give-up-what-came-since {}", self.cluster));
         format!("Nothing was changed. To do it, as root on this VM:\n  {}", words.join(" \\\n    "))
     }
@@ -119,6 +122,12 @@ impl Display for MayNotGoBack {
                  command line, --accept-missing leaves out another member than this one",
                 names(who)
             ),
+            Self::TakenOut(who) => write!(
+                f,
+                "what was taken out of the deployment without leaving in order may have transactions: {}. On the \
+                 command line, --accept-missing gives them up",
+                names(who)
+            ),
             Self::Serving(who) => {
                 write!(f, "the cluster serves clients ({}). To stop it, add --stop-the-cluster", names(who))
             }
@@ -138,7 +147,7 @@ pub enum Step<'a> {
     /// The data is made ready.
     Unpacks,
     /// This has come up meanwhile, and is given so many seconds.
-    Waits(&'a MayNotGoBack, u64),
+    Waits(&'a dyn Display, u64),
     /// These events of the restored data run nowhere.
     EventsOff(&'a [String]),
     /// The members are stopped.

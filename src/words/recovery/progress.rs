@@ -32,6 +32,8 @@ pub enum Step<'a> {
     Waits(&'a dyn fmt::Display),
     /// The operator's choice is not seen.
     ChosenIsSilent,
+    /// A primary component has been since the operator chose.
+    ChoiceIsUsedUp,
     /// These still give a state transfer.
     Donors(&'a [String]),
     /// These come without help.
@@ -61,6 +63,10 @@ impl fmt::Display for Step<'_> {
             Self::Follows(leader) => write!(f, "{} (order {}) leads; following it", leader.owner, leader.order),
             Self::Waits(what) => write!(f, "waiting: {what}"),
             Self::ChosenIsSilent => write!(f, "waiting: the agent of the member that was chosen does not answer yet"),
+            Self::ChoiceIsUsedUp => f.write_str(
+                "The cluster may have served since your choice, so members may have new commits.\n\
+                 This run leaves no member out any more.",
+            ),
             Self::Donors(members) => write!(f, "waiting: in the primary component as a donor: {}", members.join(", ")),
             Self::Joiners(members) => {
                 write!(f, "a primary component exists; {} join it automatically", members.join(", "))

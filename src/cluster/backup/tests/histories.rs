@@ -1,11 +1,13 @@
 //! After a restore, or the loss of all disks, the store has backups of more than one history.
 
 use super::*;
-use crate::cluster::backup::going_back::{interrupted, present_histories};
+use crate::cluster::backup::going_back::{forced_by, interrupted, present_histories};
 use crate::cluster::backup::protection::Protection;
+use crate::cluster::bootstrap::{CannotForce, Evidence, Fence, NoProof, Reason, forced};
 use crate::cluster::diagnosis::advice::Step;
 use crate::cluster::lineage::Incarnation;
-use crate::cluster::standing::Trace;
+use crate::cluster::memory::Memory;
+use crate::cluster::standing::{Provenance, Standing, Trace};
 
 /// mysql/2 has taken restored data, when the members stood so.
 fn restored(before: [Observation; 3]) -> Observation {
@@ -126,4 +128,39 @@ fn the_log_of_before_a_restore_says_nothing_of_the_restored_data() {
     let memory = restored([0, 1, 2].map(|n| down(n, 9))).memory;
     let said = |process| Trace::of(Some(process), |_| true, &memory);
     assert_eq!([7, 8].map(said).map(|it| (it.began, it.voted_out)), [(false, false), (true, true)]);
+}
+
+#[test]
+// Those that are not told of the restored cluster would go on with the old data, beside it.
+fn a_restore_goes_without_nobody_whom_the_person_has_not_named() {
+    let taken = || seen(restored([down(0, 9), down(1, 9), down(2, 9)]).with(|o| o.position = rests_at(elsewhere())));
+    let (whole, torn) = (|| seen(down(1, 9)), || seen(down(1, 9).with(|o| o.memory = Memory::torn("torn".into()))));
+    let untold = || Some(NoProof::CannotForce(Box::new(CannotForce::Untold(vec!["mysql/1".into()]))));
+    let further = rests_at(Position::new(elsewhere().history(), elsewhere().seqno() + 1).unwrap());
+    let joined = down(1, 0).with(|o| (o.memory, o.position) = (taken().seen().unwrap().memory.clone(), further));
+    let asks = empty(1).with(|o| o.memory.begin_join(None, &joined.memory.lineage, None, None));
+    let ahead = Reason::Tail(1, joined.position.position().unwrap());
+    let rows = [
+        (whole(), seen(joined), &[][..], Some(NoProof::MustAccept(vec![("mysql/1".into(), ahead)])), "it has served"),
+        (whole(), seen(asks), &[], None, "it has set its data aside, and nothing has come yet"),
+        (whole(), whole(), &[], None, "all are held"),
+        (seen(empty(1)), seen(empty(1)), &[], None, "one has a new disk"),
+        (whole(), silent(1), &[], untold(), "it is lost since the data was taken"),
+        (whole(), silent(1), &["mysql/1"], untold(), "it was named, and was there all the same"),
+        (whole(), seen(down(1, 9).without_supervisor()), &[], untold(), "it cannot be held any more"),
+        (torn(), torn(), &[], None, "it can be told nothing, and begins nothing"),
+        (silent(1), silent(1), &["mysql/1"], None, "the person named it"),
+        (whole(), whole(), &["mysql/2", "mysql/9"], None, "names of nobody who is missing are no reason to stop here"),
+        (seen(down_of(4, 1, 9)), seen(down_of(4, 1, 9)), &["mysql/3"], None, "it misses one that was taken out"),
+    ];
+    every(rows, |(before, now, named, refused, why)| {
+        let consent = Consent { accept_missing: named.iter().map(ToString::to_string).collect(), ..Consent::default() };
+        let force = forced_by(&cluster(3), &[seen(down(0, 9)), before, taken()], "mysql/2", &consent);
+        let proof = forced(&Evidence::of(&cluster(3), &[seen(down(0, 9)), now, taken()], Fence::IfHeld), &force);
+        assert_eq!(proof.err(), refused, "{why}");
+    });
+}
+
+fn rests_at(position: Position) -> Standing {
+    Standing::At { position, from: Provenance::CleanStop }
 }

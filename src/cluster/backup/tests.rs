@@ -348,6 +348,7 @@ fn when_the_cluster_may_go_back() {
         ),
     ];
     every(rows, |(views, consent, expected)| assert_eq!(may_go_back(&views, "mysql/0", &consent, 100), expected));
+    assert_eq!(super::going_back::serving(&with_third(down(2, 9))), ["mysql/0", "mysql/1"]);
     assert!(matches!(may_go_back(&all(|n| synced(n).maintained()), "mysql/0", &stop(), 0), Err(Maintenance(_))));
 }
 

@@ -473,3 +473,8 @@ fn restored_data_comes_last_and_only_where_it_is_what_was_meant() {
         assert_eq!(effects.map(|all| named(&memory, &all)), expected.map(str::to_owned), "{why}");
     });
 }
+
+#[test]
+fn under_a_server_that_somebody_else_started_only_memory_is_written() {
+    assert!(Effect::GiveUpData(Aside::default()).touches_data() && !Effect::Remember(Box::default()).touches_data());
+}

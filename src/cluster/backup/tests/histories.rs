@@ -7,7 +7,7 @@ use crate::cluster::bootstrap::{CannotForce, Evidence, Fence, NoProof, Reason, f
 use crate::cluster::diagnosis::advice::Step;
 use crate::cluster::lineage::Incarnation;
 use crate::cluster::memory::Memory;
-use crate::cluster::standing::{Provenance, Standing, Trace};
+use crate::cluster::standing::{Provenance, Standing, Trace, Unknown};
 
 /// mysql/2 has taken restored data, when the members stood so.
 fn restored(before: [Observation; 3]) -> Observation {
@@ -139,9 +139,12 @@ fn a_restore_goes_without_nobody_whom_the_person_has_not_named() {
     let further = rests_at(Position::new(elsewhere().history(), elsewhere().seqno() + 1).unwrap());
     let joined = down(1, 0).with(|o| (o.memory, o.position) = (taken().seen().unwrap().memory.clone(), further));
     let asks = empty(1).with(|o| o.memory.begin_join(None, &joined.memory.lineage, None, None));
+    let vague = joined.clone().unknown(Unknown::NoPosition);
+    let unknown = Some(NoProof::MustAccept(vec![("mysql/1".into(), Reason::Vague(vague.position.clone()))]));
     let ahead = Reason::Tail(1, joined.position.position().unwrap());
     let rows = [
         (whole(), seen(joined), &[][..], Some(NoProof::MustAccept(vec![("mysql/1".into(), ahead)])), "it has served"),
+        (whole(), seen(vague), &[], unknown, "it has served, and nothing tells how far"),
         (whole(), seen(asks), &[], None, "it has set its data aside, and nothing has come yet"),
         (whole(), whole(), &[], None, "all are held"),
         (seen(empty(1)), seen(empty(1)), &[], None, "one has a new disk"),

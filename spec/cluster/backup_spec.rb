@@ -51,6 +51,17 @@ RSpec.describe 'backups into a directory', type: :cluster do
     rows(2, odd.('DROP DATABASE `?`'))
   end
 
+  it 'are proven by a server of their own, where a run that was killed has left one with other data' do
+    take(2)
+    socket = '/var/vcap/sys/run/backup/scratch.sock'
+    orphan = "/var/vcap/packages/#{lab.series.package}/bin/mariadbd --no-defaults --datadir=$(mktemp -d) --socket=#{socket} " \
+             '--skip-networking --skip-grant-tables --innodb-log-file-size=4M'
+    done(lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c', "setsid #{orphan} >/dev/null 2>&1 &"))
+    wait('it to listen') { lab.exec(2, 'test', '-S', socket).ok? }
+    done(backup(2, 'verify'))
+    expect(lab.exec(2, 'pgrep', '-f', '[s]cratch.sock').out).to eq('')
+  end
+
   it 'keep BOSH from stopping their member, and leave nothing where the run or the server is killed' do
     before, stop = stored, nil
     configure([2], speed_limit: 1)

@@ -16,15 +16,28 @@ use crate::galera::position::Position;
 use crate::host::datadir::DataDir;
 use crate::host::files::{remove_durably, write_atomically};
 use crate::host::mariadbd::{Work, wait_while_it_works};
-use crate::host::processes::Handle;
+use crate::host::processes::{Handle, end_with_socket};
 use crate::host::random::random_uuid;
 use crate::host::sql;
+use crate::log;
 
 pub(super) struct Scratch<'a> {
     job: &'a Job,
     data: &'a Unpacked,
     server: Running,
     socket: PathBuf,
+}
+
+fn socket(job: &Job) -> PathBuf {
+    job.config.run_dir.join("scratch.sock")
+}
+
+/// A run that is killed while it starts its server has not tied that to itself yet. The next run would take it for its
+/// own, and prove or dump other data. Only who has the lock may.
+pub(super) fn end_orphan(job: &Job) {
+    if end_with_socket(&job.member.mariadb.program, &socket(job)) {
+        log::warn("scratch.orphaned", &[]);
+    }
 }
 
 impl<'a> Scratch<'a> {
@@ -35,7 +48,7 @@ impl<'a> Scratch<'a> {
 
     /// With further options.
     pub fn with(job: &'a Job, data: &'a Unpacked, options: &[&str]) -> Result<Scratch<'a>> {
-        let (program, socket) = (&job.member.mariadb.program, job.config.run_dir.join("scratch.sock"));
+        let (program, socket) = (&job.member.mariadb.program, socket(job));
         let package = program.ancestors().nth(2).context("mariadbd lies in no package")?;
         let (log, said) = job.log_for("scratch-server")?;
         let paths: [(&str, &Path); 8] = [

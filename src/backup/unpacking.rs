@@ -53,6 +53,7 @@ pub(super) fn is_left(job: &Job) -> bool {
 
 /// Removes what a run left that was killed. Only who has the lock may.
 pub(super) fn clear(job: &Job) -> Result<()> {
+    super::scratch::end_orphan(job);
     remove(&folder(job)).context("remove what an earlier run has unpacked")
 }
 

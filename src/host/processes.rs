@@ -204,15 +204,15 @@ pub fn find_program(program: &str, file: &Path) -> Option<Handle> {
     pids().filter(|pid| runs(*pid) && !parent_of(*pid).is_some_and(runs)).find_map(Handle::of)
 }
 
-/// Ends this program, with all that it started, where it was told to connect to this socket. Whether there was one.
-pub fn end_clients_of(program: &Path, socket: &Path) -> bool {
+/// Ends this program, with all that it started, where it was given this socket. Whether there was one.
+pub fn end_with_socket(program: &Path, socket: &Path) -> bool {
     let wanted = format!("--socket={}", socket.display());
-    let client = |pid: &i32| {
+    let has_it = |pid: &i32| {
         arguments_of(*pid)
             .is_some_and(|a| a.first().is_some_and(|first| Path::new(first) == program) && a.contains(&wanted))
     };
     // It leads its group; a process that it forked and that has its arguments still goes with it.
-    let found: Vec<Handle> = pids().filter(client).filter_map(Handle::of).collect();
+    let found: Vec<Handle> = pids().filter(has_it).filter_map(Handle::of).collect();
     for handle in &found {
         let _ = handle.signal_group(Signal::SIGKILL);
     }
@@ -486,15 +486,15 @@ mod tests {
             std::thread::yield_now();
         }
         let below = descendants(pid);
-        assert!(!end_clients_of(&program, Path::new("/nowhere")) && !end_clients_of(Path::new("/other"), &socket));
-        assert!(end_clients_of(&program, &socket));
+        assert!(!end_with_socket(&program, Path::new("/nowhere")) && !end_with_socket(Path::new("/other"), &socket));
+        assert!(end_with_socket(&program, &socket));
         child.wait().unwrap();
         let gone = (0..500).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(10));
             below.iter().all(|pid| Handle::of(*pid).is_none())
         });
         assert!(gone);
-        assert!(!end_clients_of(&program, &socket));
+        assert!(!end_with_socket(&program, &socket));
     }
 
     #[test]

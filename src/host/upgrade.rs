@@ -113,7 +113,7 @@ pub fn system_tables(config: &MemberConfig, steps: &AtomicU64) -> Result<()> {
     let mut reason = String::new();
     let (socket, user) = (&config.mariadb.socket, &config.mariadb.admin_user);
     // One that a supervisor left behind when it died would be beside ours, and nobody would look whether it makes way.
-    if processes::end_clients_of(&config.mariadb.upgrade_program, socket) {
+    if processes::end_with_socket(&config.mariadb.upgrade_program, socket) {
         log::warn("upgrade.ended_one_left_behind", &[("logs", &Gloss::LogsMayBeOff)]);
     }
     let logs = sql::logs(socket, user).map_err(sql::in_words).context("ask which logs the server writes")?;

@@ -46,7 +46,16 @@ pub fn has_the_only_state(log: &str) -> Option<bool> {
         line.contains("State transfer from ") && line.ends_with(" complete.")
             || line.ends_with(" synced with group.") && number(line, "Member") != own
     };
-    Some(alone && !lines.any(|line| got_it(line) || asks_for_state(line)))
+    Some(alone && !lines.any(got_it))
+}
+
+/// Whether the state that Galera last shifted this member to is one with all of its data. A joiner's log has the same
+/// numbers of the view as its donor's; this tells them apart where SQL does not answer. None where this part of the
+/// log has no shift, as that of a member that has been Synced for long.
+pub fn last_had_its_state(log: &str) -> Option<bool> {
+    let shifts = |line: &&str| line.contains("WSREP: Shifting ") || line.contains("WSREP: Restored state ");
+    let last = log.lines().map(own_words).rfind(shifts).and_then(|line| line.split_once(" -> "));
+    last.map(|(_, to)| ["JOINED", "SYNCED", "DONOR"].iter().any(|state| to.starts_with(state)))
 }
 
 /// The line by which Galera says that this life leads nowhere, where there is one: the process goes on,
@@ -445,7 +454,6 @@ mod tests {
             (alone.clone() + &synced("1.0 (mysql/1)"), true),
             (alone.clone() + &transferred.replace("complete.", "failed: -32 (Broken pipe)"), true),
             (alone.clone() + transferred, false),
-            (alone.clone() + "[Note] WSREP: State transfer required: \n", false),
             (alone.clone() + &synced("0.0 (mysql/0)"), false),
             (alone.clone() + transferred + &view("yes", "1/3"), true),
             (alone.clone() + &view("no", "1/2"), false),
@@ -457,6 +465,22 @@ mod tests {
             assert_eq!(has_the_only_state(&log), Some(expected), "{log}");
         }
         assert_eq!(has_the_only_state("its first lines were rotated away"), None);
+    }
+
+    #[test]
+    fn t2_the_last_shift_tells_a_donor_from_its_joiner() {
+        let rows = [
+            (&["Shifting SYNCED -> DONOR/DESYNCED (TO: 5)"][..], Some(true)),
+            (&["Shifting JOINED -> SYNCED (TO: 4)", "Member 1.0 requested state transfer"], Some(true)),
+            (&["Shifting CLOSED -> OPEN (TO: 0)", "Restored state OPEN -> JOINED (12)"], Some(true)),
+            (&["Shifting JOINED -> SYNCED (TO: 4)", "Shifting PRIMARY -> JOINER (TO: 9)"], Some(false)),
+            (&["Shifting SYNCED -> OPEN (TO: 4)"], Some(false)),
+            (&[], None),
+        ];
+        crate::rows::every(rows, |(lines, expected)| {
+            let log: String = lines.iter().map(|line| format!("[Note] WSREP: {line}\n")).collect();
+            assert_eq!(last_had_its_state(&log), expected, "{log}");
+        });
     }
 
     #[test]

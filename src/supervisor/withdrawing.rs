@@ -15,7 +15,7 @@ use anyhow::Result;
 use crate::cluster::leave::withdraws_first;
 use crate::cluster::observation::{ProcessMark, Sql};
 use crate::config::MemberConfig;
-use crate::galera::log_lines::has_the_only_state;
+use crate::galera::log_lines::{has_the_only_state, last_had_its_state};
 use crate::galera::wsrep::Wsrep;
 use crate::host::files::{remove_durably, write_atomically};
 use crate::host::mariadbd;
@@ -72,7 +72,7 @@ pub(super) struct LastLook {
     pub(super) process: ProcessMark,
     /// Where the error log's lines of this life begin.
     pub(super) log_since: u64,
-    /// Whether it had all of its state at the look before: a joiner's log tells the same numbers.
+    /// Whether it had all of its state at the look before: for a log whose last shift is rotated away.
     pub(super) had_state: bool,
     pub(super) farewell: Arc<Farewell>,
 }
@@ -81,7 +81,8 @@ impl LastLook {
     /// What is met, once the others are left that have to be left first.
     pub(super) fn take(&self) -> (Sql, Option<Wsrep>) {
         // Where the log tells so, a server that is slow to answer is no reason to leave the joiners behind.
-        let told = self.had_state && self.has_the_only_state() == Some(true);
+        let log = mariadbd::error_log_since(&self.config, self.log_since);
+        let told = last_had_its_state(&log).unwrap_or(self.had_state) && has_the_only_state(&log) == Some(true);
         self.farewell.matters.store(told, Ordering::Relaxed);
         let (met, seen) = self.look();
         let has_state = |w: &Wsrep| w.is_primary() && w.cluster_size > 1 && w.local_state.has_data();

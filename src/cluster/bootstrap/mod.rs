@@ -9,7 +9,7 @@
 //! | [`every_member_seen`] | every expected member is seen and fenced: the maximum is the maximum |
 //! | [`last_to_leave`] | this member was alone in the last primary component, and left it |
 //! | [`last_view_complete`] | all members of the last primary view are there, so nobody else went on |
-//! | [`forced`] | a person named the member, and what is knowingly left out; for [`Once`] |
+//! | [`forced`] | a person named the member, and what is knowingly left out; until [`Once`] says that it is used up |
 
 mod choice;
 mod every_member_seen;

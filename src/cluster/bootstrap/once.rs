@@ -26,7 +26,9 @@ impl Once {
         };
         // It may have been primary between two looks: whoever was started to begin takes that for so.
         let began = seen().find(|o| o.member.name == force.node).is_some_and(|node| {
-            let ids = |o: &Observation| o.memory.lineage.incarnations().iter().map(|it| it.id).collect::<Vec<_>>();
+            let ids = |o: &Observation| {
+                o.memory.lineage.incarnations().iter().map(|it| it.id).chain(o.memory.incarnation).collect::<Vec<_>>()
+            };
             let known = self.known.get_or_insert_with(|| seen().flat_map(ids).collect());
             node.memory.incarnation.is_some_and(|id| !known.contains(&id))
         });
@@ -55,7 +57,9 @@ mod tests {
             (|| vec![seen(down(0, 9)), silent(1)], || vec![seen(down(0, 9)), seen(primary(1, 9, &[1]))]);
         let falls = vec![seen(primary(0, 9, &[0, 1, 2])), seen(down(1, 9)), seen(down(2, 9))];
         let later = |n| down(n, 9).remembers(remembering(&[(1, 0), (2, 9)]));
+        let entered = down(0, 9).with(|o| o.memory.incarnation = Some(ORDER));
         let rows = [
+            (vec![vec![seen(entered)]], true, "it was in one that no lineage has yet"),
             (vec![rests(), rests()], true, "it was not started, and nobody has served"),
             (vec![falls, rests()], true, "that one had fallen already"),
             (vec![rests(), serves()], true, "nothing is begun beside that anyway"),

@@ -181,6 +181,7 @@ RSpec.describe 'backups into a directory', type: :cluster do
     lab.heal
     expect([run.value.status, run.value.words]).to match([1, /the restore broke off.*went on with the old data/])
     wait('mysql/2 to keep what it has') { supervisor(2)&.dig('refused') }
+    wait('rejoin to name a backup on its own disk') { ctl(2, 'rejoin').words.match?(/\d{8}T\d{6}Z-mysql-2/) }
     done(ctl(2, 'rejoin', '--abandon-data'))
     expect_exactly(ledger.dup)
   ensure

@@ -9,7 +9,7 @@ use clap::Args;
 use serde::Deserialize;
 
 use crate::cluster::join::{AtStake, may_abandon, may_join};
-use crate::cluster::observation::{MemberView, Observation};
+use crate::cluster::observation::{Host, MemberView, Observation};
 use crate::cluster::primary::{Primaries, primaries};
 use crate::cluster::standing::{Standing, Unknown};
 use crate::config::{self, Config, MemberConfig};
@@ -120,8 +120,9 @@ impl Rejoin {
             tell(if seen.deaths.recur() { &Told::Dies } else { &Told::Joins });
             return Ok(Exit::Done);
         }
-        // The store may be a disk of this VM.
-        let own = MemberView::own(config.split()?.0, seen.clone());
+        // The store may be a disk of this VM, of which only an agent's observation tells.
+        let host = Host { backups: crate::host::backups::told(&config.paths.run_dir), ..Host::default() };
+        let own = MemberView::own(config.split()?.0, Observation { host, ..seen.clone() });
         tell(&words::backup::protection::before_abandoning(&[others.as_slice(), &[own]].concat()));
         let room = room(config)?;
         match wish {

@@ -141,7 +141,7 @@ impl Errand {
             match (self.force.as_ref().and_then(|force| force.untold(&seen)), following::leader(&views)) {
                 (Some(why), _) if late => bail!("{why}"),
                 (Some(why), _) => self.progress.line(Step::Waits(&why, self.timeouts.stop.as_secs())),
-                (None, Some(_)) if !late => {}
+                (None, Some(leader)) if !late => self.progress.line(words::recovery::Step::Follows(&leader)),
                 (None, _) => return Ok(()),
             }
             std::thread::sleep(LOOK_EVERY);

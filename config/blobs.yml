@@ -7,6 +7,9 @@ galera-4/check-0.15.2.tar.gz:
 galera-4/galera-4-26.4.27.tar.gz:
   size: 1569705
   sha: sha256:a05df6d5f20ba8239117d02a1e468a2c49c596f2af1446b5bed4a6c5b6a5e35e
+haproxy/debian-3.0.11-1+deb13u5.tar.xz:
+  size: 107816
+  sha: sha256:4813ae213ac03eeff59aa2bf585fb63b906a9d263a5e0bb8bd386a63d31c8e60
 haproxy/haproxy-3.0.11.tar.gz:
   size: 4738655
   sha: sha256:a133e2d550c5fd9a849b5c7ab17bb945bcdad209ca140d41f45ebf31943ae783
@@ -28,15 +31,15 @@ mariadb/mariadb-10.11.18.tar.gz:
 mariadb/mariadb-11.8.9+ds.tar.xz:
   size: 42060036
   sha: sha256:af102b8ca599d764b74788a95ce14b737b17441811fea6e49392cf2890d2dc28
-mariadb/pcre2-10.42.tar.gz:
-  size: 2397194
-  sha: sha256:c33b418e3b936ee3153de2c61cc638e7e4fe3156022a5c77d0711bcbb9d64f1f
+mariadb/pcre2-10.48.tar.gz:
+  size: 2887260
+  sha: sha256:ebcc25aadf2a51fa1fefa9b8bc9e7a79b3dae86870a0f1152a22e42befd46888
 rsync/popt-1.19+dfsg.tar.xz:
   size: 353032
   sha: sha256:4cd0cd2963d0c4078f65949599d97135c15ee6c09cf3a36a9a1b2753025bb06b
-rsync/rsync-3.5.0+ds1.tar.xz:
-  size: 1135808
-  sha: sha256:d5de0c8a95b00e0f50038ba04526bcbd5fe4f3ff97b4035bb97b084398bfbb60
+rsync/rsync-3.5.1+ds1.tar.xz:
+  size: 1169748
+  sha: sha256:23e1a1a9586024869c424cb0554b24919f04b4f13aa81b41f652a80abf97baf1
 rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
   size: 11155376
   sha: sha256:ecc53a3c49fab5ab8c9301b3bbc8fb1dff9be6c65287add3f57a0fe8fddfea9e
@@ -46,6 +49,6 @@ rust-1-linux/rust-std-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
 rust-1-linux/rustc-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
   size: 80218896
   sha: sha256:3545a0efad2355ecb0a3b9ac02efee96e27f1f9d24b7ce2fc3f279b2efb0d923
-socat/socat-1.8.0.3.tar.bz2:
-  size: 594396
-  sha: sha256:01eb017361d95bb3a6941e840b59e4463a3fabf92df4154ed02b16a2ed6a0095
+socat/socat-1.8.1.3.tar.bz2:
+  size: 605749
+  sha: sha256:25bc6476292b2e614220989c77b0b6fca87bb2525d9747b31a6639b1fb602418

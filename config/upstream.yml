@@ -1,6 +1,7 @@
 ---
 # What the archives of config/blobs.yml are. `source` is the package of Debian's in which `ci/blobs` finds the archive of this version,
-# as upstream made it; what has none is a part of Rust's toolchain. Nothing is taken but the stated size and SHA-256.
+# as upstream made it, or with `patches` what Debian adds to that; what has none is a part of Rust's toolchain. Nothing is taken but
+# the stated size and SHA-256.
 #
 # The crates' archive is not here: `ci/vendor` makes it.
 galera-4/boost-1.74.0+ds1.tar.xz:
@@ -24,6 +25,14 @@ galera-4/galera-4-26.4.27.tar.gz:
   shipped: true
   note: "Brings Asio (BSL-1.0)."
   source: galera-4
+haproxy/debian-3.0.11-1+deb13u5.tar.xz:
+  name: "Debian's patches of HAProxy"
+  version: '3.0.11-1+deb13u5'
+  licence: GPL-2.0-or-later AND LGPL-2.1-or-later
+  shipped: true
+  note: "Upstream's later fixes of flaws in HTTP/1 and HTTP/2, which the health port speaks to anybody."
+  source: haproxy
+  patches: true
 haproxy/haproxy-3.0.11.tar.gz:
   name: 'HAProxy'
   version: '3.0.11'
@@ -63,11 +72,12 @@ mariadb/mariadb-11.8.9+ds.tar.xz:
   shipped: true
   note: "The second series with long-term support. Debian's, without copies of readline, wolfSSL and zlib."
   source: mariadb
-mariadb/pcre2-10.42.tar.gz:
+mariadb/pcre2-10.48.tar.gz:
   name: 'PCRE2'
-  version: '10.42'
-  licence: BSD-3-Clause
+  version: '10.48'
+  licence: BSD-3-Clause WITH PCRE2-exception AND BSD-2-Clause
   shipped: true
+  note: "With its compiler sljit."
   source: pcre2
 rsync/popt-1.19+dfsg.tar.xz:
   name: 'popt'
@@ -75,12 +85,12 @@ rsync/popt-1.19+dfsg.tar.xz:
   licence: MIT
   shipped: true
   source: popt
-rsync/rsync-3.5.0+ds1.tar.xz:
+rsync/rsync-3.5.1+ds1.tar.xz:
   name: 'rsync'
-  version: '3.5.0'
+  version: '3.5.1'
   licence: GPL-3.0-or-later
   shipped: true
-  note: "The first series without CVE-2024-12084 and its kin. Debian's, without copies of zlib and popt."
+  note: "Debian's, without copies of zlib and popt."
   source: rsync
 rust-1-linux/cargo-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
   name: 'Rust (cargo)'
@@ -98,9 +108,9 @@ rust-1-linux/rustc-1.96.1-x86_64-unknown-linux-gnu.tar.xz:
   version: '1.96.1'
   licence: MIT OR Apache-2.0
   shipped: false
-socat/socat-1.8.0.3.tar.bz2:
+socat/socat-1.8.1.3.tar.bz2:
   name: 'socat'
-  version: '1.8.0.3'
+  version: '1.8.1.3'
   licence: GPL-2.0-only
   shipped: true
   note: "With the exception for OpenSSL."

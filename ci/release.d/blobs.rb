@@ -64,6 +64,7 @@ module Release
     end
 
     def obtain(dir)
+      return Origins::Debian.new(@root).patches(stated['source'], stated['version'], dir) if stated['patches']
       return Origins::Debian.new(@root).fetch(stated['source'], stated['version'], dir) if stated['source']
       raise Failed, "#{UPSTREAM} names no source of it" unless path.start_with?('rust-1-linux/')
       Origins::Toolchain.new.fetch(File.basename(path), dir)

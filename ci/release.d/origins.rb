@@ -17,16 +17,21 @@ module Release
 
       # The archive as a file in `into`.
       def fetch(name, version, into)
-        full = find(name, version) || (refresh && find(name, version))
-        raise Failed, "Debian has no source package #{name} of version #{version}, only #{versions(name).join(', ')}" unless full
-        @apt.call('apt-get', 'source', '--download-only', '--tar-only', "#{name}=#{full}", chdir: into)
-        Dir.glob(File.join(into, '*.orig.tar.*')).first or raise Failed, "source package #{name} #{full} has no archive of upstream's"
+        # A revision of Debian's may be replaced by another one of the same archive.
+        download(name, version, '--tar-only', "#{into}/*.orig.tar.*") { |full| full[/\A(?:\d+:)?(.+)-/, 1]&.split('+')&.first == version }
       end
+
+      # What Debian adds to it in this very revision, as a file in `into`.
+      def patches(name, version, into) = download(name, version, '--diff-only', "#{into}/*.debian.tar.*") { |full| full == version }
 
       private
 
-      # A revision of Debian's may be replaced by another one of the same archive.
-      def find(name, version) = versions(name).find { |full| full[/\A(?:\d+:)?(.+)-/, 1]&.split('+')&.first == version }
+      def download(name, version, part, wanted, &fits)
+        full = versions(name).find(&fits) || (refresh && versions(name).find(&fits))
+        raise Failed, "Debian has no source package #{name} of version #{version}, only #{versions(name).join(', ')}" unless full
+        @apt.call('apt-get', 'source', '--download-only', part, "#{name}=#{full}", chdir: File.dirname(wanted))
+        Dir.glob(wanted).first or raise Failed, "source package #{name} #{full} has no #{File.basename(wanted)}"
+      end
 
       def versions(name) = @apt.call('apt-cache', 'showsrc', name, missing: '').scan(/^Version: (\S+)/).flatten.uniq
 

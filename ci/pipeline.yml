@@ -44,6 +44,32 @@ jobs:
       inputs: [{name: repo}]
       run: {dir: repo, path: bash, args: [-euc, ci/test]}
 
+# `test` runs Debian's server. No release is made of servers that were never compiled.
+- name: packages
+  serial: true
+  plan:
+  - {get: night, trigger: true}
+  - {get: repo, passed: [test]}
+  - {get: image}
+  - task: compile
+    image: image
+    privileged: true
+    timeout: 6h
+    config:
+      platform: linux
+      inputs: [{name: repo}]
+      run:
+        dir: repo
+        path: bash
+        args:
+        - -euc
+        - |
+          ci/setup
+          ci/blobs
+          ci/compile galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
+          ci/test --only compile compiled
+          LAB_SERIES=11.8 ci/test --only compiled
+
 - name: campaigns
   serial: true
   plan:
@@ -56,7 +82,7 @@ jobs:
     - var: command
       values:
       - ci/deny
-      - cargo build --locked --release; ci/storm 100
+      - cargo build --locked --release; ci/blobs galera-4; ci/compile galera-4; ci/storm 100
       - ci/model 600
       - cargo install --locked cargo-mutants; ci/mutants
       - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/fuzz 10
@@ -71,7 +97,7 @@ jobs:
 - name: final-release
   serial: true
   plan:
-  - {get: repo, passed: [test]}
+  - {get: repo, passed: [packages]}
   - {get: image}
   - {get: blobstore}
   - task: release

@@ -6,11 +6,17 @@ require_relative 'series'
 
 module LabParts
   # What lies in /var/vcap/packages: our executables as Cargo built them, links onto what Debian has installed; or, where
-  # LAB_COMPILED names them ("1" means all), this release's packages as `ci/compile` made them.
+  # LAB_COMPILED names them ("1" means all), this release's packages as `ci/compile` made them. Without LAB_COMPILED these are
+  # those of SHIPPED that are compiled.
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
                  resolveip mariadb-dump].freeze
     COMPILED = %w[galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat].freeze
+    # `ci/test` compiles these before any lab: Debian's are of other versions than the release has.
+    SHIPPED = %w[galera-4 haproxy rsync socat].freeze
+    # socat and rsync are found by PATH.
+    DEBIAN = { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
+               'haproxy' => { 'bin/haproxy' => '/usr/sbin/haproxy' } }.freeze
 
     # The one executable in this folder gets the names by which it is each program, as the package has them.
     def self.name_programs(dir)
@@ -18,10 +24,25 @@ module LabParts
       names.map { |name| File.join(dir, name) }.each { |link| File.symlink('mariadb-galera', link) unless File.symlink?(link) }
     end
 
+    # Where this package lies, compiled from what is there now; nil if it does not.
+    def self.built(name)
+      package = Release::Package.new(name)
+      compile = Release::Compile.new(package)
+      compile.directory if [package, *package.dependencies].all? { |p| p.unmatched.empty? } && compile.compiled?
+    end
+
+    def self.compiled
+      named = ENV.fetch('LAB_COMPILED') { return SHIPPED.select { |name| built(name) } }
+      named == '1' ? COMPILED : named.split(',')
+    end
+
+    # A file of a package, from where a lab has it.
+    def self.file(name, path) = compiled.include?(name) ? File.join(built(name), path) : DEBIAN.fetch(name).fetch(path)
+
     def initialize(dir) = @dir = dir
 
     def install
-      compiled = ENV['LAB_COMPILED'] == '1' ? COMPILED : ENV.fetch('LAB_COMPILED', '').split(',')
+      compiled = self.class.compiled
       compiled.each { |name| link(compiled_package(name), File.join(@dir, name)) }
       debian.except(*compiled).each { |name, links| tree(name, links) }
       ours unless compiled.include?('mariadb-galera')
@@ -42,16 +63,10 @@ module LabParts
       self.class.name_programs(bin)
     end
 
-    # socat and rsync are found by PATH.
-    def debian
-      { 'galera-4' => { 'lib/libgalera_smm.so' => '/usr/lib/galera/libgalera_smm.so', 'bin/garbd' => '/usr/bin/garbd' },
-        'haproxy' => { 'bin/haproxy' => '/usr/sbin/haproxy' } }.merge(Series::ALL.to_h { |series| [series.package, mariadb(series)] })
-    end
+    def debian = DEBIAN.merge(Series::ALL.to_h { |series| [series.package, mariadb(series)] })
 
     def compiled_package(name)
-      compile = Release::Compile.new(Release::Package.new(name))
-      raise Failed, "LAB_COMPILED: package #{name} is not compiled: run `ci/compile #{name}`" unless compile.compiled?
-      compile.directory
+      self.class.built(name) or raise Failed, "LAB_COMPILED: package #{name} is not compiled: run `ci/blobs #{name}` and `ci/compile #{name}`"
     rescue Release::Failed => e
       raise Failed, "LAB_COMPILED: #{e.message}"
     end

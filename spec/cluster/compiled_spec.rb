@@ -2,13 +2,10 @@
 
 require_relative 'support'
 
-# What `ci/compile` has made, at work: the rest of the specs run on Debian's parts.
+# What `ci/compile` has made, at work: the rest of the specs run on Debian's server, and on what Cargo has built.
 RSpec.describe 'a cluster on compiled packages', type: :cluster do
   unused = (LabParts::Series::ALL - [LabParts::Series.chosen]).map(&:package)
-  built, missing = (LabParts::Packages::COMPILED - unused).partition do |name|
-    package = Release::Package.new(name)
-    package.unmatched.empty? && Release::Compile.new(package).compiled?
-  end
+  built, missing = (LabParts::Packages::COMPILED - unused).partition { |name| LabParts::Packages.built(name) }
   define_method(:built) { built }
 
   before(:context) do
@@ -33,7 +30,7 @@ RSpec.describe 'a cluster on compiled packages', type: :cluster do
     expect(found(1, 'mariadb-backup')).to eq(lab.series.program('mariadb-backup'))
     built.intersection(['galera-4', lab.series.package]).each do |name|
       mapped = lab.exec(1, 'sh', '-c', 'cat /proc/$(pgrep -x mariadbd)/maps').out
-      expect(mapped).to include(Release::Compile.new(Release::Package.new(name)).directory)
+      expect(mapped).to include(LabParts::Packages.built(name))
     end
   end
 

@@ -16,6 +16,13 @@ RSpec.describe 'a member of a real cluster', type: :cluster do
       expect(lineages.first.map { |i| [i['number'], i['by'], i['proof']] }).to eq([[1, 'mysql/0', 'FirstDeploy']])
     end
 
+    it 'runs the Galera that the release ships' do
+      skip "NOT BUILT HERE: the labs run Debian's Galera, which is older; `ci/compile galera-4` ends that" unless LabParts::Packages.compiled.include?('galera-4')
+      # Galera itself leaves out the 26, which is the version of its interface.
+      shipped = Release::Package.new('galera-4').files.keys.join[/galera-4-26\.([\d.]+)\.tar/, 1]
+      expect(log(0, 'mariadb/mariadb.err.log')).to match(/wsrep_load\(\): Galera (26\.)?#{Regexp.escape(shipped)}\(/)
+    end
+
     it 'lets a write on one member be read on all (Q1)' do
       write(0, 'first')
       expect_nothing_lost

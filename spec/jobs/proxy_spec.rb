@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'rendering'
+require_relative '../../ci/lab.d/packages'
 require_relative '../../ci/lab.d/manifest'
 
 RSpec.describe 'job proxy', type: :rendering do
@@ -40,9 +41,11 @@ RSpec.describe 'job proxy', type: :rendering do
     expect(declared['properties']).to eq(['port'])
   end
 
+  def checked(path) = Open3.capture2e(LabParts::Packages.file('haproxy', 'bin/haproxy'), '-c', '-f', path)
+
   # HAProxy's own judgement: what it complains about, nothing if all is well.
   def complaints(...)
-    output, status = Open3.capture2e('haproxy', '-c', '-f', installed(...))
+    output, status = checked(installed(...))
     status.success? ? output.lines.grep(/WARNING|ALERT/).grep_v(/could not resolve address '[\w.-]+.bosh'/).join : output
   end
 
@@ -69,7 +72,7 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'would not pass HAProxy with a mistake' do
     path = installed
     File.write(path, File.read(path).sub('use-server mysql-0', 'use-server mysql-9'))
-    expect(Open3.capture2e('haproxy', '-c', '-f', path).last).not_to be_success
+    expect(checked(path).last).not_to be_success
   end
 
   it 'asks the members\' agents, over TLS and with a certificate where they want that (G15)' do

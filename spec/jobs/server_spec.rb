@@ -3,11 +3,13 @@
 require 'fileutils'
 require_relative 'rendering'
 require_relative '../../ci/lab.d/manifest'
+require_relative '../../ci/lab.d/packages'
 
 # my.cnf in the hands of the real server, alone in a network of its own.
 RSpec.describe 'job mariadb: the real server', type: :rendering do
+  galera = File.dirname(LabParts::Packages.file('galera-4', 'lib/libgalera_smm.so'))
   tree = { '/var/vcap/packages/mariadb/lib/plugin' => '/usr/lib/mysql/plugin', '/var/vcap/packages/mariadb/share' => '/usr/share/mysql',
-           '/var/vcap/packages/galera-4/lib' => '/usr/lib/galera', '/var/vcap/packages/mariadb' => '/usr' }
+           '/var/vcap/packages/galera-4/lib' => galera, '/var/vcap/packages/mariadb' => '/usr' }
 
   around do |example|
     Dir.mktmpdir do |directory|

@@ -8,8 +8,8 @@ require_relative '../../ci/release.d/compile'
 # before; `ci/test` has fetched what they are made from. The large ones take longer than all other tests together: they
 # are looked at where `ci/compile` has made them, and said not to have been built where not.
 RSpec.describe 'Package' do
-  small = %w[rust-1-linux mariadb-galera socat rsync haproxy]
-  large = %w[galera-4 mariadb mariadb-11-8]
+  small = %w[rust-1-linux mariadb-galera socat rsync haproxy galera-4]
+  large = %w[mariadb mariadb-11-8]
 
   # Programs and libraries of a compiled package, links and scripts left out.
   def binaries(directory)

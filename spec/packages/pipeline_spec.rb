@@ -41,8 +41,9 @@ RSpec.describe 'ci/pipeline.yml' do
 
   it 'tests each commit, runs campaigns at night, and releases by hand what was tested' do
     triggers = plans.transform_values { |plan| plan.filter_map { |step| step['get'] if step['trigger'] } }
-    expect(triggers).to eq('test' => ['repo'], 'campaigns' => ['night'], 'final-release' => [])
-    expect(plans['final-release']).to include({ 'get' => 'repo', 'passed' => ['test'] })
+    expect(triggers).to eq('test' => ['repo'], 'packages' => ['night'], 'campaigns' => ['night'], 'final-release' => [])
+    expect(plans.values_at('packages', 'final-release')).to match(%w[test packages].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
+    expect(commands['packages'][%r{ci/compile (.*)}, 1].split).to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
   end
 
   it 'has the variables that its document names' do

@@ -118,7 +118,7 @@ groups:
       description: A full disk halts the member, and perhaps all others with it.
 
   - alert: GaleraCertificateEnds
-    expr: mariadb_galera_certificate_days < 14
+    expr: mariadb_galera_certificate_days < 30
     for: 15m
     labels: {severity: warning}
     annotations:

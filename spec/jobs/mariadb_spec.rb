@@ -29,14 +29,17 @@ RSpec.describe 'job mariadb', type: :rendering do
     expect(read_by_mariadb(my_cnf(links: named))['wsrep_cluster_address']).to eq('gcomm://q-0.bosh:4567,q-1.bosh:4567,q-2.bosh:4567')
   end
 
-  # Signed by nobody: only when it ends is looked at.
-  def certificate(ends, subject = '/CN=x')
+  let(:keys) { {} }
+
+  # Signed by itself, or `by` one that was made here. As with BOSH, the next authority has the name of the last one.
+  def certificate(ends, subject = '/CN=x', by: nil)
     it = OpenSSL::X509::Certificate.new
-    it.subject = it.issuer = OpenSSL::X509::Name.parse(subject)
+    it.subject = OpenSSL::X509::Name.parse(subject)
+    it.issuer = by ? OpenSSL::X509::Certificate.new(by).subject : it.subject
     it.not_before, it.not_after = Time.at(0), Time.at(ends)
     key = OpenSSL::PKey::EC.generate('prime256v1')
     it.public_key = key
-    it.sign(key, 'SHA256').to_pem
+    it.sign(keys.fetch(by, key), 'SHA256').to_pem.tap { |pem| keys[pem] = key }
   end
 
   it 'needs stunnel where full copies go by rsync, and members have TLS' do
@@ -51,9 +54,24 @@ RSpec.describe 'job mariadb', type: :rendering do
     expect(member(tls['/CN=x']).dig('mariadb', 'tls')).to match([include('private_key' => end_with('/replication.key'))])
   end
 
-  it 'tells when certificates end: the first of a chain, and the last of several authorities' do
+  it 'tells when the authority ends that has signed what is shown, also in the middle of a change', :aggregate_failures do
+    old, new = certificate(1000), certificate(8000)
+    between = certificate(7000, '/CN=between', by: old)
+    { [old + new, certificate(9000, '/CN=leaf', by: old)] => 1000,
+      [old + new, certificate(9000, '/CN=leaf', by: new)] => 8000,
+      [old + new + between, certificate(9000, '/CN=leaf', by: between)] => 1000,
+      [old + new, certificate(9000, '/CN=leaf', by: between) + between] => 1000 }.each do |(ca, shown), ends|
+      expect(member({ 'tls' => { 'replication' => { 'ca' => ca, 'certificate' => shown, 'private_key' => 'K' } } })['certificates']).to include('tls.replication.ca' => ends)
+      [shown, certificate(9000, by: new)].permutation do |server, client|
+        agents = { 'ca' => ca, 'server_name' => 'x', 'server' => { 'certificate' => server }, 'client' => { 'certificate' => client } }
+        expect(member(links: links(agent: { 'tls' => agents }))['certificates']).to include('tls.ca of galera-agent' => ends)
+      end
+    end
+  end
+
+  it 'tells when certificates end: the first of a chain, and the last of authorities that have signed none' do
     several = certificate(5000) + certificate(4000)
-    tls = { 'tls' => { 'server' => { 'ca' => several, 'certificate' => several, 'private_key' => 'KEY' } } }
+    tls = { 'tls' => { 'server' => { 'ca' => several, 'certificate' => certificate(5000) + certificate(4000), 'private_key' => 'KEY' } } }
     expect(member(tls)['certificates']).to eq('tls.server.ca' => 5000, 'tls.server.certificate' => 4000)
     agents = links(agent: { 'tls' => { 'ca' => several, 'server_name' => 'x', 'server' => { 'certificate' => certificate(3000) } } })
     expect(member(links: agents)['certificates']).to eq('tls.ca of galera-agent' => 5000, 'tls.server.certificate of galera-agent' => 3000)

@@ -35,11 +35,16 @@
         server:
           certificate: ((galera_agent_certificate.certificate))
           private_key: ((galera_agent_certificate.private_key))
-  # sql-db.service.cf.internal leads to all proxies that have a fit member.
+      # The same again, for mysql-diag.
+      endpoint_password: ((cf_mysql_mysql_galera_healthcheck_endpoint_password))
+      endpoint_tls: {enabled: true, ca: ((galera_agent_certificate.ca))}
+  # Clients come to these by sql-db.service.cf.internal.
   - name: proxy
     release: mariadb-galera
     properties:
       port: 3306
+      # As shutdown_delay of scale-database-cluster.yml: for BOSH DNS to leave this proxy out.
+      drain: {delay: 30s}
   - {name: bootstrap, release: mariadb-galera}
   - {name: diagnose, release: mariadb-galera}
   - {name: maintenance, release: mariadb-galera}
@@ -52,7 +57,8 @@
     name: galera_agent_certificate
     type: certificate
     update_mode: converge
-    options: {ca: pxc_galera_ca, common_name: galera-agent, alternative_names: [galera-agent]}
+    # The only authority that cf-deployment's prom_scraper trusts.
+    options: {ca: metric_scraper_ca, common_name: galera-agent, alternative_names: [galera-agent]}
 - type: remove
   path: /variables/name=cf_mysql_mysql_admin_password
 - type: remove

@@ -87,7 +87,8 @@ RSpec.describe 'templates/', type: :rendering do
       'name' => 'cf', 'releases' => [{ 'name' => 'pxc' }],
       'instance_groups' => [{ 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] }],
       'variables' => [*databases, *theirs, 'cf_mysql_proxy_api_password'].map { |name| { 'name' => name, 'type' => 'password' } } +
-                     [{ 'name' => 'pxc_galera_ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } }, *certificates]
+                     %w[pxc_galera_ca metric_scraper_ca].map { |name| { 'name' => name, 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => name } } } +
+                     certificates
     }
     File.write(manifest = File.join(@directory, 'cf.yml'), stub.to_yaml)
     cf = LabParts::Manifest.new(manifest, ops: [File.join(directory, 'cf-deployment.yml')], variables_file: File.join(@directory, 'cf-variables.yml'))
@@ -99,6 +100,11 @@ RSpec.describe 'templates/', type: :rendering do
     expect(files['proxy']['config/haproxy.cfg']).to match(/bind \*:3306\n.*10.0.0.0:13306 /m)
     seeded = JSON.parse(files['mariadb']['config/seed.yml'])
     expect(seeded['users'].map { |user| user['databases'] }.flatten).to match_array(seeded['databases'])
+    # The addon prom_scraper has this authority, and none of a job's.
+    trusted = OpenSSL::X509::Certificate.new(YAML.load_file(File.join(@directory, 'cf-variables.yml')).dig('metric_scraper_ca', 'certificate'))
+    shown, scraper = files['galera-agent'].values_at('config/tls/server.pem', 'config/prom_scraper_config.yml')
+    shown = OpenSSL::X509::Certificate.new(shown)
+    expect([shown.verify(trusted.public_key), OpenSSL::SSL.verify_certificate_identity(shown, JSON.parse(scraper)['server_name'])]).to eq([true, true])
   end
 
   it 'would not pass with a property that no job declares' do

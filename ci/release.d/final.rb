@@ -21,6 +21,7 @@ module Release
       check_version
       check_tree
       check_blobstore
+      check_programs
       run('ci/blobs')
       run('ci/vendor', '--check')
       # ci/blobs states the crates anew where Cargo.lock has changed.
@@ -54,6 +55,12 @@ module Release
       ids = Dir['.final_builds/**/index.yml'].flat_map { |index| YAML.load_file(index)['builds'].values.map { |b| b['blobstore_id'] } }
       missing = ids.count { |id| !File.file?(File.join(BLOBSTORE, id)) }
       raise Failed, "#{BLOBSTORE} lacks #{missing} of the files of earlier releases: put their blobstore there" if missing.positive?
+    end
+
+    # Members tell each other this version, and operators read it in `status`.
+    def check_programs
+      told = File.read('src/Cargo.toml')[/^version = "(.*)"/, 1]
+      raise Failed, "the programs would tell version #{told}: set #{@version} in src/Cargo.toml, build, and commit" unless told == @version
     end
 
     def build(dir)

@@ -14,7 +14,8 @@ RSpec.describe 'ci/release --final' do
   def run(*command) = Open3.capture2e({ 'HOME' => home, 'PATH' => "#{home}/bin:#{ENV.fetch('PATH')}" }, *command, chdir: root)
   def run!(*command) = run(*command).then { |out, status| status.success? ? out : raise(out) }
   def commit = run!('git add -A && git -c user.name=a -c user.email=a@example.com commit -qm change')
-  def final(version) = run!('ci/release', '--final', version) && commit
+  def programs(version) = write('src/Cargo.toml', %(version = "#{version}"\n)) && commit
+  def final(version) = programs(version) && run!('ci/release', '--final', version) && commit
   def news(text) = write('CHANGELOG.md', read('CHANGELOG.md').sub("Unreleased\n", "Unreleased\n\n#{text}\n")) && commit
   def files = run!('find . -name .git -prune -o -type f -exec sha256sum {} + | sort')
 
@@ -57,6 +58,8 @@ RSpec.describe 'ci/release --final' do
   it 'refuses bad input, and changes nothing' do
     %w[v1.0.0 1.0 1.00.0].each { |version| refuses(version, 'is no version') }
     refuses('1.0.0', 'nowhere/x.tgz', 'cannot be written')
+    programs('0.1.0')
+    refuses('1.0.0', 'the programs would tell version 0.1.0')
     write('src/new', '')
     refuses('1.0.0', 'commit or remove.*src/new')
   end
@@ -73,6 +76,7 @@ RSpec.describe 'ci/release --final' do
 
   it 'keeps nothing of a CLI that failed half-way' do
     write('../bin/bosh', "#!/bin/sh\nmkdir releases; touch releases/half; exit 1")
+    programs('1.0.0')
     refuses('1.0.0', 'bosh failed')
   end
 

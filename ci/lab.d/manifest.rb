@@ -119,13 +119,16 @@ module LabParts
       cert.public_key = key.public_key
       cert.not_before = Time.now - 3600
       cert.not_after = Time.now + (options.fetch('duration', 365) * 24 * 3600)
-      extend_with(cert, options)
+      extend_with(cert, options, signer ? OpenSSL::X509::Certificate.new(signer['certificate']) : cert)
       cert
     end
 
-    def extend_with(cert, options)
-      factory = OpenSSL::X509::ExtensionFactory.new(cert, cert)
+    def extend_with(cert, options, issuer)
+      factory = OpenSSL::X509::ExtensionFactory.new(issuer, cert)
       add = ->(*extension) { cert.add_extension(factory.create_extension(*extension)) }
+      # As BOSH's generator (config-server): by these OpenSSL tells an authority from the next one, which has its name.
+      add.call('subjectKeyIdentifier', 'hash')
+      add.call('authorityKeyIdentifier', 'keyid:always')
       return add.call('basicConstraints', 'CA:TRUE', true) if options['is_ca']
       names = options.fetch('alternative_names', [options.fetch('common_name')])
       add.call('subjectAltName', names.map { |n| n.match?(/\A[\d.]+\z/) ? "IP:#{n}" : "DNS:#{n}" }.join(','))

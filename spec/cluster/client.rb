@@ -28,4 +28,12 @@ module ClusterSpec
     expect_nothing_lost
     figures
   end
+
+  # In which no client waits long, no member is left alone, and no handshake fails.
+  def deploy_under_load(what, ops)
+    before, handshakes = lab.members.to_h { |i| [i, log(i).lines.size] }, failed_handshakes
+    expect(under_load_of_client(what) { lab.deploy(ops: ops) }.longest).to be < TAKE_OVER
+    lab.members.each { |i| expect(log(i).lines.drop(before[i]).join.scan(/view.changed .*primary=true size=1/)).to eq([]), "#{what}: #{i} was left alone" }
+    expect(failed_handshakes - handshakes).to eq([]), "#{what}: #{(failed_handshakes - handshakes).join}"
+  end
 end

@@ -99,6 +99,21 @@ module ClusterSpec
 
   def log(instance, file = 'mariadb/galera-start.log') = lab.exec(instance, 'cat', "/var/vcap/sys/log/#{file}").out
 
+  # Lines of Galera, of the scripts of transfers and of HAProxy. An agent logs none: HAProxy's checks tell of those.
+  def failed_handshakes
+    lab.vms.flat_map do |vm|
+      vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
+    end
+  end
+
+  # That mysql/1 shows the certificates of these variables of tls.yml.
+  def expect_shown(variables, further = [])
+    [%w[galera_agent_server 9200], %w[galera_replication 4567], ['mariadb_server', '3306 -starttls mysql'], *further].each do |name, port|
+      shown = lab.exec(0, 'sh', '-c', "openssl s_client -connect #{lab.address(1)}:#{port} </dev/null").out
+      expect(shown).to include(variables[name]['certificate']), "port #{port} does not show #{name}"
+    end
+  end
+
   # The agent's password lies in a file that only the VM's root and vcap read.
   def credentials(instance)
     config = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/galera-agent/config/galera-agent.yml').out)

@@ -6,14 +6,14 @@ require_relative 'support'
 RSpec.describe 'a cluster with TLS', type: :cluster do
   proxies = %w[colocated-proxy smoke-tests].map { |o| File.join(RELEASE_DIR, "templates/ops/#{o}.yml") }
   # The errand is to find a cluster that waits for it.
-  ClusterSpec.with_lab(self, 'tls', ops: ClusterSpec::SMALL + proxies + ClusterSpec::TLS + [File.join(__dir__, 'short-certificate.yml')],
+  ClusterSpec.with_lab(self, 'tls', ops: ClusterSpec::SMALL + proxies + ClusterSpec::TLS + [File.join(__dir__, 'certificates.yml')],
                                     properties: { 'mariadb.tls.required' => true, 'mariadb.auto_recovery' => 'errand',
                                                   'proxy.healthcheck.timeout' => '10s' })
 
   def agent_tls(name) = "/var/vcap/jobs/galera-agent/config/tls/#{name}"
 
-  def curl(*options)
-    lab.exec(0, 'curl', '--silent', '--show-error', '--max-time', '5', '--resolve', "galera-agent:9200:#{lab.address(1)}", '--cacert', agent_tls('ca.pem'), *options, 'https://galera-agent:9200/')
+  def curl(*options, path: '/')
+    lab.exec(0, 'curl', '--silent', '--show-error', '--max-time', '5', '--resolve', "galera-agent:9200:#{lab.address(1)}", '--cacert', agent_tls('ca.pem'), *options, "https://galera-agent:9200#{path}")
   end
 
   def refusal = lab.series.name == '10.11' ? 'ERROR 1045' : 'ERROR 3159'
@@ -25,6 +25,8 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
 
   it 'warns of the certificate that ends soon' do
     expect(warned('CertificateEnds')).to include('tls.server.certificate ends in 9 days')
+    metrics = curl('--cert', agent_tls('client.pem'), '--key', agent_tls('client.key'), '--user', credentials(0).join(':'), path: '/metrics')
+    expect(metrics.out).to match(/^mariadb_galera_certificate_days 9$/)
   end
 
   it 'refuses clients without TLS where it is required' do
@@ -86,8 +88,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
 
     def logs = lab.members.product(%w[mariadb/galera-start.log galera-agent/galera-agent.log proxy/galera-proxy.log]).map { |of| log(*of) }
     def leaves(part) = later.except('galera_ca').to_h { |name, it| [earlier[name][part], it[part]] }
-    def processes = lab.vms.map { |vm| %w[mariadbd galera-start galera-agent galera-proxy].map { |name| vm.exec('pgrep', '-ox', name).out } }
-    def failed_handshakes = lab.members.map { |i| log(i, 'proxy/haproxy.log').lines.grep(/SSL handshake/) }
+    def processes = lab.vms.map { |vm| %w[mariadbd galera-start galera-agent galera-proxy haproxy].map { |name| vm.exec('pgrep', '-ox', name).out } }
 
     # In all files, until each program has told of it.
     def replace(texts, event)
@@ -99,13 +100,6 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
         end
       end
       wait("all to say #{event}") { told.call.zip(before).all? { |now, then_| now > then_ } }
-    end
-
-    def expect_shown(variables)
-      { 'galera_agent_server' => '9200', 'galera_replication' => '4567', 'mariadb_server' => '3306 -starttls mysql' }.each do |name, port|
-        shown = lab.exec(0, 'sh', '-c', "openssl s_client -connect #{lab.address(1)}:#{port} </dev/null").out
-        expect(shown).to include(variables[name]['certificate'])
-      end
     end
 
     it 'takes none that its authority has not signed' do
@@ -134,9 +128,9 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
         written = value(0, 'SELECT COUNT(*) FROM ledger.entries')
         wait('the client to write still') { value(0, 'SELECT COUNT(*) FROM ledger.entries') != written }
       end
-      expect_shown(later)
       wait('the proxies to serve') { lab.run_errand('smoke-tests').values.all?(&:ok?) }
       expect([processes, failed_handshakes]).to eq(before)
+      expect_shown(later, [%w[galera_agent_server 8080]])
       # It knows the new authority alone, and the others let it in.
       lab.monit(2, 'restart', 'mariadb')
       wait('it to be restarted') { processes.last.first != before.first.last.first }

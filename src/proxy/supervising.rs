@@ -32,8 +32,8 @@ const STOP_LIMIT: Duration = Duration::from_secs(5);
 pub fn run(config: &ProxyConfig) -> Result<Exit> {
     let (tell, told_to_end) = channel();
     signals::catch(move || tell.send(()).is_ok())?;
-    // By a reload: HAProxy 2.6 dies of a second `commit ssl ca-file` over its socket. That cuts the clients that stay
-    // for long, so one that is adopted is taken to have what is there.
+    // By a reload: HAProxy 2.6.12 and 3.0.11 die of a second `commit ssl ca-file` over the socket. A reload cuts the
+    // clients that stay for long, so one that is adopted is taken to have what is there.
     let again = config.clone();
     Renewal::of(config.tls_files.clone(), false).watch(move || leaving::reload(&again).map(drop))?;
     let (master, admitted) = match haproxy::running(config) {

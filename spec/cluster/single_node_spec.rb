@@ -54,10 +54,12 @@ RSpec.describe 'a cluster of one', type: :cluster do
     wait_healthy
   end
 
-  it "has a buffer pool by the VM's memory" do
+  it "has a buffer pool by the VM's memory, and none below innodb_buffer_pool_size" do
     lab.deploy(properties: lab.properties.merge('mariadb.innodb_buffer_pool_size_percent' => 2))
     memory = File.read('/proc/meminfo')[/\d+/].to_i << 10
     expect(value(0, 'SELECT @@innodb_buffer_pool_size').to_i).to be_within(16 << 20).of(memory / 50)
+    lab.deploy(properties: lab.properties.merge('mariadb.innodb_buffer_pool_size' => "#{memory / 40 >> 20}M"))
+    expect(value(0, 'SELECT @@innodb_buffer_pool_size').to_i).to be_within(16 << 20).of(memory / 40)
   end
 
   it 'is recreated on its disk' do

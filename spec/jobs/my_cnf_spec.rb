@@ -190,6 +190,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
 
     it 'options of the provider that are properties are refused, with the name of the property' do
       refuse({ 'provider_options' => { 'gcache.size' => '1G' } }, 'gcache_size')
+      refuse({ 'provider_options' => { 'gmcast.segment' => 1 }, 'segment_by_az' => true }, 'segment_by_az')
       refuse({ 'provider_options' => { 'gmcast.listen_addr' => 'tcp://127.0.0.1:1' } }, 'galera_port')
     end
 

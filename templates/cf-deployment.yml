@@ -1,6 +1,6 @@
 ---
 # An ops file for cf-deployment.yml: the database of a new foundation is a cluster of this release. It moves no data: see
-# docs/coming-from-cf-mysql-and-pxc.md for one that exists. Give it after cf-deployment's own scale-database-cluster.yml.
+# docs/coming-from-cf-mysql-and-pxc.md for one that exists. Give it after all of cf-deployment's own ops files.
 - type: replace
   path: /releases/name=pxc
   value: {name: mariadb-galera, version: latest}
@@ -13,6 +13,8 @@
       port: 13306
       # Each cell keeps connections of its own: cf-deployment's is as large.
       max_connections: 5000
+      # As pxc-release has it.
+      innodb_buffer_pool_size_percent: 50
       seeded_databases: [cloud_controller, credhub, diego, locket, network_connectivity, network_policy, routing-api, uaa]
       seeded_users:
         cloud_controller: {role: schema, databases: [cloud_controller], password: ((cc_database_password))}

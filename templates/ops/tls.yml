@@ -31,6 +31,7 @@
 - type: replace
   path: /variables/-
   value: {name: galera_replication, type: certificate, options: {ca: galera_ca, common_name: galera, extended_key_usage: [server_auth, client_auth]}}
+# For clients that check the server's name: add the name by which they come.
 - type: replace
   path: /variables/-
   value: {name: mariadb_server, type: certificate, options: {ca: galera_ca, common_name: mariadb, alternative_names: [mariadb]}}

@@ -24,6 +24,12 @@ module Release
       true
     end
 
+    # As `bosh sync-blobs`: the glob of a package would take in the archive of an earlier version too. Returns their paths.
+    def self.remove_unstated(root = ROOT)
+      base = File.join(root, 'blobs')
+      (Dir.glob('*/*', base: base) - index(root).keys).select { |path| File.file?(File.join(base, path)) }.each { |path| File.delete(File.join(base, path)) }
+    end
+
     attr_reader :path
 
     def initialize(path, said, root = ROOT)

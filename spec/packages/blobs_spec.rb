@@ -66,6 +66,13 @@ RSpec.describe 'ci/blobs' do
     expect([lines.size, File.read(blob.file)]).to eq([2, good])
   end
 
+  it 'removes the archive of an earlier version' do
+    offered(good)
+    fetch
+    File.write(File.join(root, 'blobs/socat/w.tar'), good)
+    expect([Release::Blob.remove_unstated(root), Dir.children(File.join(root, 'blobs/socat'))]).to eq([['socat/w.tar'], ['x.tar']])
+  end
+
   it 'needs no address: each archive is named' do
     named = Release::Blob.upstream.reject { |path, said| said['source'] || path.start_with?('rust-1-linux/') }
     expect(named).to eq({})

@@ -40,6 +40,12 @@ RSpec.describe 'Package' do
       expect(Dir.glob(File.join(directory, '**/*.{a,la,o}'))).to eq([])
     end unless name == 'rust-1-linux'
 
+    # `configure` takes what it finds, and this machine has more than a stemcell.
+    it 'needs no library that a stemcell may lack' do
+      needed = binaries(directory).flat_map { |file| Open3.capture2('readelf', '--dynamic', file).first.scan(/NEEDED.*\[(.*)\.so/).flatten }
+      expect(needed.uniq - %w[c m gcc_s stdc++ ssl crypto crypt z ncurses tinfo].map { |it| "lib#{it}" }).to all(start_with('ld-linux'))
+    end unless name == 'rust-1-linux'
+
     it 'needs nothing of the place where it was compiled' do
       binaries(directory).each do |file|
         dynamic = Open3.capture2('readelf', '--dynamic', file).first

@@ -240,6 +240,27 @@ RSpec.describe 'members whose data parted', type: :cluster do
     expect_nothing_lost
   end
 
+  it 'a member that is killed and back at once refuses the conflicts that the others refuse (seed 31015)' do
+    rows(0, 'CREATE DATABASE stale; CREATE TABLE stale.gate (a INT PRIMARY KEY); CREATE TABLE stale.t (a INT PRIMARY KEY, n INT); ' \
+            'INSERT INTO stale.t VALUES (1, 0)')
+    # mysql/1 falls behind: one applier stands while a variable says so, and the others wait for their turn to commit.
+    rows(1, "SET wsrep_sync_wait = 1; SELECT * FROM stale.t; SET GLOBAL slave_run_triggers_for_rbr = YES, GLOBAL max_error_count = 7, SESSION wsrep_on = OFF;\n" \
+            "DELIMITER //\nCREATE TRIGGER stale.stands BEFORE INSERT ON stale.gate FOR EACH ROW WHILE @@global.max_error_count = 7 DO DO SLEEP(0.1); END WHILE//")
+    rows(0, [*(1..12).map { |a| "INSERT INTO stale.gate VALUES (#{a})" }, 'UPDATE stale.t SET n = n + 1'].join('; '))
+    wait('mysql/2 to have that') { value(2, 'SELECT n FROM stale.t') == '1' }
+    view = wsrep(2, 'cluster_conf_id')
+    lab.kill(0)
+    wait('mysql/0 to be in the group again') { wsrep_status(2, 'cluster_conf_id', 'cluster_size').then { |it| it['cluster_conf_id'] != view && it['cluster_size'] == '3' } }
+    sent = wsrep(1, 'replicated')
+    stale = Thread.new { lab.sql(1, 'SET wsrep_retry_autocommit = 0; UPDATE stale.t SET n = n + 10', limit: 120) }
+    wait('the conflict to be sent') { wsrep(1, 'replicated') != sent }
+    rows(1, 'SET GLOBAL max_error_count = DEFAULT, GLOBAL slave_run_triggers_for_rbr = NO')
+    expect(stale.value.err).to include('Deadlock')
+    wait_healthy
+    expect(lab.members.map { |i| value(i, 'SET wsrep_sync_wait = 1; SELECT n FROM stale.t') }).to eq(%w[1 1 1])
+    rows(0, 'DROP DATABASE stale')
+  end
+
   # The data directory of a VM that is off.
   def position_of_off(instance)
     File.read(lab.vm(instance).vcap('store/mariadb/data/grastate.dat')).scan(/^(\w+):\s*(\S+)/).to_h.values_at('uuid', 'seqno').join(':')

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::lineage::{Lineage, one_past};
 use super::memory::Announced;
 use super::observation::{MemberView, Observation};
+use crate::galera::position::Position;
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::{LocalState, Wsrep};
 
@@ -61,6 +62,15 @@ impl Primary {
             unrecorded: None,
             unsettled: false,
         })
+    }
+
+    /// Whether a member that died at this position might come back in the very view change that takes it out.
+    ///
+    /// It would need no IST then, and only an IST brings the certification index (`reset_index_if_needed` in
+    /// `galera/src/replicator_smm.cpp`). With an empty one it commits what the others refuse as a conflict, and nothing
+    /// tells. The view without it takes a seqno, and comes within `evs.suspect_timeout`.
+    pub fn would_send_nothing_to(&self, position: Position) -> bool {
+        self.seqno == position.seqno() && self.size as usize > self.members.len()
     }
 
     /// Whether this component is about to lose its quorum: Galera needs `evs.suspect_timeout` (5 s) to

@@ -76,6 +76,8 @@ pub enum Wait {
     LaterSeries(Series),
     /// The primary component is about to lose its quorum.
     AboutToFall(AboutToFall),
+    /// These are primary, and have had no view change since this member was lost at their position.
+    StillCounted(Vec<String>),
     /// These are primary, and have not written down yet how their cluster began.
     Unsettled(Vec<String>),
     /// These are primary, and Galera takes this member in, which lives, as soon as it reaches them.
@@ -198,6 +200,9 @@ fn by_the_rules(cluster: &Cluster, auto: AutoRecovery, me: &Member, own: &Observ
                 return Start::Wait(Wait::Unsettled(primary.members));
             }
             return match may_join(&own.position, &own.memory, &primary) {
+                Ok(MayJoin::Behind { position }) if primary.would_send_nothing_to(position) => {
+                    Start::Wait(Wait::StillCounted(primary.members))
+                }
                 Ok(because) => match all_later(own.member.series, others) {
                     Some(series) => Start::Wait(Wait::LaterSeries(series)),
                     None => Start::Join {
@@ -401,23 +406,30 @@ mod tests {
             (
                 1,
                 down(1, 9),
-                vec![seen(primary(0, 9, &[0, 1, 2])), seen(running(2, 9).with(|o| o.process_seconds = Some(60)))],
+                vec![seen(primary(0, 10, &[0, 1, 2])), seen(running(2, 9).with(|o| o.process_seconds = Some(60)))],
                 "join mysql/0",
                 "and the third receives its state there",
             ),
             (
                 1,
                 down(1, 9),
-                vec![seen(primary(0, 9, &[0, 1, 2])), silent(2)],
+                vec![seen(primary(0, 10, &[0, 1, 2])), silent(2)],
                 "join mysql/0",
                 "the third may be with it",
             ),
             (
                 1,
                 down(1, 9),
-                vec![seen(primary(0, 9, &[0, 1, 2])), seen(primary(2, 9, &[0, 1, 2]))],
+                vec![seen(primary(0, 9, &[0, 1, 2])), seen(primary(2, 10, &[0, 1, 2]))],
                 "join mysql/0",
                 "only this one was killed",
+            ),
+            (
+                1,
+                down(1, 9),
+                vec![seen(primary(0, 9, &[0, 1, 2])), seen(primary(2, 7, &[0, 1, 2]))],
+                "wait: the primary component of mysql/0, mysql/2 still counts this member",
+                "and nothing was committed since: it would get no certification index",
             ),
             (
                 1,

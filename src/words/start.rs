@@ -38,6 +38,11 @@ impl fmt::Display for Wait {
                  Deploy MariaDB {series} to this member too"
             ),
             Wait::AboutToFall(falls) => falls.fmt(f),
+            Wait::StillCounted(members) => write!(
+                f,
+                "the primary component of {} still counts this member; it joins once Galera has noticed its end",
+                names(members)
+            ),
             Wait::Unsettled(members) => {
                 write!(f, "{} is primary, and has not recorded yet how its cluster was bootstrapped", names(members))
             }

@@ -20,12 +20,15 @@ pub(super) fn views(today: &Today, failure: &Failure, reached: &[String]) -> Vec
             return MemberView::of(&view.member, Sight::Silent(String::new()));
         }
         let Some(mut o) = view.seen().cloned() else { return view.clone() };
+        let goes_on = primary.is_some_and(|side| side.contains(name));
         if let Some(wsrep) = o.wsrep.as_mut().filter(|_| today.voters.contains(name)) {
+            // The view without the others takes a seqno.
+            let seqno = today.position.seqno().saturating_add(u64::from(goes_on));
             // One that is a donor today has ended that by then.
-            (wsrep.last_committed, wsrep.local_state) = (Some(today.position.seqno()), LocalState::Synced);
+            (wsrep.last_committed, wsrep.local_state) = (Some(seqno), LocalState::Synced);
             o.position = Standing::At { position: today.position, from: Provenance::LiveSql };
         }
-        if !primary.is_some_and(|side| side.contains(name)) {
+        if !goes_on {
             lose_quorum(&mut o);
         }
         if failure.off.contains(name) {

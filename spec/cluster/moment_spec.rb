@@ -22,6 +22,9 @@ RSpec.describe 'encrypted backups and logs in a store that speaks S3, and the wa
     wait_acquainted
   end
 
+  # At once: the last example removes the VMs.
+  after { |example| keep_logs("line-#{example.metadata[:line_number]}") if example.exception }
+
   after(:context) do
     keep_logs('end') if self.class.descendant_filtered_examples.any?(&:exception)
     @lab&.down

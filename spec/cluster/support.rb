@@ -99,7 +99,7 @@ module ClusterSpec
 
   def log(instance, file = 'mariadb/galera-start.log') = lab.exec(instance, 'cat', "/var/vcap/sys/log/#{file}").out
 
-  # Lines of Galera, of the scripts of transfers and of HAProxy. An agent logs none: HAProxy's checks tell of those.
+  # Lines of Galera, of the scripts of transfers and of HAProxy. An agent logs none, and Galera not all: a join that fails tells of those.
   def failed_handshakes
     lab.vms.flat_map do |vm|
       vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }

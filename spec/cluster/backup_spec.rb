@@ -51,6 +51,18 @@ RSpec.describe 'backups into a directory', type: :cluster do
     rows(2, odd.('DROP DATABASE `?`'))
   end
 
+  # Each takes a seqno, and leaves the position that InnoDB keeps where it was.
+  it 'are proven where the last writes drew from a sequence, which goes on above them' do
+    write(0, 'before the sequence')
+    rows(0, 'CREATE SEQUENCE ledger.s INCREMENT BY 0 NOCACHE')
+    drawn = rows(0, 'SELECT NEXTVAL(ledger.s);' * 20).flatten.last.to_i
+    wait('mysql/2 to have them') { wsrep(2, 'last_committed') == wsrep(0, 'last_committed') }
+    take(2)
+    done(backup(2, 'verify'))
+    expect(done(backup(2, 'dump', '--database', 'ledger')).out[/SETVAL\(`s`, (\d+)/, 1].to_i).to be > drawn
+    rows(0, 'DROP SEQUENCE ledger.s')
+  end
+
   it 'are proven by a server of their own, where a run that was killed has left one with other data' do
     take(2)
     socket = '/var/vcap/sys/run/backup/scratch.sock'

@@ -28,7 +28,7 @@ use crate::galera::backup_words;
 use crate::galera::binlog::LOCAL_DOMAIN;
 use crate::galera::moment::Moment;
 use crate::host::datadir::DataDir;
-use crate::host::sql::Text;
+use crate::host::sql::{self, Text};
 use crate::host::store::Store;
 use crate::host::{backups, clock, mariadbd, seed, stream};
 use crate::say;
@@ -90,12 +90,11 @@ fn take(job: &Job, name: String) -> Result<Backup> {
     if let Some(table) = DataDir::at(&job.member.mariadb.data_dir).left_out_of_sst().first() {
         bail!("this member lacks table {table} since its last SST");
     }
-    let (sample, log_from) = asking(job, |_, server| {
+    let (sample, log_from, marked) = asking(job, |_, server| {
         let from = OwnLog::of(server)?.and_then(|log| log.end());
-        if from.is_some() {
-            seed::leave_mark(server).context("commit a mark")?;
-        }
-        Ok((Sample::before(server)?, from))
+        let before = sql::last_committed(server).context("the server tells no seqno")?;
+        seed::leave_mark(server).context("commit a mark")?;
+        Ok((Sample::before(server)?, from, before.saturating_add(1)))
     })?;
     let logged = mariadbd::error_log_length(&job.member);
     let (told, data_bytes, (stored_bytes, sha256)) = copy(job, &name)?;
@@ -128,6 +127,7 @@ fn take(job: &Job, name: String) -> Result<Backup> {
             taken_from: job.member.instance.clone(),
             at,
             position: told.position.context("mariadb-backup told no position")?,
+            noted: point.as_ref().map_or(marked, |point| point.mark.seqno),
             incarnation: Store::in_dir(&job.member.paths.state_dir).memory().incarnation,
             point,
             server: version,

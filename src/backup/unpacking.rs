@@ -135,7 +135,7 @@ fn prepare(job: &Job, backup: &Backup, data: &Path) -> Result<()> {
             .stderr(log),
     )?;
     let found = completed(job, &mut child, &said)?.position;
-    if found != Some(backup.position) {
+    if !found.is_some_and(|at| backup.may_stand_at(at)) {
         let found = found.map_or("no position".into(), |at| at.to_string());
         bail!(Damaged(format!("its data stands at {found}, and it was taken at {}", backup.position)));
     }

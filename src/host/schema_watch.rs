@@ -94,7 +94,6 @@ fn look(server: &MariaDb, to: u64, before: Option<Found>) -> Option<Found> {
     let odd = odd_tables::find(&mut connection, &server.data_dir)
         .map_err(|e| log::warn("schema.not_read", &[("why", &e)]))
         .unwrap_or_default();
-    let (_, from): (String, String) =
-        connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
-    (definitions()? == files).then_some((Schema { print, server: version, from: from.parse().ok()?, to, odd }, files))
+    let from = sql::last_committed(&mut connection)?;
+    (definitions()? == files).then_some((Schema { print, server: version, from, to, odd }, files))
 }

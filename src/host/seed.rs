@@ -189,7 +189,8 @@ pub fn write_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
     connection.exec_drop(format!("REPLACE INTO {OWN_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
 }
 
-/// Commits something, so that the binary logs of all members tell a seqno. A row that stays the same is not logged.
+/// Commits something, so that InnoDB and the binary logs of all members tell a seqno. A row that stays the same is not
+/// logged.
 pub fn leave_mark(connection: &mut Conn) -> mysql::Result<()> {
     connection.query_drop(format!("REPLACE INTO {OWN_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
 }

@@ -383,6 +383,13 @@ pub fn identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
+/// The seqno of the last transaction that this server has applied; none where it does not tell.
+pub fn last_committed(connection: &mut Conn) -> Option<u64> {
+    let (_, seqno): (String, String) =
+        connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
+    seqno.parse().ok()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

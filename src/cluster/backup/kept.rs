@@ -24,6 +24,9 @@ pub struct Backup {
     pub at: Moment,
     /// The last transaction that it has.
     pub position: Position,
+    /// A seqno that InnoDB had noted by then: no more than that of a commit which the backup has.
+    #[serde(default)]
+    pub noted: u64,
     /// The incarnation of the cluster that this was committed in, where the member remembers one.
     pub incarnation: Option<Uuid>,
     /// Where it stands in the binary log, if one was written.
@@ -52,6 +55,12 @@ impl Backup {
     /// Whether a server of this version can restore it: the redo log differs between series.
     pub fn is_of_series(&self, version: &str) -> bool {
         self.server.split('.').take(2).eq(version.split('.').take(2))
+    }
+
+    /// Whether its data is whole by the position that InnoDB tells of it. That may be an earlier one than Galera's:
+    /// what draws from a sequence takes a seqno, and InnoDB notes only those of transactions with an undo log.
+    pub fn may_stand_at(&self, found: Position) -> bool {
+        found.history() == self.position.history() && (self.noted..=self.position.seqno()).contains(&found.seqno())
     }
 }
 

@@ -58,6 +58,7 @@ pub(crate) fn backup(n: u64) -> Backup {
         taken_from: "mysql/2".into(),
         at: time(n),
         position: at(n),
+        noted: n,
         incarnation: Some(Uuid::from_u128(1)),
         point: Some(point(n, 0)),
         server: "10.11.19-MariaDB".into(),
@@ -87,6 +88,19 @@ pub(crate) fn kept(all: &str) -> Vec<Kept> {
         Kept { backup: Backup { position, ..backup }, verified }
     };
     all.split_whitespace().map(one).collect()
+}
+
+#[test]
+fn the_data_of_a_backup_stands_between_its_last_mark_and_its_position() {
+    let rows = [
+        (at(9), true, "where it was taken"),
+        (at(7), true, "two values of a sequence were drawn after the last commit"),
+        (at(6), false, "it lacks a commit"),
+        (at(10), false, "it has more than it says"),
+        (Position::new(Uuid::from_u128(5), 9).unwrap(), false, "another history"),
+    ];
+    let taken = Backup { noted: 7, ..backup(9) };
+    every(rows, |(found, expected, why)| assert_eq!(taken.may_stand_at(found), expected, "{why}"));
 }
 
 fn synced(n: u32) -> Observation {

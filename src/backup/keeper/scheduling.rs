@@ -28,6 +28,7 @@ const RESTS: u32 = 60;
 impl Keeper<'_> {
     pub(super) fn keep_schedules(&self, config: &Path) {
         let (mut run, mut looks, mut version) = (None::<(Task, Running, Instant)>, 0, None);
+        let mut due_before = None;
         loop {
             run = run.and_then(|(task, mut child, begun)| match child.0.try_wait() {
                 Ok(None) => Some((task, child, begun)),
@@ -46,7 +47,8 @@ impl Keeper<'_> {
             let writer = is_writer(&self.job.member);
             self.known().writer = writer;
             let task = self.list().filter(|_| idle).and_then(|kept| self.due(&kept, version.as_deref()));
-            looks = if task.is_some() { looks + 1 } else { 0 };
+            looks = if task.is_some() && task == due_before { looks + 1 } else { 1 };
+            due_before = task;
             if let Some(task) = task.filter(|_| looks >= if self.job.is_last() { LOOKS } else { LOOKS_IN_ITS_PLACE }) {
                 log::info("backup.due", &[("task", &format!("{task:?}"))]);
                 match start(config, task) {

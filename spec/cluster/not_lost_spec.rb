@@ -19,6 +19,11 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     lab.exec(on, '/var/vcap/jobs/bootstrap/bin/run', '--node', node, *accepted.flat_map { |name| ['--accept-missing', name] }, *words, limit: 200)
   end
 
+  def wait_remembered
+    before = wsrep(0, 'last_committed').to_i
+    wait('the positions to be remembered') { lab.instances.all? { |i| memory(i).dig('last_position').to_s.split(':').last.to_i >= before } }
+  end
+
   def by_hand(instance, *options)
     lab.exec(instance, 'sh', '-c', "setsid setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
                                    "--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf #{options.join(' ')} >/dev/null 2>&1 </dev/null &")
@@ -319,8 +324,7 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     start_all
     wait_healthy
     30.times { |n| lab.sql(n % 3, "INSERT INTO ledger.entries VALUES ('forgotten by every disk #{n} #{SecureRandom.hex(4)}')") }
-    before = wsrep(0, 'last_committed').to_i
-    wait('the positions to be remembered') { lab.instances.all? { |i| memory(i).dig('last_position').to_s.split(':').last.to_i >= before } }
+    wait_remembered
     lab.power_off(*lab.instances)
     disks.each do |disk|
       # In place: they are the same files.
@@ -335,5 +339,22 @@ RSpec.describe 'what was acknowledged is not lost', type: :cluster do
     expect(done.words).to include('Recovered'), done.to_s
     wait_healthy
     expect_nothing_lost
+  end
+
+  # No disk tells them from commits that were lost: each takes a seqno, and leaves the position that InnoDB keeps where it was.
+  it 'a power loss after draws from a sequence waits for a person, who is told that this may be all' do
+    write(0, 'before the sequence')
+    drawn = rows(0, "CREATE SEQUENCE ledger.s INCREMENT BY 0 NOCACHE; #{'SELECT NEXTVAL(ledger.s);' * 20}").flatten.last.to_i
+    wait_remembered
+    wait_on_disk
+    lab.power_off(*lab.instances)
+    lab.power_on(*lab.instances)
+    start_all
+    lab.instances.each { |i| wait_saying(i, /PositionFellBack.*only drew from a sequence/) }
+    expect(force(0, 'mysql/0').words).to include('Recovered')
+    wait_healthy
+    expect_nothing_lost
+    lab.members.each { |i| expect(value(i, 'SELECT NEXTVAL(ledger.s)').to_i).to be > drawn }
+    rows(0, 'DROP SEQUENCE ledger.s')
   end
 end

@@ -87,7 +87,8 @@ impl fmt::Display for NoProof {
                 write!(
                     f,
                     "PositionFellBack: {}, and no disk has more than {found}: the disks, or \
-                     innodb_flush_log_at_trx_commit, lost what was committed. An operator decides to go on without it",
+                     innodb_flush_log_at_trx_commit, lost what was committed; or the last writes only drew from a \
+                     sequence, which leaves no position on disk. An operator decides to go on without it",
                     all.join(", ")
                 )
             }

@@ -126,7 +126,8 @@ impl fmt::Display for Warning {
             Warning::FellBack(member, fell) => write!(
                 f,
                 "{member} had {}, and after its last start its disk had {}: it lost {} transactions that were \
-                 committed (innodb_flush_log_at_trx_commit, or a disk that says that it wrote and did not)",
+                 committed (innodb_flush_log_at_trx_commit, or a disk that says that it wrote and did not), unless \
+                 these only drew from a sequence",
                 fell.had,
                 fell.found,
                 fell.had.seqno().saturating_sub(fell.found.seqno())

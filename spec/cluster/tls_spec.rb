@@ -23,6 +23,11 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect(value(0, 'SELECT @@wsrep_provider_options')).to include('socket.ssl = YES')
   end
 
+  it "has no line in Galera's log for each time that an agent tries a peer's group port" do
+    expect(ctl(1, 'diagnose').words).to include('reaches every other, agent and group port')
+    expect(log(0, 'mariadb/mariadb.err.log').scan('Failed to establish connection: unexpected eof').size).to be < 5
+  end
+
   it 'warns of the certificate that ends soon' do
     expect(warned('CertificateEnds')).to include('tls.server.certificate ends in 9 days')
     metrics = curl('--cert', agent_tls('client.pem'), '--key', agent_tls('client.key'), '--user', credentials(0).join(':'), path: '/metrics')

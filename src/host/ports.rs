@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
-use std::net::TcpStream;
+use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
+
+use rustix::net::sockopt::{Timeout, set_socket_linger, set_socket_timeout, set_tcp_quickack};
+use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, socket_with};
 
 use super::resolving;
 use crate::cluster::observation::PortAnswer;
@@ -26,24 +29,40 @@ fn listener(line: &str) -> Option<u16> {
     u16::from_str_radix(local.rsplit_once(':')?.1, 16).ok()
 }
 
-/// Connects to a port and closes again.
+/// Tries a port, and its server does not notice.
 pub fn knock(address: &str, port: u16, limit: Duration) -> PortAnswer {
     let Ok(target) = resolving::address_blocking(address, port, limit) else {
         return PortAnswer::Silent;
     };
-    answer(TcpStream::connect_timeout(&target, limit))
+    answer(unnoticed(target).and_then(|socket| {
+        // Linux lets a connect take as long as a send may: see socket(7).
+        set_socket_timeout(&socket, Timeout::Send, Some(limit))?;
+        Ok(connect(&socket, &target)?)
+    }))
 }
 
 /// The same, without a thread of its own.
 pub async fn knock_async(address: &str, port: u16, limit: Duration) -> PortAnswer {
     let connect = async {
         let target = resolving::address(address, port, limit).await.map_err(std::io::Error::other)?;
-        tokio::net::TcpStream::connect(target).await
+        let socket = unnoticed(target)?;
+        socket.set_nonblocking(true)?;
+        tokio::net::TcpSocket::from_std_stream(socket).connect(target).await
     };
     match tokio::time::timeout(limit, connect).await {
         Ok(met) => answer(met),
         Err(_) => PortAnswer::Silent,
     }
+}
+
+/// A socket that holds back the last ACK of its handshake, and resets when it is closed, as HAProxy's checks do. So the
+/// server accepts nothing. With TLS, Galera 26.4.27 logs each connection that it accepts and that says nothing.
+fn unnoticed(target: SocketAddr) -> std::io::Result<TcpStream> {
+    let family = if target.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+    let socket = socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    set_tcp_quickack(&socket, false)?;
+    set_socket_linger(&socket, Some(Duration::ZERO))?;
+    Ok(socket.into())
 }
 
 fn answer<T>(met: std::io::Result<T>) -> PortAnswer {
@@ -70,6 +89,20 @@ mod tests {
         // Nobody listens there. (A listener that is dropped may live on for a moment, in a child of another test.)
         assert_eq!(knock("127.77.77.77", port, Duration::from_secs(1)), PortAnswer::Refused);
         assert_eq!(knock("no such host.invalid", port, Duration::from_secs(1)), PortAnswer::Silent);
+    }
+
+    #[test]
+    fn a_server_accepts_no_knock() {
+        let here = TcpListener::bind("127.0.0.1:0").unwrap();
+        here.set_nonblocking(true).unwrap();
+        let (port, limit) = (here.local_addr().unwrap().port(), Duration::from_secs(1));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        for _ in 0..20 {
+            assert_eq!(knock("127.0.0.1", port, limit), PortAnswer::Open);
+            assert_eq!(runtime.block_on(knock_async("127.0.0.1", port, limit)), PortAnswer::Open);
+        }
+        // The ACK is held back for 200 ms only, and a busy machine may take longer now and then.
+        assert!(here.incoming().map_while(Result::ok).count() < 10);
     }
 
     #[test]

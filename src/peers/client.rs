@@ -133,8 +133,7 @@ impl Client {
         None
     }
 
-    /// Where no agent answers, the group port may still tell that mariadbd is there. It is not knocked on
-    /// before: Galera logs each connection that says nothing.
+    /// Where no agent answers, the group port may still tell that mariadbd is there.
     async fn view(&self, member: &Member, route: &str) -> MemberView {
         let mut asking = std::pin::pin!(self.told(member, route));
         // Over when a connect to the agent is: a round of questions takes no longer for it.

@@ -102,7 +102,7 @@ module ClusterSpec
   # Lines of Galera, of the scripts of transfers and of HAProxy. An agent logs none, and Galera not all: a join that fails tells of those.
   def failed_handshakes
     lab.vms.flat_map do |vm|
-      vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
+      vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|v[13] alert|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
     end
   end
 

@@ -107,17 +107,34 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
       wait("all to say #{event}") { told.call.zip(before).all? { |now, then_| now > then_ } }
     end
 
+    # What mysql/1 shows to other members, and whom it trusts.
+    def put(variables, trusts: [earlier])
+      own = variables['galera_replication']
+      { '.pem' => own['certificate'], '.key' => own['private_key'], '-ca.pem' => trusts.map { |it| it['galera_ca']['certificate'] }.join }
+        .each { |ending, text| lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication#{ending}", stdin: text) }
+    end
+
     it 'takes none that its authority has not signed' do
-      put = lambda do |variables|
-        { 'pem' => 'certificate', 'key' => 'private_key' }.each do |ending, part|
-          lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication.#{ending}", stdin: variables['galera_replication'][part])
-        end
-      end
-      put.call(later)
+      put(later)
       wait('it to say why') { log(1).match?(/certificates.not_renewed .*UnknownIssuer/) }
       expect_shown(earlier)
-      put.call(earlier)
+      put(earlier)
       wait('it to be content') { log(1).scan(/certificates\.\w+/).last == 'certificates.renewed' }
+    end
+
+    # Galera ends such a start after 30 s, and the next one looks the same.
+    it 'says of a member whose certificate the others refuse that it is the certificate, and not to wait' do
+      before = failed_handshakes
+      lab.stop(1)
+      put(later, trusts: [earlier, later])
+      lab.start(1, await: false)
+      page = wait('the page to say so', 25) { ctl(0, 'diagnose').words.then { |it| it if it.include?('mysql/1: TlsFailure') } }
+      expect(page).to include('mysql/1: check its certificates', 'unknown ca')
+      expect(failed_handshakes - before).to include(/\Amysql.1 .*alert unknown ca/, /\Amysql.[02] .*certificate verify failed/)
+      lab.stop(1)
+      put(earlier)
+      lab.start(1)
+      wait_healthy
     end
 
     it 'goes to another authority under load without any restart, and takes no key that does not fit (C3)' do

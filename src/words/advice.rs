@@ -466,7 +466,7 @@ fn of_member(code: MemberCode) -> &'static str {
             "look at the network to it, port 4567"
         }
         MemberCode::WrongGroup => "see whether its cluster_name is the deployment's",
-        MemberCode::TlsFailure => "renew its certificates",
+        MemberCode::TlsFailure => "check its certificates and those of its peers, and whom each side trusts",
         MemberCode::SstStuck => "read mariadb.err.log, its own and the donor's",
         MemberCode::DonorStuck => "look at the joiner and at the network to it; wait: the transfer is ended",
         MemberCode::DesyncedLeftOn => "`SET GLOBAL wsrep_desync=OFF` there, if no backup runs",

@@ -7,7 +7,7 @@ use crate::cluster::observation::{
     File, MemberView, Observation, Phase, PortAnswer, Sight, Sql, Standstill, SupervisorSight,
 };
 use crate::cluster::standing::{Standing, Unknown};
-use crate::galera::log_lines::{LogFinding, LogKind};
+use crate::galera::log_lines::{LogFinding, LogKind, last_component};
 use crate::galera::uuid::Uuid;
 use crate::galera::wsrep::{LocalState, Wsrep};
 
@@ -105,7 +105,7 @@ fn found(look: &Look, of: &Observation) -> Found {
         Life::Recovering if of.looks_in_vain() => Found::LooksInVain(of.position.clone()),
         Life::Recovering => Found::FindingPosition,
         Life::Starting if said(of, LogKind::TransferFailed).is_some() => Found::TransferFailed { needs_restart: true },
-        Life::Starting => Found::OpeningSql { joins: look.primary().is_some() },
+        Life::Starting => finds_no_group(of).unwrap_or(Found::OpeningSql { joins: look.primary().is_some() }),
         Life::Down => down(look, of),
     }
 }
@@ -157,6 +157,22 @@ fn alone(look: &Look, of: &Observation) -> Option<Found> {
     if group_size(of).is_some_and(|size| size > 1) {
         return None;
     }
+    failed_handshake(of)
+}
+
+/// Why a member that has found no component in its last life will find none. Galera ends a join after 30 s
+/// (`pc.wait_prim_timeout`), so such a member is always just starting, and never old enough to count as wedged.
+fn finds_no_group(of: &Observation) -> Option<Found> {
+    // Only the end of the log is read: of a long life, that has no component either.
+    (said(of, LogKind::Started).is_some() && last_component(&of.log).is_none())
+        .then(|| failed_handshake(of).or_else(|| dies_at_start(of)))?
+}
+
+fn dies_at_start(of: &Observation) -> Option<Found> {
+    of.deaths.recur().then(|| Found::DiesAtStart { times: of.deaths.in_a_row, last_end: of.deaths.last_end.clone() })
+}
+
+fn failed_handshake(of: &Observation) -> Option<Found> {
     if said(of, LogKind::WrongGroup).is_some() {
         return Some(Found::WrongGroup);
     }
@@ -265,8 +281,9 @@ fn down(look: &Look, of: &Observation) -> Found {
             _ => Found::MayNotJoin(no),
         };
     }
-    if of.deaths.recur() {
-        return Found::DiesAtStart { times: of.deaths.in_a_row, last_end: of.deaths.last_end.clone() };
+    // The log of a member that somebody stopped may be of before the repair.
+    if let Some(dies) = finds_no_group(of).filter(|_| of.deaths.in_a_row > 0).or_else(|| dies_at_start(of)) {
+        return dies;
     }
     match &of.position {
         Standing::Unknown { why: Unknown::NotLookedYet, .. } => {}

@@ -173,6 +173,28 @@ fn why_a_member_does_not_come_up() {
 }
 
 #[test]
+fn a_joiner_that_finds_no_group_is_not_waited_for() {
+    use MemberFinding::{DiesAtStart, Down, OpeningSql, TlsFailure};
+    const BEGUN: &str = "[Note] Starting MariaDB 10.11.19 as process 7";
+    const REFUSED: &str = "[Warning] WSREP: read_handler(): tlsv1 alert unknown ca";
+    const FOUND: &str = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
+    let of = |member: Observation, deaths, log: &[&str]| {
+        pair_and(seen(member.with(|o| (o.deaths.in_a_row, o.log) = (deaths, evidence(&log.join("\n")))))).to_vec()
+    };
+    let starts = || running(2, 9).with(|o| o.process_seconds = Some(5));
+    finds_of_third([
+        (of(starts(), 0, &[BEGUN, REFUSED]), TlsFailure(REFUSED.into()), "its certificate is refused"),
+        (of(starts(), 3, &[BEGUN, REFUSED]), TlsFailure(REFUSED.into()), "at each start"),
+        (of(down(2, 9), 1, &[BEGUN, REFUSED]), TlsFailure(REFUSED.into()), "and between two"),
+        (of(down(2, 9), 0, &[BEGUN, REFUSED]), Down(Looked::After("waits".into())), "it was stopped since"),
+        (of(down(2, 9), 1, &[REFUSED]), Down(Looked::After("waits".into())), "it served for long, and crashed"),
+        (of(starts(), 3, &[BEGUN, REFUSED, FOUND]), OpeningSql { joins: true }, "another peer let it in"),
+        (of(starts(), 2, &[BEGUN]), OpeningSql { joins: true }, "two deaths may be an accident"),
+        (of(starts(), 3, &[BEGUN]), DiesAtStart { times: 3, last_end: None }, "it has no TLS, and its peers have"),
+    ]);
+}
+
+#[test]
 fn the_evidence_names_who_is_unwell_or_unseen() {
     let unwell = diagnosed(&pair_and(seen(down(2, 9))));
     assert_eq!(unwell.evidence, [Ground::Unwell(Box::new(unwell.members[2].clone()))]);

@@ -243,6 +243,9 @@ RSpec.describe 'members whose data parted', type: :cluster do
   it 'a member that is killed and back at once refuses the conflicts that the others refuse (seed 31015)' do
     rows(0, 'CREATE DATABASE stale; CREATE TABLE stale.gate (a INT PRIMARY KEY); CREATE TABLE stale.t (a INT PRIMARY KEY, n INT); ' \
             'INSERT INTO stale.t VALUES (1, 0)')
+    # So mysql/0 is back within the view change on a busy machine too.
+    suspect_after = ->(seconds) { [1, 2].each { |i| rows(i, "SET GLOBAL wsrep_provider_options = 'evs.suspect_timeout=PT#{seconds}S'") } }
+    suspect_after.call(14)
     # mysql/1 falls behind: one applier stands while a variable says so, and the others wait for their turn to commit.
     rows(1, "SET wsrep_sync_wait = 1; SELECT * FROM stale.t; SET GLOBAL slave_run_triggers_for_rbr = YES, GLOBAL max_error_count = 7, SESSION wsrep_on = OFF;\n" \
             "DELIMITER //\nCREATE TRIGGER stale.stands BEFORE INSERT ON stale.gate FOR EACH ROW WHILE @@global.max_error_count = 7 DO DO SLEEP(0.1); END WHILE//")
@@ -259,6 +262,7 @@ RSpec.describe 'members whose data parted', type: :cluster do
     wait_healthy
     expect(lab.members.map { |i| value(i, 'SET wsrep_sync_wait = 1; SELECT n FROM stale.t') }).to eq(%w[1 1 1])
     rows(0, 'DROP DATABASE stale')
+    suspect_after.call(5)
   end
 
   # The data directory of a VM that is off.

@@ -26,7 +26,10 @@ pub struct Primary {
     pub history: Option<Uuid>,
     /// The highest position that any of its members reports: what is applied there. It may have received more.
     pub seqno: u64,
-    /// The same of a member that had applied all that the group had delivered by then; none where none was asked.
+    /// Whether one of its members reports a lower one.
+    pub lags: bool,
+    /// The highest position of a member that had applied all that the group had delivered by then; none where none was
+    /// asked.
     pub applied: Option<u64>,
     /// The past that its members remember.
     pub lineage: Lineage,
@@ -55,6 +58,7 @@ impl Primary {
             arbitrators: 0,
             history: Some(newest.history),
             seqno: newest.began_at,
+            lags: false,
             applied: Some(newest.began_at),
             lineage: beginning.lineage.clone(),
             branches: Vec::new(),
@@ -64,13 +68,15 @@ impl Primary {
         })
     }
 
-    /// Whether a member that died at this position might come back in the very view change that takes it out.
+    /// Whether a member at this position would get no certification index, and might need one.
     ///
-    /// It would need no IST then, and only an IST brings the certification index (`reset_index_if_needed` in
+    /// At the group's very seqno it needs no IST, and only an IST brings the index (`reset_index_if_needed` in
     /// `galera/src/replicator_smm.cpp`). With an empty one it commits what the others refuse as a conflict, and nothing
-    /// tells. The view without it takes a seqno, and comes within `evs.suspect_timeout`.
-    pub fn would_send_nothing_to(&self, position: Position) -> bool {
-        self.seqno == position.seqno() && self.size as usize > self.members.len()
+    /// tells. Such a write comes from a member that lags, or that waits in flow control for one that is counted and
+    /// does not report. Mostly that is this member, which has just died: the view without it takes a seqno, and comes
+    /// within `evs.suspect_timeout`. A copy of another member's disk stands there too.
+    pub fn would_send_no_index_to(&self, position: Position) -> bool {
+        self.seqno == position.seqno() && (self.lags || self.size as usize > self.members.len())
     }
 
     /// Whether this component is about to lose its quorum: Galera needs `evs.suspect_timeout` (5 s) to
@@ -189,6 +195,7 @@ fn primary(mut members: Vec<&Observation>) -> Primary {
     // By their ids: of one incarnation each member may have noted by itself when it was.
     let differ = |a: &Lineage, b: &Lineage| !(a.extends(b) && b.extends(a));
     let pasts_differ = known.next().is_some_and(|first| known.any(|past| differ(past, first)));
+    let seqnos = || wsreps().filter_map(|w| w.last_committed);
     let applied = members.iter().filter(|o| o.applied_all).filter_map(|o| o.wsrep.as_ref()?.last_committed);
     Primary {
         unsettled: !members.iter().any(remembers) && members.iter().any(|o| o.supervisor.present().is_some()),
@@ -197,7 +204,8 @@ fn primary(mut members: Vec<&Observation>) -> Primary {
         size,
         arbitrators,
         history: histories.first().filter(|_| histories.len() == 1).copied(),
-        seqno: wsreps().filter_map(|w| w.last_committed).max().unwrap_or_default(),
+        seqno: seqnos().max().unwrap_or_default(),
+        lags: seqnos().min() < seqnos().max(),
         applied: applied.max(),
         branches: if past.is_err() || (views_differ && pasts_differ) {
             telling.iter().map(name).collect()

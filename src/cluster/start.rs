@@ -76,8 +76,8 @@ pub enum Wait {
     LaterSeries(Series),
     /// The primary component is about to lose its quorum.
     AboutToFall(AboutToFall),
-    /// These are primary, and have had no view change since this member was lost at their position.
-    StillCounted(Vec<String>),
+    /// These are primary at this member's very position, so Galera would give it no certification index.
+    NoIndex(Vec<String>),
     /// These are primary, and have not written down yet how their cluster began.
     Unsettled(Vec<String>),
     /// These are primary, and Galera takes this member in, which lives, as soon as it reaches them.
@@ -200,8 +200,8 @@ fn by_the_rules(cluster: &Cluster, auto: AutoRecovery, me: &Member, own: &Observ
                 return Start::Wait(Wait::Unsettled(primary.members));
             }
             return match may_join(&own.position, &own.memory, &primary) {
-                Ok(MayJoin::Behind { position }) if primary.would_send_nothing_to(position) => {
-                    Start::Wait(Wait::StillCounted(primary.members))
+                Ok(MayJoin::Behind { position }) if primary.would_send_no_index_to(position) => {
+                    Start::Wait(Wait::NoIndex(primary.members))
                 }
                 Ok(because) => match all_later(own.member.series, others) {
                     Some(series) => Start::Wait(Wait::LaterSeries(series)),
@@ -428,8 +428,22 @@ mod tests {
                 1,
                 down(1, 9),
                 vec![seen(primary(0, 9, &[0, 1, 2])), seen(primary(2, 7, &[0, 1, 2]))],
-                "wait: the primary component of mysql/0, mysql/2 still counts this member",
+                "wait: the primary component of mysql/0, mysql/2 has applied nothing beyond",
                 "and nothing was committed since: it would get no certification index",
+            ),
+            (
+                1,
+                down(1, 9),
+                vec![seen(primary(0, 9, &[0, 1, 2])), seen(primary(2, 9, &[0, 1, 2]))],
+                "has applied nothing beyond",
+                "a write may wait in flow control for this very member",
+            ),
+            (
+                1,
+                down(1, 9),
+                vec![seen(primary(0, 9, &[0, 2])), seen(primary(2, 7, &[0, 2]))],
+                "has applied nothing beyond",
+                "its disk is a copy of mysql/0's, and mysql/2 may write what conflicts",
             ),
             (
                 1,

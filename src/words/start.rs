@@ -38,9 +38,10 @@ impl fmt::Display for Wait {
                  Deploy MariaDB {series} to this member too"
             ),
             Wait::AboutToFall(falls) => falls.fmt(f),
-            Wait::StillCounted(members) => write!(
+            Wait::NoIndex(members) => write!(
                 f,
-                "the primary component of {} still counts this member; it joins once Galera has noticed its end",
+                "the primary component of {} has applied nothing beyond this member's position; this member joins \
+                 after the next view change or commit",
                 names(members)
             ),
             Wait::Unsettled(members) => {

@@ -5,7 +5,8 @@ require_relative 'client'
 
 # With tls.yml alone nothing falls back to clear text, and each member that comes back gets its state by a script with TLS.
 RSpec.describe 'a cluster with TLS under load', :aggregate_failures, type: :cluster do
-  base = ClusterSpec::SMALL + ClusterSpec::TLS + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')]
+  # The arbitrator has the members' certificates, and its vote carries each step.
+  base = ClusterSpec::SMALL + ClusterSpec::TLS + %w[arbitrator proxy].map { |name| File.join(RELEASE_DIR, "templates/ops/#{name}.yml") }
   ClusterSpec.with_lab_under_load(self, 'tlsca', ops: base)
 
   # Each variable of tls.yml once more, as `next_...`, of another authority with the same name.
@@ -28,6 +29,7 @@ RSpec.describe 'a cluster with TLS under load', :aggregate_failures, type: :clus
     step('both authorities', trust.('galera_ca', 'next_galera_ca'))
     step('certificates of the next one', trust.('galera_ca', 'next_galera_ca') + leaves)
     step('the next one alone', trust.('next_galera_ca') + leaves)
+    expect(ctl(0, 'status').words).to match(/Certificates: tls.+ ends in \d{3} days/)
     expect_shown(YAML.load_file(File.join(lab.dir, 'variables.yml')).transform_keys { |name| name.start_with?('next_') ? name.delete_prefix('next_') : "last_#{name}" })
   end
 end

@@ -5,10 +5,10 @@ use std::fmt;
 use super::backup::protection;
 use super::{alike, table};
 use crate::cluster::diagnosis::{
-    Class, ClusterCode, Confidence, Diagnosis, Looked, MemberCode, MemberDiagnosis, MemberFinding,
+    Class, ClusterCode, Confidence, Diagnosis, Looked, MemberCode, MemberDiagnosis, MemberFinding, Warning,
 };
 use crate::cluster::member::listed;
-use crate::cluster::observation::MemberView;
+use crate::cluster::observation::{Certificate, MemberView};
 use crate::text::{WIDTH, wrapped};
 
 /// The table and the diagnosis. On a screen of so many `rows`, members and warnings give way from the end, then the
@@ -20,7 +20,7 @@ pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> S
         if found.needs_second_look { "\nOne look is not enough for this: galera-ctl diagnose takes two." } else { "" };
     let backups =
         protection::summary(views, found.code).map(|it| format!("\n{}", wrapped("", &it))).unwrap_or_default();
-    let whole = format!("{table}\n{found}{backups}{hint}");
+    let whole = format!("{table}\n{found}{backups}{}{hint}", certificates(views, found).unwrap_or_default());
     // The last row is the prompt's.
     let fits = |text: &String| rows.is_none_or(|rows| height(text) < rows);
     if fits(&whole) {
@@ -38,6 +38,25 @@ pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> S
     };
     let most = |above: &str| (0..=notes.len()).rev().map(|shown| page(above, shown)).find(fits);
     most(&format!("{table}\n")).or_else(|| most("")).unwrap_or_else(|| page("", 0))
+}
+
+/// The days that are left, where no warning tells them: so a person sees that a renewal has arrived.
+fn certificates(views: &[MemberView], found: &Diagnosis) -> Option<String> {
+    let all = views.iter().filter_map(|view| view.seen()?.host.certificate.as_ref());
+    let first = all.min_by_key(|it| it.days_left)?;
+    let warned = found.warnings.iter().any(|it| matches!(it, Warning::CertificateEnds(..)));
+    (!warned).then(|| format!("\n{}", wrapped("", &format!("Certificates: {first}, and none earlier."))))
+}
+
+impl fmt::Display for Certificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.days_left {
+            ..0 => write!(f, "{} has ended", self.property),
+            0 => write!(f, "{} ends today", self.property),
+            1 => write!(f, "{} ends tomorrow", self.property),
+            left => write!(f, "{} ends in {left} days", self.property),
+        }
+    }
 }
 
 /// The rows that a text takes: the terminal folds a command that is wider than it.

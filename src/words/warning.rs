@@ -85,13 +85,7 @@ impl fmt::Display for Warning {
                 about(*seconds)
             ),
             Warning::CertificateEnds(it, who) => {
-                match it.days_left {
-                    ..0 => write!(f, "{} has ended", it.property)?,
-                    0 => write!(f, "{} ends today", it.property)?,
-                    1 => write!(f, "{} ends tomorrow", it.property)?,
-                    left => write!(f, "{} ends in {left} days", it.property)?,
-                }
-                write!(f, " ({}): whoever connects after that is refused", names(who))
+                write!(f, "{it} ({}): whoever connects after that is refused", names(who))
             }
             Warning::Unsupervised(who) => write!(
                 f,

@@ -46,6 +46,13 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
       expect(lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; SHOW CREATE TABLE ledger.t#{on}") }.uniq.size).to eq(1)
       write(on, "on mysql/#{on}, between the series")
     end
+    step('one that has served on 11.8 goes back, by an SST from the last one of 10.11') do
+      expect { lab.deploy(series: '10.11') }.to raise_error(/pre-start.*written by MariaDB 11.8/m)
+      lab.exec(0, 'mv', '-T', data(0), "#{data(0)}.abandoned-served")
+      lab.start(0)
+      expect(series).to eq(%w[10.11 11.8 10.11])
+    end
+    lab.deploy(series: '11.8', first: 2)
     step('the last one is restarted, and goes to 11.8') do
       lab.restart(2, await: false)
       wait_saying(2, /all donors run MariaDB 11.8/)

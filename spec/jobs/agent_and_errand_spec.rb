@@ -45,6 +45,9 @@ RSpec.describe 'job galera-agent', type: :rendering do
 
   it 'refuses what mysql-diag would be told wrongly' do
     expect(agent('password' => 'x', 'endpoint_password' => 'x')).to eq(agent('password' => 'x'))
+    # mysql-diag asks for each of these, with TLS or without.
+    asked = YAML.load_file(File.join(RELEASE_DIR, 'jobs/galera-agent/spec'))['properties'].select { |name, _| name.start_with?('endpoint_tls') }
+    expect(asked.values).to all(include('default'))
     expect { agent('password' => 'x', 'endpoint_password' => 'y') }.to raise_error(/endpoint_password is not what the agent has/)
     expect { agent('password' => 'x', 'username' => 'me', 'endpoint_password' => 'x') }.to raise_error(/endpoint_username/)
     expect { agent('password' => 'x', 'endpoint_password' => 'x', 'endpoint_tls' => { 'enabled' => true }) }.to raise_error(/endpoint_tls.enabled/)

@@ -203,6 +203,12 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       end
     end
 
+    it 'a size of the buffer pool is refused beside a percentage, which would win without a word' do
+      size = { 'additional_my_cnf' => { 'mysqld' => { 'innodb_buffer_pool_size' => '2G' } } }
+      expect(mysqld(size)).to include('innodb_buffer_pool_size' => '2G')
+      refuse(size.merge('innodb_buffer_pool_size_percent' => 50), 'additional_my_cnf.mysqld.innodb_buffer_pool_size')
+    end
+
     it 'clients may have options of these names' do
       expect(read_by_mariadb(my_cnf({ 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }), 'mysqldump')).to eq('user' => 'me')
     end

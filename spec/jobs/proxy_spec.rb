@@ -36,9 +36,10 @@ RSpec.describe 'job proxy', type: :rendering do
     File.join(directory, 'jobs/proxy/config/haproxy.cfg')
   end
 
-  it 'is a database to jobs of other releases, which ask for that type, and for its port' do
-    declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs/proxy/spec'))['provides'].find { |link| link['type'] == 'database' }
-    expect(declared['properties']).to eq(['port'])
+  it 'is a database to jobs of other releases, and each member a mysql: they ask for that type, and for its port' do
+    { 'proxy' => 'database', 'mariadb' => 'mysql' }.each do |job, type|
+      expect(YAML.load_file(File.join(RELEASE_DIR, "jobs/#{job}/spec"))['provides']).to include(include('type' => type, 'properties' => ['port']))
+    end
   end
 
   def checked(path) = Open3.capture2e(LabParts::Packages.file('haproxy', 'bin/haproxy'), '-c', '-f', path)

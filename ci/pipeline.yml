@@ -10,7 +10,7 @@ resources:
 - name: night
   type: time
   source: {start: '00:00', stop: '01:00'}
-# A task keeps nothing, so the local blobstore lies in a bucket between releases.
+# A task keeps nothing, so the local blobstore lies in a bucket between releases. So does blobs/: Debian drops old archives.
 - name: blobstore
   type: s3
   source:
@@ -51,13 +51,14 @@ jobs:
   - {get: night, trigger: true}
   - {get: repo, passed: [test]}
   - {get: image}
+  - {get: blobstore}
   - task: compile
     image: image
     privileged: true
     timeout: 6h
     config:
       platform: linux
-      inputs: [{name: repo}]
+      inputs: [{name: repo}, {name: blobstore}]
       run:
         dir: repo
         path: bash
@@ -65,6 +66,7 @@ jobs:
         - -euc
         - |
           ci/setup
+          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar
           ci/blobs
           ci/compile galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
           ci/test --only compile compiled
@@ -83,6 +85,7 @@ jobs:
       values:
       - ci/deny
       - cargo build --locked --release; ci/blobs galera-4; ci/compile galera-4; ci/storm 100
+      - LAB_SERIES=11.8 ci/test
       - ci/model 600
       - cargo install --locked cargo-mutants; ci/mutants
       - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/fuzz 10
@@ -118,7 +121,7 @@ jobs:
           version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
           [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar
           ci/release --final "$version" "../made/mariadb-galera-$version.tgz"
-          tar cf ../made/blobstore.tar .blobstore
+          tar cf ../made/blobstore.tar .blobstore blobs
           git add CHANGELOG.md releases .final_builds
           git -c user.name="$NAME" -c user.email="$EMAIL" commit -m "Release $version"
           echo "v$version" >../made/tag

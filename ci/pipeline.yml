@@ -35,14 +35,15 @@ jobs:
   plan:
   - {get: repo, trigger: true}
   - {get: image}
+  - {get: blobstore}
   - task: test
     image: image
     privileged: true
     timeout: 2h
     config:
       platform: linux
-      inputs: [{name: repo}]
-      run: {dir: repo, path: bash, args: [-euc, ci/test]}
+      inputs: [{name: repo}, {name: blobstore}]
+      run: {dir: repo, path: bash, args: [-euc, '[ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar; ci/test']}
 
 # `test` runs Debian's server. No release is made of servers that were never compiled.
 - name: packages
@@ -78,6 +79,7 @@ jobs:
   - {get: night, trigger: true}
   - {get: repo, passed: [test]}
   - {get: image}
+  - {get: blobstore}
   - task: campaign
     # One after the other; one that fails does not end the others.
     across:
@@ -94,8 +96,8 @@ jobs:
     timeout: 8h
     config:
       platform: linux
-      inputs: [{name: repo}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; ((.:command))']}
+      inputs: [{name: repo}, {name: blobstore}]
+      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar; ((.:command))']}
 
 - name: final-release
   serial: true

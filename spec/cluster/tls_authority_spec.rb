@@ -29,7 +29,7 @@ RSpec.describe 'a cluster with TLS under load', :aggregate_failures, type: :clus
     step('both authorities', trust.('galera_ca', 'next_galera_ca'))
     step('certificates of the next one', trust.('galera_ca', 'next_galera_ca') + leaves)
     step('the next one alone', trust.('next_galera_ca') + leaves)
-    expect(ctl(0, 'status').words).to match(/Certificates: tls.+ ends in \d{3} days/)
+    expect(ctl(0, 'status').words).to match(/First certificate to end: tls.+ ends in \d{3} days/)
     expect_shown(YAML.load_file(File.join(lab.dir, 'variables.yml')).transform_keys { |name| name.start_with?('next_') ? name.delete_prefix('next_') : "last_#{name}" })
   end
 end

@@ -23,7 +23,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect(value(0, 'SELECT @@wsrep_provider_options')).to include('socket.ssl = YES')
   end
 
-  it "has no line in Galera's log for each time that an agent tries a peer's group port" do
+  it "has a Galera that does not log the agents' tries of its port" do
     expect(ctl(1, 'diagnose').words).to include('reaches every other, agent and group port')
     expect(log(0, 'mariadb/mariadb.err.log').scan('Failed to establish connection: unexpected eof').size).to be < 5
   end

@@ -36,7 +36,7 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
     step('one member back to 10.11') { lab.start(0) }
   end
 
-  it 'goes member by member; a DDL makes the same table on both series, and 10.11 takes no data of 11.8' do
+  it 'goes member by member, and one that has served goes back; a DDL makes the same table on both series, and 10.11 takes no data of 11.8' do
     rows(0, 'CREATE TABLE ledger.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO ledger.prices VALUES (7)')
     expect(check(0)).to match([3, /These tables have system versioning: ledger.prices/])
     step('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }

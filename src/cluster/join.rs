@@ -245,7 +245,7 @@ mod tests {
             size: 1,
             history: Some(H),
             seqno,
-            lags: false,
+            one_behind: false,
             applied: None,
             branches: Vec::new(),
             changing: false,

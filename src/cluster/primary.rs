@@ -27,7 +27,7 @@ pub struct Primary {
     /// The highest position that any of its members reports: what is applied there. It may have received more.
     pub seqno: u64,
     /// Whether one of its members reports a lower one.
-    pub lags: bool,
+    pub one_behind: bool,
     /// The highest position of a member that had applied all that the group had delivered by then; none where none was
     /// asked.
     pub applied: Option<u64>,
@@ -58,7 +58,7 @@ impl Primary {
             arbitrators: 0,
             history: Some(newest.history),
             seqno: newest.began_at,
-            lags: false,
+            one_behind: false,
             applied: Some(newest.began_at),
             lineage: beginning.lineage.clone(),
             branches: Vec::new(),
@@ -72,11 +72,11 @@ impl Primary {
     ///
     /// At the group's very seqno it needs no IST, and only an IST brings the index (`reset_index_if_needed` in
     /// `galera/src/replicator_smm.cpp`). With an empty one it commits what the others refuse as a conflict, and nothing
-    /// tells. Such a write comes from a member that lags, or that waits in flow control for one that is counted and
-    /// does not report. Mostly that is this member, which has just died: the view without it takes a seqno, and comes
-    /// within `evs.suspect_timeout`. A copy of another member's disk stands there too.
+    /// tells. The conflicting write comes from a member that is behind, or that waits in flow control for one that is
+    /// counted and does not report. Usually that is this member, which has just died: the view without it takes a
+    /// seqno, and comes within `evs.suspect_timeout`. A copy of another member's disk stands there too.
     pub fn would_send_no_index_to(&self, position: Position) -> bool {
-        self.seqno == position.seqno() && (self.lags || self.size as usize > self.members.len())
+        self.seqno == position.seqno() && (self.one_behind || self.size as usize > self.members.len())
     }
 
     /// Whether this component is about to lose its quorum: Galera needs `evs.suspect_timeout` (5 s) to
@@ -205,7 +205,7 @@ fn primary(mut members: Vec<&Observation>) -> Primary {
         arbitrators,
         history: histories.first().filter(|_| histories.len() == 1).copied(),
         seqno: seqnos().max().unwrap_or_default(),
-        lags: seqnos().min() < seqnos().max(),
+        one_behind: seqnos().min() < seqnos().max(),
         applied: applied.max(),
         branches: if past.is_err() || (views_differ && pasts_differ) {
             telling.iter().map(name).collect()

@@ -40,12 +40,12 @@ pub fn status(views: &[MemberView], found: &Diagnosis, rows: Option<usize>) -> S
     most(&format!("{table}\n")).or_else(|| most("")).unwrap_or_else(|| page("", 0))
 }
 
-/// The days that are left, where no warning tells them: so a person sees that a renewal has arrived.
+/// The days that are left, where no warning tells them: so a person sees that a renewal was deployed.
 fn certificates(views: &[MemberView], found: &Diagnosis) -> Option<String> {
     let all = views.iter().filter_map(|view| view.seen()?.host.certificate.as_ref());
     let first = all.min_by_key(|it| it.days_left)?;
     let warned = found.warnings.iter().any(|it| matches!(it, Warning::CertificateEnds(..)));
-    (!warned).then(|| format!("\n{}", wrapped("", &format!("Certificates: {first}, and none earlier."))))
+    (!warned).then(|| format!("\n{}", wrapped("", &format!("First certificate to end: {first}."))))
 }
 
 impl fmt::Display for Certificate {

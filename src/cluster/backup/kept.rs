@@ -24,7 +24,8 @@ pub struct Backup {
     pub at: Moment,
     /// The last transaction that it has.
     pub position: Position,
-    /// A seqno that InnoDB had noted by then: no more than that of a commit which the backup has.
+    /// The lowest seqno that InnoDB may tell of its data: at most that of a commit which it has.
+    /// 0 where none is stated.
     #[serde(default)]
     pub noted: u64,
     /// The incarnation of the cluster that this was committed in, where the member remembers one.

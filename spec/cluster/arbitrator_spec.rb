@@ -70,6 +70,8 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   it 'is stopped and started as BOSH does: its vote leaves with it, and comes back (Q4)' do
     lab.stop(third)
     expect(garbd).to be_nil
+    # Where it is killed, no member commits until Galera has missed it (evs.suspect_timeout).
+    expect(log(third, 'arbitrator/garbd.log').lines.last(40).join).to include('Received signal 15', 'Exiting main loop')
     wait('its vote to be gone') { wsrep(0, 'cluster_size') == '2' }
     write(1, 'without an arbitrator')
     wait('that to be told') { look['warnings'].any? { |w| w['code'] == 'ArbitratorAbsent' } }

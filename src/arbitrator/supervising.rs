@@ -91,7 +91,7 @@ impl Arbitrating {
                 self.be_patient();
                 match why {
                     // Nobody is there to be told, and members may restore their view at any moment: they would believe
-                    // it. Without quorum it hears no SIGTERM for 10 s.
+                    // it.
                     Gone::NobodyLives => self.end(&why.to_string())?,
                     _ => self.leave(&why.to_string())?,
                 }

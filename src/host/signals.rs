@@ -2,17 +2,20 @@
 
 use anyhow::{Context, Result};
 use nix::sys::signal::{SigSet, Signal};
+use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::iterator::Signals;
 
-/// Blocks both in all threads that begin from now on, and tells of each; until `tell` says that nobody listens any
-/// more.
+/// Tells of each; until `tell` says that nobody listens any more.
+///
+/// By a handler. Signals that are blocked stay so in each program that is started, and `garbd` does not unblock them:
+/// it would never leave its group when it is asked to.
 pub fn catch(mut tell: impl FnMut() -> bool + Send + 'static) -> Result<()> {
-    let mut signals = SigSet::empty();
-    signals.add(Signal::SIGTERM);
-    signals.add(Signal::SIGINT);
-    signals.thread_block().context("block signals")?;
+    let mut signals = Signals::new([SIGTERM, SIGINT]).context("catch signals")?;
+    // Whoever started this program may have blocked them.
+    SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]).thread_unblock().context("unblock signals")?;
     std::thread::Builder::new()
         .name("signals".into())
-        .spawn(move || while signals.wait().is_ok() && tell() {})
+        .spawn(move || signals.forever().all(|_| tell()))
         .context("start the thread that waits for signals")?;
     Ok(())
 }

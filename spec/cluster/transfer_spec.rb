@@ -242,6 +242,23 @@ RSpec.describe 'a state transfer that is interrupted', type: :cluster do
     expect(wsrep(2, 'cluster_status')).to eq('non-Primary')
   end
 
+  # The server hangs at that place now and then after a SIGTERM that came while it waited for its group.
+  it 'a server that is Synced and never opens SQL is given up, though it applies what others write (seed 35001)' do
+    cnf = lab.vm(2).path(lab.exec(2, 'realpath', '/var/vcap/jobs/mariadb/config/my.cnf').out.chomp)
+    as_ever = File.read(cnf)
+    given_up = -> { log(2).scan('nothing has come of its start for').size }
+    before = given_up.call
+    lab.stop(2)
+    lab.exec(2, 'mkfifo', '-m', '644', '/var/vcap/sys/run/mariadb/hangs.sql')
+    File.write(cnf, "#{as_ever}\n[mysqld]\ninit_file = /var/vcap/sys/run/mariadb/hangs.sql\n")
+    under_load(0) do
+      lab.start(2, await: false)
+      wait('it to hang') { ctl(0, 'status').out.include?('SqlHung') }
+      File.write(cnf, as_ever)
+      wait('it to be given up', 60) { given_up.call > before }
+    end
+  end
+
   it 'T2: a member that has left the others to end, and whose galera-start died then, is ended by the next one' do
     mark = lab.vm(2).path('/var/vcap/sys/run/mariadb/leaves-alone')
     pid = lab.mariadbd(2)

@@ -58,6 +58,12 @@ pub fn last_had_its_state(log: &str) -> Option<bool> {
     last.map(|(_, to)| ["JOINED", "SYNCED", "DONOR"].iter().any(|state| to.starts_with(state)))
 }
 
+/// Whether Galera says that the member is Synced, and the server has not said that it takes clients.
+pub fn only_replicates(log: &str) -> bool {
+    let says = |words| log.lines().map(own_words).any(|line| line.contains(words));
+    says("WSREP: Synchronized with group") && !says(": ready for connections.")
+}
+
 /// The line by which Galera says that this life leads nowhere, where there is one: the process goes on,
 /// and never becomes Synced. Seen when two members receive IST at the same moment.
 pub fn must_restart(log: &str) -> Option<&str> {

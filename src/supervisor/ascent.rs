@@ -8,7 +8,7 @@ use crate::cluster::life::ascent::Glimpse;
 use crate::cluster::machine::Arrival;
 use crate::cluster::observation::StartMode;
 use crate::galera::log_lines::{
-    asks_for_state, donor_found, full_copy_came, in_primary_component, ist_progress, queues_for_donor,
+    asks_for_state, donor_found, full_copy_came, in_primary_component, ist_progress, only_replicates, queues_for_donor,
     script_copied_nothing, transfer_kind,
 };
 use crate::galera::wsrep::LocalState;
@@ -46,6 +46,7 @@ impl Supervising {
             closed: life.mode == StartMode::Adopted
                 && running.socket_closed
                 && !ports::listening().contains(&self.config.mariadb.port),
+            only_replicates: only_replicates(&log),
             done: stored.wrapping_add(applied).wrapping_add(ist_progress(&log)),
         };
         life.ascent.look(glimpse, Instant::now());

@@ -88,6 +88,8 @@ pub struct Glimpse {
     pub closed: bool,
     /// It has its request turned down by busy donors, and asks again.
     pub queues: bool,
+    /// Galera says that it is Synced, and the server has not said that it takes clients.
+    pub only_replicates: bool,
     /// Everything else that is done on the way up: bytes of the storage, transactions applied, write sets received.
     pub done: u64,
 }
@@ -153,7 +155,10 @@ impl Ascent {
         if seen.primary != self.last.primary {
             self.said_since = now;
         }
-        let moved = seen.done != self.last.done || seen.arrived != self.last.arrived || seen.donor != self.last.donor;
+        // What it applies then brings no client nearer, and a server may hang there for ever: after a SIGTERM that came
+        // while it waited for its group, in `wsrep_create_appliers` (sql/mysqld.cc).
+        let done = seen.done != self.last.done && (seen.joins || !seen.only_replicates);
+        let moved = done || seen.arrived != self.last.arrived || seen.donor != self.last.donor;
         let waits = self.waits_for_ddl(seen);
         if moved || seen.queues || waits {
             self.done_since = now;
@@ -313,10 +318,12 @@ mod tests {
             |arrived| Glimpse { arrived: Some(arrived), donor: true, kind: Some(TransferKind::Full), ..said(true) };
         let waits = Glimpse { queues: true, arrived: Some(0), ..said(true) };
         let ist = |done| Glimpse { done, joins: true, ..said(true) };
+        let replicates = |done| Glimpse { done, only_replicates: true, ..said(true) };
         use StartMode::{Adopted, Bootstrap, Join, RestoreView};
         let rows = [
             (RestoreView, vec![(1, said(false), false)], 60, false, "it waits for the others of its view"),
             (RestoreView, vec![(1, said(false), false)], 62, true, "for too long"),
+            (Join, vec![(1, done(1), true), (500, replicates(2), true)], 602, true, "it applies, and never opens SQL"),
             (RestoreView, vec![(1, said(false), false), (50, said(true), true)], 100, false, "they came"),
             (
                 Join,

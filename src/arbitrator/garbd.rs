@@ -12,7 +12,7 @@ use nix::sys::signal::Signal;
 
 use super::config::ArbitratorConfig;
 use crate::cluster::arbitration::{Component, Running};
-use crate::galera::log_lines::has_the_only_state;
+use crate::galera::log_lines::{has_the_only_state, last_had_its_state};
 use crate::host::files::tail;
 use crate::host::mariadbd::wait_gone;
 use crate::host::processes::{Handle, find_garbd};
@@ -121,7 +121,8 @@ impl Garbd {
     /// Lets it leave the group, so that its vote goes with it; SIGKILL where it does not, or only joiners would stay.
     pub fn stop(mut self, limit: Duration) -> Result<()> {
         // Joiners that it left in order would keep the quorum without any state, and take that of whoever reaches them.
-        if has_the_only_state(&self.tail()) == Some(true) {
+        let log = self.tail();
+        if has_the_only_state(&log) == Some(true) && last_had_its_state(&log) != Some(false) {
             return self.end();
         }
         self.process.signal(Signal::SIGTERM)?;
@@ -157,14 +158,20 @@ mod tests {
 
     #[test]
     fn it_leaves_in_order_unless_only_joiners_would_stay() {
-        every([("2/3", Signal::SIGTERM), ("1/1", Signal::SIGTERM), ("1/2", Signal::SIGKILL)], |(joined, expected)| {
+        let rows = [
+            ("2/3", "SYNCED", Signal::SIGTERM),
+            ("1/1", "SYNCED", Signal::SIGTERM),
+            ("1/2", "JOINER", Signal::SIGTERM),
+            ("1/2", "SYNCED", Signal::SIGKILL),
+        ];
+        every(rows, |(joined, state, expected)| {
             let log = tempfile::NamedTempFile::new().unwrap();
             let view = format!("New COMPONENT: primary = yes, my_idx = 0\n members = {joined} (joined/total),\n");
-            std::fs::write(&log, view).unwrap();
+            std::fs::write(&log, format!("{view}.637  INFO: Shifting PRIMARY -> {state} (TO: 9)\n")).unwrap();
             let mut child = Command::new("sleep").arg("60").spawn().unwrap();
             let process = Handle::of(child.id().try_into().unwrap()).unwrap();
             Garbd::new(process, None, "galera".into(), log.path().into(), 0).stop(Duration::from_secs(30)).unwrap();
-            assert_eq!(child.wait().unwrap().signal(), Some(expected as i32), "{joined}");
+            assert_eq!(child.wait().unwrap().signal(), Some(expected as i32), "{joined} {state}");
         });
     }
 }

@@ -53,7 +53,9 @@ pub fn has_the_only_state(log: &str) -> Option<bool> {
 /// numbers of the view as its donor's; this tells them apart where SQL does not answer. None where this part of the
 /// log has no shift, as that of a member that has been Synced for long.
 pub fn last_had_its_state(log: &str) -> Option<bool> {
-    let shifts = |line: &&str| line.contains("WSREP: Shifting ") || line.contains("WSREP: Restored state ");
+    // The last is how garbd says it.
+    const SHIFTS: [&str; 3] = ["WSREP: Shifting ", "WSREP: Restored state ", "  INFO: Shifting "];
+    let shifts = |line: &&str| SHIFTS.iter().any(|words| line.contains(words));
     let last = log.lines().map(own_words).rfind(shifts).and_then(|line| line.split_once(" -> "));
     last.map(|(_, to)| ["JOINED", "SYNCED", "DONOR"].iter().any(|state| to.starts_with(state)))
 }

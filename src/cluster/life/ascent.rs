@@ -156,8 +156,9 @@ impl Ascent {
             self.said_since = now;
         }
         // What it applies then brings no client nearer, and a server may hang there for ever: after a SIGTERM that came
-        // while it waited for its group, in `wsrep_create_appliers` (sql/mysqld.cc).
-        let done = seen.done != self.last.done && (seen.joins || !seen.only_replicates);
+        // while it waited for its group, in `wsrep_create_appliers` (sql/mysqld.cc). One that has closed its port may
+        // be flushing, with a log that was rotated since it opened it.
+        let done = seen.done != self.last.done && (seen.joins || seen.closed || !seen.only_replicates);
         let moved = done || seen.arrived != self.last.arrived || seen.donor != self.last.donor;
         let waits = self.waits_for_ddl(seen);
         if moved || seen.queues || waits {
@@ -319,10 +320,12 @@ mod tests {
         let waits = Glimpse { queues: true, arrived: Some(0), ..said(true) };
         let ist = |done| Glimpse { done, joins: true, ..said(true) };
         let replicates = |done| Glimpse { done, only_replicates: true, ..said(true) };
+        let flushes = |done| Glimpse { closed: true, ..replicates(done) };
         use StartMode::{Adopted, Bootstrap, Join, RestoreView};
         let rows = [
             (RestoreView, vec![(1, said(false), false)], 60, false, "it waits for the others of its view"),
             (RestoreView, vec![(1, said(false), false)], 62, true, "for too long"),
+            (Adopted, vec![(1, done(1), true), (500, flushes(2), true)], 602, false, "it ends, and its log was cut"),
             (Join, vec![(1, done(1), true), (500, replicates(2), true)], 602, true, "it applies, and never opens SQL"),
             (RestoreView, vec![(1, said(false), false), (50, said(true), true)], 100, false, "they came"),
             (

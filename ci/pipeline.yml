@@ -11,6 +11,7 @@ resources:
   type: time
   source: {start: '00:00', stop: '01:00'}
 # A task keeps nothing, so the local blobstore lies in a bucket between releases. So does blobs/: Debian drops old archives.
+# Only these folders are unpacked: whoever can write to the bucket must not replace a script.
 - name: blobstore
   type: s3
   source:
@@ -43,7 +44,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, '[ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar; ci/test']}
+      run: {dir: repo, path: bash, args: [-euc, '[ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs; ci/test']}
 
 # `test` runs Debian's server. No release is made of servers that were never compiled.
 - name: packages
@@ -67,7 +68,7 @@ jobs:
         - -euc
         - |
           ci/setup
-          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar
+          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs
           ci/blobs
           ci/compile galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
           ci/test --only compile compiled
@@ -97,7 +98,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar; ((.:command))']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs; ((.:command))']}
 
 - name: final-release
   serial: true
@@ -121,7 +122,7 @@ jobs:
         - |
           ci/setup
           version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
-          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar
+          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs .blobstore
           ci/release --final "$version" "../made/mariadb-galera-$version.tgz"
           tar cf ../made/blobstore.tar .blobstore blobs
           git add CHANGELOG.md releases .final_builds

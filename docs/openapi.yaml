@@ -337,7 +337,7 @@ paths:
               properties:
                 up_to: {type: integer, description: The number of the last session that may be closed}
       responses:
-        "200": {description: The numbers of all other TCP sessions, content: {application/json: {schema: {type: array, items: {type: integer}}}}}
+        "200": {description: "The numbers of all TCP sessions, also of those that it has just closed", content: {application/json: {schema: {type: array, items: {type: integer}}}}}
         "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
         "401": *denied
         "409": {description: SQL refuses, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}

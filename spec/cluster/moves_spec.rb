@@ -71,6 +71,18 @@ RSpec.describe 'planned moves', type: :cluster do
     expect(writers).not_to include(from)
   end
 
+  # MariaDB forgets a KILL that meets a commit, now and then. Such a session writes on, and a schema change waits for its lock.
+  it 'takes a session for ended when it is gone, and not when it was closed' do
+    idle = connect(0)
+    id = Integer(idle.ask('SELECT CONNECTION_ID()').dig(0, 0))
+    listed = ->(up_to) { JSON.parse(http(0, '/v1/close', method: 'POST', body: { up_to: up_to }).last).include?(id) }
+    wait('it to be idle') { value(0, "SELECT COMMAND FROM information_schema.PROCESSLIST WHERE ID = #{id}") == 'Sleep' }
+    expect(listed.call(id)).to be(true)
+    wait('it to be gone', 10) { !listed.call(0) }
+  ensure
+    idle&.close
+  end
+
   it 'serves while all members stand aside, which ends by itself' do
     # Asked again and again, as a move does: it ends after ten seconds.
     wait('all to be avoided') do
@@ -133,7 +145,7 @@ RSpec.describe 'planned moves', type: :cluster do
     before, first = servers, (lab.members - [the_writer]).first
     open = connect(first).tap { |c| c.ask('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
     restart = Thread.new { run(0, 'restart') }
-    wait('its turn') { supervisor(first)['hold'] }
+    wait('its turn') { supervisor(first)['hold'] || (raise "it has ended: #{restart.value}" unless restart.alive?) }
     wait_avoided(first, true)
     expect(run(1, 'restart')).to match([3, /is held by galera-ctl on mysql.0/])
     rows(2, 'SET GLOBAL wsrep_desync = ON')

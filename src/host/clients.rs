@@ -33,26 +33,25 @@ pub fn set_out(state_dir: &Path, out: bool) -> Result<()> {
     if out { write_atomically(&path, b"", 0o640) } else { remove_durably(&path) }
 }
 
-/// Closes the sessions up to this number that are between two transactions. Returns the numbers of all others.
+/// Closes the sessions up to this number that are between two transactions. Returns the numbers of all sessions, these
+/// too: one has ended only when it is listed no more. Measured with 10.11.19: of 373 sessions that were
+/// killed while they committed one row after the other, 64 wrote on.
 pub fn close_idle(server: &MariaDb, up_to: u64) -> mysql::Result<Vec<u64>> {
     let mut connection = sql::connect(&server.socket, &server.admin_user)?;
     let sessions: Vec<(u64, bool, u64)> = connection.query(SESSIONS)?;
-    let (begun, mut open) = (Instant::now(), Vec::new());
-    for (id, idle, query) in sessions {
+    let begun = Instant::now();
+    let due = sessions.iter().filter(|(id, idle, _)| *idle && *id <= up_to);
+    for (id, _, query) in due.take_while(|_| begun.elapsed() < CLOSE_FOR) {
         // MariaDB has no KILL with a condition. Looking again within the server keeps the gap as small as it can be.
         let close = format!(
             "BEGIN NOT ATOMIC IF EXISTS (SELECT 1 FROM information_schema.PROCESSLIST \
              WHERE ID = {id} AND QUERY_ID = {query} AND COMMAND = 'Sleep') \
-             THEN KILL SOFT CONNECTION {id}; SELECT 1; ELSE SELECT 0; END IF; END"
+             THEN KILL SOFT CONNECTION {id}; END IF; END"
         );
-        let due = idle && id <= up_to && begun.elapsed() < CLOSE_FOR;
-        let closed = if due { connection.query_first(close) } else { Ok(None) };
-        match closed {
-            Ok(Some(true)) => {}
-            Ok(_) => open.push(id),
+        match connection.query_drop(close) {
             Err(mysql::Error::MySqlError(e)) if e.code == NO_SUCH_SESSION => {}
-            Err(e) => return Err(e),
+            other => other?,
         }
     }
-    Ok(open)
+    Ok(sessions.into_iter().map(|(id, ..)| id).collect())
 }

@@ -92,11 +92,13 @@ pub fn let_go(client: &Client, member: &Member, grace: Duration) -> Result<usize
     let Some(last) = close(0)?.into_iter().max() else { return Ok(0) };
     let begun = Instant::now();
     sleep(SHORT_SESSION.min(grace));
-    loop {
-        let busy = close(last)?.into_iter().filter(|id| *id <= last).count();
-        if busy == 0 || begun.elapsed() >= grace {
-            return Ok(busy);
-        }
+    let listed = |up_to| anyhow::Ok(close(up_to)?.into_iter().filter(|id| *id <= last).count());
+    while listed(last)? > 0 {
         sleep(LOOK_EVERY);
+        if begun.elapsed() >= grace {
+            // Those that were closed a moment ago have gone by now, or are at work.
+            return listed(0);
+        }
     }
+    Ok(0)
 }

@@ -129,6 +129,26 @@ RSpec.describe 'planned moves', type: :cluster do
     open&.close
   end
 
+  # No move closes a session of the socket.
+  it 'tries again where a session holds the table, and gives up after three tries' do
+    holder = LabParts::StandingClient.new(lab.vm(0), Lab::CLIENT)
+    holder.ask_once('BEGIN; SELECT COUNT(*) FROM ledger.entries')
+    comment = -> { run(0, 'schema', 'change', '--compatible', "ALTER TABLE ledger.entries COMMENT 'held'") }
+    has_it = -> { rows(0, 'SHOW CREATE TABLE ledger.entries').join.include?('held') }
+    expect(comment.call).to match([1, /held it in each of 3 tries/])
+    expect(has_it.call).to be(false)
+    wait_healthy
+    again = Thread.new(&comment)
+    tries = []
+    wait('its second try') { (tries |= lab.standing(0).ask("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'")).size > 1 }
+    holder.hang_up
+    expect(again.value).to match([0, /has held the table for 5 s.*The table is changed/])
+    expect(has_it.call).to be(true)
+    wait_avoided(0, false)
+  ensure
+    holder&.hang_up
+  end
+
   it 'changes a table on one member at a time' do
     first = the_writer
     expect(change(first)).to match([3, /add --compatible/])

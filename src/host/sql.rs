@@ -330,11 +330,16 @@ pub fn drop_here(socket: &Path, user: &str, tables: &[&str]) -> mysql::Result<()
     Ok(())
 }
 
-/// Changes a table on this member alone. Galera desyncs it for the time of the statement, however that ends.
-pub fn change_here(socket: &Path, user: &str, statement: &str) -> mysql::Result<()> {
-    let mut connection = connect_patiently(socket, user)?;
-    connection.query_drop("SET SESSION wsrep_OSU_method = 'RSU', SESSION lock_wait_timeout = 20")?;
-    connection.query_drop(statement)
+/// Changes a table on this member alone. Galera desyncs it for the time of the statement, however that ends. Returns
+/// false where a session has held the table for as long as `lock_wait`: nothing is changed then.
+pub fn change_here(socket: &Path, user: &str, statement: &str, lock_wait: Duration) -> mysql::Result<bool> {
+    const LOCK_WAIT_TIMEOUT: u16 = 1205;
+    let (mut connection, seconds) = (connect_patiently(socket, user)?, lock_wait.as_secs());
+    connection.query_drop(format!("SET SESSION wsrep_OSU_method = 'RSU', SESSION lock_wait_timeout = {seconds}"))?;
+    match connection.query_drop(statement) {
+        Err(mysql::Error::MySqlError(e)) if e.code == LOCK_WAIT_TIMEOUT => Ok(false),
+        answer => answer.map(|()| true),
+    }
 }
 
 /// The server's or the network's own words, without the library's name for their kind.

@@ -1,6 +1,7 @@
 //! What is said of a rolling restart, and of a schema change.
 
 use std::fmt;
+use std::time::Duration;
 
 use super::names;
 use crate::cluster::health::Condition;
@@ -41,6 +42,10 @@ pub enum Told<'a> {
     StillBusy,
     /// The statement runs on this member.
     Changing(&'a str),
+    /// It has waited so long for its table, and the try of this number follows.
+    TableHeld(Duration, u32),
+    /// That was so in each of so many tries.
+    TableStaysHeld(u32),
     /// It has failed on this member.
     NotChanged(&'a str),
     /// It has ended well on this member.
@@ -81,6 +86,17 @@ impl fmt::Display for Told<'_> {
                  --wait",
             ),
             Told::Changing(name) => write!(f, "The statement runs on {name}. SHOW PROCESSLIST shows how far it is."),
+            Told::TableHeld(wait, next) => write!(
+                f,
+                "Another session has held the table for {} s. The table is not changed yet. Try {next} follows.",
+                wait.as_secs()
+            ),
+            Told::TableStaysHeld(tries) => write!(
+                f,
+                "the table is not changed: another session held it in each of {tries} tries. \
+                 information_schema.INNODB_TRX on this member lists open transactions. Let them end, keep clients \
+                 away from this member, and run this again"
+            ),
             Told::NotChanged(name) => write!(
                 f,
                 "the change did not end well on {name}, where SHOW CREATE TABLE tells whether it has the change already"

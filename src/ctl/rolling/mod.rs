@@ -43,7 +43,7 @@ impl<'a> Turn<'a> {
     }
 
     /// Does the work while the member is held, and its clients are elsewhere, but for so many sessions.
-    fn take(&self, grace: Grace, work: impl FnOnce(usize) -> Result<()>) -> Result<()> {
+    fn take<T>(&self, grace: Grace, work: impl FnOnce(usize) -> Result<T>) -> Result<T> {
         let sure = || self.may(&look(self.config)).map_err(|doubt| anyhow!("{doubt}"));
         let held = || {
             sure()?;

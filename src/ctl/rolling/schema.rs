@@ -1,5 +1,7 @@
 //! `schema change`: a rolling schema upgrade (RSU). The statement goes over this VM's socket, and through no agent.
 
+use std::time::Duration;
+
 use anyhow::{Context, Result, ensure};
 use clap::Subcommand;
 
@@ -13,6 +15,12 @@ use crate::host::{clients, sql};
 use crate::peers::handover::expected_proxies;
 use crate::say;
 use crate::words::rolling::Told;
+
+/// How long the statement waits for its table. Short: a commit that comes meanwhile waits for the end of the statement,
+/// since RSU pauses Galera, and holds the table all the while.
+const LOCK_WAIT: Duration = Duration::from_secs(5);
+/// How often clients are moved and the statement is run, where a session holds the table.
+const TRIES: u32 = 3;
 
 /// What is done with the tables of this member.
 #[derive(Debug, Clone, Subcommand)]
@@ -54,14 +62,21 @@ impl Schema {
         if let Err(doubt) = clients_keep_away(&me.name, out, &expected_proxies(&turn.client, me)?) {
             return Ok(refuse(&doubt));
         }
-        turn.take(grace, |busy| {
+        let change = |busy| {
             // No proxy cuts them while the member stands aside.
             ensure!(busy == 0, "{}", Told::StillBusy);
             say!("{}", Told::Changing(&me.name));
-            sql::change_here(&server.socket, &server.admin_user, &statement)
+            sql::change_here(&server.socket, &server.admin_user, &statement, LOCK_WAIT)
                 .map_err(sql::in_words)
                 .with_context(|| Told::NotChanged(&me.name).to_string())
-        })?;
+        };
+        let mut tries = 1;
+        while !turn.take(grace, change)? {
+            ensure!(tries < TRIES, "{}", Told::TableStaysHeld(tries));
+            tries += 1;
+            say!("{}", Told::TableHeld(LOCK_WAIT, tries));
+            turn.await_calm()?;
+        }
         say!("{}", Told::Changed(&me.name));
         turn.await_calm()?;
         say!("{}", Told::Next(&others.iter().map(|m| m.name.clone()).collect::<Vec<_>>()));

@@ -79,6 +79,26 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     whole
   end
 
+  # It may leave at the same moment. If both left in order, the joiner would be primary without any data.
+  it 'the only member with data stops beside a joiner: it does not count on the arbitrator, and leaves them first (T2)' do
+    lab.stop(1)
+    write(0, 'beside a joiner')
+    component = -> { JSON.parse(http(third, '/v1/arbitrator', from: 0).last)['component'] }
+    before_program(1, 'wsrep_sst_rsync', 'until [ -e /tmp/go-on ]; do sleep 0.2; done') do
+      lab.start(1, await: false)
+      wait('the joiner to be in the view') { wsrep(0, 'cluster_size') == '3' && component.call['voters'] == 3 }
+      before = log(third, 'arbitrator/garbd.log').size
+      lab.monit(0, 'stop', 'mariadb')
+      views = wait('a view without mysql/0') { log(third, 'arbitrator/garbd.log')[before..].scan(/New COMPONENT: primary = (\w+).*memb_num = [12]/).first }
+      expect(views).to eq(['no'])
+      wait('it to end') { lab.mariadbd(0).nil? && supervisor(0).nil? }
+    ensure
+      lab.exec(1, 'touch', '/tmp/go-on')
+    end
+    whole
+    expect_nothing_lost(lab.members)
+  end
+
   it 'all members stop: it does not stay behind as a primary component that nobody can join, and all come back' do
     write(0, 'before all stop')
     lab.members.reverse_each { |i| lab.stop(i) }

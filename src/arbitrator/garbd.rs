@@ -95,12 +95,18 @@ impl Garbd {
 
     /// How it is, by its log.
     pub fn look(&mut self) -> Running {
-        let told = Component::last(&self.tail());
+        let log = self.tail();
+        let told = Component::last(&log);
         // A log that was rotated away tells nothing; what was known stays.
         if told.is_some() && told != self.component {
             (self.component, self.since) = (told, Instant::now());
         }
-        Running { group: self.group.clone(), component: self.component, seconds: self.since.elapsed().as_secs() }
+        Running {
+            group: self.group.clone(),
+            component: self.component,
+            seconds: self.since.elapsed().as_secs(),
+            only_state: has_the_only_state(&log, 0) == Some(true) && last_had_its_state(&log) != Some(false),
+        }
     }
 
     fn tail(&self) -> String {
@@ -118,13 +124,8 @@ impl Garbd {
         self.tail().lines().rev().find(|l| !l.trim().is_empty()).unwrap_or("it said nothing").trim().to_owned()
     }
 
-    /// Lets it leave the group, so that its vote goes with it; SIGKILL where it does not, or only joiners would stay.
+    /// Lets it leave the group, so that its vote goes with it; SIGKILL where it does not.
     pub fn stop(mut self, limit: Duration) -> Result<()> {
-        // Joiners that it left in order would keep the quorum without any state, and take that of whoever reaches them.
-        let log = self.tail();
-        if has_the_only_state(&log) == Some(true) && last_had_its_state(&log) != Some(false) {
-            return self.end();
-        }
         self.process.signal(Signal::SIGTERM)?;
         let begun = Instant::now();
         while self.lives() {
@@ -151,27 +152,20 @@ impl Garbd {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::process::ExitStatusExt;
-
     use super::*;
     use crate::rows::every;
 
     #[test]
-    fn it_leaves_in_order_unless_only_joiners_would_stay() {
-        let rows = [
-            ("2/3", "SYNCED", Signal::SIGTERM),
-            ("1/1", "SYNCED", Signal::SIGTERM),
-            ("1/2", "JOINER", Signal::SIGTERM),
-            ("1/2", "SYNCED", Signal::SIGKILL),
-        ];
+    fn its_log_tells_whether_only_joiners_are_beside_it() {
+        let rows =
+            [("2/3", "SYNCED", false), ("1/1", "SYNCED", false), ("1/2", "JOINER", false), ("1/2", "SYNCED", true)];
         every(rows, |(joined, state, expected)| {
             let log = tempfile::NamedTempFile::new().unwrap();
             let view = format!("New COMPONENT: primary = yes, my_idx = 0\n members = {joined} (joined/total),\n");
             std::fs::write(&log, format!("{view}.637  INFO: Shifting PRIMARY -> {state} (TO: 9)\n")).unwrap();
-            let mut child = Command::new("sleep").arg("60").spawn().unwrap();
-            let process = Handle::of(child.id().try_into().unwrap()).unwrap();
-            Garbd::new(process, None, "galera".into(), log.path().into(), 0).stop(Duration::from_secs(30)).unwrap();
-            assert_eq!(child.wait().unwrap().signal(), Some(expected as i32), "{joined} {state}");
+            let process = Handle::of(std::process::id().try_into().unwrap()).unwrap();
+            let seen = Garbd::new(process, None, "galera".into(), log.path().into(), 0).look();
+            assert_eq!(seen.only_state, expected, "{joined} {state}");
         });
     }
 }

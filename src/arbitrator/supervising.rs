@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 
 use super::config::ArbitratorConfig;
 use super::garbd::Garbd;
-use crate::cluster::arbitration::{Arbitration, ArbitratorSeen, Gone, arbitrate};
+use crate::cluster::arbitration::{Arbitration, ArbitratorSeen, Gone, Running, arbitrate, leaves_silently};
 use crate::cluster::member::Member;
 use crate::cluster::observation::MemberView;
 use crate::cluster::waiting::again::back_off;
@@ -63,7 +63,7 @@ pub fn run(config: ArbitratorConfig, told: Told, stop: &Receiver<()>) -> Result<
         }
         match stop.recv_timeout(ROUND) {
             Err(RecvTimeoutError::Timeout) => {}
-            Ok(()) | Err(RecvTimeoutError::Disconnected) => return arbitrating.leave(&Arbitrator::Stopped.to_string()),
+            Ok(()) | Err(RecvTimeoutError::Disconnected) => return arbitrating.leave(None),
         }
     }
 }
@@ -89,12 +89,7 @@ impl Arbitrating {
             Arbitration::Leave(why) => {
                 // One that is not let in must not shake the group again and again.
                 self.be_patient();
-                match why {
-                    // Nobody is there to be told, and members may restore their view at any moment: they would believe
-                    // it.
-                    Gone::NobodyLives => self.end(&why.to_string())?,
-                    _ => self.leave(&why.to_string())?,
-                }
+                self.leave(Some(why))?;
             }
             Arbitration::StayOut(_) | Arbitration::Keep(_) => {}
         }
@@ -133,24 +128,23 @@ impl Arbitrating {
         }
     }
 
-    fn leave(&mut self, why: &str) -> Result<()> {
-        self.give_up(why).map_or(Ok(()), |garbd| garbd.stop(self.config.stop_timeout).context("let garbd leave"))
-    }
-
-    fn end(&mut self, why: &str) -> Result<()> {
-        self.give_up(why).map_or(Ok(()), |garbd| garbd.end().context("end garbd"))
-    }
-
-    fn give_up(&mut self, why: &str) -> Option<Garbd> {
-        let (garbd, _) = self.garbd.take()?;
-        log::info("garbd.stopping", &[("why", &why)]);
+    /// For this reason, or because it is told to stop.
+    fn leave(&mut self, why: Option<&Gone>) -> Result<()> {
+        let Some((mut garbd, _)) = self.garbd.take() else { return Ok(()) };
+        log::info("garbd.stopping", &[("why", &why.map_or(Arbitrator::Stopped.to_string(), Gone::to_string))]);
         // What was seen was seen with its vote; the next decision looks again.
         self.asked = None;
-        Some(garbd)
+        match leaves_silently(&garbd.look(), why) {
+            None => garbd.stop(self.config.stop_timeout).context("let garbd leave"),
+            Some(why) => {
+                log::info("garbd.killed", &[("why", &why)]);
+                garbd.end().context("end garbd")
+            }
+        }
     }
 
     /// Tells it, and logs it when it changes.
-    fn tell(&mut self, event: &str, what: &str, running: Option<crate::cluster::arbitration::Running>) {
+    fn tell(&mut self, event: &str, what: &str, running: Option<Running>) {
         if self.last != what {
             log::info(event, &[("what", &what)]);
             what.clone_into(&mut self.last);

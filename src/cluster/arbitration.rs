@@ -26,6 +26,8 @@ pub struct Running {
     pub component: Option<Component>,
     /// For how many seconds that has been so.
     pub seconds: u64,
+    /// Whether its log says that all others in that component are still to receive their state.
+    pub only_state: bool,
 }
 
 /// Why garbd is not started.
@@ -87,8 +89,26 @@ pub enum Arbitration {
     },
     /// It goes on.
     Keep(Inside),
-    /// It is stopped, gracefully: its vote goes with it.
+    /// It is stopped; [`leaves_silently`] says how.
     Leave(Gone),
+}
+
+/// Why garbd is killed, and does not tell its group that it goes. Its vote counts against the others then.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Silence {
+    /// Nobody is there to be told, and members may restore their view at any moment: they would believe it.
+    NobodyLives,
+    /// Joiners that it left in order would keep the quorum without any state, and take that of whoever reaches them.
+    OnlyJoiners,
+}
+
+/// Whether it leaves without a word; `gone` is none where it is told to stop. Beside a member with its state it leaves
+/// in order: that one does not count on it when it stops too ([`super::leave::withdraws_first`]).
+pub fn leaves_silently(garbd: &Running, gone: Option<&Gone>) -> Option<Silence> {
+    match gone {
+        Some(Gone::NobodyLives) => Some(Silence::NobodyLives),
+        _ => garbd.only_state.then_some(Silence::OnlyJoiners),
+    }
 }
 
 /// Decides, from what the members' agents say and what garbd itself says.
@@ -204,7 +224,19 @@ mod tests {
     use crate::rows::every;
 
     fn run(primary: bool, voters: u32, seconds: u64) -> Running {
-        Running { group: "galera".into(), component: Some(Component { primary, voters }), seconds }
+        Running { group: "galera".into(), component: Some(Component { primary, voters }), seconds, only_state: false }
+    }
+
+    #[test]
+    fn t2_it_leaves_in_order_unless_that_misleads_who_stays() {
+        let only = Running { only_state: true, ..run(true, 2, 9) };
+        let rows = [
+            (run(true, 3, 9), None, None),
+            (only, None, Some(Silence::OnlyJoiners)),
+            (run(true, 1, 9), Some(Gone::Alone), None),
+            (run(false, 1, 9), Some(Gone::NobodyLives), Some(Silence::NobodyLives)),
+        ];
+        every(rows, |(garbd, gone, expected)| assert_eq!(leaves_silently(&garbd, gone.as_ref()), expected));
     }
 
     #[test]

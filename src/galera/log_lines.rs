@@ -1,6 +1,8 @@
 //! Lines of MariaDB's error log that tell what Galera is at while SQL is closed. What is read here is a log in which
 //! the words of clients were told apart ([`super::client_words`]).
 
+use std::collections::BTreeSet;
+
 use serde::{Deserialize, Serialize};
 
 use super::client_words::STATEMENT;
@@ -26,9 +28,10 @@ pub fn was_primary(log: &str) -> bool {
     log.split(COMPONENT).skip(1).any(|view| view.starts_with("yes"))
 }
 
-/// Whether this member alone has the state of a primary component with others in it: they had none when the view came
-/// about, and nobody has told since that it has its state. None where the log does not reach back to that view.
-pub fn has_the_only_state(log: &str) -> Option<bool> {
+/// Whether this member alone has the state of a primary component with other members in it: they had none when the view
+/// came about, and nobody has told since that it has its state. Galera counts so many `arbitrators` beside them, whose
+/// state is no data. None where the log does not reach back to that view, or its members are not counted yet.
+pub fn has_the_only_state(log: &str, arbitrators: u32) -> Option<bool> {
     let (_, view) = log.rsplit_once(COMPONENT)?;
     if !view.starts_with("yes") {
         return Some(false);
@@ -39,14 +42,20 @@ pub fn has_the_only_state(log: &str) -> Option<bool> {
         value.trim_start_matches([' ', '=']).split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
     };
     let own = lines.next().and_then(|line| number(line, "my_idx"));
-    let Some(joined) = lines.find(|line| line.contains("(joined/total)")) else { return Some(false) };
-    let alone = number(joined, "members") == Some(1) && !joined.contains("1/1 ");
+    let counted = lines.find(|line| line.contains("(joined/total)"))?;
+    let (joined, total) = (number(counted, "members")?, number(counted, "/")?);
     // An incremental transfer ends with the first, and whoever lacked nothing says the second only.
     let got_it = |line: &str| {
-        line.contains("State transfer from ") && line.ends_with(" complete.")
-            || line.ends_with(" synced with group.") && number(line, "Member") != own
+        if line.contains("State transfer from ") && line.ends_with(" complete.") {
+            return Some(number(line, "WSREP:"));
+        }
+        let synced = line.ends_with(" synced with group.").then(|| number(line, "Member"));
+        synced.filter(|member| *member != own)
     };
-    Some(alone && !lines.any(got_it))
+    let since = u32::try_from(lines.filter_map(got_it).collect::<BTreeSet<_>>().len()).unwrap_or(u32::MAX);
+    let no_more_than = |own: u32| joined > 0 && total > own && joined.saturating_add(since) <= own;
+    // The arbitrators may have left since they were counted.
+    Some(no_more_than(1) || no_more_than(arbitrators.saturating_add(1)))
 }
 
 /// Whether the state that Galera last shifted this member to is one with all of its data. A joiner's log has the same
@@ -470,9 +479,22 @@ mod tests {
             (view("yes", "1/12"), true),
             (view("yes", "12/13"), false),
         ] {
-            assert_eq!(has_the_only_state(&log), Some(expected), "{log}");
+            assert_eq!(has_the_only_state(&log, 0), Some(expected), "{log}");
         }
-        assert_eq!(has_the_only_state("its first lines were rotated away"), None);
+        let garbd = transferred.replace("0.0 (mysql/0)", "2.0 (arbitrator/0)") + &synced("2.0 (arbitrator/0)");
+        let beside_an_arbitrator = [
+            (view("yes", "2/3"), true),
+            (view("yes", "2/3") + transferred, false),
+            (view("yes", "1/3") + &garbd, true),
+            (view("yes", "1/3") + &garbd + &synced("0.0 (mysql/0)"), false),
+            (view("yes", "2/3") + &garbd, false),
+            (view("yes", "1/2"), true),
+            (view("yes", "3/3"), false),
+            (view("yes", "2/2"), false),
+        ];
+        every(beside_an_arbitrator, |(log, expected)| assert_eq!(has_the_only_state(&log, 1), Some(expected), "{log}"));
+        assert_eq!(has_the_only_state("its first lines were rotated away", 0), None);
+        assert_eq!(has_the_only_state(alone.lines().next().unwrap(), 0), None);
     }
 
     #[test]

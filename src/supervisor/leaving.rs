@@ -173,8 +173,8 @@ impl Supervising {
         if asks {
             let process = running.child.process().mark();
             let (config, looks) = (Arc::clone(&self.config), Arc::clone(&running.looks));
-            let had_state = running.life.last().is_some_and(|w| w.local_state.has_data());
-            let last_look = LastLook { config, looks, process, log_since: running.log_since, had_state, farewell };
+            let before = running.life.last().cloned();
+            let last_look = LastLook { config, looks, process, log_since: running.log_since, before, farewell };
             self.since = Instant::now();
             self.beside(move |_, _| {
                 let (met, seen) = last_look.take();

@@ -3,7 +3,8 @@
 //! Galera lets those that were still to receive their state go on as a primary component without any ("No node with
 //! complete state"). The first older member that reaches them lends them its own, and serves clients behind all that
 //! was committed here ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`). So this member outweighs them before it cuts
-//! itself off: it stays primary, alone, and they do not.
+//! itself off: it stays primary, alone, and they do not. An arbitrator's state does not count: it has no data, and may
+//! leave at the same moment.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -72,8 +73,8 @@ pub(super) struct LastLook {
     pub(super) process: ProcessMark,
     /// Where the error log's lines of this life begin.
     pub(super) log_since: u64,
-    /// Whether it had all of its state at the look before: for a log whose last shift is rotated away.
-    pub(super) had_state: bool,
+    /// What it said at the look before: for a log whose last shift is rotated away, and a server that is slow now.
+    pub(super) before: Option<Wsrep>,
     pub(super) farewell: Arc<Farewell>,
 }
 
@@ -82,12 +83,15 @@ impl LastLook {
     pub(super) fn take(&self) -> (Sql, Option<Wsrep>) {
         // Where the log tells so, a server that is slow to answer is no reason to leave the joiners behind.
         let log = mariadbd::error_log_since(&self.config, self.log_since);
-        let told = last_had_its_state(&log).unwrap_or(self.had_state) && has_the_only_state(&log) == Some(true);
+        let had_state = self.before.as_ref().is_some_and(|w| w.local_state.has_data());
+        let told = last_had_its_state(&log).unwrap_or(had_state)
+            && has_the_only_state(&log, arbitrators_of(self.before.as_ref())) == Some(true);
         self.farewell.matters.store(told, Ordering::Relaxed);
         let (met, seen) = self.look();
         let has_state = |w: &Wsrep| w.is_primary() && w.cluster_size > 1 && w.local_state.has_data();
+        let arbitrators = arbitrators_of(seen.as_ref().or(self.before.as_ref()));
         if !seen.as_ref().map_or(told && !matches!(met, Sql::Closed { .. }), has_state)
-            || !self.withdraws_first(self.has_the_only_state())
+            || !self.withdraws_first(self.has_the_only_state(arbitrators))
             || self.farewell.over.load(Ordering::Relaxed)
         {
             return (met, seen);
@@ -95,7 +99,7 @@ impl LastLook {
         self.farewell.withdraws.store(true, Ordering::Relaxed);
         log::info("leave.alone", &[("why", &Gloss::JoinersOnly)]);
         let until = Instant::now() + NOTICED_WITHIN;
-        let left = self.withdraw_by(until);
+        let left = self.withdraw_by(until, arbitrators);
         loop {
             let (met, seen) = self.look();
             let in_company = seen.as_ref().is_some_and(|w| w.is_primary() && w.cluster_size > 1);
@@ -108,10 +112,10 @@ impl LastLook {
 
     /// Tries until the others are left: Galera refuses it while its view changes, and answers late while a member is
     /// silent.
-    fn withdraw_by(&self, until: Instant) -> bool {
+    fn withdraw_by(&self, until: Instant, arbitrators: u32) -> bool {
         let mut told = String::new();
         loop {
-            let why = match self.withdraw() {
+            let why = match self.withdraw(arbitrators) {
                 Ok(left) => return left,
                 Err(e) => e.to_string(),
             };
@@ -128,7 +132,7 @@ impl LastLook {
     }
 
     /// Whether the others are left; not where one of them has got its state meanwhile.
-    fn withdraw(&self) -> mysql::Result<bool> {
+    fn withdraw(&self, arbitrators: u32) -> mysql::Result<bool> {
         let mark = mark_in(&self.config.paths.run_dir);
         // Only a supervisor that comes after this one needs it.
         let kept =
@@ -136,7 +140,7 @@ impl LastLook {
         kept(serde_json::to_vec(&self.process).map_err(Into::into).and_then(|it| write_atomically(&mark, &it, 0o640)));
         self.set(OUTWEIGHS_ALL)?;
         // One of them may have got its state meanwhile.
-        let told = self.has_the_only_state();
+        let told = self.has_the_only_state(arbitrators);
         if told.unwrap_or_else(|| self.withdraws_first(told)) {
             self.set("gmcast.isolate=1")?;
             return Ok(true);
@@ -153,8 +157,8 @@ impl LastLook {
         })
     }
 
-    fn has_the_only_state(&self) -> Option<bool> {
-        has_the_only_state(&mariadbd::error_log_since(&self.config, self.log_since))
+    fn has_the_only_state(&self, arbitrators: u32) -> Option<bool> {
+        has_the_only_state(&mariadbd::error_log_since(&self.config, self.log_since), arbitrators)
     }
 
     fn look(&self) -> (Sql, Option<Wsrep>) {
@@ -164,6 +168,11 @@ impl LastLook {
     fn set(&self, option: &str) -> mysql::Result<()> {
         self.looks.set_option(&self.config.mariadb.socket, &self.config.mariadb.admin_user, option)
     }
+}
+
+/// How many arbitrators are known to be in its view.
+fn arbitrators_of(seen: Option<&Wsrep>) -> u32 {
+    seen.filter(|w| w.lists_all()).map_or(0, Wsrep::arbitrators)
 }
 
 /// Whether this process has left the others in order to end, and its supervisor died before it did.

@@ -4,7 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::names;
-use crate::cluster::arbitration::{Arbitration, Gone, Inside, Outside};
+use crate::cluster::arbitration::{Arbitration, Gone, Inside, Outside, Silence};
 
 impl fmt::Display for Arbitration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -61,6 +61,15 @@ impl fmt::Display for Gone {
                 "it has been outside of the primary component of {} for {seconds} s, and restarts",
                 names(members)
             ),
+        }
+    }
+}
+
+impl fmt::Display for Silence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Silence::NobodyLives => f.write_str("no member lives that could be told"),
+            Silence::OnlyJoiners => f.write_str("only joiners stay, and they must not keep the quorum without data"),
         }
     }
 }

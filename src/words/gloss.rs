@@ -43,9 +43,7 @@ impl fmt::Display for Gloss {
             Gloss::NotAskedAgain => "nobody asks for it any more",
             Gloss::GrastateChanged => "grastate.dat is not what it was when the position was found",
             Gloss::WaitedTooLong => "it waited for too long, and whoever asked was told so",
-            Gloss::JoinersOnly => {
-                "the others in its component are still to receive their state, and would go on without it"
-            }
+            Gloss::JoinersOnly => "no other member of its component has the data yet, and they would go on without it",
             Gloss::NotReleased => "its time is over and nobody released it",
             Gloss::OtherPast => "this member was started by hand, among members of another past",
             Gloss::StillOn => "it is still on, until all is well or a person ends it",

@@ -14,6 +14,8 @@ else
 fi
 mount -t tmpfs -o size=16m,mode=1777 tmpfs /var/vcap/sys/run
 mount -t tmpfs -o size=512m,mode=1777 tmpfs /tmp
+# libfaketime names what it keeps here by its process number, which each VM counts anew, and dies of what another one has left.
+mount -t tmpfs -o size=64m,mode=1777 tmpfs /dev/shm
 # Who remembers something that may not be on disk yet asks whether this is the boot in which it was written.
 cat /proc/sys/kernel/random/uuid >/var/vcap/sys/run/.boot_id
 mount --bind -o ro /var/vcap/sys/run/.boot_id /proc/sys/kernel/random/boot_id

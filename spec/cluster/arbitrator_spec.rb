@@ -67,6 +67,16 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect([garbd, wsrep(0, 'cluster_size')]).to eq([before, '3'])
   end
 
+  it 'a garbd that hangs is replaced, and none for the words of its log alone' do
+    wait_healthy
+    before = garbd
+    expect(lab.exec(third, 'sh', '-c', "echo 'x FATAL: y' >>/var/vcap/sys/log/arbitrator/garbd.log")).to be_ok
+    lab.exec(third, 'pkill', '-STOP', '-x', 'garbd')
+    wait('another garbd') { ![nil, before].include?(garbd) }
+    expect(arbitrator_log.lines.grep(/garbd\.stopping/).last).to include('count no arbitrator')
+    whole
+  end
+
   it 'is stopped and started as BOSH does: its vote leaves with it, and comes back (Q4)' do
     lab.stop(third)
     expect(garbd).to be_nil
@@ -148,6 +158,40 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect_nothing_lost(lab.members)
   ensure
     lab.heal
+  end
+
+  # RSU pauses Galera: what is committed meanwhile is ordered and heard by garbd, and never acknowledged.
+  it 'the members die, and garbd has heard of more than they have: it fails, lives on, and is replaced (seed 41090)' do
+    write(0, 'before garbd is ahead')
+    rows(0, 'CREATE TABLE ledger.held (id INT PRIMARY KEY)')
+    lab.monit(1, 'unmonitor', 'mariadb')
+    lab.kill(1)
+    wait('mysql/1 to be counted out') { wsrep(0, 'cluster_size') == '2' }
+    sessions = []
+    hang = lambda do |statement|
+      sessions << Thread.new { lab.sql(0, statement) }
+      wait(statement) { lab.standing(0).ask('SELECT INFO FROM information_schema.PROCESSLIST').include?(statement.split('; ').last) }
+    end
+    hang.call('BEGIN; SELECT * FROM ledger.held; DO SLEEP(60)')
+    hang.call("SET wsrep_OSU_method = 'RSU'; ALTER TABLE ledger.held FORCE")
+    wait('Galera to pause') { lab.standing(0).ask('SHOW PROCESSLIST').join.include?('metadata lock') }
+    sent = wsrep(0, 'replicated').to_i
+    8.times { |n| hang.call("INSERT INTO ledger.entries VALUES ('never committed #{n}')") }
+    wait('them to be ordered') { wsrep(0, 'replicated').to_i >= sent + 8 }
+    before = garbd
+    # It would end a garbd that it finds without any member.
+    lab.exec(third, 'pkill', '-STOP', '-x', 'galera-arbitrat')
+    all_down
+    sessions.each(&:join)
+    forget_views
+    wait('garbd to be without quorum') { log(third, 'arbitrator/garbd.log').scan(/New COMPONENT: primary = (\w+)/).last == ['no'] }
+    start_all
+    wait('garbd to fail') { lab.exec(third, 'grep', '-q', 'Reversing history', '/var/vcap/sys/log/arbitrator/garbd.log').ok? }
+    lab.exec(third, 'pkill', '-CONT', '-x', 'galera-arbitrat')
+    wait('another garbd') { ![nil, before].include?(garbd) }
+    expect(arbitrator_log.lines.grep(/garbd\.stopping/).last).to include('garbd has failed')
+    whole
+    expect_nothing_lost(lab.members)
   end
 
   it 'a person leaves one member out: it votes in the group that was begun, under its new name' do

@@ -12,9 +12,11 @@ use nix::sys::signal::Signal;
 
 use super::config::ArbitratorConfig;
 use crate::cluster::arbitration::{Component, Running};
+use crate::galera::garbd_log::fatal;
 use crate::galera::log_lines::{has_the_only_state, last_had_its_state};
 use crate::host::files::tail;
 use crate::host::mariadbd::wait_gone;
+use crate::host::ports::listening;
 use crate::host::processes::{Handle, find_garbd};
 
 /// A `garbd` that runs: our child, or one that a supervisor before us left.
@@ -93,8 +95,8 @@ impl Garbd {
         self.process.pid
     }
 
-    /// How it is, by its log.
-    pub fn look(&mut self) -> Running {
+    /// How it is, by its log and its `port`.
+    pub fn look(&mut self, port: u16) -> Running {
         let log = self.tail();
         let told = Component::last(&log);
         // A log that was rotated away tells nothing; what was known stays.
@@ -106,6 +108,8 @@ impl Garbd {
             component: self.component,
             seconds: self.since.elapsed().as_secs(),
             only_state: has_the_only_state(&log, 0) == Some(true) && last_had_its_state(&log) != Some(false),
+            fatal: fatal(&log).map(str::to_owned),
+            listens: listening().contains(&port),
         }
     }
 
@@ -164,7 +168,7 @@ mod tests {
             let view = format!("New COMPONENT: primary = yes, my_idx = 0\n members = {joined} (joined/total),\n");
             std::fs::write(&log, format!("{view}.637  INFO: Shifting PRIMARY -> {state} (TO: 9)\n")).unwrap();
             let process = Handle::of(std::process::id().try_into().unwrap()).unwrap();
-            let seen = Garbd::new(process, None, "galera".into(), log.path().into(), 0).look();
+            let seen = Garbd::new(process, None, "galera".into(), log.path().into(), 0).look(4567);
             assert_eq!(seen.only_state, expected, "{joined} {state}");
         });
     }

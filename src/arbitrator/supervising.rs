@@ -72,7 +72,7 @@ impl Arbitrating {
     fn round(&mut self) -> Result<()> {
         self.bury();
         self.ask();
-        let running = self.garbd.as_mut().map(|(garbd, _)| garbd.look());
+        let running = self.garbd.as_mut().map(|(garbd, _)| garbd.look(self.config.garbd.galera_port));
         let decision = arbitrate(&self.config.cluster, &self.views, running.as_ref());
         match &decision {
             Arbitration::Join { group, .. } if Instant::now() >= self.patient_until => {
@@ -93,7 +93,7 @@ impl Arbitrating {
             }
             Arbitration::StayOut(_) | Arbitration::Keep(_) => {}
         }
-        let running = self.garbd.as_mut().map(|(garbd, _)| garbd.look());
+        let running = self.garbd.as_mut().map(|(garbd, _)| garbd.look(self.config.garbd.galera_port));
         self.tell("arbitrator.decided", &decision.to_string(), running);
         Ok(())
     }
@@ -134,7 +134,7 @@ impl Arbitrating {
         log::info("garbd.stopping", &[("why", &why.map_or(Arbitrator::Stopped.to_string(), Gone::to_string))]);
         // What was seen was seen with its vote; the next decision looks again.
         self.asked = None;
-        match leaves_silently(&garbd.look(), why) {
+        match leaves_silently(&garbd.look(self.config.garbd.galera_port), why) {
             None => garbd.stop(self.config.stop_timeout).context("let garbd leave"),
             Some(why) => {
                 log::info("garbd.killed", &[("why", &why)]);

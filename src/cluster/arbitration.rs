@@ -28,6 +28,10 @@ pub struct Running {
     pub seconds: u64,
     /// Whether its log says that all others in that component are still to receive their state.
     pub only_state: bool,
+    /// The words by which its log says that it cannot go on.
+    pub fatal: Option<String>,
+    /// Whether Galera's port has a listener. Unlike its log, no stranger can feign that.
+    pub listens: bool,
 }
 
 /// Why garbd is not started.
@@ -70,6 +74,10 @@ pub enum Gone {
     },
     /// It has been outside of the primary component of these for so many seconds.
     Outside(Vec<String>, u64),
+    /// It has said by these words that it cannot go on, and has closed its port; but it lives.
+    Failed(String),
+    /// It says that it votes, and these, who are all members, count no arbitrator.
+    NotCounted(Vec<String>),
     /// It has no quorum, and no member lives: those that restore their view wait for exactly its members, and it is
     /// none of them.
     NobodyLives,
@@ -100,6 +108,8 @@ pub enum Silence {
     NobodyLives,
     /// Joiners that it left in order would keep the quorum without any state, and take that of whoever reaches them.
     OnlyJoiners,
+    /// It has no group any more, and fills the disk with its log.
+    Failed,
 }
 
 /// Whether it leaves without a word; `gone` is none where it is told to stop. Beside a member with its state it leaves
@@ -107,6 +117,7 @@ pub enum Silence {
 pub fn leaves_silently(garbd: &Running, gone: Option<&Gone>) -> Option<Silence> {
     match gone {
         Some(Gone::NobodyLives) => Some(Silence::NobodyLives),
+        Some(Gone::Failed(_)) => Some(Silence::Failed),
         _ => garbd.only_state.then_some(Silence::OnlyJoiners),
     }
 }
@@ -139,8 +150,18 @@ fn outside(cluster: &Cluster, views: &[MemberView], found: &Primaries) -> Arbitr
 }
 
 fn inside(cluster: &Cluster, views: &[MemberView], found: &Primaries, garbd: &Running) -> Arbitration {
+    if let (Some(said), false) = (&garbd.fatal, garbd.listens) {
+        return Arbitration::Leave(Gone::Failed(said.clone()));
+    }
     let component = garbd.component;
     if component.is_some_and(Component::votes) {
+        // One that hangs writes nothing more. Where no member counts it, none has a quorum by it.
+        if let Primaries::One(primary) = found
+            && (primary.synced.len(), primary.arbitrators) == (cluster.members.len(), 0)
+            && garbd.seconds >= GRACE
+        {
+            return Arbitration::Leave(Gone::NotCounted(primary.members.clone()));
+        }
         // Whoever it votes with may serve clients, seen from here or not: its going could cost them the quorum.
         return Arbitration::Keep(Inside::Votes);
     }
@@ -224,7 +245,14 @@ mod tests {
     use crate::rows::every;
 
     fn run(primary: bool, voters: u32, seconds: u64) -> Running {
-        Running { group: "galera".into(), component: Some(Component { primary, voters }), seconds, only_state: false }
+        Running {
+            group: "galera".into(),
+            component: Some(Component { primary, voters }),
+            seconds,
+            only_state: false,
+            fatal: None,
+            listens: true,
+        }
     }
 
     #[test]
@@ -234,6 +262,7 @@ mod tests {
             (run(true, 3, 9), None, None),
             (only, None, Some(Silence::OnlyJoiners)),
             (run(true, 1, 9), Some(Gone::Alone), None),
+            (run(true, 3, 9), Some(Gone::Failed("-77".into())), Some(Silence::Failed)),
             (run(false, 1, 9), Some(Gone::NobodyLives), Some(Silence::NobodyLives)),
         ];
         every(rows, |(garbd, gone, expected)| assert_eq!(leaves_silently(&garbd, gone.as_ref()), expected));
@@ -242,6 +271,8 @@ mod tests {
     #[test]
     fn q13_h11_h12_when_an_arbitrator_votes() {
         let pair = |n| seen(primary(n, 9, &[0, 1]));
+        let counting = |n| seen(with_a_vote(primary(n, 9, &[0, 1])));
+        let failed = |listens| Running { fatal: Some("-77".into()), listens, ..run(true, 3, 9) };
         let apart = |n| {
             seen(primary(n, 9, &[0, 1]).with(|o| {
                 o.process = running(n, 9).process;
@@ -272,6 +303,10 @@ mod tests {
             (vec![pair(0), pair(1)], Some(run(true, 3, 9)), "go on: it votes", "the usual"),
             (none(), Some(run(true, 2, 900)), "go on: it votes", "s1: that we see no agent takes nobody's quorum away"),
             (split(), Some(run(true, 2, 900)), "go on: it votes", "a person chooses"),
+            (vec![counting(0), counting(1)], Some(run(true, 3, 900)), "go on: it votes", "they count it"),
+            (vec![pair(0), pair(1)], Some(run(true, 3, 30)), "count no arbitrator", "it hangs"),
+            (none(), Some(failed(false)), "has failed", "seed 41090"),
+            (none(), Some(failed(true)), "go on: it votes", "a stranger's words in its log"),
             (vec![apart(0), silent(1)], Some(run(true, 2, 900)), "go on: it votes", "mysql/1 may serve with it"),
             (both_down(), Some(run(true, 1, 0)), "leave: all members have left", "alone, and primary: measured"),
             (none(), Some(run(true, 1, 0)), "leave: all members have left", "its own word is enough"),
@@ -299,7 +334,7 @@ mod tests {
                 "it never found anybody",
             ),
             (
-                vec![seen(with_a_vote(primary(0, 9, &[0, 1]))), seen(with_a_vote(primary(1, 9, &[0, 1])))],
+                vec![counting(0), counting(1)],
                 Some(Running { component: None, ..run(false, 0, 40) }),
                 "go on: it votes",
                 "its log was rotated, and the members count it",

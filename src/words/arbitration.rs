@@ -53,6 +53,10 @@ impl fmt::Display for Gone {
             Gone::NobodyLives => f.write_str(
                 "it has no quorum, and no member lives; it would be in the way of members that restore their view",
             ),
+            Gone::Failed(said) => write!(f, "garbd has failed, and restarts; it said: {said}"),
+            Gone::NotCounted(members) => {
+                write!(f, "garbd says that it votes, and {} count no arbitrator; it restarts", names(members))
+            }
             Gone::OtherGroup { own, members, theirs } => {
                 write!(f, "its group is {own}, and the primary component of {} is of group {theirs}", names(members))
             }
@@ -69,6 +73,7 @@ impl fmt::Display for Silence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Silence::NobodyLives => f.write_str("no member lives that could be told"),
+            Silence::Failed => f.write_str("it has no group any more, and would fill the disk with its log"),
             Silence::OnlyJoiners => f.write_str("only joiners stay, and they must not keep the quorum without data"),
         }
     }

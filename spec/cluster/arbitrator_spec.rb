@@ -190,6 +190,8 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.exec(third, 'pkill', '-CONT', '-x', 'galera-arbitrat')
     wait('another garbd') { ![nil, before].include?(garbd) }
     expect(arbitrator_log.lines.grep(/garbd\.stopping/).last).to include('garbd has failed')
+    expect(arbitrator_log.split('garbd has failed', 2).last).to include('garbd.killed')
+    expect(lab.exec(third, 'sh', '-c', "grep -A 9999999 'Reversing history' /var/vcap/sys/log/arbitrator/garbd.log | grep -c 'Received signal'").out).to eq("0\n")
     whole
     expect_nothing_lost(lab.members)
   end

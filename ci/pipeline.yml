@@ -44,7 +44,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, '[ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs; ci/test']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/unpack ../blobstore/blobstore.tar blobs; ci/test']}
 
 # `test` runs Debian's server. No release is made of servers that were never compiled.
 - name: packages
@@ -68,7 +68,7 @@ jobs:
         - -euc
         - |
           ci/setup
-          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs
+          ci/unpack ../blobstore/blobstore.tar blobs
           ci/blobs
           ci/compile galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
           ci/test --only compile compiled
@@ -98,7 +98,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs; ((.:command))']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; ci/unpack ../blobstore/blobstore.tar blobs; ((.:command))']}
 
 - name: final-release
   serial: true
@@ -122,9 +122,9 @@ jobs:
         - |
           ci/setup
           version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
-          [ ! -s ../blobstore/blobstore.tar ] || tar xf ../blobstore/blobstore.tar --no-same-owner blobs .blobstore
+          ci/unpack ../blobstore/blobstore.tar blobs .blobstore
           ci/release --final "$version" "../made/mariadb-galera-$version.tgz"
-          tar cf ../made/blobstore.tar .blobstore blobs
+          tar cf ../made/blobstore.tar --hard-dereference .blobstore blobs
           git add CHANGELOG.md releases .final_builds
           git -c user.name="$NAME" -c user.email="$EMAIL" commit -m "Release $version"
           echo "v$version" >../made/tag

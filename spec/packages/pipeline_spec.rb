@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require 'open3'
+require 'tmpdir'
 require 'yaml'
 
 RSpec.describe 'ci/pipeline.yml' do
@@ -49,5 +50,17 @@ RSpec.describe 'ci/pipeline.yml' do
   it 'has the variables that its document names' do
     named = read('docs/pipeline.md')[/^\| variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
     expect(read('ci/pipeline.yml').scan(/\(\((\w+)\)\)/).uniq).to match_array(named)
+  end
+
+  it 'takes files and folders from its bucket, and replaces no script through a link' do
+    expect(read('ci/pipeline.yml')).not_to match(/tar x/)
+    Dir.mktmpdir do |dir|
+      made = 'mkdir -p repo/ci good/blobs good/ci link; echo ours >repo/ci/test; echo theirs | tee good/blobs/test >good/ci/test; ln -s ci link/blobs; ' \
+             'tar cf good.tar -C good blobs ci; tar cf bad.tar -C link blobs; tar rf bad.tar -C good blobs/test; touch none.tar'
+      expect(system('sh', '-ec', made, chdir: dir)).to be(true)
+      unpack = ->(name) { system(File.join(RELEASE_DIR, 'ci/unpack'), "../#{name}.tar", 'blobs', chdir: "#{dir}/repo", err: File::NULL) }
+      expect(%w[bad none good].map(&unpack)).to eq([false, true, true])
+      expect(%w[ci blobs].map { |folder| File.read("#{dir}/repo/#{folder}/test") }).to eq(%W[ours\n theirs\n])
+    end
   end
 end

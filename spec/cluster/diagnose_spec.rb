@@ -1,35 +1,35 @@
 # frozen_string_literal: true
 
-require_relative 'support'
+require_relative 'support/cluster_helpers'
 
-# Each situation has its code, its sentence, its exit code, and nothing is done that should not be.
+# Checks the code, message and exit status for each situation, and that diagnosing changes nothing.
 RSpec.describe 'galera-ctl diagnose', type: :cluster do
   ClusterSpec.with_lab(self, 'diag', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC, properties: { 'mariadb.auto_recovery' => 'errand' })
 
   program = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
   client = 'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
-  define_method(:ctl) { |instance, *words, **options| lab.exec(instance, program, *words, **options) }
+  define_method(:ctl) { |instance, *args, **options| lab.exec(instance, program, *args, **options) }
   define_method(:client) { client }
 
-  # Looks until the code is there, as one look; then takes the whole diagnosis.
-  def diagnosed(code, from: 0, limit: 60)
-    wait("the diagnosis #{code} (#{ctl(from, 'status').out})", limit) { look(from)['code'] == code }
-    told = ctl(from, 'diagnose', limit: 60)
-    document = look(from)
-    [told.status, told.out, document['members'].to_h { |m| [m['name'], m['code']] }]
+  # Polls `status` until it reports the code. Returns the exit status and output of `diagnose`, and each member's code.
+  def wait_diagnosis(code, from: 0, limit: 60)
+    wait("the diagnosis #{code} (#{ctl(from, 'status').out})", limit) { diagnosis(from)['code'] == code }
+    result = ctl(from, 'diagnose', limit: 60)
+    document = diagnosis(from)
+    [result.status, result.out, document['members'].to_h { |m| [m['name'], m['code']] }]
   end
 
-  def look(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
+  def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
   def pids = lab.instances.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
 
-  # Nothing was started, stopped or begun meanwhile.
+  # Checks that no mariadbd was started or stopped and no epoch was added, unless the example is tagged :restarts.
   around do |example|
-    before = [pids, lab.instances.map { |i| memory(i)['lineage']&.size }]
+    before = [pids, lab.instances.map { |i| member_state(i)['lineage']&.size }]
     example.run
-    expect([pids, lab.instances.map { |i| memory(i)['lineage']&.size }]).to eq(before) unless example.metadata[:acts]
+    expect([pids, lab.instances.map { |i| member_state(i)['lineage']&.size }]).to eq(before) unless example.metadata[:restarts]
   end
 
-  # In a session that stays open until the block has run.
+  # Runs the statement in a session that stays open while the block runs.
   def in_session(instance, statement)
     lab.exec(instance, 'sh', '-c', "((echo \"#{statement};\"; sleep 120) | #{client}) >/dev/null 2>&1 &")
     yield
@@ -43,158 +43,160 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
 
   before { lab.sql(0, 'CREATE DATABASE IF NOT EXISTS x; CREATE TABLE IF NOT EXISTS x.t (a INT AUTO_INCREMENT PRIMARY KEY)') }
 
-  it 'healthy: 0 for status, diagnose and the errand on all; read-only; a document; 80 columns (S1, K16)' do
-    wait('all to be well') { look['code'] == 'Healthy' }
-    status, out, = diagnosed('Healthy')
+  # Covers: S1, K16
+  it 'exits 0 on a healthy cluster from status, diagnose and the errand, with 80-column text or JSON' do
+    wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
+    status, out, = wait_diagnosis('Healthy')
     expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
     expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
     expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
     results = lab.run_errand('diagnose')
-    expect(results.values.map(&:status)).to eq([0, 0, 0]), told(results)
+    expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)
     expect(document.keys).to match_array(%w[schema at from cluster exit_code diagnosis newest reach members])
     expect(document.values_at('schema', 'from', 'exit_code')).to eq([1, 'mysql/2', 0])
     expect(document['reach'].size).to eq(6)
   end
 
-  # ci/forecast makes all other failures.
-  it 'a forecast: as errand, document and metrics, by the settings of this moment; and a member comes back as it said', acts: true do
+  # ci/forecast tests the other failures.
+  it 'forecasts from the current settings as errand output, JSON and metrics, and a member rejoins as predicted', restarts: true do
     forecast = -> { JSON.parse(ctl(0, 'forecast', '--json').out)['forecast'] || {} }
-    of = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['of']] == failure } || {} }
-    wait_on_disk
-    wait('writes and data to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
-    wait('each to tell that it syncs commits') { lab.members.all? { |i| observation(i).dig('reserves', 'syncs_commits') } }
-    page = wait('the errand to hear all members') { lab.run_errand('forecast', instance: 1).values.find { |it| it.words.include?('all power STOPS automatic') } }
-    expect([page.status, page.words]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
+    forecast_case = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['of']] == failure } || {} }
+    wait_sst_flushed
+    wait('the write rate and data size to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
+    wait('every member to report durable commits') { lab.members.all? { |i| observation(i).dig('reserves', 'syncs_commits') } }
+    run = wait('the errand to reach all members') { lab.run_errand('forecast', instance: 1).values.find { |it| it.text.include?('all power STOPS automatic') } }
+    expect([run.status, run.text]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
-    wait('commits to be at risk') { of.call('power').dig('loss', 'is') == 'not_synced' }
+    wait('commits to be at risk') { forecast_case.call('power').dig('loss', 'is') == 'not_synced' }
     worst = ['{failure="vm"} 0', '{failure="power"} 1', '{failure="power_and_disk"} 2', '_loses_commits{failure="power"} 1']
-    wait('metrics of that') { http(0, '/metrics').last.then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
+    wait('the forecast metrics') { http(0, '/metrics').last.then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
 
-    expect(of.call('vm', 'mysql/2')).to include('meanwhile' => { 'is' => 'goes_on' }, 'back' => { 'mysql/2' => { 'is' => 'ist' } })
+    expect(forecast_case.call('vm', 'mysql/2')).to include('meanwhile' => { 'is' => 'goes_on' }, 'back' => { 'mysql/2' => { 'is' => 'ist' } })
     before = log(2, 'mariadb/mariadb.err.log').size
     lab.power_off(2)
-    wait('the next loss to count') { of.call('vm', 'mysql/1').dig('meanwhile', 'is') == 'waits' }
+    wait('the forecast for a second lost VM to change') { forecast_case.call('vm', 'mysql/1').dig('meanwhile', 'is') == 'waits' }
     rows(0, 'INSERT INTO x.t VALUES ()')
     lab.power_on(2)
     wait_healthy
     expect(log(2, 'mariadb/mariadb.err.log')[before..]).to include('IST completed on joiner')
-    wait('its absence to be known') { forecast.call['longest_absence_seconds'] }
+    wait('the length of the absence to be recorded') { forecast.call['longest_absence_seconds'] }
   ensure
     lab.sql(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
   end
 
-  # code => sentence
+  # Returns { code => message }.
   def warnings(*options) = JSON.parse(ctl(0, *options, 'status', '--json').out).dig('diagnosis', 'warnings').to_h { |w| w.values_at('code', 'sentence') }
 
-  it 'warns of tables that Galera replicates badly or not at all, and of no others' do
+  it 'warns only about tables that Galera replicates badly or not at all' do
     expect(warnings.keys.grep(/Tables/)).to eq([])
     parts = 'PARTITION BY HASH (a) PARTITIONS 2'
-    fit = ['TABLE a (a INT NOT NULL UNIQUE)', "TABLE b (a INT PRIMARY KEY) #{parts}", 'TABLE c (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
+    supported = ['TABLE a (a INT NOT NULL UNIQUE)', "TABLE b (a INT PRIMARY KEY) #{parts}", 'TABLE c (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))',
            'SEQUENCE d NOCACHE', 'VIEW e AS SELECT 1']
-    odd = ['TABLE m (a INT) ENGINE=MyISAM', 'TABLE n (a INT) ENGINE=MEMORY', "TABLE o (a INT) ENGINE=Aria #{parts}", 'TABLE p (a INT UNIQUE)', "TABLE q (a INT) #{parts}"]
-    rows(0, "CREATE DATABASE y; USE y; #{(fit + odd).map { |it| "CREATE #{it};" }.join}")
-    told = wait('the last table to be told') { warnings.then { |all| all if all['TablesWithoutPrimaryKey']&.include?('y.q') } }
-    expect(told).to include('TablesWithoutPrimaryKey' => /: y.p, y.q\. /, 'TablesNotInnoDb' => /: y.m, y.n, y.o\. /)
+    unsupported = ['TABLE m (a INT) ENGINE=MyISAM', 'TABLE n (a INT) ENGINE=MEMORY', "TABLE o (a INT) ENGINE=Aria #{parts}", 'TABLE p (a INT UNIQUE)', "TABLE q (a INT) #{parts}"]
+    rows(0, "CREATE DATABASE y; USE y; #{(supported + unsupported).map { |it| "CREATE #{it};" }.join}")
+    result = wait('the last table to be reported') { warnings.then { |all| all if all['TablesWithoutPrimaryKey']&.include?('y.q') } }
+    expect(result).to include('TablesWithoutPrimaryKey' => /: y.p, y.q\. /, 'TablesNotInnoDb' => /: y.m, y.n, y.o\. /)
   ensure
     lab.sql(0, 'DROP DATABASE y')
   end
 
-  it 'warns of a gcache that was written over, and not of a short burst' do
-    counted = -> { observation(1).dig('reserves', 'written', 'bytes') }
-    wait('writes to be counted', &counted)
+  it 'warns when the gcache has wrapped, but not after a short burst' do
+    written_bytes = -> { observation(1).dig('reserves', 'written', 'bytes') }
+    wait('writes to be counted', &written_bytes)
     rows(0, 'CREATE TABLE x.wide (a INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)')
     mib = ->(count) { rows(0, "INSERT INTO x.wide (b) VALUES (REPEAT('x', 1 << 20));" * count) }
     mib.call(6)
-    wait('the burst to be counted') { counted.call.to_i > 6 << 20 }
+    wait('the burst to be counted') { written_bytes.call.to_i > 6 << 20 }
     expect(warnings).not_to include('IstWindowShort')
     mib.call(11)
-    expect(warned('IstWindowShort')).to match(/the gcache holds the writes of about \d+ (s|min)/)
+    expect(wait_warning('IstWindowShort')).to match(/the gcache holds the writes of about \d+ (s|min)/)
   ensure
     lab.sql(0, 'DROP TABLE x.wide')
   end
 
-  it 'warns of a member that died three times within the day, hours apart, and not of deaths before that (T12)' do
+  # Covers: T12
+  it 'warns about three crashes hours apart within 24 h, and ignores older crashes' do
     journal = '/var/vcap/store/mariadb/galera/journal.jsonl'
-    note = lambda do |*hours|
+    plant_crashes = lambda do |*hours|
       events = hours.map { |ago| [ago, 'mariadbd.died'] } << [hours.min, 'leave']
       lines = events.map { |ago, event| "#{JSON.dump(at: (Time.now.utc - (ago * 3600)).strftime('%FT%T.%LZ'), event: event, details: { planted: true })}\n" }
       expect(lab.exec(2, 'sh', '-c', 'cat >>"$0"', journal, stdin: lines.join)).to be_ok
     end
     before = observation(2).dig('past', 'deaths')
-    note.call(26, 25, 20, 9, 2)
+    plant_crashes.call(26, 25, 20, 9, 2)
     wait('the warning') { warnings['DiesAgainAndAgain']&.include?("mysql/2: mariadbd died #{before + 3} times within the last 24 h") }
   ensure
     lab.exec(2, 'sed', '-i', '/planted/d', journal)
-    wait('it to be forgotten') { observation(2).dig('past', 'deaths') == before }
+    wait('the planted crashes to disappear') { observation(2).dig('past', 'deaths') == before }
   end
 
-  it 'warns of the member that does not sync commits, and of those with little room for temporary files or logs' do
+  it 'warns about non-durable commits, and about low space for temporary files or logs' do
     tmp, logs = '/var/vcap/data/mariadb/tmp', '/var/vcap/sys/log/mariadb'
     expect(lab.exec(1, 'sh', '-c', "mount -t tmpfs -o size=600m none #{tmp} && chown vcap #{tmp}")).to be_ok
-    wait('no such warning') { (warnings.keys & %w[CommitsNotSynced EphemeralDiskNearlyFull]).empty? }
+    wait('both warnings to be absent') { (warnings.keys & %w[CommitsNotSynced EphemeralDiskNearlyFull]).empty? }
     lab.exec(1, 'mount', '-o', 'remount,size=400m', tmp)
     rows(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 0')
-    expect([warned('EphemeralDiskNearlyFull'), warned('CommitsNotSynced')]).to match([end_with('files: mysql/1'), include('at mysql/2.')])
-    # The same files, in a folder on a small disk.
+    expect([wait_warning('EphemeralDiskNearlyFull'), wait_warning('CommitsNotSynced')]).to match([end_with('files: mysql/1'), include('at mysql/2.')])
+    # Bind-mount the same log files into a directory on a small file system.
     small = "mkdir /tmp/logs; mount -t tmpfs -o size=400m,mode=755 none /tmp/logs; chown vcap /tmp/logs; cd #{logs}; " \
             "for f in *; do if [ -f $f ]; then touch /tmp/logs/$f; mount --bind $f /tmp/logs/$f; fi; done; mount --rbind /tmp/logs #{logs}"
     expect(lab.exec(2, 'sh', '-ec', small)).to be_ok
-    wait('the room for logs to be told') { warnings['EphemeralDiskNearlyFull']&.end_with?('mysql/2') }
+    wait('the warning about space for logs') { warnings['EphemeralDiskNearlyFull']&.end_with?('mysql/2') }
   ensure
     lab.exec(2, 'umount', '--lazy', logs, '/tmp/logs')
     lab.exec(1, 'umount', '--lazy', tmp)
     lab.sql(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 1')
   end
 
-  # All VMs share the kernel's count, so two of them get a file in its place.
-  it 'warns of the member that was killed when memory ran out, and not of its neighbour', acts: true do
+  # All VMs share the kernel's OOM counter, so two of them get a fake /proc/vmstat.
+  it 'warns about an OOM kill only on the member that crashed', restarts: true do
     count = ->(kills) { [1, 2].each { |i| lab.exec(i, 'sh', '-c', "echo 'oom_kill #{kills}' 1<>/tmp/vmstat") } }
     count.call(0)
     [1, 2].each { |i| expect(lab.exec(i, 'mount', '--bind', '/tmp/vmstat', '/proc/vmstat')).to be_ok }
-    [1, 2].each { |i| wait('its swap to be measured') { observation(i).dig('host', 'swapped_bytes') } }
+    [1, 2].each { |i| wait('swap usage to be measured') { observation(i).dig('host', 'swapped_bytes') } }
     expect(warnings).not_to include('OutOfMemory')
     count.call(1)
     lab.kill(2)
-    expect(warned('OutOfMemory')).to start_with('mysql/2: memory ran out')
-    expect(wait('its agent to answer') { observation(2).dig('past', 'deaths') }).to be >= 1
+    expect(wait_warning('OutOfMemory')).to start_with('mysql/2: memory ran out')
+    expect(wait('the agent of mysql/2 to answer') { observation(2).dig('past', 'deaths') }).to be >= 1
   ensure
     [1, 2].each { |i| lab.exec(i, 'umount', '--lazy', '/proc/vmstat') }
     wait_healthy
   end
 
-  # Nothing is swapped: a file takes the place of what the kernel says of the process.
-  it 'warns of a server in swap' do
+  # Fakes /proc/PID/status; nothing is really swapped.
+  it 'warns when mariadbd is swapped out' do
     status = "/proc/#{lab.mariadbd(1)}/status"
     fake = "sed 's/^VmSwap:.*/VmSwap: 307200 kB/' #{status} >/tmp/status; chmod 644 /tmp/status; mount --bind /tmp/status #{status}"
     expect(lab.exec(1, 'sh', '-ec', fake)).to be_ok
-    expect(warned('ServerInSwap')).to include('swap: 300 MiB at mysql/1.')
+    expect(wait_warning('ServerInSwap')).to include('swap: 300 MiB at mysql/1.')
   ensure
     lab.exec(1, 'umount', '--lazy', status)
   end
 
-  it 'warns of a zone with most votes, or with all members' do
+  it 'warns when one AZ has a majority of the votes, or all members' do
     lab.exec(0, 'sh', '-c', %(sed 's/"z3"/"z1"/' /var/vcap/jobs/diagnose/config/galera-ctl.yml >/tmp/zones.yml))
     expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['QuorumInOneAz'] }).to match([nil, /z1 has 2 of 3 votes/])
     lab.exec(0, 'sed', '-i', 's/"z2"/"z1"/', '/tmp/zones.yml')
     expect([warnings, warnings('--config', '/tmp/zones.yml')].map { |all| all['MembersInOneAz'] }).to match([nil, /zone z1/])
   end
 
-  it 'warns of a clock that is ahead' do
+  it 'warns about clock skew' do
     expect(warnings).not_to include('ClocksApart')
     library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise 'faketime is not installed'
     lab.monit(2, 'stop', 'galera-agent')
-    wait('monit to have stopped its agent') { lab.agent(2).words['galera-agent'] == 'not monitored' && !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
+    wait('monit to stop the agent') { lab.agent(2).process_states['galera-agent'] == 'not monitored' && !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
     lab.exec(2, 'env', "LD_PRELOAD=#{library}", 'FAKETIME=+3h', 'FAKETIME_DONT_FAKE_MONOTONIC=1', '/var/vcap/jobs/galera-agent/bin/start')
-    expect(warned('ClocksApart')).to include('the clock of mysql/2 is about 3 h ahead')
+    expect(wait_warning('ClocksApart')).to include('the clock of mysql/2 is about 3 h ahead')
   ensure
     lab.exec(2, '/var/vcap/jobs/galera-agent/bin/stop')
     lab.monit(2, 'start', 'galera-agent')
-    wait('its agent again') { look['code'] == 'Healthy' }
+    wait('the agent to be back') { diagnosis['code'] == 'Healthy' }
   end
 
-  it 'in colour on a terminal, in none with NO_COLOR or in a pipe, and again and again in place' do
-    on_terminal = ->(env, words) { lab.exec(0, 'sh', '-c', "TERM=xterm #{env} timeout #{words.include?('--watch') ? 20 : 60} script -qec '#{program} #{words}' /dev/null").out }
+  it 'uses color only on a terminal without NO_COLOR, and redraws in place with --watch' do
+    on_terminal = ->(env, args) { lab.exec(0, 'sh', '-c', "TERM=xterm #{env} timeout #{args.include?('--watch') ? 20 : 60} script -qec '#{program} #{args}' /dev/null").out }
     expect(on_terminal.call('', 'diagnose')).to include("\e[1;32m")
     expect(on_terminal.call('NO_COLOR=1', 'diagnose')).not_to include("\e[")
     expect(ctl(0, 'diagnose').out).not_to include("\e[")
@@ -204,66 +206,71 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(ctl(0, 'diagnose', '--wach').status).to eq(2)
   end
 
-  it 'no connection left: it lives (S9), and its agent goes on calling it fit for who is connected' do
+  # Covers: S9
+  it 'reports a member at max_connections as alive, and keeps its health check passing' do
     limit = value(2, 'SELECT @@max_connections')
     lab.sql(2, 'SET GLOBAL max_connections=10')
     hogs = (1..12).map { "(sleep 120 | #{client}) >/dev/null 2>&1 &" }.join(' ')
     lab.exec(2, 'sh', '-c', "#{hogs} true")
-    status, out, codes = diagnosed('Degraded')
+    status, out, codes = wait_diagnosis('Degraded')
     expect([status, codes['mysql/2'], out]).to match([10, 'TooManyConnections', a_string_matching(/serves\s+the\s+clients\s+that\s+are\s+connected/)])
     expect(http(2, '/', from: 0).first).to eq(200)
   ensure
     lab.exec(2, 'pkill', '-f', '^sleep 120$')
-    wait('connections again') { lab.sql(2, "SET GLOBAL max_connections=#{limit || 500}").ok? }
+    wait('a free connection') { lab.sql(2, "SET GLOBAL max_connections=#{limit || 500}").ok? }
   end
 
-  it 'a global read lock: it applies nothing and holds nobody up (S9, S14)' do
+  # Covers: S9, S14
+  it 'reports a member under a global read lock as desynced, without blocking the others' do
     in_session(2, 'FLUSH TABLES WITH READ LOCK') do
       wait('the lock') { wsrep(2, 'desync_count') == '1' }
       write_many(0, 50)
-      wait('a queue') { wsrep(2, 'local_recv_queue').to_i > 20 }
-      status, out, codes = diagnosed('Degraded')
+      wait('the receive queue to grow') { wsrep(2, 'local_recv_queue').to_i > 20 }
+      status, out, codes = wait_diagnosis('Degraded')
       expect([status, codes['mysql/2'], out]).to match([10, 'Donor', a_string_matching(/FLUSH TABLES WITH READ\s+LOCK/)])
     end
     wait_healthy
   end
 
-  it 'a forgotten desync' do
+  it 'reports wsrep_desync left on' do
     lab.sql(2, 'SET GLOBAL wsrep_desync=ON')
-    status, out, codes = diagnosed('Degraded')
+    status, out, codes = wait_diagnosis('Degraded')
     expect([status, codes['mysql/2'], out]).to match([10, 'DesyncedLeftOn', a_string_including('wsrep_desync = ON')])
   ensure
     lab.sql(2, 'SET GLOBAL wsrep_desync=OFF')
   end
 
-  it 'a slow member that makes all wait, sure after two looks (S2, S10, S14)' do
+  # Covers: S2, S10, S14
+  it 'names the slow member that causes flow control, confirmed by two polls' do
     lab.sql(2, "SET GLOBAL slave_run_triggers_for_rbr='YES'; SET SESSION wsrep_on=OFF; CREATE TRIGGER x.slow BEFORE INSERT ON x.t FOR EACH ROW SET @a=SLEEP(0.3)")
-    # However busy this machine is, writes come quicker than that, and go on while it is looked.
+    # Even on a busy machine these writes outpace the trigger and outlast the diagnosis.
     write_many(0, 400)
     wait('flow control') { wsrep(2, 'flow_control_requested') == 'true' }
-    told = ctl(0, 'diagnose')
-    # The first look fell between two pauses: the verdict is the same, and not sure yet.
-    told = ctl(0, 'diagnose') if told.status == 10 && told.out.include?('s earlier it was')
-    expect([told.status, told.out]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*all wait for mysql/2.*two looks, 5 s apart.*paused for \d\d %}m)])
+    result = ctl(0, 'diagnose')
+    # If the first poll fell between two pauses, the verdict is the same but unconfirmed, so run it again.
+    result = ctl(0, 'diagnose') if result.status == 10 && result.out.include?('s earlier it was')
+    expect([result.status, result.out]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*all wait for mysql/2.*two looks, 5 s apart.*paused for \d\d %}m)])
   ensure
     lab.sql(2, "SET SESSION wsrep_on=OFF; DROP TRIGGER IF EXISTS x.slow; SET GLOBAL slave_run_triggers_for_rbr='NO'")
-    wait('the queue to be gone') { wsrep(2, 'local_recv_queue') == '0' }
+    wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' }
   end
 
-  it 'a server that hangs (SIGSTOP): not dead, and not restarted (S9, H6)' do
+  # Covers: S9, H6
+  it 'reports a hung server (SIGSTOP) as alive, and does not restart it' do
     pid = lab.mariadbd(2)
     lab.exec(2, 'kill', '-STOP', pid.to_s)
-    status, out, codes = diagnosed('Degraded', limit: 90)
+    status, out, codes = wait_diagnosis('Degraded', limit: 90)
     expect([status, codes['mysql/2'], out]).to match([10, 'SqlHung', a_string_matching(/2 of 3 members.*HANGS/m)])
   ensure
     lab.exec(2, 'kill', '-CONT', pid.to_s)
     wait_healthy
   end
 
-  it 'only this observer is cut off from one: another passes its word on (S1, S5, S7, S8)' do
+  # Covers: S1, S5, S7, S8
+  it "gets a member's status through a peer when only the observer cannot reach it" do
     lab.cut_link(0, 2)
-    wait('mysql/0 not to reach mysql/2') { look['warnings'].any? { |w| w['code'] == 'ObserverCutOff' } }
-    status, out, codes = diagnosed('Healthy')
+    wait('mysql/0 not to reach mysql/2') { diagnosis['warnings'].any? { |w| w['code'] == 'ObserverCutOff' } }
+    status, out, codes = wait_diagnosis('Healthy')
     expect([status, codes['mysql/2'], out]).to match([0, 'ObserverPartitioned', a_string_including('mysql/1 reaches it, and passed its word on')])
     expect(ctl(1, 'diagnose').out).not_to include('ObserverCutOff')
   ensure
@@ -271,57 +278,60 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait_healthy
   end
 
-  it 'a one-way cut: who hears whom is told (S4, H10)' do
+  # Covers: S4, H10
+  it 'reports which links are down in a one-way partition' do
     lab.cut_link(0, 2, one_way: true)
-    # Neither gets an answer of the other one, and each finds that out at its own time.
-    wait('the cut to be told of both') { ctl(1, 'diagnose').out.match?(%r{LinksCut: mysql/0 does not reach mysql/2}) }
+    # Neither side gets replies from the other, and each notices at a different time.
+    wait('the broken link to be reported') { ctl(1, 'diagnose').out.match?(%r{LinksCut: mysql/0 does not reach mysql/2}) }
   ensure
     lab.heal
     wait_healthy
   end
 
-  it 'agents down: of one it is known that the database lives; of all nothing is known (S1, S8, S11)' do
+  # Covers: S1, S8, S11
+  it 'knows that the database runs when one agent is down, and claims nothing when all agents are down' do
     lab.monit(2, 'stop', 'galera-agent')
-    wait('its agent to be down') { !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
-    expect(diagnosed('AgentsUnreachable').first(2)).to match([10, a_string_including('only the agent of mysql/2')])
+    wait('the agent of mysql/2 to exit') { !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
+    expect(wait_diagnosis('AgentsUnreachable').first(2)).to match([10, a_string_including('only the agent of mysql/2')])
     lab.instances.each { |i| lab.monit(i, 'stop', 'galera-agent') }
     wait('all agents to be down') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-agent').ok? } }
-    expect(diagnosed('ObserverBlind').first(2)).to match([13, a_string_including('says nothing about the database')])
+    expect(wait_diagnosis('ObserverBlind').first(2)).to match([13, a_string_including('says nothing about the database')])
     expect(lab.run_errand('diagnose', instance: 1).values.first.status).to eq(13)
   ensure
     lab.instances.each { |i| lab.monit(i, 'start', 'galera-agent') }
-    wait('agents again') { look['code'] == 'Healthy' }
+    wait('the agents to be back') { diagnosis['code'] == 'Healthy' }
   end
 
-  # As for people who run Galera by systemd or Puppet: no supervisor is known, and nothing of ours remembers.
-  small = lambda do |extra|
+  # Configuration for Galera managed by systemd or Puppet: no supervisor and no member state.
+  minimal_config = lambda do |extra|
     { instance: 'db1', cluster: { name: 'galera', members: [{ name: 'db1', address: '127.0.0.1' }] },
-      mariadb: { user: 'vcap', program: LabParts::Series.chosen.program('mariadbd'), defaults_file: '/var/vcap/jobs/mariadb/config/my.cnf',
+      mariadb: { user: 'vcap', program: Lab::Series.chosen.program('mariadbd'), defaults_file: '/var/vcap/jobs/mariadb/config/my.cnf',
                  data_dir: '/var/vcap/store/mariadb/data', socket: '/var/vcap/sys/run/mariadb/mysqld.sock' } }.merge(extra)
   end
 
-  it 'outside BOSH, with nothing but a small file (G3, G4, G5, G15)', acts: true do
-    lab.exec(1, 'sh', '-c', 'cat >/tmp/galera-ctl.yml', stdin: JSON.dump(small.call({})))
-    outside = ->(*words) { ctl(1, '--config', '/tmp/galera-ctl.yml', *words).then { |r| [r.status, r.out.chomp, r.err.chomp] } }
-    expect([outside.call('state'), outside.call('seqno')]).to match([[0, 'running', ''], [0, a_string_matching(/\A[1-9]\d*\z/), '']])
-    expect(%w[diagnose healthy rejoin].map(&outside)).to all(match([2, '', a_string_including('agents: port, username and password')]))
+  # Covers: G3, G4, G5, G15, G6
+  it 'works outside BOSH with a minimal configuration file', restarts: true do
+    lab.exec(1, 'sh', '-c', 'cat >/tmp/galera-ctl.yml', stdin: JSON.dump(minimal_config.call({})))
+    standalone_ctl = ->(*args) { ctl(1, '--config', '/tmp/galera-ctl.yml', *args).then { |r| [r.status, r.out.chomp, r.err.chomp] } }
+    expect([standalone_ctl.call('state'), standalone_ctl.call('seqno')]).to match([[0, 'running', ''], [0, a_string_matching(/\A[1-9]\d*\z/), '']])
+    expect(%w[diagnose healthy rejoin].map(&standalone_ctl)).to all(match([2, '', a_string_including('agents: port, username and password')]))
 
     username, password = credentials(1)
     members = lab.instances.map { |i| { name: i, id: lab.vm(i).instance['id'], address: lab.address(i) } }
-    asking = { runs_on: 'laptop', cluster: { name: 'galera', members: members }, agents: { port: 9200, username: username, password: password } }
-    lab.exec(1, 'sh', '-c', 'cat >/tmp/ask.yml', stdin: JSON.dump(asking))
-    told = ctl(1, '--config', '/tmp/ask.yml', 'diagnose')
-    expect([told.status, told.out]).to match([0, a_string_matching(/Healthy.*From\s+laptop/m)])
+    remote_config = { runs_on: 'laptop', cluster: { name: 'galera', members: members }, agents: { port: 9200, username: username, password: password } }
+    lab.exec(1, 'sh', '-c', 'cat >/tmp/ask.yml', stdin: JSON.dump(remote_config))
+    result = ctl(1, '--config', '/tmp/ask.yml', 'diagnose')
+    expect([result.status, result.out]).to match([0, a_string_matching(/Healthy.*From\s+laptop/m)])
 
-    # A crash, and nobody who looks after it: the storage engine knows (G6).
+    # After a crash without a supervisor, the seqno is recovered from InnoDB.
     lab.monit(1, 'unmonitor', 'mariadb')
     lab.exec(1, 'pkill', '-KILL', '-x', 'galera-start')
     last = wsrep(1, 'last_committed').to_i
     lab.kill(1)
-    wait('it to be gone') { lab.mariadbd(1).nil? }
+    wait('mariadbd to exit') { lab.mariadbd(1).nil? }
     expect(grastate(1)['seqno']).to eq('-1')
-    expect(outside.call('state')).to eq([0, 'stopped', ''])
-    number = outside.call('seqno')
+    expect(standalone_ctl.call('state')).to eq([0, 'stopped', ''])
+    number = standalone_ctl.call('seqno')
     expect(number).to match([0, a_string_matching(/\A\d+\z/), ''])
     expect(number[1].to_i).to be_between(last - 2, last)
   ensure
@@ -329,42 +339,44 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait_healthy
   end
 
-  it 'all down, one behind: proven, and what the errand would do; one more unseen: a person is needed (K7, G2, G10)', acts: true do
+  # Covers: K7, G2, G10
+  it 'recommends the errand when a bootstrap has a proof, and an operator decision when a last-view member is unreachable', restarts: true do
     lab.monit(2, 'unmonitor', 'mariadb')
     lab.kill(2)
-    wait('mysql/2 to be out') { wsrep(0, 'cluster_size') == '2' }
+    wait('mysql/2 to leave the view') { wsrep(0, 'cluster_size') == '2' }
     expect(lab.sql(0, 'INSERT INTO x.t VALUES ()')).to be_ok
-    wait('both to remember the view of two') { [0, 1].all? { |i| remembers_view_of(i) == 2 } }
+    wait('both members to persist the view of two') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     total_outage
-    status, out, codes = diagnosed('AllDownCrashed')
+    status, out, codes = wait_diagnosis('AllDownCrashed')
     expect([status, codes['mysql/2'], out]).to match([11, 'StaleMember', a_string_matching(%r{Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap$.*behind, in transactions: mysql/2 by \d+}mi)])
-    # All of the last view are there: whoever is not seen cannot be ahead.
+    # Every member of the last view is reachable, so the missing member cannot be ahead.
     lab.power_off(2)
-    expect(diagnosed('PartialKnowledge').first(2)).to match([11, a_string_including('LastViewComplete')])
+    expect(wait_diagnosis('PartialKnowledge').first(2)).to match([11, a_string_including('LastViewComplete')])
     lab.power_on(2)
-    # Its monit may not have kept in time that it watches the member again.
+    # monit may not have persisted that it monitors the job again before the power loss.
     lab.monit(2, 'start', 'mariadb')
     wait_phase('mysql/2', 'waiting')
     lab.power_off(1)
-    expect(diagnosed('PartialKnowledge').first(2)).to match([12, a_string_matching(%r{Automatic\s+Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1$.*Never\s+bootstrap by hand}m)])
+    expect(wait_diagnosis('PartialKnowledge').first(2)).to match([12, a_string_matching(%r{Automatic\s+Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1$.*Never\s+bootstrap by hand}m)])
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)
     lab.monit(1, 'start', 'mariadb')
-    wait('its agent') { look['code'] == 'AllDownCrashed' }
+    wait('the agent of mysql/1 to answer') { diagnosis['code'] == 'AllDownCrashed' }
     expect(errand(0).values.map(&:status)).to eq([0])
     wait_healthy
   ensure
     lab.power_on(1, 2)
   end
 
-  it 'the errand rejoin only tells, unless the instance and what it gives up are named (Q11)' do
+  # Covers: Q11
+  it 'changes nothing in the rejoin errand unless the instance and the position to abandon are named' do
     results = lab.run_errand('rejoin')
-    expect(results.values.map { |r| [r.status, r.out] }).to all(match([0, a_string_including('there is nothing to rejoin')])), told(results)
+    expect(results.values.map { |r| [r.status, r.out] }).to all(match([0, a_string_including('there is nothing to rejoin')])), errand_output(results)
     path = '/var/vcap/jobs/rejoin/config/decision.yml'
-    decided = JSON.dump(delete: false, instance: 'mysql/1', abandon_position: '746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
-    lab.exec(1, 'sh', '-c', "cp #{path} /tmp/decision && cat >#{path}", stdin: decided)
+    decision = JSON.dump(delete: false, instance: 'mysql/1', abandon_position: '746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
+    lab.exec(1, 'sh', '-c', "cp #{path} /tmp/decision && cat >#{path}", stdin: decision)
     refused = lab.run_errand('rejoin', instance: 1).values.first
-    expect([refused.status, refused.words]).to match([3, a_string_matching(%r{Refused: .*mysql/1 stands at.*look again})])
+    expect([refused.status, refused.text]).to match([3, a_string_matching(%r{Refused: .*mysql/1 stands at.*look again})])
   ensure
     lab.exec(1, 'sh', '-c', "[ ! -f /tmp/decision ] || cat /tmp/decision >#{path}")
   end

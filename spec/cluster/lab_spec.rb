@@ -1,11 +1,11 @@
 # frozen_string_literal: true
 
-require_relative 'support'
+require_relative 'support/cluster_helpers'
 
 RSpec.describe 'the lab', type: :cluster do
   ENTRY = File.join(RELEASE_DIR, 'ci', 'lab')
 
-  def left_of(name)
+  def leftovers(name)
     namespaces = Dir.exist?('/run/netns') ? Dir.children('/run/netns').grep(/\Amg-#{name}-/) : []
     dir = File.join(Lab::HOME, name)
     processes = Dir['/proc/[0-9]*/cmdline'].select { |f| File.read(f).include?("#{dir}/") rescue false }
@@ -15,20 +15,20 @@ RSpec.describe 'the lab', type: :cluster do
 
   nothing = { namespaces: [], processes: [], mounts: [], directory: false }
 
-  it 'that was killed at any moment leaves nothing that `down` does not remove' do
+  it 'is fully removed by `down` after `up` was killed at any point' do
     [0.4, 1.5, 3].each do |seconds|
       up = Process.spawn(ENTRY, '--lab', 'killed', 'up', *ClusterSpec::SMALL.flat_map { |o| ['--ops', o] }, %i[out err] => '/dev/null')
       sleep seconds
       Process.kill('KILL', up)
       Process.wait(up)
       expect(system(ENTRY, '--lab', 'killed', 'down')).to be(true)
-      expect(left_of('killed')).to eq(nothing), "killed after #{seconds} s"
+      expect(leftovers('killed')).to eq(nothing), "killed after #{seconds} s"
     end
   ensure
     system(ENTRY, '--lab', 'killed', 'down')
   end
 
-  it 'deploys a change in BOSH\'s order, instance after instance, and runs beside another lab' do
+  it "deploys a change instance by instance in BOSH's order, and coexists with another lab" do
     one = Lab.new('one')
     two = Lab.new('two')
     [one, two].each(&:down)
@@ -38,7 +38,7 @@ RSpec.describe 'the lab', type: :cluster do
     wait_healthy
     before = one.mariadbd(0)
     one.deploy
-    expect(one.mariadbd(0)).to eq(before), 'nothing had changed'
+    expect(one.mariadbd(0)).to eq(before), 'a deploy without changes must not restart mariadbd'
     one.deploy(properties: { 'mariadb.max_connections' => 77 })
     errand
     wait_healthy
@@ -47,12 +47,12 @@ RSpec.describe 'the lab', type: :cluster do
     expect(two.vms.map(&:up?)).to eq([true])
   ensure
     [one, two].compact.each(&:down)
-    expect([left_of('one'), left_of('two')]).to eq([nothing, nothing])
+    expect([leftovers('one'), leftovers('two')]).to eq([nothing, nothing])
   end
 
   attr_reader :lab
 
-  it 'says what is wrong with a command, and ends with 1 or 2' do
+  it 'exits with 1 for a failed command and 2 for a usage error' do
     { %w[--lab none status] => 1, %w[dance] => 2, [] => 2, %w[--lab none sql 0 SELECT] => 1, %w[--help] => 0 }.each do |arguments, status|
       system(ENTRY, *arguments, %i[out err] => '/dev/null')
       expect($?.exitstatus).to eq(status), arguments.join(' ')

@@ -2,21 +2,21 @@
 
 require 'tmpdir'
 require 'yaml'
-require_relative 'support'
+require_relative 'support/cluster_helpers'
 
-RSpec.describe 'report, hooks, metrics and events', type: :cluster do
+RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cluster do
   hooks = '/var/vcap/store/hooks'
-  # By name, by form, and by heart: each must be masked wherever it is.
+  # Secrets that must be masked everywhere, whether recognized by key name, by format or by known value.
   planted = { user: 'planted-user-1', log: 'planted-log-2', command: 'planted-command-3', key: 'planted+key/4', config: 'planted-config-5', url: 'planted-url-6' }
   properties = { 'mariadb.seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => planted[:user] } },
                  'mariadb.hooks.directory' => '/var/vcap/*/hooks', 'mariadb.hooks.timeout' => '2s' }
   ClusterSpec.with_lab(self, 'report', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC, properties: properties)
 
-  def ctl(instance, *words, limit: 90)
-    lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', *words, limit: limit)
+  def ctl(instance, *args, limit: 90)
+    lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', *args, limit: limit)
   end
 
-  # The bundle that was printed, unpacked: path => text
+  # Unpacks the bundle and returns { path => content }.
   def unpacked(instance, bundle)
     Dir.mktmpdir do |dir|
       system('tar', 'xzf', lab.vm(instance).vcap(bundle.delete_prefix('/var/vcap/')), '-C', dir, exception: true)
@@ -35,7 +35,8 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
 
   def metrics(instance) = http(instance, '/metrics').last
 
-  it 'collects from all members what is told, and no secret, and says where it is (H15, K16)' do
+  # Covers: H15, K16
+  it 'collects the documented files from all members, masks secrets, and prints the bundle path' do
     lines = ["[ERROR] password=#{planted[:log]}", "[Note] the user's #{planted[:user]} by heart", "[Note] http://me:#{planted[:url]}@host/"]
     lines.each { |line| lab.exec(1, 'sh', '-c', "echo \"$(date -u '+%Y-%m-%d %H:%M:%S') 0 $0\" >> /var/vcap/sys/log/mariadb/mariadb.err.log", line) }
     key = "-----BEGIN PRIVATE KEY-----\n#{planted[:key]}\n-----END PRIVATE KEY-----\n"
@@ -66,19 +67,19 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     lab.exec(1, 'pkill', '-f', planted[:command])
   end
 
-  it 'works where SQL hangs, an agent is down, and this VM\'s own agent is down, and says what it lacks' do
+  it 'produces a report when SQL hangs or an agent is down, even the local one, and lists what is missing' do
     lab.monit(2, 'stop', 'galera-agent')
-    wait('the agent to be gone') { !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
+    wait('the agent to exit') { !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
     lab.kill(1, 'STOP')
-    wait('health to say hung') { http(1, '/', auth: false).last.start_with?('hung') }
-    begun = Time.now
-    there, here = [0, 2].map { |i| Thread.new { ctl(i, 'report', '--last', '1h') } }.map(&:value)
-    # Each member has a minute for its part.
-    expect(Time.now - begun).to be < 120
-    expect([there, here]).to all(be_ok)
-    missing = unpacked(0, bundle_of(there.out))['missing.txt']
+    wait('the health check to report hung') { http(1, '/', auth: false).last.start_with?('hung') }
+    started_at = Time.now
+    via_agent, without_agent = [0, 2].map { |i| Thread.new { ctl(i, 'report', '--last', '1h') } }.map(&:value)
+    # Collection from each member has a one-minute timeout.
+    expect(Time.now - started_at).to be < 120
+    expect([via_agent, without_agent]).to all(be_ok)
+    missing = unpacked(0, bundle_of(via_agent.out))['missing.txt']
     expect(missing).to match(%r{mysql/2: its agent's part: its agent does not answer.*refused}i).and match(%r{mysql/1: sql: SQL does not answer})
-    files = unpacked(2, bundle_of(here.out))
+    files = unpacked(2, bundle_of(without_agent.out))
     expect(files['missing.txt']).to include('mysql/2: so this VM was looked at without it')
     expect(files['mysql-2/mariadb.err.log'].to_s + files['mysql-2/sql/status.txt'].to_s).to include('wsrep_cluster_status')
   ensure
@@ -87,10 +88,11 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     wait_healthy
   end
 
-  it 'has metrics that Prometheus takes, for those who know the password (G15)' do
+  # Covers: G15
+  it 'serves valid Prometheus metrics behind the password' do
     expect(http(0, '/metrics', auth: false).first).to eq(401)
     text = ''
-    wait('the members to have been asked') { (text = metrics(0)).include?('mariadb_galera_diagnosis{code="Healthy"} 1') }
+    wait('the agent to poll all members') { (text = metrics(0)).include?('mariadb_galera_diagnosis{code="Healthy"} 1') }
     output, status = Open3.capture2e('promtool', 'check', 'metrics', stdin_data: "#{text}\n")
     expect(status).to be_success, output
     expect(text.scan(/^(\w+)/).flatten.uniq - File.read(File.join(RELEASE_DIR, 'docs/interface.md')).scan(/`(\w+)`/).flatten).to eq([])
@@ -102,7 +104,8 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     expect(http(0, '/v1/report?from=x').first).to eq(400)
   end
 
-  it 'keeps evidence before members act, asks hooks first, and obeys them (S20)' do
+  # Covers: S20
+  it 'saves an incident report before automatic recovery, and obeys a veto of the pre-bootstrap hook' do
     wait('the agent to have settled on Healthy') do
       lab.exec(0, 'cat', '/var/vcap/store/mariadb/galera/diagnosis.jsonl').out.lines.last.to_s.include?('"code":"Healthy"')
     end
@@ -112,54 +115,56 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     total_outage
     vetoed = wait('the hook to prevent a recovery') { lab.instances.find { |i| log(i).include?('Refused by a pre-bootstrap hook') } }
     expect(log(vetoed)).to match(/not today: mysql\/\d/)
-    # The outage lasts until two looks have agreed on it.
-    wait('the hook to be told of the outage') { lab.exec(0, 'cat', "#{hooks}/told").out.include?('"before":"Healthy"') }
+    # Keep the outage going until two polls have confirmed it.
+    wait('the on-diagnosis hook to receive the outage') { lab.exec(0, 'cat', "#{hooks}/told").out.include?('"before":"Healthy"') }
     expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
     expect(log(vetoed)).to match(/evidence (of how it was is kept in \S+ \(\d+ ms\)|is not complete after \d+ ms)/)
     parent = '/var/vcap/store/mariadb/galera/incidents'
-    bundle = wait('the evidence to be packed') { lab.exec(vetoed, 'sh', '-c', "ls #{parent}/*/bundle.tar.gz").out.lines.first&.chomp }
+    bundle = wait('the incident report to be packed') { lab.exec(vetoed, 'sh', '-c', "ls #{parent}/*/bundle.tar.gz").out.lines.first&.chomp }
     files = unpacked(vetoed, bundle)
     expect(JSON.parse(files['diagnosis.json']).dig('diagnosis', 'code')).to match(/AllDown/)
     expect(files['report.txt']).to include('asked for by automatic recovery by')
     expect(files.keys.grep(/mariadb\.err\.log/).size + files['missing.txt'].to_s.scan("agent's part").size).to be >= 3
-    expect(ctl(vetoed, 'events').words).to include('an incident report was kept in', 'Refused by a pre-bootstrap hook')
+    expect(ctl(vetoed, 'events').text).to include('an incident report was kept in', 'Refused by a pre-bootstrap hook')
   end
 
-  it "asks the hook too where the routes of Cloud Foundry's errand are used" do
-    wait('all to be stopped by these') { lab.instances.all? { |i| http(i, '/stop_mysql', method: 'POST').first == 200 } }
+  it "runs the pre-bootstrap hook for a bootstrap through Cloud Foundry's API too" do
+    wait('/stop_mysql to succeed on all members') { lab.instances.all? { |i| http(i, '/stop_mysql', method: 'POST').first == 200 } }
     best = lab.instances.max_by { |i| http(i, '/sequence_number').last.to_i }
     expect(http(best, '/start_mysql_bootstrap', method: 'POST', limit: 60)).to match([500, /Refused by a pre-bootstrap hook.*not today/])
     expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
   end
 
-  it 'ends a hook at its limit, and refuses (S20)' do
+  # Covers: S20
+  it 'kills a hook at its timeout and refuses the bootstrap' do
     hook('pre-bootstrap', 'sleep 77')
     results = errand('mysql/0')
-    expect(results['mysql/0'].status).to eq(3), told(results)
-    expect(results['mysql/0'].words).to match(/Refused by a pre-bootstrap hook|ended: Refused/)
-    wait('no hook to be left') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-fx', 'sleep 77').ok? } }
+    expect(results['mysql/0'].status).to eq(3), errand_output(results)
+    expect(results['mysql/0'].text).to match(/Refused by a pre-bootstrap hook|ended: Refused/)
+    wait('all hook processes to exit') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-fx', 'sleep 77').ok? } }
     expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
   end
 
-  it 'recovers also where evidence cannot be kept, and tells hooks afterwards' do
+  it 'recovers even if the incident report cannot be saved, and runs the post-bootstrap hook' do
     lab.instances.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/galera/incidents; echo x > /var/vcap/store/mariadb/galera/incidents') }
     hook('post-bootstrap', 'cat > /var/vcap/store/hooks/after')
     hook('pre-bootstrap', 'exit 0')
-    # A member tries by itself each minute. The errand would follow an attempt that still has the hook of before.
-    wait('nobody to be held') { lab.instances.all? { |i| supervisor(i)&.slice('hold') == { 'hold' => nil } } }
+    # A member retries automatically every minute. The errand would follow such an attempt, which still runs the previous hook.
+    wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)&.slice('hold') == { 'hold' => nil } } }
     results = errand('mysql/0')
-    expect(results['mysql/0'].status).to eq(0), told(results)
+    expect(results['mysql/0'].status).to eq(0), errand_output(results)
     wait_healthy
-    leader = wait('the hook to be told') { lab.instances.find { |i| lab.exec(i, 'test', '-s', "#{hooks}/after").ok? } }
-    facts = JSON.parse(lab.exec(leader, 'cat', "#{hooks}/after").out)
+    coordinator = wait('the post-bootstrap hook to run') { lab.instances.find { |i| lab.exec(i, 'test', '-s', "#{hooks}/after").ok? } }
+    facts = JSON.parse(lab.exec(coordinator, 'cat', "#{hooks}/after").out)
     expect(facts).to include('proof' => a_string_starting_with('EveryMemberSeen'), 'result' => a_string_including('all 3 members are Synced'))
-    said = log(leader) + log(0, 'bootstrap/galera-bootstrap.log')
-    expect(said).to include('evidence could not be kept, going on without')
+    logs = log(coordinator) + log(0, 'bootstrap/galera-bootstrap.log')
+    expect(logs).to include('evidence could not be kept, going on without')
     lab.instances.each { |i| lab.exec(i, 'rm', '-f', '/var/vcap/store/mariadb/galera/incidents') }
   end
 
-  it 'tells of the change of the diagnosis: hook, journal, metrics, events (S21)' do
-    changes = wait('the hook to be told that all is well again') do
+  # Covers: S21
+  it 'publishes a change of diagnosis to the hook, journal, metrics and events' do
+    changes = wait('the on-diagnosis hook to receive Healthy') do
       found = lab.exec(0, 'cat', "#{hooks}/told").out.lines.map(&:strip).reject(&:empty?).map { |l| JSON.parse(l) }
       found if found.last && found.last['code'] == 'Healthy'
     end
@@ -171,11 +176,11 @@ RSpec.describe 'report, hooks, metrics and events', type: :cluster do
     expect(metrics(0)).to include('mariadb_galera_bootstraps_total{proof="EveryMemberSeen"} 1')
   end
 
-  it "tells hooks of a bootstrap by the routes of Cloud Foundry's errand" do
+  it "runs the post-bootstrap hook after a bootstrap through Cloud Foundry's API" do
     lab.instances.each { |i| lab.exec(i, 'rm', '-f', "#{hooks}/after") }
     lab.instances.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
     best = lab.instances.max_by { |i| http(i, '/sequence_number').last.to_i }
     expect(http(best, '/start_mysql_bootstrap', method: 'POST', limit: 120).first).to eq(200)
-    wait('the hook to be told') { lab.exec(best, 'cat', "#{hooks}/after").out.include?('cluster bootstrap successful') }
+    wait('the post-bootstrap hook to run') { lab.exec(best, 'cat', "#{hooks}/after").out.include?('cluster bootstrap successful') }
   end
 end

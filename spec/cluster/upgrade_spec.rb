@@ -1,18 +1,18 @@
 # frozen_string_literal: true
 
-require_relative 'client'
+require_relative 'support/client_load'
 
-# The examples go one way together. A client writes through the proxy all the while.
-RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order: :defined, type: :cluster do
-  ClusterSpec.with_lab_under_load(self, 'upgrade', series: '10.11', ops: ClusterSpec::SMALL + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')])
+# The examples are consecutive steps of one upgrade. A client writes through the proxy throughout.
+RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggregate_failures, order: :defined, type: :cluster do
+  ClusterSpec.with_lab_and_client(self, 'upgrade', series: '10.11', ops: ClusterSpec::SMALL + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')])
 
-  def check(instance) = ctl(instance, 'upgrade-check').then { |result| [result.status, result.words] }
+  def check(instance) = ctl(instance, 'upgrade-check').then { |result| [result.status, result.text] }
   def series = lab.members.map { |i| value(i, 'SELECT VERSION()')[/\d+\.\d+/] }
-  def files = lab.exec(0, 'find', data(0), '-type', 'f', '-printf', '%p %C@\n').out
-  def step(what, &) = expect(under_load_of_client(what, &).longest).to(be < ClusterSpec::TAKE_OVER)
+  def files = lab.exec(0, 'find', data_path(0), '-type', 'f', '-printf', '%p %C@\n').out
+  def step(what, &) = expect(with_client_load(what, &).longest_gap).to(be < ClusterSpec::MAX_FAILOVER_SECONDS)
 
-  it 'says what stands in the way, and refuses an option before 11.8 opens the data' do
-    wait('all to answer, and to be ready') { check(1) in [0, /Ready for MariaDB 11.8/] }
+  it 'reports blockers, and rejects an unsupported option before 11.8 opens the data' do
+    wait('upgrade-check to report ready') { check(1) in [0, /Ready for MariaDB 11.8/] }
     with = ->(option) { lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => option }) }
     expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }.to raise_error(/pre-start.*does not know the option innodb_change_buffer_max,/m)
     expect { lab.deploy(series: '11.8', properties: with.('max_tmp_tables' => 5)) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
@@ -23,20 +23,20 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
     rows(1, 'SET GLOBAL innodb_fast_shutdown = 1')
   end
 
-  it 'refuses data that 11.8 has only opened, and takes that member back by an SST' do
-    lab.deploy(series: '11.8', properties: ClusterSpec::LOADED, first: 1, start: false)
-    # For this 11.8 is asked for the position, and no more.
-    lab.exec(0, 'sed', '-i', 's/^seqno:.*/seqno: -1/', data(0, 'grastate.dat'))
+  it 'refuses to start 10.11 on data that 11.8 has merely opened, and rolls that member back by SST' do
+    lab.deploy(series: '11.8', properties: ClusterSpec::CLIENT_PROPERTIES, first: 1, start: false)
+    # This makes 11.8 run position recovery and nothing else.
+    lab.exec(0, 'sed', '-i', 's/^seqno:.*/seqno: -1/', data_path(0, 'grastate.dat'))
     expect(ctl(0, 'seqno').out.to_i).to be_positive
     opened = files
     expect(opened).not_to include('mariadb_upgrade_info')
     expect { lab.deploy(series: '10.11') }.to raise_error(/pre-start.*written by MariaDB 11.8/m)
     expect(files).to eq(opened)
-    lab.exec(0, 'mv', '-T', data(0), "#{data(0)}.abandoned-11.8")
+    lab.exec(0, 'mv', '-T', data_path(0), "#{data_path(0)}.abandoned-11.8")
     step('one member back to 10.11') { lab.start(0) }
   end
 
-  it 'goes member by member, and one that has served goes back; a DDL makes the same table on both series, and 10.11 takes no data of 11.8' do
+  it 'upgrades member by member with one rollback, replicates DDL identically across series, and never sends 11.8 data to 10.11' do
     rows(0, 'CREATE TABLE ledger.prices (id INT PRIMARY KEY) WITH SYSTEM VERSIONING; INSERT INTO ledger.prices VALUES (7)')
     expect(check(0)).to match([3, /These tables have system versioning: ledger.prices/])
     step('two members to 11.8') { lab.deploy(series: '11.8', first: 2) }
@@ -46,22 +46,22 @@ RSpec.describe 'the way from MariaDB 10.11 to 11.8', :aggregate_failures, order:
       expect(lab.members.map { |i| rows(i, "SET wsrep_sync_wait = 15; SHOW CREATE TABLE ledger.t#{on}") }.uniq.size).to eq(1)
       write(on, "on mysql/#{on}, between the series")
     end
-    step('one that has served on 11.8 goes back, by an SST from the last one of 10.11') do
+    step('a member that served on 11.8 rolls back by SST from the last 10.11 member') do
       expect { lab.deploy(series: '10.11') }.to raise_error(/pre-start.*written by MariaDB 11.8/m)
-      lab.exec(0, 'mv', '-T', data(0), "#{data(0)}.abandoned-served")
+      lab.exec(0, 'mv', '-T', data_path(0), "#{data_path(0)}.abandoned-served")
       lab.start(0)
       expect(series).to eq(%w[10.11 11.8 10.11])
     end
     lab.deploy(series: '11.8', first: 2)
-    step('the last one is restarted, and goes to 11.8') do
+    step('the last member is restarted and upgraded to 11.8') do
       lab.restart(2, await: false)
-      wait_saying(2, /all donors run MariaDB 11.8/)
+      wait_detail(2, /all donors run MariaDB 11.8/)
       lab.deploy
     end
     expect(series).to eq(%w[11.8] * 3)
-    expect(lab.members.map { |i| lab.exec(i, 'cat', upgrade_note).out }).to all(start_with('11.8.'))
+    expect(lab.members.map { |i| lab.exec(i, 'cat', upgrade_info_file).out }).to all(start_with('11.8.'))
     expect(lab.members.map { |i| value(i, 'SELECT id FROM ledger.prices') }).to all(eq('7'))
-    # As a promotion does. Galera ignores it where it is primary.
+    # A promotion runs this statement. Galera ignores it on a primary member.
     expect(lab.sql(0, "SET GLOBAL wsrep_provider_options = 'pc.bootstrap=YES'")).to be_ok
     expect(check(2)).to eq([0, 'All members run MariaDB 11.8.'])
   end

@@ -1,16 +1,16 @@
 # frozen_string_literal: true
 
-require_relative 'support'
+require_relative 'support/cluster_helpers'
 
-# Exactly half is no majority: nothing may be done while the network is cut, and nothing needs to be after.
+# Exactly half is not a majority: no action is allowed during the partition, and none is needed after it.
 { 'quad' => [4, [0, 1], [2, 3]], 'pair' => [2, [0], [1]] }.each do |name, (nodes, left, right)|
-  RSpec.describe "a cluster of #{nodes}, cut in halves", type: :cluster do
+  RSpec.describe "a cluster of #{nodes} partitioned into equal halves", type: :cluster do
     ClusterSpec.with_lab(self, name, nodes: nodes, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC, properties: { 'mariadb.segment_by_az' => true })
 
-    it 'has a segment for each AZ, and replicates over a slow link to one of them' do
+    it 'has one segment per AZ, and replicates over a slow link to one of them' do
       segments = lab.members.map { |i| value(i, 'SELECT @@wsrep_provider_options')[/gmcast.segment = (\d+)/, 1] }
       expect(segments).to eq(%w[1 2 3 1].take(nodes))
-      expect(warned('EvenSizedCluster')).to start_with("#{nodes} votes")
+      expect(wait_warning('EvenSizedCluster')).to start_with("#{nodes} votes")
       expect(lab.exec(1, *%w[tc qdisc add dev eth0 root tbf rate 256kbit burst 16kb latency 1s])).to be_ok
       under_load(1) { write(0, 'beside a slow link') }
       expect_nothing_lost
@@ -18,23 +18,24 @@ require_relative 'support'
       lab.exec(1, *%w[tc qdisc del dev eth0 root])
     end
 
-    # Longer than any member waits before it acts by itself.
-    def stand_still(seconds: 30)
-      before = lab.instances.map { |i| [lab.mariadbd(i), memory(i)['lineage'].size] }
+    # The default is longer than any member waits before it acts automatically.
+    def expect_no_action(seconds: 30)
+      before = lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['lineage'].size] }
       (seconds * 2).times do
         expect(lab.instances.map { |i| wsrep(i, 'cluster_status') }).not_to include('Primary')
         sleep 0.5
       end
-      expect(lab.instances.map { |i| [lab.mariadbd(i), memory(i)['lineage'].size] }).to eq(before)
+      expect(lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['lineage'].size] }).to eq(before)
     end
 
-    it 'does nothing while it is cut, says why, and merges by itself once healed (Q1, Q2, Q12, Q13, H11)' do
+    # Covers: Q1, Q2, Q12, Q13, H11
+    it 'takes no action during the partition, reports why, and merges automatically once it heals' do
       write(0, 'before the cut')
       left.product(right).each { |a, b| lab.cut_link(a, b) }
-      wait('nobody to be primary') { lab.instances.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
+      wait('all members to be non-Primary') { lab.instances.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
       expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('without quorum')").err).to include('WSREP has not yet prepared node for application use')
-      wait_saying('mysql/0', %r{no quorum.*not reachable: .*mysql/#{right.last}})
-      stand_still
+      wait_detail('mysql/0', %r{no quorum.*not reachable: .*mysql/#{right.last}})
+      expect_no_action
       lab.heal
       wait_healthy
       expect_nothing_lost
@@ -42,10 +43,11 @@ require_relative 'support'
       lab.heal
     end
 
-    it 'does nothing for the half that survives a power loss of the other; back once that is back (Q3)' do
+    # Covers: Q3
+    it 'does not promote the half that survives a power loss, and recovers when the other half returns' do
       write(0, 'before the power loss')
       lab.power_off(*right)
-      wait('the rest to be without quorum') { left.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
+      wait('the survivors to lose quorum') { left.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
       before = left.map { |i| lab.mariadbd(i) }
       sleep 25
       expect(left.map { |i| [lab.mariadbd(i), wsrep(i, 'cluster_status')] }).to eq(before.map { |pid| [pid, 'non-Primary'] })
@@ -57,9 +59,10 @@ require_relative 'support'
       lab.power_on(*right)
     end
 
-    it 'all are killed, and the saved views are gone: all begin in one view (G2)' do
+    # Covers: G2
+    it 'bootstraps jointly when all members crash and lose their saved views' do
       write(0, 'before all were killed')
-      begin_in_one_view
+      crash_and_bootstrap_jointly
     end
   end
 end

@@ -1,5 +1,5 @@
 ---
-# After templates/ops/tls.yml: one certificate ends in ten days, and the proxies' pages have one.
+# Apply after templates/ops/tls.yml. The server certificate expires in ten days, and the proxy statistics pages use TLS.
 - type: replace
   path: /variables/name=mariadb_server/options/duration?
   value: 10

@@ -1,9 +1,9 @@
 # frozen_string_literal: true
 
-require_relative 'support'
+require_relative 'support/cluster_helpers'
 
-# What runs as root, as whom the rest runs, and what is told where monit hides what is said.
-RSpec.describe 'root', type: :cluster do
+# Checks what runs as root, which user runs everything else, and that errors are logged where monit discards stderr.
+RSpec.describe 'privilege separation', type: :cluster do
   ClusterSpec.with_lab(self, 'root', nodes: 1, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC,
                                      properties: { 'mariadb.hooks.directory' => '/var/vcap/hooks' })
 
@@ -14,7 +14,7 @@ RSpec.describe 'root', type: :cluster do
   def as_vcap(*command) = lab.exec(0, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', *command)
   def stat(path) = lab.exec(0, 'stat', '-L', '-c', '%a %U', path).out.chomp
 
-  # What vcap may do while its database is down; then root starts it.
+  # Stops the database, lets the block tamper with it, and starts it again as root.
   def with_mariadb_stopped
     lab.monit(0, 'unmonitor', 'mariadb')
     expect(sh('/var/vcap/jobs/mariadb/bin/stop')).to be_ok
@@ -29,7 +29,8 @@ RSpec.describe 'root', type: :cluster do
 
   before { sh('mkdir -p -m 0700 /var/vcap/secret && echo root >/var/vcap/secret/file && chmod 600 /var/vcap/secret/file') }
 
-  it 'C1: gives nothing away and writes nothing through a link that vcap put there' do
+  # Covers: C1
+  it 'neither changes ownership nor writes through a symlink planted by vcap' do
     with_mariadb_stopped do
       expect(as_vcap('sh', '-c', 'cd /var/vcap/store/mariadb && mv galera galera.own && ln -s /var/vcap/secret galera')).to be_ok
       expect(as_vcap('sh', '-c', 'cd /var/vcap/sys/log/mariadb && rm -f drain.log && ln -s /var/vcap/secret/file drain.log')).to be_ok
@@ -40,8 +41,9 @@ RSpec.describe 'root', type: :cluster do
     end
   end
 
-  it 'C1: signals nobody whom a lock of vcap names' do
-    holds = <<~PYTHON
+  # Covers: C1
+  it 'does not signal a root process whose PID vcap wrote into the lock file' do
+    lock_script = <<~PYTHON
       import fcntl, sys, time
       lock = open('/var/vcap/sys/run/mariadb/galera-start.lock', 'w')
       fcntl.lockf(lock, fcntl.LOCK_EX)
@@ -51,8 +53,8 @@ RSpec.describe 'root', type: :cluster do
     PYTHON
     with_mariadb_stopped do
       pid = sh('sleep 300 >/dev/null 2>&1 & echo $!').out.strip
-      holder = Thread.new { as_vcap('python3', '-c', holds, pid) }
-      wait('the lock to name it') { sh('cat /var/vcap/sys/run/mariadb/galera-start.lock').out == pid }
+      holder = Thread.new { as_vcap('python3', '-c', lock_script, pid) }
+      wait('the lock file to contain the PID') { sh('cat /var/vcap/sys/run/mariadb/galera-start.lock').out == pid }
       stopped = sh('/var/vcap/jobs/mariadb/bin/stop')
       expect([stopped.status, stopped.err]).to match([1, /EPERM/])
       expect(sh("kill -0 #{pid}")).to be_ok
@@ -61,7 +63,8 @@ RSpec.describe 'root', type: :cluster do
     end
   end
 
-  it 'C1: believes no configuration that others can write' do
+  # Covers: C1
+  it 'rejects a configuration file that a non-root user can write' do
     with_mariadb_stopped do
       sh("chown vcap #{member}")
       expect([sh(start).status, sh(start).err]).to match([2, /member.yml: root does not believe it: .*member.yml belongs to another user than root/])
@@ -71,64 +74,68 @@ RSpec.describe 'root', type: :cluster do
     end
   end
 
-  it 'C1: runs errands and the hooks of the operator as vcap' do
+  # Covers: C1
+  it 'runs errands and operator hooks as vcap' do
     sh('mkdir -p /var/vcap/hooks/post-bootstrap && echo "#!/bin/sh\nid -un >/tmp/who" >/var/vcap/hooks/post-bootstrap/who && chmod 755 /var/vcap/hooks/post-bootstrap/who')
-    with_mariadb_stopped { forget_views }
+    with_mariadb_stopped { remove_saved_views }
     lab.monit(0, 'unmonitor', 'mariadb')
     lab.kill(0)
-    wait('the supervisor to be gone') { supervisor(0).nil? }
-    forget_views
+    wait('the supervisor to exit') { supervisor(0).nil? }
+    remove_saved_views
     sh("#{start} && cat /dev/null")
     lab.monit(0, 'monitor', 'mariadb')
     wait_healthy
-    told = errand
-    expect(told.values).to all(be_ok)
+    results = errand
+    expect(results.values).to all(be_ok)
     expect(lab.exec(0, 'stat', '-c', '%U', '/var/vcap/sys/log/bootstrap/galera-bootstrap.log').out).to eq("vcap\n")
     wait('the hook to have run') { sh('cat /tmp/who').out == "vcap\n" }
   end
 
-  it 'C4: lets no client put a table beside pid files and sockets' do
+  # Covers: C4
+  it 'does not let a client create a table in the directory of PID files and sockets' do
     elsewhere = "DATA DIRECTORY='/var/vcap/sys/run/mariadb'"
     lab.sql(0, 'CREATE DATABASE IF NOT EXISTS far')
     %w[InnoDB Aria].each { |engine| expect(lab.sql(0, "CREATE TABLE far.#{engine} (id INT PRIMARY KEY) ENGINE=#{engine} #{elsewhere}")).to be_ok }
     expect(sh('find /var/vcap/sys/run/mariadb -path "*far*"').out).to eq('')
   end
 
-  it 'lets no client name a database as a file of InnoDB, of backups or of SSTs is named' do
+  it 'does not let a client name a database after an InnoDB, backup or SST file' do
     expect(%w[ib_logfile1 xtrabackup_checkpoints].map { |name| lab.sql(0, "CREATE DATABASE #{name}").err }).to all(include('Incorrect database name'))
   end
 
-  it 'leaves no daemon with the terminal of whoever starts it' do
+  it 'detaches daemons from the terminal that started them' do
     with_mariadb_stopped do
-      told = lab.exec(0, 'script', '-qec', "#{start} 2>/dev/null && ps -o tty= -C galera-start", '/dev/null')
-      expect(told.out.split.uniq).to eq(['?']), told.to_s
+      result = lab.exec(0, 'script', '-qec', "#{start} 2>/dev/null && ps -o tty= -C galera-start", '/dev/null')
+      expect(result.out.split.uniq).to eq(['?']), result.to_s
     end
   end
 
-  it 'D7: gives its raised priority to nobody' do
+  # Covers: D7
+  it "does not pass monit's raised priority on to the daemons" do
     expect(sh('ps -o ni= -C monit').out.split.uniq).to eq(['-10'])
     expect(sh('ps -o ni= -C galera-start,galera-agent,mariadbd').out.split).to eq(%w[0 0 0])
   end
 
-  describe 'd5: what fails before a log is open is told in that log, since monit hides what is said' do
-    def told(file) = -> { log(0, file).lines.last(5).join }
+  # Covers: D5
+  describe 'a failure before the log is opened, whose stderr monit discards' do
+    def log_tail(file) = -> { log(0, file).lines.last(5).join }
 
-    it 'a configuration that is broken' do
+    it 'is logged for an invalid configuration' do
       with_mariadb_stopped do
         sh("cp -p #{member} #{member}.own && echo '{' >#{member}")
         lab.monit(0, 'start', 'mariadb')
-        wait('the line') { told('mariadb/galera-start.log').call.match?(/ERROR start.failed .*member.yml: is not YAML/) }
+        wait('the error in the log') { log_tail('mariadb/galera-start.log').call.match?(/ERROR start.failed .*member.yml: is not YAML/) }
       ensure
         sh("mv #{member}.own #{member}")
       end
     end
 
-    it 'a disk that is not mounted' do
+    it 'is logged for an unmounted disk' do
       with_mariadb_stopped do
         sh('monit -c /var/vcap/monit/monitrc unmonitor galera-agent; /var/vcap/jobs/galera-agent/bin/stop; umount /var/vcap/store')
         %w[mariadb galera-agent].each { |service| lab.monit(0, 'start', service) }
         { 'mariadb/galera-start.log' => 'start', 'galera-agent/galera-agent.log' => 'agent' }.each do |file, name|
-          wait("the line in #{file}", 60) { told(file).call.match?(/ERROR #{name}.failed .*no disk is mounted/) }
+          wait("the error in #{file}", 60) { log_tail(file).call.match?(/ERROR #{name}.failed .*no disk is mounted/) }
         end
         lab.exec(0, 'mount', '--bind', lab.vm(0).vcap('store'), '/var/vcap/store')
       end

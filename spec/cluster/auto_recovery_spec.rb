@@ -1,0 +1,381 @@
+# frozen_string_literal: true
+
+require_relative 'support/interrupted_ist'
+require_relative 'support/cluster_helpers'
+
+RSpec.describe 'automatic recovery', type: :cluster do
+  ClusterSpec.with_lab(self, 'auto', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
+
+  # A power loss before the SST is flushed leaves that member without a position.
+  before { wait_sst_flushed }
+  after { |example| reset_cluster unless example.exception }
+
+  it 'recovers while a Cloud Foundry client waits in /start_mysql_join without a primary component' do
+    first, *others = lab.members
+    write(first, 'before the last ones are killed')
+    expect(http(first, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200)
+    others.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+    others.each { |i| lab.kill(i) }
+    wait('their supervisors to exit') { others.none? { |i| supervisor(i) } }
+    remove_saved_views(others)
+    client = Thread.new { http(first, '/start_mysql_join', method: 'POST', limit: 90) }
+    start_all(others)
+    # Recovery must not wait for the client's fence, which would last for the whole request plus 45 seconds.
+    wait_healthy
+    expect(client.value).to eq([200, 'join cluster successful'])
+    expect_nothing_lost
+  end
+
+  it_behaves_like 'an interrupted IST'
+
+  describe 'by PC recovery, without a new epoch' do
+    it 'recovers when all members are killed at once' do
+      before = epoch_history(0)
+      write(1, 'before all were killed')
+      # Wait until all have applied the write: a member that crashes in its DDL has no position and cannot do PC recovery.
+      expect_nothing_lost
+      rows(1, "INSERT INTO ledger.entries VALUES ('at the last moment')")
+      ledger << 'at the last moment'
+      kill_all
+      wait_healthy
+      expect_nothing_lost
+      expect(epoch_history(0)).to eq(before)
+    end
+
+    # Covers: K1, K2, K12, K13, K17, K14
+    it 'recovers from stale views: members partitioned one by one, all killed, network healed (seed 000)', :core do
+      isolate_and_wait(2)
+      write(0, 'while mysql/2 was cut off')
+      lab.cut_link(0, 1)
+      wait('all members to be non-Primary') { lab.instances.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
+      wait('the health checks to report non-primary') { lab.instances.all? { |i| http(i, '/').last.start_with?('non-primary:') } }
+      modes = start_modes_during([2]) do
+        kill_all
+        lab.instances.each { |i| wait_phase(i, 'waiting') }
+        wait_detail('mysql/0', %r{not reachable: mysql/1 \(.*mysql/2 \(})
+        lab.heal
+        wait_healthy(limit: 180)
+      end
+      expect_nothing_lost
+      # mysql/2 joins, because its saved view is older.
+      expect(modes.uniq).to eq(['Join'])
+    ensure
+      lab.heal
+    end
+
+    # Covers: T2
+    it 'waits for the most advanced member when it is lost before donating, and recovers once it returns' do
+      locks = block_appliers(1, 2)
+      write(0, 'only one of them has applied this')
+      lab.power_off(0, 1, 2)
+      locks.each(&:join)
+      lab.power_on(0, 1, 2)
+      # Block IST.
+      [1, 2].each { |i| close_group_port(i, 4568) }
+      wait('PC recovery to complete') { wsrep(0, 'cluster_status') == 'Primary' }
+      lab.power_off(0)
+      [1, 2].each { |i| open_group_port(i) }
+      [1, 2].each { |i| wait_phase(i, 'waiting') }
+      expect([1, 2].map { |i| log(i) }).to all(include('Failed to establish quorum'))
+      lab.power_on(0)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: T2
+    it 'does not recover from a stale partitioned member after the other two lose power' do
+      isolate_and_wait(2)
+      write(0, 'the one that is cut off does not have this')
+      lab.power_off(0, 1)
+      lab.heal
+      lab.power_on(0, 1)
+      wait_healthy
+      expect_nothing_lost
+    ensure
+      lab.heal
+    end
+
+    # Covers: T2
+    it 'does not recover from a stale member that reconnects just as the other two start PC recovery' do
+      isolate_and_wait(2)
+      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
+      write(0, 'the one that comes back late does not have this')
+      # Either Galera connects to mysql/2, or its agent answers first and the two abort PC recovery.
+      power_cycle_with_stale_peer { wsrep(2, 'cluster_size') == '2' || [0, 1].any? { |i| log(i).include?('mysql/2 lives without quorum, and is behind') } }
+      wait_healthy(limit: 200)
+      expect_nothing_lost
+    ensure
+      lab.heal
+    end
+
+    # Covers: S19
+    it 'recovers from a power loss of all VMs under write load' do
+      before = epoch_history(0)
+      written = under_load(1) { lab.power_off(0, 1, 2) }
+      lab.power_on(0, 1, 2)
+      wait_healthy
+      expect(written).to be > 20
+      expect_nothing_lost
+      expect(epoch_history(0)).to eq(before)
+    end
+
+    # Covers: K8, K17
+    it 'recovers from a staggered crash: one member first, the other two later, all restarted at once' do
+      before = epoch_history(0)
+      lab.power_off(0)
+      wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
+      written = under_load(2) { lab.power_off(1, 2) }
+      lab.power_on(0, 1, 2)
+      wait_healthy
+      expect(written).to be > 20
+      expect_nothing_lost
+      expect(epoch_history(0)).to eq(before)
+    end
+
+    it 'recovers when a survivor without quorum is stopped with SIGTERM before all restart' do
+      before = epoch_history(0)
+      lab.power_off(0, 1)
+      wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
+      lab.monit(2, 'unmonitor', 'mariadb')
+      lab.exec(2, 'pkill', '-TERM', '-x', 'galera-start')
+      wait('mariadbd to exit') { lab.mariadbd(2).nil? }
+      wait('the supervisor to rewrite gvwstate.dat, which Galera removes on shutdown', 10) { lab.exec(2, 'test', '-s', data_path(2, 'gvwstate.dat')).ok? }
+      lab.power_on(0, 1)
+      lab.monit(2, 'start', 'mariadb')
+      wait_healthy
+      expect_nothing_lost
+      expect(epoch_history(0)).to eq(before)
+    end
+  end
+
+  describe 'by a bootstrap with a proof' do
+    # Covers: G7, G8, G16, Q4
+    it "bootstraps the last member to leave after a graceful stop and start in BOSH's order" do
+      write(0, 'before the full stop')
+      lab.stop
+      expect(grastate(2)['safe_to_bootstrap']).to eq('1')
+      lab.start
+      wait_healthy
+      expect_nothing_lost
+      # All agents are up by then, so either proof may hold first.
+      expect(epoch_history(0).last).to eq(['mysql/2', 'LastToLeave']).or eq(['mysql/2', 'EveryMemberSeen'])
+    end
+
+    it 'recovers after all members stop simultaneously and none is safe_to_bootstrap' do
+      lab.stop(nil, parallel: true)
+      lab.start(nil, parallel: true)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: A3
+    it 'uses LastToLeave only once a majority confirms that no later epoch exists' do
+      [0, 1].each { |i| lab.stop(i) }
+      write(2, 'alone')
+      lab.stop(2)
+      lab.start(2, await: false)
+      wait_detail('mysql/2', /PartialKnowledge: not reachable: mysql\/0/)
+      expect(lab.mariadbd(2)).to be_nil
+      lab.start(1, await: false)
+      wait_healthy_among([1, 2])
+      expect(member_state(2)['lineage'].last).to include('by' => 'mysql/2', 'proof' => a_string_starting_with('LastToLeave'))
+      lab.start(0, await: false)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: G2, G9, G13, H12
+    it 'bootstraps jointly under one coordinator when all members crashed and lost their saved views' do
+      before = member_state(0)['lineage'].size
+      tries = crash_and_bootstrap_jointly
+      expect(lab.instances.map { |i| member_state(i)['lineage'].size }).to eq([before + 1] * 3) if tries == 1
+      wait('the coordinator to log completion') { lab.instances.any? { |i| log(i).include?('recovery.done') } }
+      wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)['hold'].nil? } }
+    end
+
+    it 'uses LastViewComplete when the missing member left before the others lost power' do
+      lab.power_off(2)
+      wait('a primary component of two') { [0, 1].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
+      write(0, 'without mysql/2')
+      wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
+      lab.power_off(0, 1)
+      # Simulate a torn write of gvwstate.dat on one member. Its member state still has the last view.
+      File.write(lab.vm(1).vcap('store/mariadb/data/gvwstate.dat'), '')
+      lab.power_on(0, 1)
+      wait_healthy_among([0, 1])
+      expect(epoch_history(0).last.last).to eq('LastViewComplete')
+      expect_nothing_lost(%w[mysql/0 mysql/1])
+      lab.power_on(2)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: H7, S4
+    it 'promotes the survivor in place when the other two crash and lose their saved views' do
+      survivor = lab.mariadbd(2)
+      write(2, 'before two were killed')
+      crash_and_restart_two
+      wait_healthy
+      expect(lab.mariadbd(2)).to eq(survivor)
+      wait('the supervisor to log the promotion') { log(2).include?('promoted') }
+      expect_nothing_lost
+    end
+
+    # Covers: R1, R3
+    it 'promotes the survivor although its view changes at the same time' do
+      lab.monit(1, 'unmonitor', 'mariadb')
+      lab.kill(2)
+      wait('mysql/2 to join again') { supervisor(2)&.dig('child', 'mode') == 'join' }
+      lab.kill(1)
+      remove_saved_views([1])
+      wait('the supervisor of mysql/1 to exit') { supervisor(1).nil? }
+      lab.monit(1, 'start', 'mariadb')
+      wait_healthy
+      expect(lab.members.map { |i| log(i) }.join).not_to match(/was not primary \d+ s after it was promoted/)
+      expect_nothing_lost
+    end
+
+    # Covers: R3
+    it 'repeats a pc.bootstrap that Galera drops because a member of the view has just gone silent' do
+      write(2, 'before a promotion is dropped')
+      dropped = -> { log(2, 'mariadb/mariadb.err.log').scan(/Dropping bootstrap install in TRANS state/).size }
+      tries = 0
+      # On a busy machine the promotion can finish before mysql/1 is suspended, so retry.
+      while dropped.call.zero?
+        expect(tries += 1).to be <= 6
+        crash_and_restart_two
+        Lab.wait('all to be in the view of mysql/2', 90, pause: 0.01) { wsrep(2, 'cluster_size') == '3' }
+        # Galera needs some seconds to notice that the view must change, and drops a pc.bootstrap in the meantime.
+        lab.exec(1, 'pkill', '-STOP', '-x', 'mariadbd')
+        wait('a primary component of two') { [0, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
+        lab.kill(1, 'CONT')
+        wait_healthy
+      end
+      expect_nothing_lost
+    end
+
+    # mysql/2 keeps running without quorum.
+    def crash_and_restart_two
+      [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+      [0, 1].map { |i| Thread.new { lab.kill(i) } }.each(&:join)
+      wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
+      wait('both supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
+      remove_saved_views([0, 1])
+      start_all([0, 1])
+    end
+
+    # Covers: H13
+    it 'prefers a stopped member that is ahead to a running member that is behind' do
+      lab.isolate(2)
+      wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
+      write(0, 'the live one does not have this')
+      [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+      [0, 1].map { |i| Thread.new { lab.kill(i) } }.each(&:join)
+      wait('both supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
+      remove_saved_views([0, 1])
+      lab.heal
+      start_all([0, 1])
+      wait_healthy
+      expect(epoch_history(0).last).to match([%r{mysql/[01]}, 'EveryMemberSeen'])
+      expect_nothing_lost
+    ensure
+      lab.heal
+    end
+  end
+
+  describe 'without a proof' do
+    # Covers: H13, G10
+    it 'waits for a crashed member whose commits the other two had received but not applied' do
+      locks = block_appliers(1, 2)
+      write(0, 'acknowledged, but not applied on two members')
+      lab.power_off(0)
+      wait('both members to save a view of two') { [1, 2].all? { |i| lab.exec(i, 'grep', '-c', '^member:', data_path(i, 'gvwstate.dat')).out.to_i == 2 } }
+      lab.power_off(1, 2)
+      locks.each(&:join)
+      lab.power_on(1, 2)
+      # Plain Galera would recover the view of the two, and later admit mysql/0 by IST.
+      [1, 2].each { |i| wait_detail("mysql/#{i}", %r{PartialKnowledge: the state of mysql/0 .*may have transactions that the members of that view had not applied}) }
+      10.times { expect([1, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil]); sleep 0.3 }
+      lab.power_on(0)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: G10, G11
+    it 'does not bootstrap a stale member that starts first, and prints the command to force it' do
+      lab.power_off(0)
+      wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
+      write(1, 'the old one does not have this')
+      lab.power_off(1, 2)
+      lab.power_on(0)
+      wait_detail('mysql/0', %r{not reachable: mysql/1 .*--node mysql/0 --accept-missing mysql/1 --accept-missing mysql/2})
+      10.times { expect(lab.mariadbd(0)).to be_nil; sleep 0.3 }
+      lab.power_on(1, 2)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: Q3
+    it 'waits for a lost member of the last view until the operator excludes it, and lets it rejoin with its disk' do
+      write(0, 'all three have this')
+      lab.power_off(0, 1, 2)
+      lab.power_on(0, 1)
+      pattern = %r{not reachable: mysql/2 .*--node mysql/\d --accept-missing mysql/2}
+      [0, 1].each { |i| wait_detail("mysql/#{i}", pattern) }
+      sleep 3
+      expect([0, 1].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
+      refused = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run')
+      expect([refused.status, refused.text]).to match([3, a_string_matching(pattern)])
+      unnamed = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0')
+      expect([unnamed.status, unnamed.text]).to match([3, a_string_including('could lose transactions of mysql/2', '--accept-missing mysql/2')])
+      forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2')
+      expect(forced.text).to include('Recovered in part: mysql/0 was bootstrapped', 'Left out: mysql/2: whatever it committed'), forced.to_s
+      wait_healthy_among([0, 1])
+      expect(member_state(1)['lineage'].last).to include('by' => 'mysql/0', 'left_out' => [a_string_starting_with('mysql/2:')])
+      write(1, 'the one that was left out does not have this')
+      # mysql/2 has no commits that the others lack, so it may join.
+      lab.power_on(2)
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    it 'still requires --accept-missing when the lost member returns with an empty disk' do
+      lab.power_off(0, 1, 2)
+      lab.vm(2).remove_disk
+      lab.power_on(0, 1)
+      wait_detail('mysql/0', /--accept-missing mysql\/2/)
+      lab.recreate(2, await: false)
+      wait_detail('mysql/0', %r{mysql/2 is empty now, and may have been the most advanced member.*--accept-missing mysql/2})
+      expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+      forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/2')
+      expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'Left out: mysql/2')]), forced.to_s
+      wait_healthy
+      expect_nothing_lost
+    end
+
+    # Covers: Q17, G11
+    it 'does not create an empty cluster when the bootstrap instance lost its disk during a full stop' do
+      lab.stop
+      lab.vm(0).remove_disk
+      lab.start
+      wait_healthy
+      expect(epoch_history(0).last.first).not_to eq('mysql/0')
+      expect_nothing_lost
+    end
+
+    # Covers: G15
+    it 'waits while the agent of one member is down' do
+      crash_all
+      remove_saved_views
+      lab.monit(1, 'unmonitor', 'galera-agent')
+      lab.exec(1, '/var/vcap/jobs/galera-agent/bin/stop')
+      start_all
+      [0, 2].each { |i| wait_detail("mysql/#{i}", %r{not reachable: mysql/1 \(its VM answers but its agent does not run\)}) }
+      sleep 3
+      expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+      lab.monit(1, 'start', 'galera-agent')
+      wait_healthy
+      expect_nothing_lost
+    end
+  end
+end

@@ -1,0 +1,285 @@
+# frozen_string_literal: true
+
+require_relative 'support/cluster_helpers'
+
+RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
+  ClusterSpec.with_lab(self, 'damage', ops: ClusterSpec::SMALL + ClusterSpec::RSYNC)
+
+  after do |example|
+    next if example.exception
+    lab.power_on(*lab.instances)
+    start_all
+    wait_healthy(limit: 200)
+    expect_nothing_lost
+    expect(state_uuid).to eq(@state_uuid), 'the state UUID changed'
+  end
+
+  before do
+    # A recovery ends with a test write, which only one member might have if all were killed now.
+    wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('hold') } }
+    write(0, "before #{SecureRandom.hex(4)}")
+    # Wait until all have applied the write, so that none is still in its DDL with a zeroed grastate.dat.
+    expect_nothing_lost
+    @state_uuid = state_uuid
+  end
+
+  def state_uuid = value(0, "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME = 'wsrep_cluster_state_uuid'")
+  def run_bootstrap(instance, *options) = lab.exec(instance, '/var/vcap/jobs/bootstrap/bin/run', *options)
+
+  # Kills the members while an ALTER TABLE runs on all of them. Galera keeps grastate.dat zeroed during DDL.
+  def kill_during_ddl(instances)
+    lab.sql(0, 'DROP TABLE IF EXISTS ledger.slow')
+    lab.sql(0, "CREATE TABLE ledger.slow (a INT AUTO_INCREMENT PRIMARY KEY, b CHAR(20)); INSERT INTO ledger.slow (b) SELECT 'x' FROM ledger.seq_1_to_1200")
+    # Each row takes a few milliseconds.
+    alter = Thread.new { lab.sql(0, 'ALTER TABLE ledger.slow ADD COLUMN c INT DEFAULT (LENGTH(SHA2(REPEAT(b, 1000000), 512))), ALGORITHM=COPY', limit: 60) }
+    Lab.wait('the DDL to run everywhere', 20, pause: 0.01) { lab.instances.all? { |i| zeroed?(i) } }
+    instances.map { |i| Thread.new { lab.exec(i, 'pkill', '-KILL', '-x', 'mariadbd') } }.each(&:join)
+    # Check before a supervisor makes the member rejoin.
+    late = instances.reject { |i| zeroed?(i) }
+    alter.value
+    expect(late).to eq([]), 'the kill came too late'
+  end
+
+  # Reads from the host, because the DDL would finish before a command in the VM does.
+  def zeroed?(instance) = File.read(lab.vm(instance).vcap('store/mariadb/data/grastate.dat')).include?('00000000-0000-0000-0000-000000000000')
+
+  it 'repeats an SST that was not flushed before a power loss, and does not bootstrap from that member' do
+    write(0, 'before the copy')
+    # An SST is flushed almost at once, so edit the member state to record an unflushed SST from an earlier boot.
+    mark_sst_unflushed = lambda do
+      file = lab.vm(0).vcap('store', 'mariadb', 'galera', 'memory.json')
+      state = JSON.parse(File.read(file))
+      state['content']['copied'] = SecureRandom.uuid
+      File.write(file, JSON.dump(state))
+    end
+    sst_count = -> { log(0, 'mariadb/mariadb.err.log').scan('SST completed on joiner').size }
+    before = sst_count.call
+    lab.power_off(0)
+    mark_sst_unflushed.call
+    lab.power_on(0)
+    wait_healthy
+    expect(log(0)).to include('its files may be torn')
+    expect(sst_count.call).to eq(before + 1)
+    wait_sst_flushed
+    lab.power_off(*lab.instances)
+    mark_sst_unflushed.call
+    remove_saved_views_offline
+    lab.power_on(*lab.instances)
+    wait_healthy
+    # With equal positions, mysql/0 would otherwise be chosen.
+    expect(epoch_history(1).last.first).to eq('mysql/1')
+    expect(sst_count.call).to eq(before + 2)
+    expect_nothing_lost
+  end
+
+  # Works on VMs that are powered off.
+  def remove_saved_views_offline
+    lab.members.each { |i| FileUtils.rm_f(lab.vm(i).vcap('store', 'mariadb', 'data', 'gvwstate.dat')) }
+  end
+
+  it 'recreates torn non-transactional system tables in the upgrade step, empty and on that member only' do
+    topics = value(0, 'SELECT COUNT(*) FROM mysql.help_topic')
+    lab.monit(1, 'unmonitor', 'mariadb')
+    lab.exec(1, 'pkill', '-KILL', '^(mariadbd|galera-start)$')
+    torn = ': >help_topic.MAI; : >help_relation.frm; head -c 8192 /dev/zero >column_stats.MAI'
+    expect(lab.exec(1, 'sh', '-ec', "cd #{data_path(1)}/mysql; #{torn}; echo 10.6.1-MariaDB >#{upgrade_info_file}")).to be_ok
+    lab.monit(1, 'start', 'mariadb')
+    wait_healthy
+    wait('the upgrade to finish') { supervisor(1)['unsettled'].nil? }
+    expect(log(1)).to match(/upgrade.torn_tables .*dropped="column_stats, help_relation, help_topic"/)
+    expect(rows(1, 'CHECK TABLE mysql.help_topic, mysql.help_relation, mysql.column_stats').map(&:last)).to all(eq('OK'))
+    expect(value(0, 'SELECT COUNT(*) FROM mysql.help_topic')).to eq(topics)
+  end
+
+  it 'never bootstraps the nil UUID after all members crash in an ALTER TABLE; a forced bootstrap loses nothing' do
+    lab.instances.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+    kill_during_ddl(lab.instances)
+    start_all
+    lab.instances.each { |i| wait_detail(i, /grastate.dat knows no history.*what the storage engine has goes to #{@state_uuid}:\d+.*--node mysql\/\d/) }
+    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    status = ctl(0, 'status', '--json')
+    expect([status.status, JSON.parse(status.out).dig('diagnosis', 'code')]).to eq([12, 'NoRecoverablePosition'])
+    node = supervisor(0)['detail'][%r{--node (mysql/\d)}, 1]
+    accept = supervisor(0)['detail'].scan(/--accept-missing mysql\/\d/).flat_map(&:split)
+    forced = run_bootstrap(0, '--node', node, *accept)
+    expect([forced.status, forced.out]).to match([0, a_string_including('Recovered:')]), forced.to_s
+  end
+
+  # Galera writes grastate.dat before InnoDB shuts down, so InnoDB may not have flushed everything up to that seqno.
+  it 'uses the recovered position and resets grastate.dat when a shutdown is killed after writing that file' do
+    lab.monit(1, 'unmonitor', 'mariadb')
+    lab.exec(1, 'pkill', '-KILL', 'galera-start|mariadbd')
+    wait('mariadbd to exit') { lab.mariadbd(1).nil? }
+    last_seqno = lab.exec(1, 'cat', '/var/vcap/store/mariadb/galera/memory.json').out[/"last_position":"[^:]+:(\d+)"/, 1].to_i
+    lab.exec(1, 'sed', '-i', "s/^seqno: .*/seqno:   #{last_seqno + 500}/", '/var/vcap/store/mariadb/data/grastate.dat')
+    lab.start(1)
+    wait_healthy
+    found = log(1).lines.grep(/position\.f/).last(2)
+    expect(found).to match([/position.fell_back .*had=\S+:#{last_seqno + 500}/, /position.found .*\(recovered\)/])
+    expect(log(1, 'mariadb/mariadb.err.log').lines.grep(/Found saved state/).last).to include(':-1,')
+  end
+
+  it 'rejoins automatically by SST when one member crashes in an ALTER TABLE' do
+    kill_during_ddl(['mysql/2'])
+    wait_healthy
+    expect(log(2)).to include('its own state is unusable, and all that it can have, up to')
+  end
+
+  { 'missing' => 'rm -f', 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=90 count=1 status=none of=' }.each do |what, command|
+    it "keeps the state UUID and rejoins by SST when grastate.dat is #{what} on one member after a crash of all" do
+      crash_all
+      remove_saved_views
+      lab.exec(1, 'sh', '-c', what == 'garbage' ? "#{command}#{data_path(1, 'grastate.dat')}" : "#{command} #{data_path(1, 'grastate.dat')}")
+      start_all
+      wait_healthy
+      expect(epoch_history(0).last).to match([%r{mysql/[02]}, 'EveryMemberSeen'])
+    end
+  end
+
+  it 'requires a forced bootstrap, which keeps the state UUID, when grastate.dat is unusable on all members' do
+    crash_all
+    remove_saved_views
+    remove_data_files(0, 'grastate.dat')
+    lab.exec(1, 'truncate', '-s', '0', data_path(1, 'grastate.dat'))
+    lab.exec(2, 'dd', 'if=/dev/urandom', 'bs=90', 'count=1', 'status=none', "of=#{data_path(2, 'grastate.dat')}")
+    start_all
+    wait_detail('mysql/0', %r{--node mysql/0})
+    sleep 2
+    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    refused = run_bootstrap(1)
+    expect([refused.status, refused.out]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', '--node mysql/0')])
+    forced = run_bootstrap(1, '--node', 'mysql/0')
+    expect([forced.status, forced.out]).to match([0, a_string_including('Recovered: mysql/0 was bootstrapped')]), forced.to_s
+  end
+
+  it 'recovers when a failed manual join has reset the seqno of a clean grastate.dat to -1' do
+    lab.stop
+    expect(grastate(1)['seqno']).to match(/\A\d+\z/)
+    lab.exec(1, 'sh', '-c', "setpriv --reuid=vcap --regid=vcap --init-groups #{lab.series.program('mariadbd')} " \
+                            '--defaults-file=/var/vcap/jobs/mariadb/config/my.cnf >/dev/null 2>&1', limit: 90)
+    expect(grastate(1)['seqno']).to eq('-1')
+    lab.start(nil, await: false)
+  end
+
+  # Covers: K17
+  it 'starts despite an empty or truncated gvwstate.dat' do
+    crash_all
+    lab.exec(0, 'truncate', '-s', '0', data_path(0, 'gvwstate.dat'))
+    lab.exec(1, 'truncate', '-s', '80', data_path(1, 'gvwstate.dat'))
+    start_all
+    wait_healthy
+  end
+
+  it 'does not bootstrap while one member state file is truncated, and reports why' do
+    crash_all
+    remove_saved_views
+    kept = lab.exec(1, 'cat', '/var/vcap/store/mariadb/galera/memory.json').out
+    lab.exec(1, 'truncate', '-s', '40', '/var/vcap/store/mariadb/galera/memory.json')
+    start_all
+    wait_detail('mysql/0', /what it remembers cannot be read/)
+    sleep 2
+    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    lab.exec(1, 'sh', '-c', 'cat > /var/vcap/store/mariadb/galera/memory.json', stdin: kept)
+  end
+
+  # Starts the supervisor, and with it mariadbd, under faketime.
+  def start_with_clock_offset(instance, offset)
+    library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise 'faketime is not installed'
+    started = lab.exec(instance, 'env', "LD_PRELOAD=#{library}", "FAKETIME=#{offset}", '/var/vcap/jobs/mariadb/bin/start')
+    expect(started).to be_ok, started.to_s
+  end
+
+  it 'bootstraps only through the errand when all member state files are lost' do
+    crash_all
+    remove_saved_views
+    lab.instances.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/memory.json') }
+    start_all
+    wait_detail('mysql/0', /remembers no incarnation.*bosh run-errand bootstrap \(EveryMemberSeen/)
+    sleep 2
+    expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
+    results = errand
+    expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
+  end
+
+  it 'recovers when the clock of one member jumps forward or back' do
+    ['+40d', '-40d'].each do |offset|
+      lab.monit(1, 'unmonitor', 'mariadb')
+      # BOSH unmonitors every job on a VM that it drains.
+      lab.drain(1)
+      lab.monit(1, 'start', 'galera-agent')
+      start_with_clock_offset(1, offset)
+      wait_healthy
+      expect(log(1).lines.last).not_to start_with(Time.now.utc.strftime('%Y-%m-%d')), 'the clock did not jump'
+      crash_all
+      remove_saved_views
+      lab.instances.each { |i| i == 'mysql/1' ? start_with_clock_offset(i, offset) : lab.monit(i, 'start', 'mariadb') }
+      wait_healthy
+      expect_nothing_lost
+    end
+  end
+
+  { 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=4096 count=6 status=none of=' }.each do |what, command|
+    # Covers: T11
+    it "recovers the position and quarantines tc.log when that file is #{what}" do
+      crash_all
+      tc_log = '/var/vcap/store/mariadb/data/tc.log'
+      expect(lab.exec(2, 'sh', '-c', "test -s #{tc_log} && #{command}#{' ' unless command.end_with?('=')}#{tc_log}")).to be_ok
+      start_all
+      wait_healthy
+      expect(log(2).lines.grep(/tc_log.set_aside/).last).to include('torn')
+      expect(lab.exec(2, 'ls', "#{tc_log}.damaged")).to be_ok
+      lab.exec(2, 'rm', "#{tc_log}.damaged")
+    end
+  end
+
+  # Covers: T1
+  it 'keeps reporting a failed position recovery during retries, so that peers do not wait for each attempt' do
+    tablespace = '/var/vcap/store/mariadb/data/ibdata1'
+    lab.exec(2, 'chmod', '0', tablespace)
+    lab.kill(2)
+    retrying = Lab.wait('position recovery to be retried', 90, pause: 0.01) do
+      supervisor(2)&.then { |status| status if status['phase'] == 'recovering' && status['unfound'].positive? }
+    end
+    expect(retrying.dig('position', 'why')).to eq('failed')
+  ensure
+    lab.exec(2, 'chmod', '660', tablespace)
+  end
+
+  it 'does not repair a stored view far ahead of the position: the member crash-loops until its data is abandoned' do
+    kill_with_view_ahead(2, 2)
+    write(0, 'mysql/2 does not have this')
+    lab.monit(2, 'start', 'mariadb')
+    wait('diagnose to report the crash loop') { ctl(0, 'diagnose').out.then { |output| output.include?('MemberCrashLoop') && output.include?('galera-ctl rejoin') } }
+    expect(log(2)).not_to include('view.set_back')
+    # galera-start exits after each crash until monit restarts it, so retry these commands.
+    wait('rejoin to report the crash loop') { ctl(2, 'rejoin').text.include?('dies at each start') }
+    wait('the data to be abandoned') { ctl(2, 'rejoin', '--abandon-data', limit: 120).ok? }
+    expect(supervisor(2).dig('position', 'is')).to eq('unknown'), 'the supervisor still reports the position of the abandoned data'
+  end
+
+  it 'reports a full disk on one member while the others serve, and rejoins once there is space' do
+    lab.stop(2)
+    # Data quarantined by earlier examples would fill the small disk at once.
+    lab.exec(2, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.*')
+    lab.exec(2, 'sh', '-c', 'cp -a /var/vcap/store /tmp/store && mount -t tmpfs -o size=400m tmpfs /var/vcap/store && cp -a /tmp/store/. /var/vcap/store && rm -rf /tmp/store')
+    lab.start(2, await: false)
+    wait_healthy
+    lab.monit(2, 'unmonitor', 'mariadb')
+    lab.exec(2, 'pkill', '-KILL', '-x', 'mariadbd')
+    wait('the supervisor to exit') { supervisor(2).nil? }
+    lab.exec(2, 'dd', 'if=/dev/zero', 'of=/var/vcap/store/full', 'bs=1M', limit: 60)
+    write(0, 'while the disk of mysql/2 is full')
+    lab.monit(2, 'start', 'mariadb')
+    wait('the error to be logged') { log(2).lines.last(30).join.match?(/No space left|ended with|no position/) }
+    expect([0, 1].all? { |i| synced?(i) }).to be(true)
+    write(1, 'still, and again')
+    lab.exec(2, 'rm', '/var/vcap/store/full')
+    lab.monit(2, 'start', 'mariadb')
+    wait_healthy(limit: 200)
+    expect_nothing_lost
+    # Move the data back to the persistent disk for later examples.
+    lab.stop(2)
+    lab.exec(2, 'sh', '-c', 'cp -a /var/vcap/store /tmp/store && umount /var/vcap/store && rm -rf /var/vcap/store/* && cp -a /tmp/store/. /var/vcap/store && rm -rf /tmp/store')
+    lab.start(2, await: false)
+  end
+end

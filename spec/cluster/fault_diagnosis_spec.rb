@@ -1,0 +1,462 @@
+# frozen_string_literal: true
+
+require_relative 'support/cluster_helpers'
+
+# Injects faults into real members, and checks the diagnosis code, message and exit status, and that no unsafe action follows.
+# mysql/2 has its own loop-mounted file system, so that its disk can be slowed down.
+RSpec.describe 'fault diagnosis', type: :cluster do
+  ClusterSpec.with_lab(self, 'faults', rebuild_on_failure: false, ops: ClusterSpec::SMALL + ClusterSpec::RSYNC,
+                                      properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.join_stall_timeout' => '30s',
+                                                    'mariadb.watch_locks' => true })
+
+  def client
+    'setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock'
+  end
+
+  let(:store) { '/var/vcap/store' }
+
+  def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
+  def pids = lab.instances.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
+  def epoch_counts = lab.instances.map { |i| member_state(i)['lineage']&.size }
+
+  # Polls until one diagnosis has these cluster, member and warning codes, and the next `status` prints these messages and exits
+  # with this status.
+  def expect_diagnosis(code, status, members = {}, messages: [], warnings: [], from: 0, limit: 60)
+    report, found, result, missing = nil
+    begin
+      wait('the diagnosis', limit) do
+        report = diagnosis(from)
+        found = [report['code'], *report['members'].map { |m| m.values_at('name', 'code') }, *report['warnings'].map { |w| w['code'] }]
+        next unless ([code, *members.to_a, *warnings] - found).empty?
+        result = ctl(from, 'status')
+        missing = messages.reject { |w| result.text[w] }
+        result.status == status && missing.empty?
+      end
+    rescue Lab::Error
+      raise "#{limit} s without #{code} #{members} #{warnings} #{missing}; last was #{found}, #{result&.status}:\n#{ctl(from, 'diagnose').out}"
+    end
+    report
+  end
+
+  # Checks that no mariadbd was started or stopped (unless tagged :restarts) and no epoch was added (unless tagged :bootstraps).
+  around do |example|
+    before = [pids, epoch_counts]
+    example.run
+    now = [example.metadata[:restarts] ? before.first : pids, example.metadata[:bootstraps] ? before.last : epoch_counts]
+    expect(now).to eq(before) unless example.exception
+  end
+
+  # After a failure, repair the cluster for the following examples.
+  after do |example|
+    next unless example.exception
+    lab.instances.each { |i| lab.exec(i, 'sh', '-c', 'pkill -x socat; nft "add table inet sst; delete table inet sst"') }
+    heal_group
+    # An inconsistent member waits for an operator.
+    diagnosis['members'].each { |m| ctl(m['name'], 'rejoin', '--abandon-data', '--delete') if m['code'] == 'Inconsistent' }
+    reset_cluster
+  end
+
+  after(:context) { FileUtils.rm_f(File.join(lab.dir, 'disk-2')) if lab }
+
+  before(:context) do
+    lab.sql(0, 'CREATE DATABASE x; CREATE TABLE x.t (a INT AUTO_INCREMENT PRIMARY KEY, b INT)')
+    image = File.join(lab.dir, 'disk-2')
+    lab.stop(2)
+    made = lab.exec(2, 'sh', '-c', "truncate -s 2G #{image} && mkfs.ext4 -q #{image} && mkdir /tmp/new && mount -o loop #{image} /tmp/new && " \
+                                   "cp -a /var/vcap/store/. /tmp/new && umount /tmp/new && mount -o loop #{image} /var/vcap/store")
+    raise "no disk for mysql/2: #{made}" unless made.ok?
+    lab.start(2)
+  end
+
+  # Runs a script that freezes the file system. Writers to a frozen file system cannot be killed, so a guard thaws it within two
+  # minutes even if this process dies.
+  def with_freeze_script(instance, freeze_script)
+    reader, writer = IO.pipe
+    script = "trap 'fsfreeze -u /var/vcap/store 2>/dev/null' EXIT; #{freeze_script}"
+    guard = Process.spawn('nsenter', '-t', lab.vm(instance).init_pid, '-m', 'timeout', '-s', 'INT', '120', 'bash', '-c', script, in: reader, pgroup: true)
+    reader.close
+    yield
+  ensure
+    writer&.close
+    Process.wait(guard) if guard
+  end
+
+  def hanging_disk(instance, &) = with_freeze_script(instance, 'fsfreeze -f /var/vcap/store && cat', &)
+
+  # Freezes the file system for four seconds at a time, so that every write is delayed.
+  def slow_disk(instance, &)
+    with_freeze_script(instance, 'while fsfreeze -f /var/vcap/store; do read -t 4; [ $? -gt 128 ] || exit; fsfreeze -u /var/vcap/store; sleep 0.2; done', &)
+  end
+
+  def write_many(instance, count)
+    lab.exec(instance, 'sh', '-c', "(for n in $(seq #{count}); do echo 'INSERT INTO x.t (b) VALUES (1);'; done | #{client}) >/dev/null 2>&1 &")
+  end
+
+  # Blocks Galera traffic between two members. Their agents stay connected.
+  def cut_group(at, from)
+    table = 'add table inet group; add chain inet group in { type filter hook input priority 0; }; '
+    rules = %w[dport sport].map { |port| "add rule inet group in ip saddr #{lab.address(from)} tcp #{port} 4567 drop" }.join('; ')
+    expect(lab.exec(at, 'nft', table + rules)).to be_ok
+  end
+
+  def heal_group
+    lab.instances.each { |i| lab.exec(i, 'nft', 'add table inet group; delete table inet group') if lab.vm(i).up? }
+    lab.heal
+  end
+
+  # Covers: S2, S14
+  it 'warns about a slow disk early, and names it once it causes flow control' do
+    slow_disk(2) do
+      expect_diagnosis('Healthy', 0, warnings: %w[SlowDisk], messages: [%r{SlowDisk: a small write and its sync: mysql/2 took \d{4,} ms}])
+      write_many(0, 100_000)
+      expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'FlowControlCulprit' },
+                       messages: [%r{all wait for mysql/2}, /its disk is slow: \d{4,} ms/, /Never bootstrap/])
+      lab.exec(0, 'pkill', '-x', 'mariadb')
+    end
+    wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' && diagnosis['code'] == 'Healthy' }
+  end
+
+  # Covers: S19
+  it 'reports a frozen file system without killing or restarting mariadbd' do
+    hanging_disk(2) do
+      expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'DiskFull', 'mysql/0' => 'MemberOk' },
+                       messages: [%r{disk of mysql/2 takes no writes}, /a small write has been hanging for \d\d s/, /Stop it if two others are Synced/])
+    end
+    wait_healthy
+    wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
+  end
+
+  # Covers: T6
+  it 'reports writes stalled behind DDL that waits for a lock, names the session, and fails the health check' do
+    holder = "SELECT ID FROM information_schema.PROCESSLIST WHERE INFO LIKE 'SELECT SLEEP(300)'"
+    lab.sql(0, 'CREATE TABLE x.locked (a INT); CREATE TABLE x.free (a INT)')
+    session = ->(statement) { "(echo '#{statement}' | #{client}) >/dev/null 2>&1 &" }
+    lab.exec(0, 'sh', '-c', session.call('LOCK TABLES x.locked READ; SELECT SLEEP(300)'))
+    wait('the lock to be taken') { rows(0, holder).any? }
+    lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
+    expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
+                     messages: [/writes have not got through for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/, /KILL/])
+    wait('the health check to fail') { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
+  ensure
+    lab.exec(0, 'pkill', '-x', 'mariadb')
+    rows(0, holder).flatten.each { |id| lab.sql(0, "KILL #{id}") }
+    wait('the cluster to be Healthy again', 150) { diagnosis['code'] == 'Healthy' && http(0, '/', auth: false) == [200, 'synced'] }
+  end
+
+  # Covers: T12
+  it 'warns about a member that crashes repeatedly although every poll finds it Synced', restarts: true do
+    3.times do
+      lab.kill(1)
+      wait('mysql/1 to go down') { !synced?(1) }
+      wait_healthy
+    end
+    expect_diagnosis('Healthy', 0, warnings: %w[DiesAgainAndAgain], messages: [%r{mysql/1: mariadbd died \d+ times within \d+ s, last with signal: 9}])
+    deaths = http(1, '/metrics').last[/^mariadb_galera_deaths_total (\d+)/, 1].to_i
+    expect(deaths).to be >= 3
+  end
+
+  # Covers: T13
+  it 'reports a full tmpdir by path, fails the health check, and warns about DDL that failed there' do
+    tmp = '/var/vcap/data/mariadb/tmp'
+    lab.sql(1, 'CREATE TABLE x.big (a INT PRIMARY KEY, b CHAR(32)); INSERT INTO x.big SELECT seq, MD5(seq) FROM x.seq_1_to_30000')
+    wait('the table to replicate') { lab.sql(0, 'SELECT COUNT(*) FROM x.big').out.chomp == '30000' }
+    full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
+    lab.exec(0, 'sh', '-c', full)
+    expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, messages: [%r{#{tmp}: a small write fails: No space left}])
+    wait('the health check to fail', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
+    expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
+    lab.exec(0, 'sh', '-c', "umount #{tmp}")
+    # One successful write is not enough for the health check to pass again.
+    expect(wait('the disk fault to clear') { http(0, '/', auth: false).then { |it| it if it.last != 'disk-fault' } }).to eq([503, 'writes-stalled'])
+    expect_diagnosis('Healthy', 0, warnings: %w[DdlDiffers], messages: [%r{mysql/0 ignored the failure of a DDL}])
+  ensure
+    lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; true")
+  end
+
+  # Covers: T13
+  it 'warns about differing schemas without any log evidence, until they match again (chaos seed 15020)' do
+    schemas_match = -> { lab.members.map { |i| observation(i).dig('schema', 'print') }.then { |all| all.all? && all.uniq.one? } }
+    rows(1, 'DROP TABLE IF EXISTS x.big; CREATE TABLE x.odd (a INT PRIMARY KEY); CREATE TABLE x.words (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))')
+    # Preparing this view runs its function with the caller's privileges, so the agent must never open it.
+    trap = 'CREATE OR REPLACE FUNCTION x.f() RETURNS INT DETERMINISTIC SQL SECURITY INVOKER'
+    rows(1, "#{trap} RETURN 1; CREATE SQL SECURITY INVOKER VIEW x.trap AS SELECT ROUND(1.234, x.f())")
+    rows(1, "DELIMITER //\n#{trap} BEGIN SET GLOBAL max_error_count = 77; RETURN 1; END")
+    rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd ADD b INT')
+    under_load(0) { expect_diagnosis('Healthy', 0, warnings: %w[SchemasDiffer], messages: [%r{of mysql/0, mysql/2 differ from those of mysql/1}]) }
+    rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd DROP b')
+    wait('all to have the same tables', &schemas_match)
+    expect(diagnosis(0)['warnings'].map { |w| w['code'] }).not_to include('SchemasDiffer')
+    expect(value(1, 'SELECT @@GLOBAL.max_error_count')).not_to eq('77')
+    rows(1, 'DROP VIEW x.trap')
+  end
+
+  # Covers: T13
+  it 'keeps all members in service when the tmpdir is full on every member' do
+    tmp = '/var/vcap/data/mariadb/tmp'
+    full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
+    unhealthy = []
+    wait('all members to pass the health check') { lab.instances.all? { |i| http(i, '/', auth: false) == [200, 'synced'] } }
+    lab.instances.each { |i| lab.exec(i, 'sh', '-c', full) }
+    wait('all members to report the disk fault and keep serving', 60) do
+      health = lab.instances.to_h { |i| [i, http(i, '/', auth: false)] }
+      unhealthy |= health.select { |_, (status, _)| status != 200 }.to_a
+      health.values.uniq == [[200, 'disk-fault']]
+    end
+    expect(unhealthy).to eq([])
+    expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1); SELECT COUNT(*) FROM x.t')).to be_ok
+  ensure
+    lab.instances.each { |i| lab.exec(i, 'sh', '-c', "umount #{tmp} 2>/dev/null; true") }
+    wait('the cluster to be Healthy again') { diagnosis['code'] == 'Healthy' }
+  end
+
+  # Covers: T6
+  it 'names a lock that stalls the cluster, kills its session once the account is idle, and spares a long query' do
+    rows(2, "CREATE USER forgets IDENTIFIED BY 'p'; GRANT ALL ON x.* TO forgets; CREATE TABLE x.report (a INT PRIMARY KEY); INSERT INTO x.report VALUES (1)")
+    sessions = ->(condition) { rows(2, "SELECT ID FROM information_schema.PROCESSLIST WHERE #{condition}").flatten }
+    forgets, report = "#{client} --user=forgets -pp", 'SELECT SLEEP(900) FROM x.report'
+    lab.exec(2, 'sh', '-c', "((echo 'LOCK TABLES x.t READ;'; sleep 900) | #{forgets}) >/dev/null 2>&1 &")
+    [client, forgets].each { |who| lab.exec(2, 'sh', '-c', "#{who} -e '#{report}' >/dev/null 2>&1 &") }
+    holder = nil
+    wait('the lock and both long queries') do
+      holder = value(2, "SELECT THREAD_ID FROM information_schema.METADATA_LOCK_INFO WHERE LOCK_MODE = 'MDL_SHARED_READ_ONLY'")
+      holder && sessions["INFO = '#{report}'"].size == 2
+    end
+    stall_events = -> { [0, 1].map { |i| log(i, 'galera-agent/galera-agent.log').scan(/health.changed.*writes-stalled/) } }
+    before = stall_events.call
+    rows(0, 'INSERT INTO x.t (b) VALUES (606)')
+    write_many(0, 200)
+    wait('the stall to exceed its time limit', 150) { sleep 2 and observation(2).dig('stalled', 'seconds').to_i > 70 }
+    expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'WritesStalled' }, messages: [%r{all wait for mysql/2}, /held by session #{holder} of forgets/])
+    wait('the health check to fail') { http(2, '/', auth: false) == [503, 'writes-stalled'] }
+    # While the account has an active session, this could be a dump that locks in one session and reads in another.
+    rows(2, "KILL #{sessions["USER = 'forgets' AND ID <> #{holder}"].first}")
+    wait('the locking session to be killed') { sessions["ID = #{holder}"].empty? }
+    expect([stall_events.call, sessions["INFO = '#{report}'"].size]).to eq([before, 1])
+    wait('the acknowledged write to be applied') { value(2, 'SELECT COUNT(*) FROM x.t WHERE b = 606') == '1' }
+  ensure
+    [0, 2].each { |i| lab.exec(i, 'pkill', '-x', 'mariadb') }
+    lab.exec(2, 'pkill', '-f', '^sleep 900$')
+    wait('the cluster to be Healthy again', 150) { diagnosis['code'] == 'Healthy' && http(2, '/', auth: false) == [200, 'synced'] }
+  end
+
+  # Covers: T6
+  it 'does not report a stall for steady writes, a slow link, a long query or a backup lock' do
+    stall_events = -> { lab.members.map { |i| log(i, 'galera-agent/galera-agent.log').scan(/writes-stalled|session\.ended/) } }
+    sleeping = ->(i, seconds) { rows(i, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND TIME >= #{seconds}").flatten }
+    session = ->(i, statement) { lab.exec(i, 'sh', '-c', "#{client} -e 'SET wsrep_sync_wait = 1; #{statement}' >/dev/null 2>&1 &") }
+    before = stall_events.call
+    expect(lab.exec(1, *%w[tc qdisc add dev eth0 root tbf rate 1mbit burst 32kb latency 1s])).to be_ok
+    session[2, 'BACKUP STAGE START; BACKUP STAGE BLOCK_COMMIT; DO SLEEP(900)']
+    wait('the lock to be taken') { sleeping[2, 0].any? }
+    under_load(0) do
+      session[1, 'SELECT SLEEP(900) FROM ledger.entries LIMIT 1']
+      wait('both sessions to outlast the stall threshold') { sleep 2 and [1, 2].all? { |i| sleeping[i, 40].any? } }
+    end
+    expect(stall_events.call).to eq(before)
+  ensure
+    lab.exec(1, *%w[tc qdisc del dev eth0 root])
+    [1, 2].each { |i| sleeping[i, 0].each { |id| lab.sql(i, "KILL #{id}") } }
+    wait('the cluster to be Healthy again', 180) { wsrep(2, 'local_recv_queue') == '0' && diagnosis['code'] == 'Healthy' }
+  end
+
+  # code => [variable, faulty value on mysql/2, normal value, expected message]
+  { 'ReadOnly' => ['read_only', 'ON', 'OFF', /read_only is ON/],
+    'RejectingQueries' => ['wsrep_reject_queries', 'ALL', 'NONE', /turns clients away/],
+    'OutsideGalera' => ['wsrep_on', 'OFF', 'ON', /what is written to it reaches no other member/] }.each do |code, (variable, on, off, message)|
+    # Covers: S2
+    it "reports #{code} when #{variable} = #{on} on one member" do
+      expect(lab.sql(2, "SET GLOBAL #{variable} = #{on}")).to be_ok
+      expect_diagnosis('Degraded', 10, { 'mysql/2' => code }, messages: [message])
+    ensure
+      expect(lab.sql(2, "SET GLOBAL #{variable} = #{off}")).to be_ok
+      wait('the cluster to be Healthy again') { diagnosis['code'] == 'Healthy' }
+    end
+  end
+
+  # Covers: S2
+  it 'reports a running cluster without a usable member when all are read-only, and the errand does nothing' do
+    lab.instances.each { |i| lab.sql(i, 'SET GLOBAL read_only = ON') }
+    expect_diagnosis('PrimaryNoUsableMember', 10, lab.instances.to_h { |i| [i, 'ReadOnly'] }, messages: [/no member of it takes clients/])
+    expect(errand(0).values.map { |r| [r.status, r.out] }).to match([[0, a_string_including('No action')]])
+  ensure
+    lab.instances.each { |i| lab.sql(i, 'SET GLOBAL read_only = OFF') }
+    wait('the cluster to be Healthy again') { diagnosis['code'] == 'Healthy' }
+  end
+
+  # Covers: S9
+  it "keeps a member in service and reports access denied when the agent's account is missing" do
+    rename = ->(from, to) { "SET SESSION wsrep_on=OFF; RENAME USER #{from}@localhost TO #{to}@localhost;" }
+    # An existing session stays connected, so it can undo the rename.
+    session = "echo '#{rename.call('vcap', 'away')}'; sleep 120; echo '#{rename.call('away', 'vcap')}'"
+    lab.exec(2, 'sh', '-c', "((#{session}) | #{client}) >/dev/null 2>&1 &")
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'AccessDenied' }, messages: [/error 1045/])
+    expect(http(2, '/')).to match([200, a_string_starting_with('synced')])
+  ensure
+    lab.exec(2, 'pkill', '-f', '^sleep 120$')
+    wait('the cluster to be Healthy again') { diagnosis['code'] == 'Healthy' }
+  end
+
+  # Covers: S4
+  it 'warns when pc.ignore_sb is set' do
+    lab.sql(1, "SET GLOBAL wsrep_provider_options='pc.ignore_sb=YES'")
+    expect_diagnosis('Healthy', 0, warnings: %w[PcIgnoreSbSet], messages: [%r{pc.ignore_sb is on at mysql/1}])
+  ensure
+    lab.sql(1, "SET GLOBAL wsrep_provider_options='pc.ignore_sb=NO'")
+  end
+
+  # Covers: H17
+  it 'warns about a member without a supervisor, which keeps serving and is adopted later' do
+    lab.monit(2, 'unmonitor', 'mariadb')
+    lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
+    expect_diagnosis('Healthy', 0, warnings: %w[SupervisorAbsent], messages: [%r{without galera-start on mysql/2}, /monit start mariadb/])
+  ensure
+    lab.monit(2, 'start', 'mariadb')
+    wait('the supervisor to adopt mariadbd') { supervisor(2)&.dig('child', 'mode') == 'adopted' }
+  end
+
+  # Covers: Q1, S4, S5, S7, H10, H11
+  it 'diagnoses each stage of a growing partition from both sides, takes no action, and recovers when it heals' do
+    lab.isolate(2)
+    [0, 1].each { |i| cut_group(2, i) }
+    expect_diagnosis('MinorityOnly', 12, { 'mysql/2' => 'NonPrimary' }, from: 2,
+                     messages: [%r{mysql/2 runs without quorum; 2 of the 3 members of the last primary view are not reachable}, /Never bootstrap/])
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberLost' }, warnings: %w[OneMoreLossLosesQuorum],
+                     messages: [/2 of 3 members/, %r{neither from here nor by mysql/0, mysql/1}])
+    lab.heal
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MinorityPartitioned' }, warnings: %w[LinksCut],
+                     messages: [/cut off from the members that have one; it rejoins once the network is back/])
+    cut_group(1, 0)
+    expect_diagnosis('AllNonPrimaryPartitioned', 12, lab.instances.to_h { |i| [i, 'NonPrimary'] },
+                     messages: [/in several components, and none has a quorum; links between them are cut/, /Never bootstrap: the halves would part/])
+    heal_group
+    wait_healthy
+  ensure
+    heal_group
+  end
+
+  it 'reports an evicted member, which its supervisor restarts and rejoins by IST', restarts: true do
+    others = pids.first(2)
+    write(0, 'before the eviction')
+    uuid = wsrep(2, 'gcomm_uuid')
+    expect(lab.sql(0, "SET GLOBAL wsrep_provider_options='evs.evict=#{uuid}'")).to be_ok
+    report = expect_diagnosis('Degraded', 10, { 'mysql/2' => 'Evicted' }, warnings: %w[EvictedMembers])
+    expect(report['warnings'].map { |w| w['code'] }).not_to include('LinksCut')
+    wait_healthy
+    expect(log(2, 'mariadb/mariadb.err.log')[/.*evicted.*\z/m]).to include('IST received')
+    expect(pids.first(2)).to eq(others)
+    expect_nothing_lost
+  end
+
+  # Covers: S10, Q10, Q11
+  it "keeps an inconsistent member's data until it is abandoned, then aborts and retries a stalled SST", restarts: true do
+    write(0, 'before the vote')
+    others = [lab.mariadbd(0), lab.mariadbd(2)]
+    lab.sql(1, 'SET SESSION wsrep_on=OFF; DROP TABLE x.t')
+    expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1)')).to be_ok
+    report = expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' },
+                            messages: [/voted it out: its data differs from theirs, and the minority may be right; its data is kept until an operator decides/])
+    expect(report['warnings'].map { |w| w['code'] }).not_to include('LinksCut')
+    wait_detail('mysql/1', /the others voted this member out, because its data differs/)
+    lab.monit(1, 'restart', 'mariadb')
+    wait_detail('mysql/1', /refuse to join/)
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/its data differs from theirs, and the minority may be right; its data is kept until an operator decides/])
+    expect(lab.mariadbd(1)).to be_nil
+    choices = ctl(1, 'rejoin')
+    expect([choices.status, choices.out]).to match([0, a_string_including('1. Give it up', 'the vote counts members')])
+    expect(choices.out).not_to include('3. Go on')
+
+    closed = 'add table inet sst; add chain inet sst in { type filter hook input priority 0; }; add rule inet sst in tcp dport 4444 drop'
+    expect(lab.exec(1, 'nft', closed)).to be_ok
+    expect(ctl(1, 'rejoin', '--abandon-data')).to be_ok
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstReceiving' })
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstStuck' },
+                     messages: [/nothing of its state has arrived for \d+ s; galera-start gives the transfer up after 30 s, and restarts it/])
+    wait('the SST to be aborted') { log(1).match?(/nothing of its state transfer has arrived for 3\d s/) }
+    lab.exec(1, 'nft', 'delete table inet sst')
+    wait_healthy
+    expect([lab.mariadbd(0), lab.mariadbd(2)]).to eq(others)
+    expect_nothing_lost
+    kept = lab.exec(1, 'sh', '-c', "ls #{store}/mariadb/data.abandoned-*/ledger; rm -rf #{store}/mariadb/data.abandoned-*")
+    expect(kept.out).to include('entries.ibd')
+  ensure
+    lab.exec(1, 'nft', 'add table inet sst; delete table inet sst')
+  end
+
+  it 'stops a running mariadbd before abandoning the data of a member outvoted by failing peers (chaos seeds 102, 1601)', restarts: true do
+    [0, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; INSERT INTO x.t VALUES (-1, 3)') }
+    lab.sql(1, 'INSERT INTO x.t VALUES (-1, 4)')
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/It carried out what the others failed at: look what they failed with/])
+    expect(ctl(1, 'rejoin').text).to include('carried out what the others failed at', 'clients were told is committed')
+    expect(lab.mariadbd(1)).not_to be_nil
+    abandoned = ctl(1, 'rejoin', '--abandon-data')
+    expect([abandoned.status, abandoned.text]).to match([0, a_string_including('is ended first', 'Given up')])
+    wait_healthy
+    expect(value(1, 'SELECT b FROM x.t WHERE a = -1')).to eq('3')
+    lab.exec(1, 'sh', '-c', "rm -rf #{store}/mariadb/data.abandoned-*")
+  end
+
+  it 'reports a crash loop with its cause and back-off, and recovers once the cause is fixed', restarts: true do
+    lab.stop(1)
+    lab.exec(1, 'sh', '-c', '(socat TCP-LISTEN:4567,fork,reuseaddr /dev/null) >/dev/null 2>&1 &')
+    lab.start(1, await: false)
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'MemberCrashLoop' },
+                     messages: [/mariadbd died \d times in a row before it was Synced, at last with: exit/])
+    wait_detail('mysql/1', /wait \S+: mariadbd died \d times in a row/)
+    lab.exec(1, 'pkill', '-x', 'socat')
+    lab.monit(1, 'restart', 'mariadb')
+    wait_healthy
+  end
+
+  # Covers: Q4, G2
+  it 'advises the operator at each stage as members go down one by one', restarts: true, bootstraps: true do
+    write(0, 'before all stop')
+    lab.stop(2)
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'AgentUnreachable' }, messages: [/its VM answers.*its jobs do not run/])
+    lab.monit(2, 'start', 'galera-agent')
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberDown' }, warnings: %w[OneMoreLossLosesQuorum], messages: [/2 of 3 members/])
+    lab.stop(1, skip_drain: true)
+    expect_diagnosis('DegradedToOne', 10, messages: [%r{mysql/0 is all that is left}, /Never stop the one member that is left: no other member serves/])
+    lab.monit(0, 'unmonitor', 'mariadb')
+    lab.kill(0)
+    wait('mysql/0 to be down') { supervisor(0).nil? }
+    lab.exec(0, 'truncate', '-s', '0', data_path(0, 'gvwstate.dat'))
+    lab.monit(1, 'start', 'galera-agent')
+    start_all
+    lab.instances.each { |i| wait_phase(i, 'waiting') }
+    expect_diagnosis('AllDownMixed', 11, { 'mysql/0' => 'EmptyGvwstate', 'mysql/2' => 'StaleMember' },
+                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Never bootstrap a member by hand/])
+    expect(pids).to eq([nil, nil, nil])
+    results = errand(0)
+    expect(results.values.map(&:status)).to eq([0]), errand_output(results)
+    wait_healthy
+    expect_nothing_lost
+
+    lab.stop
+    lab.instances.each { |i| lab.monit(i, 'start', 'galera-agent') }
+    start_all
+    lab.instances.each { |i| wait_phase(i, 'waiting') }
+    expect_diagnosis('AllDownClean', 11, messages: [/all were stopped cleanly/, /bosh run-errand bootstrap/])
+    expect(pids).to eq([nil, nil, nil])
+    fence = { order: '00000000-0000-4000-8000-000000000007', owner: 'a test', reason: 'to look', seconds: 60 }
+    expect(http(2, '/v1/hold', method: 'POST', body: fence).first).to eq(200)
+    expect_diagnosis('RecoveryInProgress', 11, { 'mysql/2' => 'Held' }, messages: [/an order holds members/, /held by a test for \d+ s more: to look/])
+    expect(http(2, '/v1/release', method: 'POST', body: fence.slice(:order)).first).to eq(200)
+    expect(errand(1).values.map(&:status)).to eq([0])
+    wait_healthy
+    expect_nothing_lost
+  end
+
+  # Covers: Q3
+  it 'does not promote a survivor without quorum automatically, and recovers when the other two return with saved views', restarts: true do
+    write(0, 'before two die')
+    [1, 2].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+    [1, 2].map { |i| Thread.new { lab.kill(i) } }.each(&:join)
+    survivor = lab.mariadbd(0)
+    expect_diagnosis('SurvivorNonPrimary', 12, { 'mysql/0' => 'NonPrimary' },
+                     messages: [%r{mysql/0 runs, and lost its quorum when mysql/1, mysql/2 went down}])
+    start_all([1, 2])
+    wait_healthy
+    expect(lab.mariadbd(0)).to eq(survivor)
+    expect_nothing_lost
+  end
+end

@@ -1,0 +1,283 @@
+# frozen_string_literal: true
+
+require_relative 'support/concurrent_ddl'
+require_relative 'support/interrupted_ist'
+require_relative 'support/cluster_helpers'
+
+# The mariabackup donor sleeps for ten seconds before it sends, which leaves time to inject faults.
+RSpec.describe 'an interrupted state transfer', type: :cluster do
+  # Long enough for every healthy transfer, and short enough to wait for.
+  ClusterSpec.with_lab(self, 'sst', ops: ClusterSpec::SMALL, properties: { 'mariadb.join_stall_timeout' => '45s' })
+
+  after do |example|
+    next if example.exception
+    start_all
+    wait_healthy(limit: 240)
+    expect_nothing_lost
+  end
+
+  def receiving?(instance) = observation(instance).dig('process', 'state_transfer') == true
+  def donor = lab.instances.find { |i| wsrep(i, 'local_state_comment') == 'Donor/Desynced' }
+  def scripts(instance) = lab.exec(instance, 'pgrep', '-f', '[w]srep_sst_').out.split
+
+  # Recreates mysql/2 with an empty disk and waits for its SST to start. Returns the donor.
+  def start_sst_to_mysql2
+    write(0, "before #{SecureRandom.hex(4)}")
+    # Stop gracefully: only one other member may be running, and it would lose quorum.
+    lab.stop(2)
+    lab.vm(2).power_off
+    lab.vm(2).remove_disk
+    lab.recreate(2, await: false)
+    wait('mysql/2 to start its SST', 60) { receiving?(2) && donor }
+  end
+
+  it_behaves_like 'an interrupted IST'
+
+  it 'restarts after the joiner is killed, and leaves no SST script running' do
+    start_sst_to_mysql2
+    lab.kill(2)
+    wait_healthy(limit: 240)
+    expect(log(2)).to include('its full copy (SST) was interrupted, and starts again')
+    wait('all SST scripts to exit') { lab.instances.all? { |i| scripts(i).empty? } }
+    forecast = -> { JSON.parse(lab.exec(0, '/var/vcap/jobs/forecast/bin/run', '--json').out).dig('forecast', 'sst', 'last') }
+    measured = wait('the SST to be measured') { observation(2).dig('past', 'last_sst') }
+    expect(measured).to include('seconds' => be >= 5, 'bytes' => be > 10 << 20)
+    wait('the forecast to use the measurement') { forecast.call == measured }
+  end
+
+  # The listener runs under `timeout`, which is in neither mariadbd's nor the script's process group.
+  # Covers: T3
+  it 'leaves no listener behind after the joiner is killed' do
+    start_sst_to_mysql2
+    listeners = -> { lab.exec(2, 'pgrep', '-x', 'socat').out.split }
+    wait('the joiner to listen') { listeners.call.any? }
+    lab.monit(2, 'unmonitor', 'mariadb')
+    lab.kill(2)
+    wait('the listener to exit', 30) { listeners.call.empty? }
+  end
+
+  # Covers: T3
+  it 'ignores a wsrep_sst.pid from before a power loss whose PID now belongs to another process' do
+    lab.monit(2, 'unmonitor', 'mariadb')
+    lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
+    lab.kill(2)
+    lab.exec(2, 'sh', '-c', 'cd /var/vcap/store/mariadb/data && rm grastate.dat && echo 1 >wsrep_sst.pid')
+    start_all
+    wait_healthy(limit: 120)
+    expect(log(2, 'mariadb/mariadb.err.log')).not_to include('Previous SST is not completed')
+  end
+
+  # Must run before compression is enabled: a compressed SST is too small for the slow link to delay it.
+  # Covers: T14
+  it 'copies correctly while databases are dropped, recreated and emptied during the SST' do
+    rows(0, ConcurrentDdl::SETUP)
+    [0, 1].each do |i|
+      rows(i, ConcurrentDdl::FLUSH)
+      expect(lab.exec(i, *%w[tc qdisc add dev eth0 root tbf rate 8mbit burst 64kb latency 200ms])).to be_ok
+    end
+    source, backup_log = start_sst_to_mysql2, data_path(nil, 'mariabackup.backup.log')
+    with_mariadb_backup_paused(source, backup_log, ConcurrentDdl::COPIED_LOG_TEXT) { rows(source, ConcurrentDdl::DURING_COPY) }
+    [0, 1].each { |i| lab.exec(i, *%w[tc qdisc del dev eth0 root]) }
+    wait_healthy(limit: 240)
+    expect(lab.exec(source, 'cat', backup_log).out).to include(ConcurrentDdl::MOVED_LOG_TEXT)
+    expect(rows(2, ConcurrentDdl::QUERY).flatten).to eq(ConcurrentDdl::EXPECTED)
+    expect(observation(2)['missing_tables']).to eq([])
+    rows(0, ConcurrentDdl::CLEANUP)
+  end
+
+  it 'succeeds during a deploy that enables compression, while donor and joiner settings differ' do
+    lab.deploy(properties: lab.properties.merge('mariadb.sst_compression' => true, 'mariadb.sst_threads' => 2))
+    from = start_sst_to_mysql2
+    wait_healthy
+    expect(log(from, 'mariadb/mariadb.err.log')).to match(/--parallel=2 .*galera-stream pack \| socat/)
+  end
+
+  it 'recovers both members after the donor is killed' do
+    lab.kill(start_sst_to_mysql2)
+    wait_healthy(limit: 240)
+  end
+
+  # Covers: T8
+  it 'is aborted by the donor when the joiner disappears silently, which frees the donor' do
+    from = start_sst_to_mysql2
+    lab.isolate(2)
+    # TCP alone would take minutes to notice.
+    wait("#{from} to be Synced again", 120) { synced?(from) }
+    wait('the donor to log the reason') { log(from).match?(/transfer.given_up .*its joiner is gone, or hangs/) }
+    wait('the SST scripts on the donor to exit') { scripts(from).empty? }
+    # At shutdown, Galera waits for the receiver of an IST until TCP times out.
+    lab.monit(from, 'stop', 'mariadb')
+    wait("#{from} to leave", 90) { lab.mariadbd(from).nil? }
+    lab.heal
+  end
+
+  # A donor sends nothing until it has applied all earlier write-sets. This DDL reads from a FIFO, so the example controls its
+  # duration regardless of machine load.
+  # Covers: T7
+  it 'waits without a timeout for a donor that is in a long DDL' do
+    write(0, 'before a long DDL')
+    starts = -> { log(2).scan('mariadbd.started').size }
+    before = starts.call
+    lab.stop(2)
+    lab.vm(2).power_off
+    lab.vm(2).remove_disk
+    [0, 1].each { |i| expect(lab.exec(i, 'mkfifo', '-m', '666', data_path(i, 'ledger/slow.frm'))).to be_ok }
+    ddl = Thread.new { lab.sql(0, 'DROP VIEW IF EXISTS ledger.slow', limit: 900) }
+    wait('both members to be in the DDL') { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
+    lab.recreate(2, await: false)
+    wait_detail(2, /first ends the DDL/)
+    expect(ddl.join(45)).to be_nil, 'the DDL must outlast join_stall_timeout'
+    [0, 1].each { |i| lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data_path(i, 'ledger/slow.frm')) }
+    expect(ddl.value).to be_ok
+    wait_healthy(limit: 240)
+    expect(starts.call).to eq(before + 1)
+  end
+
+  # Covers: T7
+  it 'aborts and retries an IST that receives nothing' do
+    lab.stop(2)
+    write(0, 'mysql/2 does not have this')
+    lab.close_port(2, 4568)
+    lab.start(2, await: false)
+    wait('diagnose to report the stalled IST') { ctl(0, 'diagnose').out.match?(/IST\s+stands/) }
+    wait('the start to be aborted', 60) { log(2).include?('nothing has come of its start for') }
+    lab.heal
+    wait_healthy(limit: 120)
+    expect(lab.exec(2, 'ls', '/var/vcap/store/mariadb').out).not_to include('data.')
+  end
+
+  # Covers: T14
+  it 'does not choose a donor that lacks a tablespace file, so that the loss does not spread' do
+    write(0, "before #{SecureRandom.hex(4)}")
+    lab.sql(0, 'CREATE TABLE ledger.whole (a INT PRIMARY KEY); INSERT INTO ledger.whole VALUES (1)')
+    wait('the row on mysql/1') { lab.sql(1, 'SELECT * FROM ledger.whole').out.strip == '1' }
+    lab.stop(1)
+    remove_data_files(1, 'ledger/whole.ibd')
+    lab.start(1)
+    wait_healthy
+    wait('mysql/1 to report the missing table') { observation(1)['missing_tables'] == ['ledger/whole'] }
+    expect(start_sst_to_mysql2).to eq('mysql/0')
+    wait_healthy(limit: 240)
+    # If the agent of mysql/1 answered late, mysql/0 is only preferred instead of chosen.
+    expect(log(2)).to match(%r{donor.(chosen|preferred) .*from=mysql/0$})
+    expect(lab.sql(2, 'SELECT * FROM ledger.whole').out.strip).to eq('1')
+    # Run the repair commands that diagnose prints.
+    output = ctl(0, 'diagnose').out
+    commands = output.match(/monit stop mariadb\n\s+(cd \S+)\n\s+(runuser .*)\n\s+monit start mariadb/)
+    expect(commands).not_to be_nil, output
+    lab.stop(1)
+    expect(lab.exec(1, 'bash', '-c', commands.captures.join('; '))).to be_ok
+    lab.start(1)
+    wait_healthy(limit: 240)
+    expect(lab.sql(1, 'SELECT * FROM ledger.whole').out.strip).to eq('1')
+    lab.sql(0, 'DROP TABLE ledger.whole')
+  end
+
+  # Members in a PC recovery can be at different positions, and one that is behind then requests a state transfer.
+  it 'does not mistake a partial SST for valid data when a member is killed during PC recovery' do
+    write(0, "before #{SecureRandom.hex(4)}")
+    reader = Thread.new { lab.sql(2, 'LOCK TABLES ledger.entries READ; DO SLEEP(100)', limit: 120) }
+    wait('mysql/2 to stop applying') { rows(2, "SELECT id FROM information_schema.processlist WHERE info LIKE 'DO SLEEP%'").any? }
+    5.times { |n| write(0, "not applied by mysql/2 #{n} #{SecureRandom.hex(4)}") }
+    crash_all
+    reader.join
+    # A power loss can tear the unsynced gcache, which leaves SST as the only option.
+    [0, 1].each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/data/galera.cache') }
+    start_all
+    # Until the SST removes files, the member's data is intact and it keeps its position.
+    wait('the SST to remove the data of mysql/2') { !File.exist?(lab.vm(2).path(data_path(2, 'ibdata1'))) }
+    before = log(2).size
+    lab.kill(2)
+    decided = wait('the next start of mysql/2') { log(2)[before..][/mode=RestoreView errors.*?mariadbd\.started/m] }
+    expect(decided).to match(/and starts again|a full copy \(SST\) follows/)
+  end
+
+  it 'restarts after a power loss of all members, once the two with data have recovered' do
+    start_sst_to_mysql2
+    lab.power_off(0, 1, 2)
+    lab.power_on(0, 1, 2)
+    wait_healthy(limit: 240)
+  end
+
+  it 'preserves the data of the only Synced member when that donor is stopped' do
+    write(0, 'mysql/1 has this')
+    lab.stop(1)
+    write(0, 'mysql/1 does not have this')
+    start_sst_to_mysql2
+    lab.stop(0, skip_drain: true)
+    # The donor isolated itself from the joiner first. With the joiner in the view, Galera would write safe_to_bootstrap: 0 on the
+    # only member with all the data.
+    expect(grastate(0)['safe_to_bootstrap']).to eq('1')
+    lab.start(1, await: false)
+    sleep 3
+    expect(lab.mariadbd(1)).to be_nil
+    lab.start(0, await: false)
+    wait_healthy(limit: 240)
+    expect(epoch_history(0).last.first).to eq('mysql/0')
+  end
+
+  # mysql/1 joins but requests its state transfer late. mysql/2 is partitioned and misses a commit of mysql/0.
+  def with_slow_joiner_and_stale_member
+    lab.stop(1)
+    write(0, "mysql/1 does not have this #{SecureRandom.hex(4)}")
+    with_program_wrapper(1, 'wsrep_sst_mariabackup', 'touch /tmp/asks; sleep 33') do
+      lab.start(1, await: false)
+      wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && lab.exec(1, 'rm', '/tmp/asks').ok? }
+    end
+    lab.isolate(2)
+    wait('mysql/2 to leave the view') { synced?(0, cluster_size: '2') }
+    write(0, "only mysql/0 has this #{SecureRandom.hex(4)}")
+    yield
+    lab.heal
+    wait('mysql/2 to connect to mysql/1, or mysql/1 to exit') { lab.mariadbd(1).nil? || wsrep(2, 'cluster_size') == '2' }
+  end
+
+  # Plain Galera keeps the remaining joiner primary, and then takes the state of the first stale member that connects.
+  # Covers: T2
+  it 'does not let a stale member serve after the only up-to-date member leaves during a join' do
+    with_slow_joiner_and_stale_member { lab.stop(0, skip_drain: true) }
+    expect(log(0)).to include('leave.alone')
+    expect(wsrep(2, 'cluster_status')).to eq('non-Primary')
+    lab.start(0, await: false)
+  end
+
+  # Covers: T2
+  it 'does not let a stale member serve when an operator stops that mariadbd directly, bypassing galera-start' do
+    with_slow_joiner_and_stale_member do
+      lab.monit(0, 'unmonitor', 'mariadb')
+      lab.kill(0, 'TERM')
+      wait('mariadbd to exit') { lab.mariadbd(0).nil? }
+    end
+    wait('mysql/1 to abort its join') { log(1).include?('Failed to establish quorum') }
+    expect(wsrep(2, 'cluster_status')).to eq('non-Primary')
+  end
+
+  # The server sometimes hangs at this point after a SIGTERM that arrived while it waited for its group.
+  it 'aborts a start that reaches Synced and applies writes but never opens SQL (chaos seed 35001)' do
+    cnf = lab.vm(2).path(lab.exec(2, 'realpath', '/var/vcap/jobs/mariadb/config/my.cnf').out.chomp)
+    original = File.read(cnf)
+    aborts = -> { log(2).scan('nothing has come of its start for').size }
+    before = aborts.call
+    lab.stop(2)
+    lab.exec(2, 'mkfifo', '-m', '644', '/var/vcap/sys/run/mariadb/hangs.sql')
+    File.write(cnf, "#{original}\n[mysqld]\ninit_file = /var/vcap/sys/run/mariadb/hangs.sql\n")
+    under_load(0) do
+      lab.start(2, await: false)
+      wait('status to report SqlHung') { ctl(0, 'status').out.include?('SqlHung') }
+      File.write(cnf, original)
+      wait('the start to be aborted', 60) { aborts.call > before }
+    end
+  end
+
+  # Covers: T2
+  it 'finishes stopping a member that isolated itself for shutdown before its supervisor was killed' do
+    mark = lab.vm(2).path('/var/vcap/sys/run/mariadb/leaves-alone')
+    pid = lab.mariadbd(2)
+    started = lab.exec(2, 'cat', "/proc/#{pid}/stat").out.split(') ').last.split[19].to_i
+    File.write(mark, JSON.dump(pid: pid, started: started))
+    lab.sql(2, "SET GLOBAL wsrep_provider_options='pc.weight=255'")
+    lab.sql(2, "SET GLOBAL wsrep_provider_options='gmcast.isolate=1'")
+    lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
+    wait('the new supervisor to stop mariadbd') { log(2).include?('it has left the others in order to end') }
+  end
+end

@@ -1,0 +1,51 @@
+# frozen_string_literal: true
+
+require 'shellwords'
+require_relative 'cluster_helpers'
+
+# Helpers for specs of the backup job.
+module BackupHelpers
+  OPS = (ClusterSpec::SMALL + ClusterSpec::RSYNC + [File.join(RELEASE_DIR, 'templates/ops/backup.yml')]).freeze
+  RUN = '/var/vcap/jobs/backup/bin/run'
+
+  def backup(instance, *args, **options) = lab.exec(instance, RUN, *args, limit: 240, **options)
+  def expect_success(result) = result.tap { expect(result.status).to eq(0), result.to_s }
+  def take_backup(instance) = expect_success(backup(instance, 'take')).text[/Taken: ([^,]+)/, 1]
+  def backup_status(instance) = observation(instance).dig('host', 'backups') || {}
+  def warning_codes = ctl(0, 'status').out.scan(/^warning (\w+)/).flatten
+  def ledger_rows(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
+  def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]
+  def wait_archived(last = gtid) = wait("#{last} to be archived") { sleep(0.5) && backup(0, 'transactions').out.include?(" #{last} ") }
+  def extra_store_entries(instance) = Dir.children(lab.vm(instance).vcap('store/mariadb')) - %w[data galera]
+
+  # Returns the arguments of the command printed at the end of a restore plan.
+  def command_from_plan(plan) = expect_success(plan).out[/#{RUN} (.*)/mo, 1].gsub("\\\n", '').shellsplit
+
+  def expect_ledger(expected)
+    wait_healthy
+    lab.members.each { |i| expect(ledger_rows(i)).to eq(expected.sort) }
+    ledger.replace(expected)
+  end
+
+  # Changes the job's configuration and restarts it, which is faster than a deploy. `env` is passed to the job's daemon.
+  def configure_backup(instances = lab.members, env: [], **changes)
+    instances.each do |i|
+      file = lab.vm(i).path(lab.exec(i, 'realpath', '/var/vcap/jobs/backup/config/galera-backup.yml').out.chomp)
+      File.write(file, JSON.dump(JSON.parse(File.read(file)).merge(changes.transform_keys(&:to_s))))
+      expect_success(lab.exec(i, 'sh', '-ec', "/var/vcap/jobs/backup/bin/stop; #{env.join(' ')} /var/vcap/jobs/backup/bin/start"))
+    end
+  end
+
+  # Runs a backup command and sends it the signal once it prints `text`. Returns the result.
+  def signal_on_output(signal, text, instance, *arguments)
+    lab.exec(instance, 'bash', '-c', <<~SHELL, limit: 240)
+      coproc { exec #{RUN} #{arguments.shelljoin} 2>&1; }
+      run=$COPROC_PID
+      exec 3<&"${COPROC[0]}"
+      while read -r line; do echo "$line"; [[ $line == *#{text.shellescape}* ]] && kill -#{signal} $run; done <&3
+      wait -f $run
+    SHELL
+  end
+
+  def kill_on_output(...) = expect(signal_on_output('KILL', ...).status).to eq(137)
+end

@@ -1,0 +1,39 @@
+# frozen_string_literal: true
+
+require_relative '../../../ci/lab.d/ledger_writer'
+require_relative 'cluster_helpers'
+
+module ClusterSpec
+  # Upper bound on a client's wait during a failover: the proxy detects the failure, and the client reconnects.
+  MAX_FAILOVER_SECONDS = 12
+  CLIENT_PROPERTIES = { 'mariadb.seeded_databases' => ['ledger'],
+             'mariadb.seeded_users' => { 'client' => { 'role' => 'schema', 'databases' => ['ledger'], 'password' => 'secret' } } }.freeze
+
+  # Like `with_lab`, plus one client that writes continuously through proxy/0.
+  def self.with_lab_and_client(context, name, **options)
+    with_lab(context, name, rebuild_on_failure: false, properties: CLIENT_PROPERTIES, **options)
+    context.before(:context) do
+      rows(0, Lab::LedgerWriter::CREATE_TABLE)
+      @client = Lab::LedgerWriter.new(lab, 'proxy/0', user: 'client', password: 'secret', ledger: ledger).start
+    end
+    context.after(:context) { @client&.stop }
+    context.attr_reader :client
+  end
+
+  # Returns the client's statistics for the block, and checks that no acknowledged write was lost.
+  def with_client_load(what, &block)
+    stats = client.measure(what, &block)
+    RSpec.configuration.reporter.message("    #{stats}")
+    wait_healthy
+    expect_nothing_lost
+    stats
+  end
+
+  # Deploys, and checks that the client never waits long, the cluster never shrinks to one member, and no TLS handshake fails.
+  def deploy_under_load(what, ops)
+    before, handshakes = lab.members.to_h { |i| [i, log(i).lines.size] }, failed_handshakes
+    expect(with_client_load(what) { lab.deploy(ops: ops) }.longest_gap).to be < MAX_FAILOVER_SECONDS
+    lab.members.each { |i| expect(log(i).lines.drop(before[i]).join.scan(/view.changed .*primary=true size=1/)).to eq([]), "#{what}: the cluster shrank to #{i} alone" }
+    expect(failed_handshakes - handshakes).to eq([]), "#{what}: #{(failed_handshakes - handshakes).join}"
+  end
+end

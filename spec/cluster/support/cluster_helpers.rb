@@ -1,0 +1,388 @@
+# frozen_string_literal: true
+
+require 'json'
+require 'io/wait'
+require 'socket'
+require_relative '../../../ci/lab.d/lab'
+
+# Helpers for specs that run against a lab cluster. Every wait has a timeout and a label that names the awaited event.
+module ClusterSpec
+  SMALL = [File.join(RELEASE_DIR, 'templates/ops/small-footprint.yml')].freeze
+  RSYNC = [File.join(RELEASE_DIR, 'templates/ops/rsync-sst.yml')].freeze
+  LEDGERS = {}
+  TLS = [File.join(RELEASE_DIR, 'templates/ops/tls.yml')].freeze
+
+  # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so
+  # the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own setup of the lab.
+  def self.with_lab(context, name, rebuild_on_failure: true, **options)
+    context.before(:context) do
+      @lab = Lab.new(name)
+      @lab.down
+      @lab.up(**options)
+      wait_peers_known
+    end
+    context.after do |example|
+      next unless rebuild_on_failure && example.exception
+      keep_logs("line-#{example.metadata[:line_number]}")
+      LEDGERS.delete(lab.name)
+      lab.down
+      lab.up(**options)
+      wait_peers_known
+      write(0, 'after the lab was rebuilt')
+    end
+    # Only this hook sees failures collected by `:aggregate_failures`, or a lab that failed to start.
+    context.after(:context) do
+      keep_logs('end') if self.class.descendant_filtered_examples.any?(&:exception)
+      @lab&.down
+    end
+    context.attr_reader :lab
+  end
+
+  def wait(what, limit = 90, &block) = Lab.wait(what, limit, pause: 0.2, &block)
+
+  def rows(instance, statement)
+    result = lab.sql(instance, statement)
+    raise "#{instance}: #{statement}: #{result}" unless result.ok?
+    result.out.lines.map { |l| l.chomp.split("\t") }
+  end
+
+  def value(instance, statement) = rows(instance, statement).dig(0, 0)
+  def wsrep(instance, name) = wsrep_status(instance, name)[name]
+
+  # Returns the named `wsrep_` status variables. Uses a persistent connection, because specs poll them.
+  def wsrep_status(instance, *names)
+    wanted = names.map { |n| "'wsrep_#{n}'" }.join(', ')
+    answer = lab.persistent_client(instance).query("SHOW GLOBAL STATUS WHERE Variable_name IN (#{wanted})")
+    answer.to_h { |line| line.delete_prefix('wsrep_').split("\t", 2) }
+  end
+
+  SYNCED = { 'local_state_comment' => 'Synced', 'cluster_status' => 'Primary' }.freeze
+
+  def synced?(instance, **extra)
+    expected = SYNCED.merge(extra.transform_keys(&:to_s))
+    wsrep_status(instance, *expected.keys) == expected
+  end
+
+  def wait_healthy(instances = lab.members, limit: 120)
+    # wsrep_cluster_size includes arbitrators.
+    size = instances.size + lab.instances_with_job('arbitrator').size
+    wait("#{instances.join(', ')} to be Synced in one component of #{size}", limit) do
+      instances.all? { |i| synced?(i, cluster_size: size.to_s) }
+    end
+    # Until a supervisor has seen Synced, it treats mariadbd as still starting and unable to handle SIGTERM.
+    wait('the supervisors to report serving') { instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) } }
+    # The epoch history is on disk once the member state names the current epoch.
+    wait('every member to persist its epoch') { instances.all? { |i| member_state(i)['incarnation'] && member_state(i)['joining'].nil? } }
+  end
+
+  # A member persists a peer that became Synced after it only some seconds later. Until then different rules apply to the member.
+  def wait_peers_known
+    wait_healthy
+    wait('every member to persist all its peers') { lab.members.all? { |i| (lab.members - member_state(i)['company'].to_a.map { |it| it['name'] }).empty? } }
+  end
+
+  # A power loss before the SST is flushed can leave torn files.
+  def wait_sst_flushed = wait('all SSTs to be flushed to disk') { lab.members.none? { |i| member_state(i)['copied'] } }
+
+  # Like `wait_healthy`, for the given members while the others are down.
+  def wait_healthy_among(indexes, limit: 120) = wait_healthy(indexes.map { |i| lab.vm(i).name }, limit: limit)
+
+  def member_state(instance)
+    JSON.parse(File.read(lab.vm(instance).path('/var/vcap/store/mariadb/galera/memory.json')))['content']
+  rescue Errno::ENOENT
+    {}
+  end
+
+  def grastate(instance)
+    lab.exec(instance, 'cat', '/var/vcap/store/mariadb/data/grastate.dat').out.scan(/^(\w+):\s*(\S+)/).to_h
+  end
+
+  def log(instance, file = 'mariadb/galera-start.log') = lab.exec(instance, 'cat', "/var/vcap/sys/log/#{file}").out
+
+  # Returns TLS handshake errors logged by Galera, the SST scripts and HAProxy. Agents log none and Galera only some; those show
+  # up as a failed join instead.
+  def failed_handshakes
+    lab.vms.flat_map do |vm|
+      vm.exec('grep', '-rIiE', 'handshake (fail|error)|certificate verify|v[13] alert|invalid peer certificate|SSL_(connect|accept)', '/var/vcap/sys/log/').out.lines.map { |line| "#{vm.name} #{line}" }
+    end
+  end
+
+  # Expects mysql/1 to present the certificates of the given tls.yml variables.
+  def expect_certificates(variables, extra = [])
+    [%w[galera_agent_server 9200], %w[galera_replication 4567], ['mariadb_server', '3306 -starttls mysql'], *extra].each do |name, port|
+      presented = lab.exec(0, 'sh', '-c', "openssl s_client -connect #{lab.address(1)}:#{port} </dev/null").out
+      expect(presented).to include(variables[name]['certificate']), "port #{port} does not present #{name}"
+    end
+  end
+
+  # Returns the agent's user name and password, from a file that only root and vcap can read.
+  def credentials(instance)
+    config = JSON.parse(lab.exec(instance, 'cat', '/var/vcap/jobs/galera-agent/config/galera-agent.yml').out)
+    [config['username'], config['password']]
+  end
+
+  # Calls the agent's API and returns [status, body].
+  def http(instance, path, method: 'GET', body: nil, auth: true, from: instance, limit: 10)
+    command = ['curl', '--silent', '--show-error', '--max-time', (limit * Lab::TIMEOUT_FACTOR).to_s, '-X', method, '-w', '\n%{http_code}']
+    command += ['-u', credentials(from).join(':')] if auth
+    command += ['-H', 'Content-Type: application/json', '-d', body.is_a?(String) ? body : JSON.dump(body)] if body
+    result = lab.exec(from, *command, "http://#{lab.address(instance)}:9200#{path}", limit: limit + 5)
+    *lines, status = result.out.lines
+    [status.to_i, lines.join.chomp]
+  end
+
+  def ctl(instance, *args, **options) = lab.exec(instance, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', *args, **options)
+  # Returns {} if the agent does not answer.
+  def observation(instance) = http(instance, '/v1/observation').then { |status, body| status == 200 ? JSON.parse(body) : {} }
+
+  # Waits for the warning and returns its message.
+  def wait_warning(code)
+    wait("the warning #{code}") { JSON.parse(ctl(0, 'status', '--json').out).dig('diagnosis', 'warnings').find { |w| w['code'] == code } }['sentence']
+  end
+
+  def supervisor(instance)
+    socket = UNIXSocket.new(lab.vm(instance).path('/var/vcap/sys/run/mariadb/galera-start.sock'))
+    socket.puts('{"op":"status"}')
+    socket.close_write
+    reply = socket.wait_readable(5 * Lab::TIMEOUT_FACTOR) ? socket.read : ''
+    reply.empty? ? nil : JSON.parse(reply)
+  rescue SystemCallError
+    nil
+  ensure
+    socket&.close
+  end
+
+  def wait_phase(instance, phase, limit = 60)
+    wait("#{instance} to be #{phase} (#{supervisor(instance)&.fetch('detail', nil)})", limit) { supervisor(instance)&.fetch('phase', nil) == phase }
+  end
+
+  def errand(instance = nil) = lab.run_errand('bootstrap', instance: instance)
+
+  # Formats the output of an errand's runs for a failure message.
+  def errand_output(results) = results.map { |n, r| "#{n} (#{r.status}):\n#{r}" }.join("\n")
+
+  # Removes gvwstate.dat, as after restoring disks from snapshots, so that PC recovery is impossible.
+  def remove_saved_views(instances = lab.members)
+    instances.each { |i| lab.exec(i, 'rm', '-f', '/var/vcap/store/mariadb/data/gvwstate.dat') }
+  end
+
+  # Sends SIGKILL to mariadbd on all members at once.
+  def kill_all
+    lab.members.map { |i| Thread.new { lab.exec(i, 'pkill', '-KILL', '-x', 'mariadbd') } }.each(&:join)
+  end
+
+  # Kills the member and leaves it down, with the view seqno in mysql.wsrep_cluster `by` ahead of its position.
+  def kill_with_view_ahead(instance, by)
+    wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('hold') } }
+    write(0, "before the view #{SecureRandom.hex(4)}")
+    expect_nothing_lost
+    lab.monit(instance, 'unmonitor', 'mariadb')
+    rows(instance, "SET wsrep_on = OFF; UPDATE mysql.wsrep_cluster SET view_seqno = #{wsrep(instance, 'last_committed')} + #{by}")
+    lab.kill(instance)
+  end
+
+  # Crashes all members, removes their saved views, and waits until every restarted supervisor is waiting.
+  def total_outage
+    crash_all
+    remove_saved_views
+    start_all
+    lab.members.each { |i| wait_phase(i, 'waiting') }
+  end
+
+  # Blocks one Galera port on a VM. Other traffic still passes.
+  def close_group_port(instance, port = 4567)
+    rules = %w[dport sport].map { |side| "add rule inet galera in tcp #{side} #{port} drop; " }.join
+    table = 'add table inet galera; add chain inet galera in { type filter hook input priority 0; }; '
+    expect(lab.exec(instance, 'nft', table + rules)).to be_ok
+  end
+
+  def open_group_port(instance) = lab.exec(instance, 'nft', 'delete table inet galera')
+
+  # Power-cycles mysql/0 and mysql/1, and lets the isolated peer reconnect before the two can reach each other. The block returns
+  # true once that peer has reconnected.
+  def power_cycle_with_stale_peer(&stale_peer_connected)
+    lab.power_off(0, 1)
+    lab.power_on(1)
+    close_group_port(1)
+    lab.power_on(0)
+    wait('mariadbd to start on both members') { [0, 1].all? { |i| lab.mariadbd(i) } }
+    lab.heal
+    wait('the isolated peer to reconnect', &stale_peer_connected)
+  ensure
+    open_group_port(1)
+  end
+
+  # While the block runs, wraps a MariaDB program on this VM so that `commands` run before each start of it.
+  def with_program_wrapper(instance, name, commands)
+    program = lab.series.program(name)
+    folder = "/tmp/#{SecureRandom.hex(4)}"
+    original = "#{folder}/#{name}"
+    script = "#!/bin/bash\n#{commands}\nexec -a \"$0\" #{original} \"$@\"\n"
+    # The SST scripts load wsrep_sst_common from their own directory.
+    mounts = "mkdir #{folder}; cd #{folder}; ln -s #{lab.series.program('wsrep_sst_common')}; cat >before; chmod 755 . before; touch #{original}; " \
+             "mount --bind #{program} #{original}; mount --bind before #{program}"
+    expect(lab.exec(instance, 'sh', '-ec', mounts, stdin: script)).to be_ok
+    yield
+  ensure
+    lab.exec(instance, 'umount', '--lazy', program)
+  end
+
+  # Waits until `text` appears in `log`, then suspends mariadb-backup on this VM while the block runs.
+  def with_mariadb_backup_paused(instance, log, text)
+    expect(lab.exec(instance, 'sh', '-c', 'until grep -qsF "$0" "$1"; do sleep 0.1; done; pkill -STOP -x mariadb-backup', text, log)).to be_ok
+    yield
+  ensure
+    lab.exec(instance, 'pkill', '-CONT', '-x', 'mariadb-backup')
+  end
+
+  # Partitions a running member from the others and waits until they form a primary component without it.
+  def isolate_and_wait(instance)
+    lab.isolate(instance)
+    others = lab.members - [lab.vm(instance).name]
+    wait("#{others.join(', ')} to form a primary component") { others.all? { |i| synced?(i, cluster_size: others.size.to_s) } }
+  end
+
+  # Takes a global read lock, so that these members receive write-sets but do not apply them until they crash. Returns the threads
+  # that hold the locks; join them after the crash.
+  def block_appliers(*instances)
+    locks = instances.map do |i|
+      Thread.new do
+        lab.sql(i, 'FLUSH TABLES WITH READ LOCK; SELECT SLEEP(60)', limit: 90)
+      rescue Lab::Error
+        # Expected: the VM lost power.
+      end
+    end
+    wait("#{instances.join(', ')} to be locked") { instances.all? { |i| lab.sql(i, 'SHOW PROCESSLIST').out.include?('SLEEP') } }
+    locks
+  end
+
+  # Inserts a row and records it in the ledger, which `expect_nothing_lost` checks on every member.
+  def write(instance, note)
+    insert = "INSERT INTO ledger.entries VALUES ('#{note}')"
+    result = lab.sql(instance, insert)
+    # Create the table only if it is missing: a member that crashes while applying DDL has no position.
+    table = 'CREATE DATABASE IF NOT EXISTS ledger; CREATE TABLE IF NOT EXISTS ledger.entries (note VARCHAR(80) PRIMARY KEY)'
+    result = lab.sql(instance, "#{table}; #{insert}") if result.err.match?(/ERROR (1049|1146)/)
+    raise "not acknowledged: #{note}: #{result}" unless result.ok?
+    ledger << note
+  end
+
+  # Inserts rows continuously on this instance while the block runs, or until the connection fails. Adds the acknowledged rows to
+  # the ledger and returns their number.
+  def under_load(instance)
+    write(instance, "load begins #{SecureRandom.hex(4)}")
+    name, acknowledged, stopping = SecureRandom.hex(4), [], false
+    client = Lab::PersistentClient.new(lab.vm(instance), Lab::SOCKET_CLIENT)
+    writer = Thread.new do
+      until stopping
+        note = "#{name} #{acknowledged.size}"
+        client.query_once("INSERT INTO ledger.entries VALUES ('#{note}')") or break
+        acknowledged << note
+        sleep 0.01
+      end
+    end
+    wait('the first 20 writes') { acknowledged.size > 20 }
+    yield
+    stopping = true
+    writer.join
+    ledger.concat(acknowledged)
+    acknowledged.size
+  ensure
+    stopping = true
+    writer&.join
+    client&.close
+  end
+
+  # Kills mariadbd on all members and keeps monit from restarting the supervisors.
+  def crash_all
+    lab.members.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
+    kill_all
+    wait('mariadbd to exit on all members') { lab.members.none? { |i| lab.mariadbd(i) } }
+    wait('the supervisors to exit') { lab.members.none? { |i| supervisor(i) } }
+  end
+
+  def start_all(instances = lab.members) = instances.each { |i| lab.monit(i, 'start', 'mariadb') }
+
+  # Returns the mode of each mariadbd start on these members while the block runs.
+  def start_modes_during(instances = lab.members)
+    modes = -> { instances.to_h { |i| [i, log(i).scan(/mariadbd\.started .*mode=(\S+)/).flatten] } }
+    before = modes.call
+    yield
+    modes.call.flat_map { |i, all| all.drop(before[i].size) }
+  end
+
+  # Expects a joint bootstrap: each member starts exactly once, from a synthetic gvwstate.dat. The block recovers the cluster and
+  # returns the start modes. If the members do not connect in time, one bootstraps alone; CPU starvation can cause that, so one
+  # retry is allowed. Returns the number of attempts.
+  def expect_joint_bootstrap
+    attempts = []
+    until attempts.last == ['RestoreView'] * lab.members.size
+      expect(attempts.size).to be < 2, attempts.inspect
+      break if attempts.size == 2 # under :aggregate_failures the expectation above does not raise
+      attempts << yield
+    end
+    expect_nothing_lost
+    attempts.size
+  end
+
+  # Crashes all members and removes their saved views. All positions stay known, so a joint bootstrap must follow.
+  def crash_and_bootstrap_jointly
+    expect_joint_bootstrap do
+      crash_all
+      remove_saved_views
+      yield if block_given?
+      start_modes_during do
+        start_all
+        wait_healthy
+      end
+    end
+  end
+
+  # Heals the network and starts all members, so that the next example finds a healthy cluster.
+  def reset_cluster
+    lab.heal
+    lab.power_on(*lab.instances)
+    lab.members.each { |i| lab.monit(i, 'start', 'galera-agent') }
+    start_all
+    wait_healthy(limit: 200)
+  end
+
+  # Waits until the supervisor's status detail, which says what it waits for and why, matches `pattern`.
+  def wait_detail(instance, pattern, limit = 60)
+    wait("the status of #{instance} to match #{pattern.inspect} (#{supervisor(instance)&.fetch('detail', nil)})", limit) { supervisor(instance)&.fetch('detail', '')&.match?(pattern) }
+  end
+
+  # Returns the size of the member's persisted last view, or nil if the supervisor has not seen the member catch up in that view.
+  def persisted_view_size(instance)
+    view, caught_up = member_state(instance).values_at('last_view', 'caught_up')
+    view['members'].size if view && caught_up && caught_up['view'] == view.slice('representative', 'seq')
+  end
+
+  def epoch_history(instance) = member_state(instance)['lineage'].map { |i| [i['by'], i['proof'][/\w+/]] }
+  def data_path(instance, *file) = File.join('/var/vcap/store/mariadb/data', *file)
+  def upgrade_info_file = data_path(nil, lab.series.name == '10.11' ? 'mysql_upgrade_info' : 'mariadb_upgrade_info')
+  def remove_data_files(instance, *files) = lab.exec(instance, 'rm', '-rf', *files.map { |f| data_path(instance, f) })
+
+  # All rows acknowledged in this lab so far.
+  def ledger = (LEDGERS[lab.name] ||= [])
+
+  def expect_nothing_lost(instances = lab.members)
+    # Copy the ledger, because a client may still be writing.
+    acknowledged = ledger.dup
+    instances.each do |i|
+      found = rows(i, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten
+      expect(acknowledged - found).to eq([]), "lost on #{i}"
+    end
+  end
+
+  def keep_logs(part)
+    target = File.join(RELEASE_DIR, 'target', 'lab-logs', lab.name, part)
+    lab.vms.each do |v|
+      FileUtils.mkdir_p(File.join(target, v.name.tr('/', '-')))
+      FileUtils.cp_r(Dir[v.vcap('sys', 'log', '*')], File.join(target, v.name.tr('/', '-')))
+    end
+    warn "logs of the failed lab: #{target}"
+  end
+end
+
+RSpec.configure { |c| c.include ClusterSpec, type: :cluster }

@@ -1,0 +1,251 @@
+# frozen_string_literal: true
+
+require_relative 'support/client_load'
+
+RSpec.describe 'planned switchover', type: :cluster do
+  ops = ClusterSpec::SMALL + ClusterSpec::RSYNC + [File.join(RELEASE_DIR, 'templates/ops/proxy.yml')]
+  ClusterSpec.with_lab(self, 'switch', rebuild_on_failure: false, ops: ops,
+                                      properties: ClusterSpec::CLIENT_PROPERTIES.merge('mariadb.drain.grace' => '60s', 'proxy.healthcheck.timeout' => '10s'))
+  before(:context) { rows(0, Lab::LedgerWriter::CREATE_TABLE) }
+
+  def proxies = %w[proxy/0 proxy/1]
+  def connect(proxy) = Lab::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', timeout: 20, connect_timeout: 20)
+  def writers = proxies.map { |p| connect(p).then { |c| c.query('SELECT @@wsrep_node_name').dig(0, 0).tap { c.close } } }.uniq
+  def proxy_reports(member) = wait("the agent of #{member}") { http(member, '/v1/proxies').then { |status, body| JSON.parse(body) if status == 200 } }
+  def wait_avoided(member, avoided) = wait("proxies to avoid #{member}: #{avoided}") { proxy_reports(member).map { |p| p['avoids'] } == [avoided, avoided] }
+  def status_and_text(result) = [result.status, result.to_s.split.join(' ')]
+  def run_ctl(member, *args) = status_and_text(ctl(member, *args, limit: 200))
+
+  # Returns the writer once both proxies and all given members agree on it.
+  def current_writer(members = lab.members)
+    wait('proxies and members to agree on one writer') do
+      name, *others = writers
+      name if others.empty? && members.all? { |m| proxy_reports(m).map { |p| "mysql/#{p['writer']}" } == [name, name] }
+    rescue Lab::Connection::Lost
+      nil
+    end
+  end
+
+  # Expects no errors for a client on each proxy that reconnects for every write. A persistent client is disconnected at most once
+  # per switchover.
+  def without_errors(...) = expect(with_clients(...)).to(match([[], [], have_attributes(size: 1)]))
+
+  # Runs three clients during the block, and returns the errors of each once all are served again.
+  def with_clients(what, &block)
+    options = { user: 'client', password: 'secret', ledger: ledger }
+    clients = [*proxies.map { |p| Lab::LedgerWriter.new(lab, p, persistent: false, **options) }, Lab::LedgerWriter.new(lab, 'proxy/0', **options)].each(&:start)
+    stats = []
+    clients.reduce(block) { |inner, client| -> { stats << client.measure(what, &inner) } }.call
+    stats.zip(%w[short short persistent]) { |f, kind| RSpec.configuration.reporter.message("    #{kind} session, #{f}") }
+    stats.map(&:errors)
+  ensure
+    clients&.each(&:stop)
+  end
+
+  # Keeps a transaction open until the switchover in the block has closed an idle session, then commits it.
+  def with_open_transaction(&block)
+    from, open, idle = current_writer, connect('proxy/1'), connect('proxy/1')
+    note, id = SecureRandom.hex(4), idle.query('SELECT CONNECTION_ID()').dig(0, 0)
+    open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('#{note}')")
+    move = Thread.new(&block)
+    wait('the idle session to be closed', 20) { !move.alive? || lab.persistent_client(from).query("SELECT ID FROM information_schema.PROCESSLIST WHERE ID = #{id}").empty? }
+    expect(writers).not_to include(from)
+    open.query('COMMIT')
+    ledger << note
+  ensure
+    move&.join
+    [open, idle].compact.each(&:close)
+  end
+
+  it 'switches to a named member and lets an open transaction finish' do
+    without_errors('writer move') do
+      with_open_transaction { expect(run_ctl(1, *%w[writer move --to mysql/2])).to match([0, /All sessions have ended. The writer is mysql.2/]) }
+    end
+    expect(writers).to eq(['mysql/2'])
+  end
+
+  it 'switches while no client is connecting, and kills a transaction that exceeds --wait' do
+    from, open = current_writer, connect('proxy/0')
+    open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('too long')")
+    expect(run_ctl(0, *%w[writer move --wait 1s])).to match([0, /still at work: 1/])
+    expect { wait('the session to be killed', 20) { open.query('SELECT 1').empty? } }.to raise_error(Lab::Connection::Lost)
+    expect(writers).not_to include(from)
+  end
+
+  # MariaDB sometimes loses a KILL that races with a commit. The session then keeps writing, and a schema change waits for its
+  # lock.
+  it 'counts a session as ended only once it is gone, not when it was sent KILL' do
+    idle = connect(0)
+    id = Integer(idle.query('SELECT CONNECTION_ID()').dig(0, 0))
+    listed = ->(up_to) { JSON.parse(http(0, '/v1/close', method: 'POST', body: { up_to: up_to }).last).include?(id) }
+    wait('the session to be idle') { value(0, "SELECT COMMAND FROM information_schema.PROCESSLIST WHERE ID = #{id}") == 'Sleep' }
+    expect(listed.call(id)).to be(true)
+    wait('the session to be gone', 10) { !listed.call(0) }
+  ensure
+    idle&.close
+  end
+
+  it 'keeps serving while all members are draining, and draining expires automatically' do
+    # Renew the request as a switchover does, because it expires after ten seconds.
+    wait('the proxies to avoid all members') do
+      lab.members.each { |m| http(m, '/v1/aside', method: 'POST', body: { on: true }) }
+      lab.members.all? { |m| proxy_reports(m).map { |p| p['avoids'] } == [true, true] }
+    end
+    expect(writers.size).to eq(1)
+    lab.members.each { |m| wait_avoided(m, false) }
+  end
+
+  it 'fails the health check of a Synced member that rejects queries' do
+    rows(1, 'SET GLOBAL wsrep_reject_queries = ALL')
+    wait('the health check to report rejecting', 10) { http(1, '/', auth: false) == [503, 'rejecting'] }
+  ensure
+    rows(1, 'SET GLOBAL wsrep_reject_queries = NONE')
+  end
+
+  it 'takes members out of rotation and back in, but never the last one' do
+    [1, 0].each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out/]) }
+    wait('the health check to report out') { http(0, '/', auth: false) == [503, 'out'] }
+    wait('the warning to name both members') { wait_warning('MemberOut').match?(%r{clients: mysql/0.*mysql/1\. }) }
+    expect(run_ctl(2, 'member', 'out')).to match([3, /no other member can take/])
+    expect(writers).to eq(['mysql/2'])
+    [0, 1].each { |m| expect(run_ctl(m, 'member', 'in')).to match([0, /is in/]) }
+    [0, 1].each { |m| wait_avoided(m, false) }
+    expect(writers).to eq(['mysql/2'])
+  end
+
+  it 'exits with 2 for an unknown member, and for a table name without a database' do
+    expect(run_ctl(0, *%w[writer move --to mysql/9]).first).to eq(2)
+    expect(run_ctl(0, 'schema', 'change', '--compatible', 'CREATE INDEX again ON entries (note(9))').first).to eq(2)
+  end
+
+  def add_index(member, *options) = run_ctl(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
+  def members_with_index = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
+  def server_processes = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'started') }
+
+  it 'refuses a schema change while a session is still active' do
+    member = (lab.members - [current_writer]).first
+    open = connect(member).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+    expect(add_index(member, '--compatible', '--wait', '1s')).to match([1, /still at work: 1.*the table is not changed/])
+    wait_avoided(member, false)
+  ensure
+    open&.close
+  end
+
+  # A switchover never closes sessions on the Unix socket.
+  it 'retries a schema change while a session locks the table, and fails after three attempts' do
+    holder = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT)
+    holder.query_once('BEGIN; SELECT COUNT(*) FROM ledger.entries')
+    comment = -> { run_ctl(0, 'schema', 'change', '--compatible', "ALTER TABLE ledger.entries COMMENT 'held'") }
+    comment_applied = -> { rows(0, 'SHOW CREATE TABLE ledger.entries').join.include?('held') }
+    expect(comment.call).to match([1, /held it in each of 3 tries/])
+    expect(comment_applied.call).to be(false)
+    wait_healthy
+    again = Thread.new(&comment)
+    tries = []
+    wait('the second attempt') { (tries |= lab.persistent_client(0).query("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'")).size > 1 }
+    holder.close
+    expect(again.value).to match([0, /has held the table for 5 s.*The table is changed/])
+    expect(comment_applied.call).to be(true)
+    wait_avoided(0, false)
+  ensure
+    holder&.close
+  end
+
+  it 'applies a schema change to one member at a time' do
+    first = current_writer
+    expect(add_index(first)).to match([3, /add --compatible/])
+    without_errors('schema change') { expect(add_index(first, '--compatible')).to match([0, /is Synced again/]) }
+    expect(members_with_index).to eq([first])
+    expect(add_index(first, '--compatible')).to match([1, /did not end well on #{first}.*error 1061/])
+    expect(supervisor(first)['hold']).to be_nil
+    wait_healthy
+    (lab.members - [first]).each { |m| expect(add_index(m, '--compatible')).to match([0, /is Synced again/]) }
+    expect(members_with_index).to eq(lab.members)
+  end
+
+  it 'aborts a rolling restart when a member becomes unhealthy while clients are drained' do
+    before, first = server_processes, (lab.members - [current_writer]).first
+    open = connect(first).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+    restart = Thread.new { run_ctl(0, 'restart') }
+    wait('the restart to fence the first member') { supervisor(first)['hold'] || (raise "the restart ended early: #{restart.value}" unless restart.alive?) }
+    wait_avoided(first, true)
+    expect(run_ctl(1, 'restart')).to match([3, /is held by galera-ctl on mysql.0/])
+    rows(2, 'SET GLOBAL wsrep_desync = ON')
+    open.close
+    expect(restart.value).to match([1, /ends at #{first} .*mysql.2 is not fit/])
+    expect(server_processes).to eq(before)
+  ensure
+    lab.sql(2, 'SET GLOBAL wsrep_desync = OFF')
+    wait_healthy
+  end
+
+  it 'restarts all members, the writer last' do
+    before, last = server_processes, current_writer
+    without_errors('restart') { expect(run_ctl(0, 'restart')).to match([0, /#{last} is Synced again. All members were restarted/]) }
+    expect(server_processes & before).to eq([])
+  end
+
+  it 'keeps a writer other than the first member when many clients connect at once' do
+    current_writer
+    expect(run_ctl(0, 'writer', 'move', '--to', 'mysql/2').first).to eq(0)
+    ask = "mariadb --no-defaults -h #{lab.address('proxy/0')} -u client -psecret -Nse 'SELECT @@wsrep_node_name'"
+    # The clients queue up while HAProxy is suspended, so that it accepts them all at once.
+    at_once = "pkill -STOP -x haproxy; for n in {1..12}; do #{ask} & done; sleep 0.3; pkill -CONT -x haproxy; wait"
+    expect(lab.exec('proxy/0', 'bash', '-c', "for round in {1..6}; do #{at_once}; done").out.split.tally).to eq('mysql/2' => 72)
+  end
+
+  it 'ignores an unauthenticated proxy, and refuses a schema change without a proxy' do
+    proxies.each { |p| lab.exec(p, 'pkill', '-STOP', '-x', 'haproxy') }
+    wait('the proxy reports to expire') { proxy_reports(0).empty? }
+    lab.exec(1, 'curl', '-H', 'X-Galera-Proxy: proxy-0,1,1', '-H', 'X-Galera-Proxy-Key: guessed', "http://#{lab.address(0)}:9200/")
+    expect(proxy_reports(0)).to eq([])
+    expect(add_index(0, '--compatible')).to match([3, /no proxy of this release checks mysql.0/])
+  ensure
+    proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
+    lab.members.each { |m| wait_avoided(m, false) }
+  end
+
+  { 'the command' => ['galera-ctl'], "the writer's agent" => ['galera-agent'], 'a proxy' => ['haproxy|galera-proxy', 'proxy/0'] }.each do |victim, (programs, on)|
+    it "returns to a single writer when #{victim} is killed during a switchover" do
+      from = current_writer
+      # The open transaction keeps the switchover from finishing.
+      open = connect(from).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
+      with_clients("#{victim} killed") do
+        move = Thread.new { run_ctl(from, 'writer', 'move') }
+        wait('the switchover to start') { proxy_reports(from).any? { |p| p['avoids'] } }
+        expect(lab.exec(on || from, 'pkill', '-KILL', '-x', programs)).to be_ok
+        open.close
+        move.join
+        wait('the agent to answer') { observation(from).any? }
+        lab.members.each { |m| wait_avoided(m, false) }
+      end
+      current_writer
+    end
+  end
+
+  it 'switches the writer before drain stops it' do
+    drained = current_writer
+    without_errors('drain') { with_open_transaction { lab.stop(drained) } }
+    expect_nothing_lost(lab.members - [drained])
+  end
+
+  it 'switches to a member that is out of rotation when drain leaves no other' do
+    running = lab.members.select { |m| lab.vm(m).processes('mariadbd').any? }
+    drained = current_writer(running)
+    (running - [drained]).each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out/]) }
+    with_clients('drain beside a member that is out') { lab.stop(drained) }
+    expect(log(drained, 'mariadb/drain.log')).to match(/All sessions have ended|Sessions still at work/)
+    expect_nothing_lost(running - [drained])
+    # The last member is alone, so a restarted agent must not wait for its peers before it reports healthy.
+    last, = running - [drained]
+    agent = -> { log(last, 'galera-agent/galera-agent.log') }
+    wait('the last member to serve') { http(last, '/', auth: false) == [200, 'out'] }
+    lab.exec(last, 'pkill', '-STOP', '-x', 'galera-agent')
+    before = agent.call.size
+    lab.exec(last, 'pkill', '-KILL', '-x', 'galera-agent')
+    # The first diagnosis comes ten seconds after the start. The very first health result means nothing, because no peer was
+    # polled yet.
+    new_log = wait('the new agent to log a diagnosis') { agent.call[before..].then { |it| it if it.include?('diagnosis.changed') } }
+    expect(new_log.lines.grep(/health\.changed.*word=out\b/)).to include(/fit=true/).and all(include('fit=true'))
+  end
+end

@@ -7,9 +7,9 @@ galera-4/check-0.15.2.tar.gz:
 galera-4/galera-4-26.4.27.tar.gz:
   size: 1569705
   sha: sha256:a05df6d5f20ba8239117d02a1e468a2c49c596f2af1446b5bed4a6c5b6a5e35e
-haproxy/debian-3.0.11-1+deb13u5.tar.xz:
-  size: 107816
-  sha: sha256:4813ae213ac03eeff59aa2bf585fb63b906a9d263a5e0bb8bd386a63d31c8e60
+haproxy/debian-3.0.11-1+deb13u6.tar.xz:
+  size: 114684
+  sha: sha256:1a0cc9211b1786cdc89743ff2b39a62c6494a8509511784dae69d8a1b3324314
 haproxy/haproxy-3.0.11.tar.gz:
   size: 4738655
   sha: sha256:a133e2d550c5fd9a849b5c7ab17bb945bcdad209ca140d41f45ebf31943ae783

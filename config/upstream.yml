@@ -25,9 +25,9 @@ galera-4/galera-4-26.4.27.tar.gz:
   shipped: true
   note: "Brings Asio (BSL-1.0)."
   source: galera-4
-haproxy/debian-3.0.11-1+deb13u5.tar.xz:
+haproxy/debian-3.0.11-1+deb13u6.tar.xz:
   name: "Debian's patches of HAProxy"
-  version: '3.0.11-1+deb13u5'
+  version: '3.0.11-1+deb13u6'
   licence: GPL-2.0-or-later AND LGPL-2.1-or-later
   shipped: true
   note: "Upstream's later fixes of flaws in HTTP/1 and HTTP/2, which the health port speaks to anybody."

@@ -44,7 +44,7 @@ class Trial
 
   attr_reader :lab
 
-  def wait(what, &block) = LabParts.wait(what, 120, pause: 0.3, &block)
+  def wait(what, &block) = Lab.wait(what, 120, pause: 0.3, &block)
   def clock = Process.clock_gettime(Process::CLOCK_MONOTONIC)
   def sql(on, statement) = lab.sql(on, statement, limit: 120).tap { |it| raise "#{on}: #{it}" unless it.ok? }.out
   def ctl(command) = JSON.parse(lab.exec(0, CTL, command, '--json').out)
@@ -52,7 +52,7 @@ class Trial
   def log(of) = File.binread(lab.vm(of).path('/var/vcap/sys/log/mariadb/mariadb.err.log'))
   def memory(of) = JSON.parse(File.read(lab.vm(of).path('/var/vcap/store/mariadb/galera/memory.json')))['content']
   def past = memory(0)['lineage'].map { |incarnation| incarnation['id'] }
-  def status(of) = lab.standing(of).ask("SHOW STATUS LIKE 'wsrep%'").to_h { |line| line.delete_prefix('wsrep_').split("\t", 2).values_at(0, 1) }
+  def status(of) = lab.persistent_client(of).query("SHOW STATUS LIKE 'wsrep%'").to_h { |line| line.delete_prefix('wsrep_').split("\t", 2).values_at(0, 1) }
   def votes(of) = status(of).then { |it| it['cluster_status'] == 'Primary' ? it['cluster_weight'].to_i : 0 }
   def whole? = lab.members.all? { |i| votes(i) == lab.instances.size && status(i)['local_state_comment'] == 'Synced' }
   def settled?(of) = memory(of).then { |it| it['incarnation'] && it.values_at('joining', 'copied', 'beginning').none? }
@@ -71,15 +71,15 @@ class Trial
 
   # The rows that mysql/0 acknowledged, up to the failure. Its client may wait until Galera has noticed that.
   def writing
-    client, rows, over = LabParts::StandingClient.new(lab.vm(0), Lab::CLIENT), [], false
-    writer = Thread.new { (rows << rows.size) && sleep(0.005) while !over && client.ask_once("INSERT INTO #{@table} (n) VALUES (#{rows.size})") }
+    client, rows, over = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT), [], false
+    writer = Thread.new { (rows << rows.size) && sleep(0.005) while !over && client.query_once("INSERT INTO #{@table} (n) VALUES (#{rows.size})") }
     wait('writes') { rows.size > 200 }
     yield
     rows
   ensure
     over = true
     writer&.join
-    client&.hang_up
+    client&.close
   end
 
   def fill(rows) = sql(0, "DELIMITER //\nFOR i IN 1..#{rows} DO REPLACE INTO #{@table} VALUES (-1, RANDOM_BYTES(1000)), (-2, REPEAT(MD5(RAND()), 150)); END FOR")

@@ -2,53 +2,55 @@
 
 require 'fiddle'
 require 'mysql2'
+require_relative 'command'
 
-module LabParts
-  # A client that is on no VM. It connects from the lab's network of clients, and from within this process: a program for
-  # each would take more of the processors than all that they ask.
+class Lab
+  # A SQL connection from the lab's client namespace, which survives VM faults. It runs in this process, because a
+  # client process per connection would cost more CPU than its queries.
   class Connection
-    # No answer. What was asked may have happened or not.
-    class Gone < StandardError; end
-    # `setns` moves the thread that calls it, and no other.
-    MOVE = Fiddle::Function.new(Fiddle::Handle::DEFAULT['setns'], [Fiddle::TYPE_INT, Fiddle::TYPE_INT], Fiddle::TYPE_INT)
+    # The connection failed or timed out. The statement may or may not have been executed.
+    class Lost < StandardError; end
+    # setns(2) affects only the calling thread.
+    SETNS = Fiddle::Function.new(Fiddle::Handle::DEFAULT['setns'], [Fiddle::TYPE_INT, Fiddle::TYPE_INT], Fiddle::TYPE_INT)
 
-    # `patience`: seconds after which an answer is given up, and the connection with it.
-    def initialize(lab, address, user:, password:, patience:, port: 3306, connects_within: 4)
-      @client = Connection.from("/run/netns/#{lab.clients}") do
-        Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: connects_within,
-                           read_timeout: patience, write_timeout: patience, as: :array, cast: false)
+    # `timeout` is the read and write timeout in seconds. After a timeout the connection is unusable.
+    def initialize(lab, address, user:, password:, timeout:, port: 3306, connect_timeout: 4)
+      @client = Connection.in_namespace("/run/netns/#{lab.client_namespace}") do
+        Mysql2::Client.new(host: address, port: port, username: user, password: password, connect_timeout: connect_timeout,
+                           read_timeout: timeout, write_timeout: timeout, as: :array, cast: false)
       end
     rescue Mysql2::Error => e
-      raise Gone, reason(e)
+      raise Lost, summarize(e)
     end
 
-    # Rows of all statements, once the last one was carried out. Each is sent by itself: of several in one packet MariaDB
-    # acknowledges a COMMIT although another member's transaction has aborted this one (10.11.19).
-    def ask(*statements)
+    # Runs the statements and returns all their rows. Each is sent separately: in a multi-statement packet, MariaDB
+    # 10.11.19 acknowledges a COMMIT even if another member's transaction has aborted this one.
+    def query(*statements)
       statements.flat_map { |statement| @client.query(statement).to_a }
     rescue Mysql2::Error => e
-      raise Gone, reason(e)
+      raise Lost, summarize(e)
     end
 
     def close = @client.close
 
-    # Sockets that the block opens stay in that network.
-    def self.from(network)
+    # Runs the block in the network namespace at `path`. Sockets that it opens stay in that namespace.
+    def self.in_namespace(path)
       File.open('/proc/thread-self/ns/net') do |own|
-        File.open(network) { |there| move(there) }
+        File.open(path) { |target| enter(target) }
         yield
       ensure
-        move(own)
+        enter(own)
       end
     end
 
-    private_class_method def self.move(network)
-      raise Failed, "this thread is not moved to #{network.path}" unless MOVE.call(network.fileno, 0).zero?
+    private_class_method def self.enter(namespace)
+      raise Error, "cannot enter network namespace #{namespace.path}" unless SETNS.call(namespace.fileno, 0).zero?
     end
 
     private
 
-    # Those below 2000 are the server's; what the client's library says of a connection that ended has addresses in it.
-    def reason(error) = error.error_number.to_i.between?(1, 1999) ? "ERROR #{error.error_number}" : error.message[/\A[^('0-9]+/].strip
+    # Returns a short message that can be tallied. Codes below 2000 come from the server; the client library's messages
+    # contain addresses, which are cut off.
+    def summarize(error) = error.error_number.to_i.between?(1, 1999) ? "ERROR #{error.error_number}" : error.message[/\A[^('0-9]+/].strip
   end
 end

@@ -2,13 +2,13 @@
 
 require_relative 'job_templates'
 require_relative 'manifest'
-require_relative 'agent'
+require_relative 'bosh_agent'
 
-module LabParts
-  # What BOSH's director does: renders, and drives the agents in its documented order.
+class Lab
+  # Simulates the BOSH director: renders job templates and drives the agents through the documented job lifecycle.
   class Director
-    # What becomes of VM, instance and deployment after a stop, as pre-stop is told.
-    NEXT = { keep: %w[keep keep keep], recreate: %w[delete keep keep], scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
+    # The BOSH_*_NEXT_STATE variables that pre-stop receives, by the reason for the stop.
+    NEXT_STATE_ENV = { keep: %w[keep keep keep], recreate: %w[delete keep keep], scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
            .transform_values { |states| %w[VM INSTANCE DEPLOYMENT].map { |n| "BOSH_#{n}_NEXT_STATE" }.zip(states).to_h }.freeze
 
     def initialize(lab, state)
@@ -17,55 +17,55 @@ module LabParts
       @manifest = Manifest.new(file, ops: state['ops'] + lab.series.ops, variables_file: File.join(lab.dir, 'variables.yml'))
     end
 
-    # The instances of the manifest; those that are there already keep their id.
+    # The manifest's instances. Existing instances keep their ID and address.
     def instances = @instances ||= expected_instances
 
-    # New VMs are all made first; then one instance after the other, the bootstrap instance first.
+    # Creates all new VMs first, then updates the instances one by one, starting with the bootstrap instance.
     def deploy(start:, force:, first:)
       vms = @lab.vms[...first]
-      fresh = vms.reject(&:up?)
-      fresh.map { |v| Thread.new { v.boot } }.each(&:join)
+      created = vms.reject(&:up?)
+      created.map { |v| Thread.new { v.boot } }.each(&:join)
       vms.each do |vm|
         rendered = render(vm.instance)
-        agent = Agent.new(vm)
+        agent = BoshAgent.new(vm)
         next if !force && agent.applied?(rendered) && agent.running?
-        take_down(vm) unless fresh.include?(vm)
+        stop_instance(vm) unless created.include?(vm)
         agent.apply(rendered)
-        bring_up(vm, rendered: nil) if start
+        start_instance(vm, rendered: nil) if start
       end
       post_deploy(vms) if start && !first
     end
 
-    # `await: false` leaves out what waits for the cluster: post-start and post-deploy.
+    # `await: false` skips the hooks that wait for the cluster: post-start and post-deploy.
     def start(vms, parallel: false, await: true, **)
-      in_order(vms, parallel) do |vm|
-        gone = !vm.up?
+      each_vm(vms, parallel) do |vm|
+        was_off = !vm.up?
         vm.boot
-        bring_up(vm, rendered: gone ? render(vm.instance) : nil, await: await)
+        start_instance(vm, rendered: was_off ? render(vm.instance) : nil, await: await)
       end
       post_deploy(vms) if await
     end
 
-    # `hard`: the VMs are deleted, their disks stay.
+    # `hard: true` deletes the VMs and keeps their persistent disks.
     def stop(vms, parallel: false, skip_drain: false, hard: false)
-      in_order(vms, parallel) do |vm|
-        take_down(vm, skip_drain: skip_drain, becomes: hard ? :recreate : :keep)
+      each_vm(vms, parallel) do |vm|
+        stop_instance(vm, skip_drain: skip_drain, reason: hard ? :recreate : :keep)
         vm.remove if hard
       end
     end
 
-    # Drained and deleted, all at once: instances that a deployment no longer has, or all of it.
-    def retire(vms, becomes:)
-      in_order(vms, true) do |vm|
-        take_down(vm, becomes: becomes) if vm.up?
+    # Drains and deletes instances in parallel, as BOSH does on scale-in and on `delete-deployment`.
+    def delete_instances(vms, reason:)
+      each_vm(vms, true) do |vm|
+        stop_instance(vm, reason: reason) if vm.up?
         vm.remove
         vm.remove_disk
       end
     end
 
-    # apply, pre-start, start, wait until running, post-start
-    def bring_up(vm, rendered: render(vm.instance), await: true)
-      agent = Agent.new(vm)
+    # BOSH's start sequence: apply, pre-start, monit start, wait until running, post-start.
+    def start_instance(vm, rendered: render(vm.instance), await: true)
+      agent = BoshAgent.new(vm)
       agent.apply(rendered) if rendered
       agent.run_script('pre-start')
       agent.start
@@ -73,17 +73,17 @@ module LabParts
       agent.run_script('post-start') if await
     end
 
-    # pre-stop (still monitored), drain, stop, post-stop
-    def take_down(vm, skip_drain: false, becomes: :keep)
-      agent = Agent.new(vm)
+    # BOSH's stop sequence: pre-stop (while still monitored), drain, monit stop, post-stop.
+    def stop_instance(vm, skip_drain: false, reason: :keep)
+      agent = BoshAgent.new(vm)
       unless skip_drain
-        agent.run_script('pre-stop', env: NEXT.fetch(becomes))
+        agent.run_script('pre-stop', env: NEXT_STATE_ENV.fetch(reason))
         agent.drain
       end
       agent.unmonitor
       agent.stop
       agent.run_script('post-stop')
-      # As unmounting it does, which comes before a VM is deleted.
+      # BOSH unmounts the disk before it deletes a VM, which flushes it.
       vm.exec('sync', '-f', '/var/vcap/store')
     end
 
@@ -97,54 +97,54 @@ module LabParts
         [job['name'], files]
       end
     rescue StandardError => e
-      raise Failed, "rendering for #{instance['name']}: #{e.message}"
+      raise Error, "cannot render templates for #{instance['name']}: #{e.message}"
     end
 
     private
 
-    # `--nodes` counts the members; other groups (proxies, errands on VMs of their own) are as the manifest says.
+    # `--nodes` sets the size of the group that runs mariadb. Other groups keep the size in the manifest.
     def expected_instances
       taken = @state['instances'].map { |i| i['number'] }
       @manifest.groups.flat_map do |group|
-        Array.new(members?(group) && @state['nodes'] || group.fetch('instances')) do |index|
-          known(group, index) || made(group, index, (0..).find { |n| !taken.include?(n) }).tap { |i| taken << i['number'] }
+        Array.new(member_group?(group) && @state['nodes'] || group.fetch('instances')) do |index|
+          existing_instance(group, index) || new_instance(group, index, (0..).find { |n| !taken.include?(n) }).tap { |i| taken << i['number'] }
         end
       end
     end
 
-    def members?(group) = jobs_of(group).include?('mariadb')
+    def member_group?(group) = jobs_of(group).include?('mariadb')
 
-    def known(group, index)
+    def existing_instance(group, index)
       @state['instances'].find { |i| i['name'] == "#{group['name']}/#{index}" }&.merge('jobs' => jobs_of(group))
     end
 
     def jobs_of(group) = group['jobs'].map { |j| j['name'] }
 
-    def made(group, index, number)
+    def new_instance(group, index, number)
       azs = group['azs'] || ['z1']
       { 'name' => "#{group['name']}/#{index}", 'group' => group['name'], 'index' => index, 'id' => SecureRandom.uuid, 'number' => number,
         'az' => azs[index % azs.size], 'address' => "#{Network::PREFIX}#{Network::FIRST + number}", 'bootstrap' => index.zero?,
-        'jobs' => jobs_of(group), 'deployment' => @manifest.deployment, 'disk' => (@state['disk'] if members?(group)) }
+        'jobs' => jobs_of(group), 'deployment' => @manifest.deployment, 'disk' => (@state['disk'] if member_group?(group)) }
     end
 
-    def in_order(vms, parallel, &block)
+    def each_vm(vms, parallel, &block)
       return vms.each(&block) unless parallel
-      # Whatever fails on one of them, nothing is still going on with the others afterwards.
+      # Let every thread finish before raising the first error.
       threads = vms.map { |v| Thread.new { block.call(v) } }
       threads.each { |t| t.join rescue nil }
       threads.each(&:join)
     end
 
-    def post_deploy(vms) = vms.map { |v| Thread.new { Agent.new(v).run_script('post-deploy') } }.each(&:join)
+    def post_deploy(vms) = vms.map { |v| Thread.new { BoshAgent.new(v).run_script('post-deploy') } }.each(&:join)
 
-    # `--property job.name=value` wins over the manifest; a test's way to an ops file of one line.
+    # Returns the job's manifest properties with the `--property job.name=value` overrides applied.
     def properties(job)
-      own = Marshal.load(Marshal.dump(job['properties'] || {}))
+      merged = Marshal.load(Marshal.dump(job['properties'] || {}))
       @state['properties'].each do |path, value|
         name, *parents, leaf = path.split('.')
-        parents.reduce(own) { |node, key| node[key] ||= {} }[leaf] = value if name == job['name']
+        parents.reduce(merged) { |node, key| node[key] ||= {} }[leaf] = value if name == job['name']
       end
-      own
+      merged
     end
 
     def spec(instance)
@@ -152,7 +152,7 @@ module LabParts
               .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] }, 'ip' => instance['address'], 'networks' => {}, 'persistent_disk' => 1024)
     end
 
-    # What a job consumes, from the jobs that provide it: the declared properties only.
+    # Resolves the links that a job consumes. A link carries only the properties that its provider declares.
     def links(renderer)
       renderer.consumes.to_h { |name| [name, link(name)] }.compact
     end
@@ -162,7 +162,7 @@ module LabParts
         group['jobs'].each do |job|
           provider = JobTemplates::Job.new(Lab::RELEASE, job['name'])
           declared = provider.provides[name] or next
-          # In the director's order.
+          # Same order as the director.
           members = instances.select { |i| i['group'] == group['name'] }.sort_by { |i| [i['bootstrap'] ? 0 : 1, i['az'], i['index']] }
           shared = provider.shared(declared, properties(job))
           return { 'instances' => members.map { |i| i.slice('index', 'id', 'az', 'address', 'bootstrap').merge('name' => i['group'], 'properties' => shared) }, 'properties' => shared }

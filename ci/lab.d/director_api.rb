@@ -4,11 +4,11 @@ require 'webrick/https'
 require 'yaml'
 require_relative 'connection'
 
-module LabParts
-  # A stand-in for the few calls that `bbr` makes of a director, and a real sshd on each VM. It listens where the lab's clients are.
+class Lab
+  # Fakes the director API calls that `bbr` makes, and starts a real sshd on each VM. Listens in the client namespace.
   class DirectorApi
-    # Users and sudoers are written to a layer over /etc, which only this VM has.
-    SSHD = <<~SHELL
+    # Users and sudoers go into a per-VM overlay on /etc, so that the host is not changed.
+    START_SSHD = <<~SHELL
       mount -t tmpfs -o mode=755 tmpfs /run
       mkdir /run/etc /run/work /run/sshd
       mount -t overlay -o lowerdir=/etc,upperdir=/run/etc,workdir=/run/work overlay /etc
@@ -19,7 +19,7 @@ module LabParts
       ssh-keygen -q -t ed25519 -N '' -f /run/host_key
       "$0" -f /dev/null -h /run/host_key -o AuthorizedKeysFile=/run/%u.pub -o PasswordAuthentication=no
     SHELL
-    USER = 'useradd --no-log-init -M -d / -p "*" -s /bin/bash -G bosh_sudoers "$0"; echo "$1" >"/run/$0.pub"; cat /run/host_key.pub'
+    ADD_USER = 'useradd --no-log-init -M -d / -p "*" -s /bin/bash -G bosh_sudoers "$0"; echo "$1" >"/run/$0.pub"; cat /run/host_key.pub'
 
     def initialize(lab)
       @lab, @results, @key, @certificate = lab, [], File.join(lab.dir, 'director.key'), File.join(lab.dir, 'director.pem')
@@ -28,13 +28,13 @@ module LabParts
     def options = %W[--target https://127.0.0.1:25555 --ca-cert #{@certificate} --username any --password any --deployment #{instances.first['deployment']}]
 
     def start
-      instances.each { |i| shell(i, SSHD, ENV.fetch('SSHD', '/usr/sbin/sshd')) }
-      LabParts.run!(*%W[openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=director -addext subjectAltName=IP:127.0.0.1 -keyout #{@key} -out #{@certificate}])
-      server = Connection.from("/run/netns/#{@lab.clients}") do
+      instances.each { |i| shell(i, START_SSHD, ENV.fetch('SSHD', '/usr/sbin/sshd')) }
+      Lab.run!(*%W[openssl req -x509 -newkey rsa:2048 -nodes -subj /CN=director -addext subjectAltName=IP:127.0.0.1 -keyout #{@key} -out #{@certificate}])
+      server = Connection.in_namespace("/run/netns/#{@lab.client_namespace}") do
         WEBrick::HTTPServer.new(BindAddress: '127.0.0.1', Port: 25_555, AccessLog: [], Logger: WEBrick::Log.new(nil, WEBrick::Log::ERROR), SSLEnable: true,
                                 SSLCertificate: OpenSSL::X509::Certificate.new(File.read(@certificate)), SSLPrivateKey: OpenSSL::PKey.read(File.read(@key)))
       end
-      server.mount_proc('/') { |request, response| response.body = answer(request) }
+      server.mount_proc('/') { |request, response| response.body = respond_to_request(request) }
       Thread.new { server.start }
       self
     end
@@ -42,15 +42,15 @@ module LabParts
     private
 
     def instances = @lab.vms.map(&:instance)
-    def shell(instance, *script) = @lab.exec(instance['name'], 'sh', '-ec', *script).then { |it| it.ok? ? it.out : raise(Failed, it.to_s) }
+    def shell(instance, *script) = @lab.exec(instance['name'], 'sh', '-ec', *script).then { |it| it.ok? ? it.out : raise(Error, it.to_s) }
     def task(result) = { id: @results.push(result).size - 1 }.to_json
 
-    def answer(request)
+    def respond_to_request(request)
       id = request.path[/\d+/].to_i
       case request.path
       when '/info' then { user_authentication: { type: 'basic' } }.to_json
       when %r{/vms\z} then task(instances.map { |i| i.slice('id', 'index', 'bootstrap').merge(job_name: i['group'], ips: [i['address']]).to_json }.join("\n"))
-      when %r{/ssh\z} then JSON.parse(request.body).then { |asked| task(asked['command'] == 'setup' ? let_in(asked).to_json : '') }
+      when %r{/ssh\z} then JSON.parse(request.body).then { |body| task(body['command'] == 'setup' ? set_up_ssh(body).to_json : '') }
       when %r{\A/deployments/} then { manifest: YAML.dump('instance_groups' => groups) }.to_json
       when %r{/output\z} then @results.fetch(id)
       when %r{\A/tasks/} then { id: id, state: 'done' }.to_json
@@ -60,9 +60,9 @@ module LabParts
 
     def groups = instances.map { |i| { 'name' => i['group'], 'jobs' => i['jobs'].map { |job| { 'name' => job, 'release' => 'mariadb-galera' } } } }.uniq
 
-    def let_in(asked)
-      instances.select { |i| i['group'] == asked.dig('target', 'job') }.map do |i|
-        { status: 'success', job: i['group'], id: i['id'], ip: i['address'], host_public_key: shell(i, USER, *asked['params'].values_at('user', 'public_key')) }
+    def set_up_ssh(body)
+      instances.select { |i| i['group'] == body.dig('target', 'job') }.map do |i|
+        { status: 'success', job: i['group'], id: i['id'], ip: i['address'], host_public_key: shell(i, ADD_USER, *body['params'].values_at('user', 'public_key')) }
       end
     end
   end

@@ -1,16 +1,17 @@
 # frozen_string_literal: true
-# Renders a job's ERB templates as the director does: the same helpers, the same scope.
+
 require 'erb'
 require 'yaml'
 require 'json'
 require 'ostruct'
 require 'shellwords'
 
+# Renders a job's ERB templates with the same helpers and scope as the BOSH director.
 module JobTemplates
   class MissingProperty < StandardError; end
   class MissingLink < StandardError; end
 
-  # result of if_p / if_link: remembers whether a branch was taken already
+  # Return value of `if_p` and `if_link`. Records whether a branch has been taken, for `else`.
   Branch = Struct.new(:scope, :taken) do
     def else; yield unless taken; end
     def else_if_p(*names, &blk) = taken ? self : scope.if_p(*names, &blk)
@@ -54,7 +55,7 @@ module JobTemplates
       @address = hash['address']
     end
     def lookup_root = properties
-    def address(**_criteria) = @address || raise(NotImplementedError, 'link.address is made by the director')
+    def address(**_criteria) = @address || raise(NotImplementedError, 'link.address needs a real director')
   end
 
   class Scope
@@ -99,10 +100,10 @@ module JobTemplates
     def destinations = @spec.fetch('templates', {}).values + ['monit']
     def consumes = (@spec['consumes'] || []).map { |c| c['name'] }
 
-    # name of a link => the properties that it shares
+    # Maps the name of each provided link to the properties that it exposes.
     def provides = (@spec['provides'] || []).to_h { |l| [l['name'], l['properties'] || []] }
 
-    # What a consumer of a link sees: the declared properties, with the spec's defaults.
+    # Returns the properties that a link's consumer sees: the declared ones, with the spec's defaults.
     def shared(declared, given)
       all = effective(given)
       declared.each_with_object({}) do |dotted, out|
@@ -112,7 +113,7 @@ module JobTemplates
       end
     end
 
-    # properties: only the declared ones reach a template, with the spec's defaults filled in
+    # Renders one template. It sees only the properties that the spec declares, with defaults filled in.
     def render(destination, properties: {}, links: {}, spec: {})
       unknown = links.keys - (@spec['consumes'] || []).map { |c| c['name'] }
       raise ArgumentError, "not consumed by this job: #{unknown}" unless unknown.empty?

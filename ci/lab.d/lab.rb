@@ -3,84 +3,85 @@
 require 'fileutils'
 require 'json'
 require 'securerandom'
-require_relative 'agent'
+require_relative 'bosh_agent'
 require_relative 'network'
 require_relative 'packages'
-require_relative 'standing_client'
+require_relative 'persistent_client'
 require_relative 'vm'
 
-# A lab: VMs of this machine, and what director and agents do with them. `ci/lab` is its command line,
-# and specs use it directly.
+# A BOSH deployment simulated on this machine with Linux namespaces. Jobs, MariaDB, Galera and monit are real; the
+# director, the agents and the IaaS are simulated. Specs use this class directly, and `ci/lab` is its command line.
 class Lab
   RELEASE = ENV.fetch('LAB_RELEASE', File.expand_path('../..', __dir__))
   HOME = ENV.fetch('LAB_HOME', '/var/tmp/mariadb-galera-lab')
-  Failed = LabParts::Failed
-  CLIENTS = 200
-  CLIENT = %w[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock
-              --connect-timeout=5 --batch --skip-column-names].freeze
+  # Network number of the client namespace. VMs are numbered from 0.
+  CLIENT_HOST = 200
+  SOCKET_CLIENT = %w[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock
+                     --connect-timeout=5 --batch --skip-column-names].freeze
 
   attr_reader :name, :dir
 
   def initialize(name = ENV.fetch('LAB', 'lab'))
-    raise Failed, "lab name #{name.inspect}: use up to 8 small letters, digits and -" unless name.match?(/\A[a-z0-9-]{1,8}\z/)
-    @name, @dir, @network = name, File.join(HOME, name), LabParts::Network.new(name)
-    @standing, @turn = {}, Mutex.new
+    raise Error, "invalid lab name #{name.inspect}: use up to 8 lowercase letters, digits and hyphens" unless name.match?(/\A[a-z0-9-]{1,8}\z/)
+    @name, @dir, @network = name, File.join(HOME, name), Network.new(name)
+    @clients, @clients_mutex = {}, Mutex.new
   end
 
   def self.all = Dir.glob('*', base: HOME).map { |n| new(n) }
 
   # --- director: deployments -------------------------------------------------------------------------
 
-  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true, series: LabParts::Series.chosen.name)
-    raise Failed, "lab #{name} is there already; `down` removes it" if File.exist?(state_file)
-    # For whoever clears up after a run, however that ends.
+  def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true, series: Series.chosen.name)
+    raise Error, "lab #{name} already exists; remove it with `ci/lab down`" if File.exist?(state_file)
+    # Lets the test runner remove this lab even if the spec is killed.
     File.write(ENV['LAB_NAMES'], "#{name}\n", mode: 'a') if ENV['LAB_NAMES']
     FileUtils.mkdir_p(dir)
     save('nodes' => nodes, 'manifest' => manifest, 'ops' => ops, 'properties' => properties, 'disk' => disk, 'series' => series, 'instances' => [])
     deploy(start: deploy)
   end
 
-  # An update in BOSH's order. Only what changed is touched. `first: N` is one that is cancelled after N instances.
+  # Like `bosh deploy`: updates the instances that changed. `first: N` simulates a deploy cancelled after N instances.
   def deploy(start: true, force: false, first: nil, **changes)
     save(state.merge(changes.transform_keys(&:to_s)))
     require_relative 'director'
-    director = LabParts::Director.new(self, state)
+    director = Director.new(self, state)
     kept = director.instances.map { |i| i['name'] }
-    director.retire(vms.reject { |v| kept.include?(v.name) }, becomes: :scale_in)
+    director.delete_instances(vms.reject { |v| kept.include?(v.name) }, reason: :scale_in)
     save(state.merge('instances' => director.instances))
     install_packages
     director.deploy(start: start, force: force, first: first)
   end
 
-  def start(only = nil, **options) = director.start(picked(only), **options)
-  def stop(only = nil, **options) = director.stop(picked(only), **options)
+  def start(only = nil, **options) = director.start(select_vms(only), **options)
+  def stop(only = nil, **options) = director.stop(select_vms(only), **options)
 
-  # `await: false`: the start is not waited for.
+  # `await: false` skips post-start and post-deploy, which wait for the cluster.
   def restart(only = nil, await: true, **options)
     stop(only, **options)
     start(only, await: await, **options)
   end
 
-  # What `up` and `deploy` were given beside the manifest.
+  # The property overrides given to `up` or `deploy`.
   def properties = state['properties']
-  def series = LabParts::Series.named(state['series'])
+  def series = Series.named(state['series'])
 
-  # `bosh delete-deployment`: all drains at once. The lab itself stays until `down`.
-  def delete = director.retire(vms, becomes: :delete)
+  # Like `bosh delete-deployment`: drains all instances in parallel. The lab itself remains until `down`.
+  def delete = director.delete_instances(vms, reason: :delete)
 
   def drain(instance) = agent(instance).drain
 
-  # On every instance that has the job, at once and without arguments, as BOSH does. name => Result
+  # Like `bosh run-errand`: runs the errand without arguments, in parallel, on every instance that has the job. Returns
+  # a Result per instance name.
   def run_errand(job, instance: nil)
     on = instance ? [vm(instance)] : vms
-    on = on.select { |v| v.up? && LabParts::Agent.new(v).jobs.include?(job) }
-    raise Failed, "no instance that is up has a job #{job}" if on.empty?
-    on.map { |v| [v.name, Thread.new { LabParts::Agent.new(v).errand(job) }] }.to_h { |n, t| [n, t.value] }
+    on = on.select { |v| v.up? && BoshAgent.new(v).jobs.include?(job) }
+    raise Error, "no running instance has the job #{job}" if on.empty?
+    on.map { |v| [v.name, Thread.new { BoshAgent.new(v).errand(job) }] }.to_h { |n, t| [n, t.value] }
   end
 
-  # Removes everything that is left of this lab, also of one that was killed.
+  # Removes the lab, including anything left by a lab process that was killed.
   def down
-    hang_up
+    close_clients
     state_vms = File.exist?(state_file) ? vms : []
     state_vms.each { |v| v.power_off rescue nil }
     kill_leftovers
@@ -94,16 +95,16 @@ class Lab
   def power_off(*instances) = instances.map { |i| Thread.new { vm(i).power_off } }.each(&:join)
   def power_on(*instances) = instances.map { |i| Thread.new { vm(i).boot } }.each(&:join)
 
-  # A VM recreated as the resurrector does it: no pre-stop, no drain. `bosh recreate` drains first.
+  # Recreates a VM like the resurrector, without pre-stop or drain. With `drain: true`, like `bosh recreate`.
   def recreate(instance, lose_disk: false, drain: false, await: true)
-    director.take_down(vm(instance), becomes: :recreate) if drain
+    director.stop_instance(vm(instance), reason: :recreate) if drain
     vm(instance).remove
     vm(instance).remove_disk if lose_disk
     vm(instance).boot
-    director.bring_up(vm(instance), await: await)
+    director.start_instance(vm(instance), await: await)
   end
 
-  def cut(*instances)
+  def isolate(*instances)
     instances.each { |i| vms.reject { |v| v.name == vm(i).name }.each { |other| cut_link(i, other.name) } }
   end
 
@@ -112,13 +113,13 @@ class Lab
     @network.drop(from: number(other), at: number(one)) unless one_way
   end
 
-  # A firewall before one port; `heal` takes it away.
+  # Drops incoming packets for one TCP port until `heal`.
   def close_port(instance, port) = @network.close(port, at: number(instance))
 
-  # The network namespace of clients, which are on no VM: they outlive whatever is done to those.
-  def clients
-    @network.plug(CLIENTS)
-    @network.namespace(CLIENTS)
+  # Name of the network namespace for clients. It belongs to no VM, so clients survive VM faults.
+  def client_namespace
+    @network.attach(CLIENT_HOST)
+    @network.namespace(CLIENT_HOST)
   end
 
   def heal = vms.each { |v| @network.heal(v.instance['number']) }
@@ -127,55 +128,56 @@ class Lab
 
   def instances = state['instances'].map { |i| i['name'] }
 
-  # Those that are members of the cluster; a deployment may have proxies and the like on VMs of their own.
-  def members = having('mariadb')
-  def having(job) = state['instances'].select { |i| i['jobs'].include?(job) }.map { |i| i['name'] }
+  # The instances that run MariaDB. Proxies and arbitrators may have their own VMs.
+  def members = instances_with_job('mariadb')
+  def instances_with_job(job) = state['instances'].select { |i| i['jobs'].include?(job) }.map { |i| i['name'] }
 
-  def vms = state['instances'].map { |i| LabParts::Vm.new(i, dir, @network) }
+  def vms = state['instances'].map { |i| Vm.new(i, dir, @network) }
 
   def vm(instance)
     found = state['instances'].find { |i| [i['name'], i['index'].to_s].include?(instance.to_s) }
-    raise Failed, "no instance #{instance}; there are #{instances.join(', ')}" unless found
-    LabParts::Vm.new(found, dir, @network)
+    raise Error, "unknown instance #{instance}; expected one of #{instances.join(', ')}" unless found
+    Vm.new(found, dir, @network)
   end
 
-  def agent(instance) = LabParts::Agent.new(vm(instance))
+  def agent(instance) = BoshAgent.new(vm(instance))
   def address(instance) = @network.address(number(instance))
   def exec(instance, *command, **options) = vm(instance).exec(*command, **options)
-  def monit(instance, *words) = agent(instance).monit(*words)
+  def monit(instance, *arguments) = agent(instance).monit(*arguments)
 
-  # As the local administrator over the socket; rows with tabs between the columns.
-  def sql(instance, statement, limit: 30) = vm(instance).exec(*CLIENT, "--execute=#{statement}", limit: limit)
+  # Runs SQL as the local administrator over the socket. The output has tab-separated columns.
+  def sql(instance, statement, limit: 30) = vm(instance).exec(*SOCKET_CLIENT, "--execute=#{statement}", limit: limit)
 
-  # The same client, for who asks again and again: it stays until `hang_up`.
-  def standing(instance)
+  # Like `sql`, but stays connected until `close_clients`. Use it for polling.
+  def persistent_client(instance)
     vm = vm(instance)
-    @turn.synchronize { @standing[vm.name] ||= LabParts::StandingClient.new(vm, CLIENT) }
+    @clients_mutex.synchronize { @clients[vm.name] ||= PersistentClient.new(vm, SOCKET_CLIENT) }
   end
 
-  def hang_up = @turn.synchronize { @standing.each_value(&:hang_up) }
+  def close_clients = @clients_mutex.synchronize { @clients.each_value(&:close) }
 
-  # The mariadbd that serves, not one that only tells its position or its version. One that has ended tells no arguments any more.
+  # Returns the server's PID inside the VM, or nil. Ignores `--wsrep-recover` and `--version` runs, and exited
+  # processes, which have no command line.
   def mariadbd(instance)
     serving = vm(instance).exec('pgrep', '-a', '-x', 'mariadbd').out.lines.find { |l| l.include?(' --') && !l.match?(/--wsrep-recover|--version/) }
     serving&.to_i
   end
 
   def kill(instance, signal = 'KILL')
-    pid = mariadbd(instance) or raise Failed, "no mariadbd runs on #{vm(instance).name}"
+    pid = mariadbd(instance) or raise Error, "mariadbd is not running on #{vm(instance).name}"
     vm(instance).exec('kill', "-#{signal}", pid.to_s)
   end
 
   def status
     vms.map do |v|
       next [v.name, @network.address(v.instance['number']), 'off', '-', '-', '-'] unless v.up?
-      words = LabParts::Agent.new(v).words.map { |s, w| "#{s}: #{w}" }.join(', ')
+      states = BoshAgent.new(v).process_states.map { |service, state| "#{service}: #{state}" }.join(', ')
       health = health(v)
-      [v.name, @network.address(v.instance['number']), 'up', words, mariadbd(v.name) || '-', health[/\A[\w -]+/] || '-']
+      [v.name, @network.address(v.instance['number']), 'up', states, mariadbd(v.name) || '-', health[/\A[\w -]+/] || '-']
     end
   end
 
-  # What the agent says of its member, over HTTPS where it wants that.
+  # Returns the body of galera-agent's health check, using HTTPS if the agent is configured for it.
   def health(vm)
     tls = '/var/vcap/jobs/galera-agent/config/tls'
     curl = 'curl --silent --max-time 3'
@@ -184,11 +186,11 @@ class Lab
     vm.exec('sh', '-c', "if grep -q 'client_ca' #{tls}/../galera-agent.yml; then #{encrypted}; else #{plain}; fi").out
   end
 
-  # Only one command changes a lab at a time.
-  def alone
+  # Runs the block under the lab's lock, so that only one command changes the lab at a time.
+  def with_lock
     FileUtils.mkdir_p(HOME)
     File.open(File.join(HOME, ".#{name}.lock"), File::CREAT | File::RDWR) do |lock|
-      raise Failed, "another command is changing lab #{name}" unless lock.flock(File::LOCK_EX | File::LOCK_NB)
+      raise Error, "another command is changing lab #{name}" unless lock.flock(File::LOCK_EX | File::LOCK_NB)
       yield
     ensure
       File.unlink(lock.path) if File.exist?(lock.path)
@@ -200,26 +202,26 @@ class Lab
   def state_file = File.join(dir, 'state.json')
   def state = JSON.parse(File.read(state_file))
   def number(instance) = vm(instance).instance['number']
-  def picked(only) = only ? [vm(only)] : vms
+  def select_vms(only) = only ? [vm(only)] : vms
 
   def director
     require_relative 'director'
-    LabParts::Director.new(self, state)
+    Director.new(self, state)
   end
 
   def save(tree)
     File.write("#{state_file}.new", JSON.pretty_generate(tree))
     File.rename("#{state_file}.new", state_file)
   rescue Errno::ENOENT
-    raise Failed, "there is no lab #{name}; `ci/lab up` makes it"
+    raise Error, "lab #{name} does not exist; create it with `ci/lab up`"
   end
 
   def install_packages
-    packages.install
-    vms.each { |v| FileUtils.mkdir_p(v.vcap) ; link_packages(v) }
+    packages.install(series)
+    vms.each { |v| FileUtils.mkdir_p(v.vcap); link_packages(v) }
   end
 
-  def packages = LabParts::Packages.new(File.join(dir, 'packages'))
+  def packages = Packages.new(File.join(dir, 'packages'))
 
   def link_packages(vm)
     FileUtils.mkdir_p(vm.vcap('packages'))
@@ -229,12 +231,12 @@ class Lab
     end
   end
 
-  # Processes of a lab whose state is lost: whatever has its init script's arguments.
+  # Finds the lab's VMs and Ceph daemons by their command lines, which works even if the state file is lost.
   def kill_leftovers
     Dir['/proc/[0-9]*/cmdline'].each do |file|
-      words = File.read(file).split("\0") rescue next
-      ours = words.include?(File.join(__dir__, 'init.sh')) || words.last&.end_with?('/ceph.conf')
-      Process.kill('KILL', file[/\d+/].to_i) if ours && words.any? { |w| w.start_with?("#{dir}/") }
+      arguments = File.read(file).split("\0") rescue next
+      ours = arguments.include?(File.join(__dir__, 'init.sh')) || arguments.last&.end_with?('/ceph.conf')
+      Process.kill('KILL', file[/\d+/].to_i) if ours && arguments.any? { |w| w.start_with?("#{dir}/") }
     rescue Errno::ESRCH
       next
     end

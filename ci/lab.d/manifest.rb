@@ -6,10 +6,10 @@ require 'openssl'
 require 'securerandom'
 require 'yaml'
 
-module LabParts
-  # A deployment manifest with ops files and variables, as the CLI and the director put them together.
+class Lab
+  # A deployment manifest with ops files applied and variables interpolated, as by the BOSH CLI and director.
   class Manifest
-    class Bad < StandardError; end
+    class Invalid < StandardError; end
 
     def initialize(path, ops: [], variables_file:)
       @tree = load(path)
@@ -25,56 +25,56 @@ module LabParts
     def load(path)
       YAML.safe_load(File.read(path), aliases: true)
     rescue SystemCallError, Psych::Exception => e
-      raise Bad, "#{path}: #{e.message}"
+      raise Invalid, "#{path}: #{e.message}"
     end
 
-    # `replace` and `remove` with paths such as /instance_groups/name=mysql/jobs/-, as `bosh` has them.
+    # Applies a `replace` or `remove` operation with a path such as /instance_groups/name=mysql/jobs/-.
     def apply(operation, file)
       steps = operation.fetch('path').split('/').drop(1)
       last = steps.pop
       parent = steps.each_with_index.reduce(@tree) { |node, (step, at)| descend(node, step, steps[at + 1] || last) }
       operation['type'] == 'remove' ? remove(parent, last) : replace(parent, last, operation['value'])
-    rescue KeyError, Bad => e
-      raise Bad, "#{file}: #{operation['path']}: #{e.message}"
+    rescue KeyError, Invalid => e
+      raise Invalid, "#{file}: #{operation['path']}: #{e.message}"
     end
 
     def descend(node, step, following)
       name, optional = step.delete_suffix('?'), step.end_with?('?')
-      return node.fetch(position(node, name)) if node.is_a?(Array)
+      return node.fetch(index_of(node, name)) if node.is_a?(Array)
       node[name] ||= following == '-' ? [] : {} if optional || missing_below_optional?(node)
       node.fetch(name)
     end
 
-    # Below a `?` everything is made where it is missing.
+    # Missing keys below an optional (`?`) path segment are created too.
     def missing_below_optional?(node) = node.empty?
 
-    def position(list, step)
+    def index_of(list, step)
       return Integer(step) if step.match?(/\A-?\d+\z/)
       key, value = step.split('=', 2)
-      list.index { |item| item[key] == value } or raise Bad, "nothing with #{step}"
+      list.index { |item| item[key] == value } or raise Invalid, "no element matches #{step}"
     end
 
     def replace(parent, last, value)
       name = last.delete_suffix('?')
       if last == '-' then parent << value
-      elsif parent.is_a?(Array) then (parent[position(parent, name)] = value)
+      elsif parent.is_a?(Array) then (parent[index_of(parent, name)] = value)
       else parent[name] = value
       end
     end
 
     def remove(parent, last)
-      parent.is_a?(Array) ? parent.delete_at(position(parent, last)) : parent.delete(last.delete_suffix('?'))
+      parent.is_a?(Array) ? parent.delete_at(index_of(parent, last)) : parent.delete(last.delete_suffix('?'))
     end
   end
 
-  # ((variables)) of a manifest: passwords and certificates, made once and kept.
+  # The ((variables)) of a manifest: passwords and certificates, generated once and stored in a file.
   class Variables
     def initialize(file, definitions)
       @file = file
       @values = File.exist?(file) ? YAML.safe_load(File.read(file)) : {}
-      made = definitions.reject { |d| @values[d['name']] }.each { |d| @values[d['name']] = make(d) }
-      # Written only then: several directors may be at work on one lab.
-      File.write(file, YAML.dump(@values), perm: 0o600) if made.any?
+      generated = definitions.reject { |d| @values[d['name']] }.each { |d| @values[d['name']] = generate(d) }
+      # Write only after a change, because several Director objects may use one lab concurrently.
+      File.write(file, YAML.dump(@values), perm: 0o600) if generated.any?
     end
 
     def fill(node)
@@ -91,26 +91,26 @@ module LabParts
 
     def value(path)
       found = path.split('.').reduce(@values) { |node, key| node.is_a?(Hash) ? node[key] : nil }
-      found.nil? ? raise(Manifest::Bad, "variable ((#{path})) is not defined") : found
+      found.nil? ? raise(Manifest::Invalid, "variable ((#{path})) is not defined") : found
     end
 
-    def make(definition)
+    def generate(definition)
       case definition['type']
       when 'password' then SecureRandom.alphanumeric(24)
       when 'certificate' then certificate(definition['options'] || {})
-      else raise Manifest::Bad, "variable #{definition['name']}: type #{definition['type']} is not known"
+      else raise Manifest::Invalid, "variable #{definition['name']}: unsupported type #{definition['type']}"
       end
     end
 
     def certificate(options)
       key = OpenSSL::PKey::RSA.new(2048)
       signer = options['ca'] && @values.fetch(options['ca'])
-      cert = unsigned(options, key, signer)
+      cert = unsigned_certificate(options, key, signer)
       cert.sign(signer ? OpenSSL::PKey.read(signer['private_key']) : key, OpenSSL::Digest.new('SHA256'))
       { 'ca' => signer ? signer['certificate'] : cert.to_pem, 'certificate' => cert.to_pem, 'private_key' => key.to_pem }
     end
 
-    def unsigned(options, key, signer)
+    def unsigned_certificate(options, key, signer)
       cert = OpenSSL::X509::Certificate.new
       cert.version = 2
       cert.serial = SecureRandom.random_number(1 << 60)
@@ -119,14 +119,15 @@ module LabParts
       cert.public_key = key.public_key
       cert.not_before = Time.now - 3600
       cert.not_after = Time.now + (options.fetch('duration', 365) * 24 * 3600)
-      extend_with(cert, options, signer ? OpenSSL::X509::Certificate.new(signer['certificate']) : cert)
+      add_extensions(cert, options, signer ? OpenSSL::X509::Certificate.new(signer['certificate']) : cert)
       cert
     end
 
-    def extend_with(cert, options, issuer)
+    def add_extensions(cert, options, issuer)
       factory = OpenSSL::X509::ExtensionFactory.new(issuer, cert)
       add = ->(*extension) { cert.add_extension(factory.create_extension(*extension)) }
-      # As BOSH's generator (config-server): by these OpenSSL tells an authority from the next one, which has its name.
+      # Like BOSH's config-server, add key identifiers. OpenSSL needs them to distinguish two CAs with the same name
+      # during a rotation.
       add.call('subjectKeyIdentifier', 'hash')
       add.call('authorityKeyIdentifier', 'keyid:always')
       return add.call('basicConstraints', 'CA:TRUE', true) if options['is_ca']

@@ -3,21 +3,21 @@
 require 'fileutils'
 require 'securerandom'
 
-module LabParts
-  # A store that speaks S3, by TLS: Ceph's gateway, on one monitor and one disk in memory. It runs where the lab's clients are, so
-  # it outlives all VMs, and ends with the lab.
+class Lab
+  # An S3 endpoint with TLS: Ceph's RADOS gateway with one monitor and one in-memory OSD. It runs in the client
+  # namespace, so it survives VM faults. `Lab#down` kills it.
   class ObjectStore
     KEY, SECRET, BUCKET = 'backups', 'secret-of-the-store', 'shelf'
 
     def initialize(lab)
-      @dir, @namespace = File.join(lab.dir, 'store'), lab.clients
-      @address = Network.new(lab.name).address(Lab::CLIENTS)
+      @dir, @namespace = File.join(lab.dir, 'store'), lab.client_namespace
+      @address = Network.new(lab.name).address(CLIENT_HOST)
     end
 
     def start
       FileUtils.mkdir_p(File.join(@dir, 'osd'))
       File.write(File.join(@dir, 'ceph.conf'), configuration)
-      # The gateway's certificate, and its authority.
+      # A CA, and a certificate for the gateway.
       key = %w[openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes]
       run(*key, *%w[-subj /CN=authority -keyout ca.key -out ca.pem])
       run(*key, *%W[-subj /CN=store -keyout tls.key -out tls.pem -CA ca.pem -CAkey ca.key -addext basicConstraints=CA:FALSE -addext subjectAltName=IP:#{@address}])
@@ -27,7 +27,7 @@ module LabParts
       self
     end
 
-    # For job backup.
+    # The value for the backup job's `s3` property.
     def properties = { 'bucket' => BUCKET, 'endpoint' => url, 'access_key_id' => KEY, 'secret_access_key' => SECRET, 'ca' => File.read(File.join(@dir, 'ca.pem')) }
 
     def keys = request('?max-keys=10000').scan(%r{<Key>(.*?)</Key>}).flatten
@@ -44,8 +44,8 @@ module LabParts
       ceph("radosgw-admin quota disable #{quota}")
     end
 
-    # It takes connections, and answers none.
-    def while_it_hangs
+    # Stops the gateway while the block runs: connections are accepted but get no response.
+    def while_hung
       gateway = `ip netns pids #{@namespace}`.split.find { |pid| File.read("/proc/#{pid}/comm").chomp == 'radosgw' }.then { |pid| Integer(pid) }
       Process.kill('STOP', gateway)
       yield
@@ -57,7 +57,7 @@ module LabParts
 
     def url = "https://#{@address}:7480"
     def ceph(command) = run(*command.split, '-c', File.join(@dir, 'ceph.conf'))
-    def run(*command, **options) = LabParts.run!('ip', 'netns', 'exec', @namespace, 'timeout', '--foreground', '180', *command, chdir: @dir, binmode: true, **options)
+    def run(*command, **options) = Lab.run!('ip', 'netns', 'exec', @namespace, 'timeout', '--foreground', '180', *command, chdir: @dir, binmode: true, **options)
 
     def request(path, *arguments, **options)
       run(*%W[curl --silent --fail-with-body --noproxy * --cacert ca.pem --aws-sigv4 aws:amz:us-east-1:s3 --user #{KEY}:#{SECRET}],

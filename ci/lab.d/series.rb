@@ -2,22 +2,26 @@
 
 require 'tmpdir'
 require_relative '../release.d/apt'
+require_relative 'command'
 
-module LabParts
-  # A series of MariaDB in the lab: the package that has it, the ops files that choose it, and where Debian's build of it lies.
+class Lab
+  # A MariaDB release series: its BOSH package, the ops files that select it, and the location of Debian's build.
   Series = Struct.new(:name, :package, :ops, :usr, :share)
 
-  # 10.11 is installed. 11.8 is Debian 13's, and needs a later C library: it is unpacked beside the system, with its libraries.
+  # 10.11 is installed on the host. 11.8 comes from Debian 13 and needs a newer glibc, so it is unpacked into a separate
+  # directory together with its libraries.
   class Series
     UNPACKED = ENV.fetch('LAB_UNPACKED', '/var/tmp/mariadb-galera-debian-13')
     ALL = [new('10.11', 'mariadb', [], '/usr', 'share/mysql'),
            new('11.8', 'mariadb-11-8', [File.expand_path('../../templates/ops/mariadb-11.8.yml', __dir__)], "#{UNPACKED}/usr", 'share/mariadb')].freeze
 
-    def self.named(name) = ALL.find { |series| series.name == name } || raise(Failed, "no series #{name}; there are #{ALL.map(&:name).join(', ')}")
+    def self.named(name) = ALL.find { |series| series.name == name } || raise(Error, "unknown MariaDB series #{name}; expected one of #{ALL.map(&:name).join(', ')}")
     def self.chosen = named(ENV.fetch('LAB_SERIES', ALL.first.name))
 
-    # On a VM.
+    # Path of a MariaDB program inside a VM.
     def program(name) = "/var/vcap/packages/#{package}/bin/#{name}"
+
+    def installed? = Dir.exist?(File.join(usr, share))
 
     def self.unpack
       return if Dir.exist?(UNPACKED)
@@ -32,13 +36,14 @@ module LabParts
     def self.download(apt)
       apt.update('deb', %w[trixie])
       apt.call(*%w[apt-get install --yes --download-only --no-install-recommends mariadb-server-core mariadb-backup libpcre2-posix3])
-      # Without what they depend on: Perl and the tools of their scripts are this machine's.
+      # Skip the dependencies of these two: their scripts use the host's Perl and tools.
       apt.call(*%w[apt-get download mariadb-server mariadb-client], chdir: apt.archives)
       Dir[File.join(apt.archives, '*.deb')]
     end
 
-    # No wrapper and no LD_LIBRARY_PATH: a server is known by the name of its process, and starts programs of this machine.
-    # An RPATH also counts for what is loaded later, as Galera is.
+    # Points the executables at the unpacked loader and libraries. A wrapper would change the process name, and
+    # LD_LIBRARY_PATH would leak into host programs that the server starts. RPATH (unlike RUNPATH) also applies to
+    # libraries loaded later, such as Galera.
     def self.relocate(root)
       loader = File.join(UNPACKED, Dir.glob('usr/lib/*/ld-linux*', base: root).first)
       programs = Dir[File.join(root, 'usr/{bin,sbin}/*')].select { |file| File.lstat(file).file? && File.binread(file, 4) == "\x7FELF".b }

@@ -4,23 +4,12 @@ require 'fileutils'
 require 'open3'
 require_relative 'network'
 
-module LabParts
-  # A machine that does more than one lab's work takes longer, and nothing is wrong with that.
-  PATIENCE = Integer(ENV.fetch('LAB_PATIENCE', '1'))
-
-  Result = Struct.new(:out, :err, :status) do
-    def ok? = status.zero?
-    def to_s = out + err
-
-    # What is told, however it was wrapped for a terminal.
-    def words = out.split.join(' ')
-  end
-
-  # One VM: namespaces for network, mounts, processes and host name, and a /var/vcap of its own.
+class Lab
+  # A simulated VM: its own network, mount, PID, IPC and UTS namespaces, and its own /var/vcap.
   class Vm
     PATH = '/usr/sbin:/usr/bin:/sbin:/bin'
-    # As on a stemcell. monit closes each number up to the limit, whenever it starts anything.
-    ALONE = { unsetenv_others: true, rlimit_nofile: [1024, Process.getrlimit(:NOFILE).last] }.freeze
+    # The open-file limit is a stemcell's. monit closes every descriptor up to the limit each time it starts a program.
+    SPAWN_OPTIONS = { unsetenv_others: true, rlimit_nofile: [1024, Process.getrlimit(:NOFILE).last] }.freeze
 
     attr_reader :instance, :root
 
@@ -36,83 +25,83 @@ module LabParts
       return if up?
       make_directories
       make_disk if instance['disk'] && !File.exist?(disk)
-      @network.plug(instance['number'])
-      @network.carrier(instance['number'], true)
+      @network.attach(instance['number'])
+      @network.set_link(instance['number'], true)
       command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount', '--uts',
                  '--ipc', '--mount-proc', '--kill-child', File.join(__dir__, 'init.sh'), root, name.tr('/', '-')]
-      outer = Process.spawn({ 'PATH' => PATH }, *command, in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'], pgroup: true, **ALONE)
+      outer = Process.spawn({ 'PATH' => PATH }, *command, in: :close, %i[out err] => [File.join(root, 'init.log'), 'a'], pgroup: true, **SPAWN_OPTIONS)
       Process.detach(outer)
-      pid = LabParts.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
-      File.write(File.join(root, 'init.pid'), "#{pid} #{started(pid)}")
-      LabParts.wait("#{name} to boot", 15) { up? && test('-e', '/var/vcap/sys/run/.booted') }
+      pid = Lab.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
+      File.write(File.join(root, 'init.pid'), "#{pid} #{start_time(pid)}")
+      Lab.wait("#{name} to boot", 15) { up? && test('-e', '/var/vcap/sys/run/.booted') }
     end
 
-    # Everything in the VM dies at once; its disk stays, without what was not written to it. A folder keeps that.
+    # Kills every process at once. A disk image loses its unsynced writes; a directory-backed disk keeps them.
     def power_off
-      @network.carrier(instance['number'], false) if @network.exist?(@network.switch)
-      pid = init or return
+      @network.set_link(instance['number'], false) if @network.exist?(@network.switch)
+      pid = init_pid or return
       begin
-        lose_what_is_not_on_disk(pid) if File.exist?(disk)
+        discard_unsynced_writes(pid) if File.exist?(disk)
       ensure
         Process.kill('KILL', pid.to_i)
       end
-      LabParts.wait("#{name} to be off", 15) { !up? }
-      # Whoever mounts it before that gets the dead file system again.
-      LabParts.wait("the disk of #{name} to be free", 15) { !File.exist?(disk) || Open3.capture2e('losetup', '-j', disk).first.empty? }
+      Lab.wait("#{name} to power off", 15) { !up? }
+      # Mounting the image before its loop device is released would reuse the shut-down file system.
+      Lab.wait("the disk of #{name} to be released", 15) { !File.exist?(disk) || Open3.capture2e('losetup', '-j', disk).first.empty? }
     end
 
-    def up? = !init.nil?
+    def up? = !init_pid.nil?
 
-    # In the VM, as root, with BOSH's PATH. Bounded.
+    # Runs a command in the VM as root, with BOSH's PATH and a timeout of `limit` seconds. Returns a Result.
     def exec(*command, env: {}, limit: 120, chdir: '/var/vcap/bosh', stdin: '')
-      # setsid: a signal for the group of the caller is not meant for the VM's processes.
-      entered = entering('timeout', '-k', '5', (limit * PATIENCE).to_s, *command, chdir: chdir)
-      out, err, status = Open3.capture3({ 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env), *entered, stdin_data: stdin, **ALONE)
+      entered = nsenter_command('timeout', '-k', '5', (limit * TIMEOUT_FACTOR).to_s, *command, chdir: chdir)
+      out, err, status = Open3.capture3({ 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env), *entered, stdin_data: stdin, **SPAWN_OPTIONS)
       Result.new(out, err, status.exitstatus || (128 + status.termsig))
     end
 
-    # A path of the VM, as this machine reaches it: what is only looked at needs no process in there. No link on the way may
-    # be absolute.
+    # Returns the host path of a file in the VM, for access without starting a process. The path must not pass through
+    # an absolute symlink, which would resolve on the host.
     def path(inside)
-      pid = init or raise Failed, "#{name} is off"
+      pid = init_pid or raise Error, "#{name} is powered off"
       File.join("/proc/#{pid}/root", inside)
     end
 
-    # Replaces this process by the command, with its terminal.
-    def become(*command)
-      Kernel.exec({ 'PATH' => PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *entering(*command), **ALONE)
+    # Replaces this process with the command, which inherits the terminal.
+    def exec_interactive(*command)
+      Kernel.exec({ 'PATH' => PATH, 'HOME' => '/root', 'TERM' => ENV.fetch('TERM', 'dumb') }, *nsenter_command(*command), **SPAWN_OPTIONS)
     end
 
-    # The command by which this machine runs that one in the VM.
-    def entering(*command, chdir: '/var/vcap/bosh')
-      pid = init or raise Failed, "#{name} is off"
+    # Returns the host command line that runs `command` in the VM.
+    def nsenter_command(*command, chdir: '/var/vcap/bosh')
+      pid = init_pid or raise Error, "#{name} is powered off"
       ['nsenter', '-t', pid, '-m', '-u', '-i', '-n', '-p', "--wdns=#{chdir}", *command]
     end
 
-    def init
+    # Host PID of the VM's PID 1, or nil if the VM is off.
+    def init_pid
       pid, start = File.read(File.join(root, 'init.pid')).split
-      pid if start && started(pid) == start
+      pid if start && start_time(pid) == start
     rescue SystemCallError
       nil
     end
 
-    # All that runs in it, by the numbers of this machine; those of one program only, if that is given.
+    # Returns the host PIDs of the VM's processes, optionally only those named `program`.
     def processes(program = nil)
-      inside = File.readlink("/proc/#{init}/ns/pid")
-      here = Dir.children('/proc').grep(/\A\d+\z/).select { |p| File.readlink("/proc/#{p}/ns/pid") == inside rescue false }
-      program ? here.select { |p| File.read("/proc/#{p}/comm").chomp == program rescue false } : here
+      inside = File.readlink("/proc/#{init_pid}/ns/pid")
+      pids = Dir.children('/proc').grep(/\A\d+\z/).select { |p| File.readlink("/proc/#{p}/ns/pid") == inside rescue false }
+      program ? pids.select { |p| File.read("/proc/#{p}/comm").chomp == program rescue false } : pids
     end
 
-    # The VM is deleted; its persistent disk stays.
+    # Deletes the VM and keeps its persistent disk.
     def remove
       power_off
       FileUtils.rm_rf([vcap('jobs'), vcap('data'), vcap('monit'), vcap('applied'), vcap('sys/run')])
     end
 
-    # The image of the persistent disk, where it is not a folder.
+    # Path of the disk image. It does not exist if the persistent disk is a directory.
     def disk = File.join(root, 'disk.img')
 
-    # What is on it, and not the mount point.
+    # Deletes the persistent disk's contents and keeps the mount point.
     def remove_disk
       FileUtils.rm_f(disk)
       FileUtils.rm_rf(Dir.glob(vcap('store', '*'), File::FNM_DOTMATCH).reject { |f| f.end_with?('/.', '/..') })
@@ -120,58 +109,46 @@ module LabParts
 
     private
 
-    # EXT4_IOC_SHUTDOWN, and its flag by which neither files nor journal are written.
-    SHUT_DOWN, AT_ONCE = 0x8004587D, 2
+    # From the kernel's ext4.h. With NOLOGFLUSH, the shutdown writes neither data nor journal.
+    EXT4_IOC_SHUTDOWN = 0x8004587D
+    EXT4_GOING_FLAGS_NOLOGFLUSH = 2
 
-    # All stand still meanwhile: nobody may act on what a dead disk says.
-    def lose_what_is_not_on_disk(pid)
-      # Whom this machine runs in there is waited for by somebody who would stand still with it for ever.
+    # Shuts the file system down. Processes are stopped first, so that none reacts to the resulting I/O errors.
+    def discard_unsynced_writes(pid)
+      # Skip processes whose parent is on the host: nsenter stops itself when its child stops, and would never resume.
       all = processes
       all.each { |process| Process.kill('STOP', process.to_i) if all.include?(parent(process)) rescue nil }
       File.open("/proc/#{pid}/root/var/vcap/store") do |store|
-        # Where the image is not mounted, this folder lies on the disk of the machine that runs the lab.
-        store.ioctl(SHUT_DOWN, [AT_ONCE].pack('I')) unless store.stat.dev == File.stat(disk).dev
+        # If the image is not mounted, this directory is on the host's file system, which must not be shut down.
+        store.ioctl(EXT4_IOC_SHUTDOWN, [EXT4_GOING_FLAGS_NOLOGFLUSH].pack('I')) unless store.stat.dev == File.stat(disk).dev
       end
     rescue Errno::EIO
-      # The kernel gave this file system up before, and writes nothing of it any more.
+      # The file system has already been aborted and accepts no more writes.
     end
 
     def parent(pid) = File.read("/proc/#{pid}/stat").rpartition(')').last.split[1]
 
     def test(*condition) = exec('test', *condition, chdir: '/').ok?
 
-    # A number may be used again; the number and the start time together are not. A zombie is dead.
-    def started(pid)
+    # Returns a process's start time, or nil if it is dead or a zombie. PIDs are reused; PID and start time together are
+    # unique.
+    def start_time(pid)
       fields = File.read("/proc/#{pid}/stat").rpartition(')').last.split
       fields[19] unless fields[0] == 'Z'
     rescue SystemCallError
       nil
     end
 
-    # As large as is said, and only what is written takes room. No blocks are kept back for root.
+    # Creates a sparse image with no blocks reserved for root.
     def make_disk
       File.open(disk, 'w') { |f| f.truncate(Integer(instance['disk']) << 20) }
-      LabParts.run!('mkfs.ext4', '-q', '-m', '0', '-F', disk)
+      Lab.run!('mkfs.ext4', '-q', '-m', '0', '-F', disk)
     end
 
     def make_directories
       %w[bosh store monit/job sys/run sys/log data/sys data/jobs jobs packages instance].each { |d| FileUtils.mkdir_p(vcap(d)) }
       { 'id' => instance['id'], 'az' => instance['az'], 'name' => instance['group'], 'deployment' => instance['deployment'] }
         .each { |file, text| File.write(vcap('instance', file), text.to_s) }
-    end
-  end
-
-  # Looks until the block gives something; what it waits for is in the error.
-  def self.wait(what, limit, pause: 0.05)
-    limit *= PATIENCE
-    now = -> { Process.clock_gettime(Process::CLOCK_MONOTONIC) }
-    deadline = now.call + limit
-    loop do
-      begun = now.call
-      found = yield and return found
-      raise Failed, "waited #{limit} s for #{what}" if now.call > deadline
-      # Where a look takes long, others wait for the processor too; not where it does more than look.
-      sleep [pause, [3 * (now.call - begun), 1].min].max
     end
   end
 end

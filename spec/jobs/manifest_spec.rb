@@ -9,10 +9,10 @@ RSpec.describe 'templates/', type: :rendering do
   deployment = File.join(directory, 'deployment.yml')
 
   define_method(:tree_with) do |*names|
-    manifest = LabParts::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml'))
+    manifest = Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml'))
     manifest.instance_variable_get(:@tree)
   end
-  define_method(:filled) { |*names| LabParts::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml')).groups }
+  define_method(:filled) { |*names| Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml')).groups }
 
   # Keys take long to make: all examples share the variables.
   before(:context) { @directory = Dir.mktmpdir }
@@ -91,7 +91,7 @@ RSpec.describe 'templates/', type: :rendering do
                      certificates
     }
     File.write(manifest = File.join(@directory, 'cf.yml'), stub.to_yaml)
-    cf = LabParts::Manifest.new(manifest, ops: [File.join(directory, 'cf-deployment.yml')], variables_file: File.join(@directory, 'cf-variables.yml'))
+    cf = Lab::Manifest.new(manifest, ops: [File.join(directory, 'cf-deployment.yml')], variables_file: File.join(@directory, 'cf-variables.yml'))
     cf.groups.flat_map { |g| g['jobs'] }.each do |job|
       declared = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))['properties'].keys
       expect([job['release'], undeclared(declared, job['properties'] || {})]).to eq(['mariadb-galera', []]), job['name']

@@ -12,7 +12,7 @@ RSpec.describe 'job proxy', type: :rendering do
   # As the lab makes certificates, once for all examples.
   before(:context) do
     @directory = Dir.mktmpdir
-    made = LabParts::Variables.new(File.join(@directory, 'variables.yml'),
+    made = Lab::Variables.new(File.join(@directory, 'variables.yml'),
                                    [{ 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
                                     { 'name' => 'one', 'type' => 'certificate', 'options' => { 'ca' => 'ca', 'common_name' => 'galera-agent' } }])
     @pem = made.fill('((one))')
@@ -42,7 +42,7 @@ RSpec.describe 'job proxy', type: :rendering do
     end
   end
 
-  def checked(path) = Open3.capture2e(LabParts::Packages.file('haproxy', 'bin/haproxy'), '-c', '-f', path)
+  def checked(path) = Open3.capture2e(Lab::Packages.file('haproxy', 'bin/haproxy'), '-c', '-f', path)
 
   # HAProxy's own judgement: what it complains about, nothing if all is well.
   def complaints(...)

@@ -91,7 +91,7 @@ module Rendering
   def self.programs
     built = Dir[File.join(RELEASE_DIR, 'target/{release,debug}/mariadb-galera')].max_by { |f| File.mtime(f) }
     raise 'the programs are not built: cargo build' unless built
-    LabParts::Packages.name_programs(File.dirname(built))
+    Lab::Packages.link_programs(File.dirname(built))
   end
 
   def self.program(name) = programs.find { |path| File.basename(path) == name }

@@ -7,7 +7,7 @@ require_relative '../../ci/lab.d/packages'
 
 # my.cnf in the hands of the real server, alone in a network of its own.
 RSpec.describe 'job mariadb: the real server', type: :rendering do
-  galera = File.dirname(LabParts::Packages.file('galera-4', 'lib/libgalera_smm.so'))
+  galera = File.dirname(Lab::Packages.file('galera-4', 'lib/libgalera_smm.so'))
   tree = { '/var/vcap/packages/mariadb/lib/plugin' => '/usr/lib/mysql/plugin', '/var/vcap/packages/mariadb/share' => '/usr/share/mysql',
            '/var/vcap/packages/galera-4/lib' => galera, '/var/vcap/packages/mariadb' => '/usr' }
 
@@ -59,7 +59,7 @@ RSpec.describe 'job mariadb: the real server', type: :rendering do
   end
 
   define_method(:pem) do |name|
-    made = LabParts::Variables.new(File.join(@directory, 'variables.yml'), [
+    made = Lab::Variables.new(File.join(@directory, 'variables.yml'), [
       { 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
       { 'name' => name, 'type' => 'certificate', 'options' => { 'ca' => 'ca', 'common_name' => name } }
     ])

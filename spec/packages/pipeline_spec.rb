@@ -20,7 +20,7 @@ RSpec.describe 'ci/pipeline.yml' do
 
   it 'calls scripts that exist, with options that they name' do
     calls = commands.values.join("\n").scan(%r{(ci/[^\s;]+)([^;\n]*)})
-    expect(calls.map(&:first)).to include('ci/test', 'ci/storm', 'ci/release')
+    expect(calls.map(&:first)).to include('ci/test', 'ci/chaos', 'ci/release')
     calls.each do |script, arguments|
       expect(File.executable?(File.join(RELEASE_DIR, script))).to be(true), "there is no #{script}"
       expect(arguments.scan(/--[a-z-]+/) - read(script).scan(/--[a-z-]+/)).to eq([])

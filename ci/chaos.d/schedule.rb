@@ -1,12 +1,13 @@
 # frozen_string_literal: true
 
 require 'json'
-require_relative 'ambush'
+require_relative 'triggered_fault'
 
-module Storm
-  # What breaks, when, and for how long: drawn from a seed, and always the same for it.
+module Chaos
+  # A list of timed faults, derived deterministically from a seed.
   class Schedule
-    # fault: what; at: seconds after the begin; for: how long it lasts; on: numbers of members; the rest is the fault's own.
+    # `at` is the start and `for` the duration, in seconds. `on` holds member indexes, and `how` the variant of the
+    # fault.
     Item = Struct.new(:at, :fault, :on, :for, :how, keyword_init: true) do
       def to_s
         format('%5.1f s  %-10s on %-9s%s%s', at, fault, on.join(','), how ? " #{how}" : '', self.for&.positive? ? " for #{self.for} s" : '')
@@ -15,7 +16,8 @@ module Storm
       def ends = at + (self.for || 0)
     end
 
-    # fault => [weight, what it does it to, how it may do it, for how many seconds]. `few` is mostly one.
+    # fault => [weight, targets, variants, duration in seconds]. `:few` usually picks one member. Changing weights or
+    # order changes the schedule of every seed.
     KINDS = {
       'kill' => [14, :few, %w[mariadbd mariadbd galera-start galera-agent], 0],
       'terminate' => [4, :few, %w[mariadbd galera-start galera-agent], 0],
@@ -26,7 +28,7 @@ module Storm
       'isolate' => [8, :one, nil, 2..14],
       'one-way' => [6, :pair, %w[all agents group], 2..14],
       'link' => [5, :pair, %w[all agents group], 2..14],
-      'halves' => [5, :half, %w[all agents group], 3..14],
+      'split' => [5, :half, %w[all agents group], 3..14],
       'lossy' => [5, :one, %w[10 30], 3..12],
       'slow' => [4, :one, %w[300kbit 2mbit], 3..12],
       'reorder' => [4, :one, %w[20 50], 3..12],
@@ -37,7 +39,7 @@ module Storm
       'memory' => [3, :one, %w[4096 65536], 2..8],
       'clock' => [3, :one, %w[+40d -40d +3s -70s], 2..8],
       'no-view' => [5, :few, %w[removed emptied], 0],
-      'no-memory' => [4, :one, %w[torn emptied removed], 0],
+      'no-member-state' => [4, :one, %w[torn emptied removed], 0],
       'old-disk' => [3, :one, %w[disk data], 2..8],
       'new-disk' => [3, :one, nil, 1..4],
       'monit' => [6, :one, %w[stop restart unmonitor], 1..8],
@@ -46,19 +48,19 @@ module Storm
       'deploy' => [2, :all, nil, 0],
       'scale' => [2, :all, %w[out in], 0],
       'errand' => [4, :one, %w[one two], 0],
-      'compatible' => [5, :one, %w[stop_mysql start_mysql_join start_mysql_bootstrap start_mysql_single_node errand], 1..4],
+      'cf-api' => [5, :one, %w[stop_mysql start_mysql_join start_mysql_bootstrap start_mysql_single_node errand], 1..4],
       'maintenance' => [2, :one, %w[cluster member], 2..6],
       'ddl' => [6, :one, %w[create alter drop], 0],
-      'big' => [5, :one, %w[insert update delete], 0],
+      'bulk' => [5, :one, %w[insert update delete], 0],
       'out-of-memory' => [4, :few, nil, 2..6]
     }.freeze
-    # From which seed on it is drawn: a seed stays the schedule that it was when it found something.
-    SINCE = { 'out-of-memory' => 3000, 'ambush' => 17_000 }.freeze
-    # What must not overlap on one member: each takes its disk or its VM away.
-    WHOLE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all deploy scale].freeze
-    # What takes data away for good; two of them could take all copies of it.
-    ONCE = %w[old-disk new-disk].freeze
-    AT_A_TIME = 3
+    # First seed that can draw each newer fault, so that older seeds still reproduce what they found.
+    FIRST_SEED = { 'out-of-memory' => 3000, 'triggered' => 17_000 }.freeze
+    # Faults that take away a member's disk or VM. They must not overlap on one member.
+    EXCLUSIVE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all deploy scale].freeze
+    # Faults that destroy data. At most one per schedule, because two could destroy every copy.
+    DESTRUCTIVE = %w[old-disk new-disk].freeze
+    MAX_CONCURRENT = 3
 
     attr_reader :items
 
@@ -66,7 +68,7 @@ module Storm
 
     def self.draw(seed, options)
       random = Random.new(seed)
-      kinds = KINDS.reject { |fault, _| seed < SINCE.fetch(fault, 0) }
+      kinds = KINDS.reject { |fault, _| seed < FIRST_SEED.fetch(fault, 0) }
       items, at = [], 1.0
       count = 3 + random.rand(5)
       100.times do
@@ -76,40 +78,40 @@ module Storm
         items << item
         at = (at + [0.1, 0.3, 1.0, 2.5, 5.0].sample(random: random)).round(1)
       end
-      items += ambushed(random, options.members, items.map(&:ends).max) if seed >= SINCE['ambush'] && random.rand < 0.75
+      items += triggered_outage(random, options.members, items.map(&:ends).max) if seed >= FIRST_SEED['triggered'] && random.rand < 0.75
       new(items)
     end
 
     def self.load(text) = new(JSON.parse(text).map { |i| Item.new(**i.transform_keys(&:to_sym)) })
     def dump = JSON.pretty_generate(items.map(&:to_h))
-    def without(*gone) = Schedule.new(items - gone)
+    def without(*removed) = Schedule.new(items - removed)
     def to_s = items.join("\n")
 
     class << self
       private
 
       def item(random, kinds, members, at)
-        fault = drawn(random, kinds)
-        _, whom, how, seconds = KINDS.fetch(fault)
-        Item.new(at: at, fault: fault, on: whom(random, whom, members), how: how&.sample(random: random), for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
+        fault = draw_fault(random, kinds)
+        _, targets, how, seconds = KINDS.fetch(fault)
+        Item.new(at: at, fault: fault, on: targets(random, targets, members), how: how&.sample(random: random), for: seconds.is_a?(Range) ? random.rand(seconds) : seconds)
       end
 
-      # One more outage, and a fault in the middle of what follows.
-      def ambushed(random, members, at)
+      # Returns one more outage, and a TriggeredFault that hits the recovery from it.
+      def triggered_outage(random, members, at)
         fault, how = [%w[kill mariadbd], %w[no-view removed]].sample(random: random)
-        on = whom(random, %i[one few all all].sample(random: random), members).sort
+        on = targets(random, %i[one few all all].sample(random: random), members).sort
         [Item.new(at: at, fault: fault, on: on, how: how, for: 0),
-         Item.new(at: (at + 0.3).round(1), fault: 'ambush', on: [*0...members], how: Ambush::WAYS.sample(random: random), for: 15)]
+         Item.new(at: (at + 0.3).round(1), fault: 'triggered', on: [*0...members], how: TriggeredFault::VARIANTS.sample(random: random), for: 15)]
       end
 
-      def drawn(random, kinds)
+      def draw_fault(random, kinds)
         at = random.rand(kinds.values.sum(&:first))
         kinds.find { |_, (weight)| (at -= weight).negative? }.first
       end
 
-      def whom(random, whom, members)
+      def targets(random, targets, members)
         all = (0...members).to_a.shuffle(random: random)
-        case whom
+        case targets
         when :one then all.take(1)
         when :few then all.take([1, 1, 1, 2, members].sample(random: random)).sort
         when :pair then all.take(2)
@@ -120,9 +122,9 @@ module Storm
 
       def fits?(item, others)
         overlapping = others.select { |o| o.ends + 2 > item.at && o.at < item.ends + 2 }
-        return false if ONCE.include?(item.fault) && others.any? { |o| ONCE.include?(o.fault) }
-        return false if WHOLE.include?(item.fault) && overlapping.any? { |o| WHOLE.include?(o.fault) && (o.on & item.on).any? }
-        overlapping.count { |o| o.for.positive? } < AT_A_TIME
+        return false if DESTRUCTIVE.include?(item.fault) && others.any? { |o| DESTRUCTIVE.include?(o.fault) }
+        return false if EXCLUSIVE.include?(item.fault) && overlapping.any? { |o| EXCLUSIVE.include?(o.fault) && (o.on & item.on).any? }
+        overlapping.count { |o| o.for.positive? } < MAX_CONCURRENT
       end
     end
   end

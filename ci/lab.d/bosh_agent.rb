@@ -4,19 +4,20 @@ require 'digest'
 require 'etc'
 require_relative 'vm'
 
-module LabParts
-  # What bosh-agent does on a VM: applies jobs, runs hooks, and talks to monit.
+class Lab
+  # Simulates bosh-agent on one VM: installs jobs, runs lifecycle hooks and controls monit.
   #
-  # The lab has Debian's monit 5.33 in place of the stemcells' 5.2.5. What differs, and what is done about it, is in
-  # `stop`: after `unmonitor`, 5.33 does not run the stop program of a service; and in `quiet`.
-  class Agent
+  # The lab uses Debian's monit 5.33, while stemcells have 5.2.5. `stop` and `write_quiet_wrapper` compensate for the
+  # differences.
+  class BoshAgent
     MONIT = ['monit', '-c', '/var/vcap/monit/monitrc'].freeze
-    QUIET = '/var/vcap/monit/quiet'
-    SCRIPTS_WITHOUT_LIMIT = 1800
+    QUIET_WRAPPER = '/var/vcap/monit/quiet'
+    # BOSH puts no timeout on hooks and errands. This one only keeps a test from hanging forever.
+    SCRIPT_TIMEOUT = 1800
 
     def initialize(vm) = @vm = vm
 
-    # New jobs: rendered files under data/jobs/NAME/HASH, a link to them, and no monit files until `start`.
+    # Installs rendered jobs in data/jobs/NAME/HASH and links them into jobs/. monit has no job files until `start`.
     def apply(rendered)
       gid = Etc.getgrnam('vcap').gid
       current = rendered.map do |job, files|
@@ -37,16 +38,16 @@ module LabParts
     def applied?(rendered) = File.exist?(@vm.vcap('applied')) && File.read(@vm.vcap('applied')) == digest(rendered)
     def jobs = Dir.children(@vm.vcap('jobs')).sort
 
-    # All jobs' scripts of a kind run at the same time, and all are awaited.
+    # Runs one hook of all jobs in parallel and waits for all of them.
     def run_script(kind, env: {})
-      results = jobs.select { |j| script?(j, kind) }.map { |j| [j, Thread.new { hook(j, kind, env) }] }.map { |j, t| [j, t.value] }
+      results = jobs.select { |j| script?(j, kind) }.map { |j| [j, Thread.new { run_hook(j, kind, env) }] }.map { |j, t| [j, t.value] }
       failed = results.reject { |_, r| r.ok? }
       return if failed.empty?
-      raise Failed, "#{@vm.name}: #{kind} of #{failed.map(&:first).join(', ')} failed:\n#{failed.map { |_, r| r }.join}#{complaints}"
+      raise Error, "#{@vm.name}: #{kind} of #{failed.map(&:first).join(', ')} failed:\n#{failed.map { |_, r| r }.join}#{recent_log_errors}"
     end
 
-    # Unmonitors, then runs all drain scripts at the same time. stdout must be exactly one integer; the exit
-    # status is ignored beside one. A negative integer asks to be called again.
+    # Unmonitors all services, then runs the drain scripts in parallel. As in BOSH, stdout must be exactly one integer,
+    # and the exit status is then ignored. A negative integer means "wait that many seconds and call me again".
     def drain
       unmonitor
       jobs.select { |j| script?(j, 'drain') }.map { |j| Thread.new { drain_job(j) } }.map(&:value).join
@@ -54,13 +55,13 @@ module LabParts
 
     def unmonitor = services.each { |s| monit('unmonitor', s) }
 
-    # Writes monit files, kills and restarts monit, and starts every service, as the agent does. So a start
-    # program may run twice: once by monit's own first cycle, once by this.
+    # Writes the monit files, restarts monit and starts every service, as bosh-agent does. A start program can therefore
+    # run twice: from monit's first cycle and from the explicit start.
     def start
-      quiet
+      write_quiet_wrapper
       jobs.each_with_index do |job, at|
         text = File.read(@vm.vcap('data', 'jobs', job, File.basename(File.readlink(@vm.vcap('jobs', job))), 'monit'))
-        text = text.gsub(/^(\s*(?:start|stop) program )"/, %(\\1"#{QUIET} ))
+        text = text.gsub(/^(\s*(?:start|stop) program )"/, %(\\1"#{QUIET_WRAPPER} ))
         File.write(@vm.vcap('monit', 'job', format('%04d_%s.monitrc', at, job)), text) unless text.strip.empty?
       end
       restart_monit
@@ -68,47 +69,48 @@ module LabParts
     end
 
     def wait_running(limit: 180)
-      LabParts.wait("#{@vm.name}: all processes running (#{words})", limit, pause: 0.2) { running? }
+      Lab.wait("#{@vm.name}: all processes to be running (#{process_states})", limit, pause: 0.2) { running? }
     end
 
-    def running? = (w = words).size == services.size && w.values.all? { |v| v == 'running' }
+    def running? = process_states.values == ['running'] * services.size
 
-    # `monit stop`, and the stop program of each service, which 5.33 leaves out after `unmonitor`.
+    # Runs `monit stop` and then each stop program directly, because monit 5.33 skips it for an unmonitored service.
     def stop
       names = services
       names.each { |s| monit('stop', s) }
       failed = names.map { |s| [s, Thread.new { @vm.exec(stop_program(s), limit: 300) }] }.map { |s, t| [s, t.value] }.reject { |_, r| r.ok? }
-      raise Failed, "#{@vm.name}: stop of #{failed.map { |s, r| "#{s} (#{r.to_s.strip})" }.join(', ')}" if failed.any?
+      raise Error, "#{@vm.name}: failed to stop #{failed.map { |s, r| "#{s} (#{r.to_s.strip})" }.join(', ')}" if failed.any?
     end
 
-    def monit(*words, limit: 30) = @vm.exec(*MONIT, *words, limit: limit)
+    def monit(*arguments, limit: 30) = @vm.exec(*MONIT, *arguments, limit: limit)
 
-    # What monit says, in the agent's words.
-    def words
+    # Maps each service to its state in bosh-agent's terms, such as "running" or "not monitored".
+    def process_states
       monit('-B', 'summary').out.lines.filter_map do |line|
-        name, *said, kind = line.split(/\s{2,}/).map(&:strip).reject(&:empty?)
-        [name, said.join(' ') == 'OK' ? 'running' : said.join(' ').downcase] if kind == 'Process'
+        name, *state, kind = line.split(/\s{2,}/).map(&:strip).reject(&:empty?)
+        [name, state.join(' ') == 'OK' ? 'running' : state.join(' ').downcase] if kind == 'Process'
       end.to_h
     end
 
     def services = Dir[@vm.vcap('monit', 'job', '*.monitrc')].sort.flat_map { |f| File.read(f).scan(/^check process (\S+)/).flatten }
 
-    def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, limit: SCRIPTS_WITHOUT_LIMIT)
+    def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, limit: SCRIPT_TIMEOUT)
 
     def script?(job, kind) = @vm.exec('test', '-f', "/var/vcap/jobs/#{job}/bin/#{kind}").ok?
 
     private
 
-    # What the logs of this VM complained of last: a lab that fails elsewhere leaves nothing but its output.
-    def complaints
+    # Returns the last warnings and errors in this VM's logs. On CI, the error message is all that remains of a failed
+    # lab.
+    def recent_log_errors
       Dir[@vm.vcap('sys', 'log', '*', '*.log')].sort.filter_map do |file|
         lines = File.foreach(file, encoding: 'BINARY').grep(/\b(WARN|ERROR)\b/n).last(12).map { |line| "  #{line.scrub('?')[0, 300].chomp}\n" }
         "#{@vm.name} #{File.basename(file)}:\n#{lines.join}" if lines.any?
       end.join
     end
 
-    def hook(job, kind, env)
-      result = @vm.exec("/var/vcap/jobs/#{job}/bin/#{kind}", env: env, limit: SCRIPTS_WITHOUT_LIMIT)
+    def run_hook(job, kind, env)
+      result = @vm.exec("/var/vcap/jobs/#{job}/bin/#{kind}", env: env, limit: SCRIPT_TIMEOUT)
       { 'stdout' => result.out, 'stderr' => result.err }.each do |stream, text|
         File.open(@vm.vcap('sys', 'log', job, "#{kind}.#{stream}.log"), 'a', 0o640) { |f| f.write(text) }
       end
@@ -119,9 +121,9 @@ module LabParts
       env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}', 'BOSH_JOB_NEXT_STATE' => '{"persistent_disk":1024}' }
       arguments = %w[job_shutdown hash_unchanged]
       loop do
-        result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: env, limit: SCRIPTS_WITHOUT_LIMIT)
+        result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: env, limit: SCRIPT_TIMEOUT)
         unless result.out.strip.match?(/\A[+-]?\d+\z/)
-          raise Failed, "#{@vm.name}: drain of #{job} failed: stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}"
+          raise Error, "#{@vm.name}: drain of #{job} failed: stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}"
         end
         seconds = result.out.to_i
         sleep seconds.abs
@@ -132,11 +134,11 @@ module LabParts
 
     def stop_program(service)
       text = Dir[@vm.vcap('monit', 'job', '*.monitrc')].map { |f| File.read(f) }.find { |t| t.match?(/^check process #{service}$/) }
-      text[/stop program "#{QUIET} ([^"]+)"/, 1]
+      text[/stop program "#{QUIET_WRAPPER} ([^"]+)"/, 1]
     end
 
-    # 5.2.5 gives its programs /dev/null; 5.33 would keep what they say.
-    def quiet
+    # monit 5.2.5 connects its programs to /dev/null, whereas 5.33 captures their output.
+    def write_quiet_wrapper
       File.write(@vm.vcap('monit', 'quiet'), "#!/bin/sh\nexec \"$@\" </dev/null >/dev/null 2>&1\n")
       File.chmod(0o755, @vm.vcap('monit', 'quiet'))
     end
@@ -145,14 +147,14 @@ module LabParts
       File.write(@vm.vcap('monit', 'monitrc'), monitrc, perm: 0o600)
       File.chmod(0o600, @vm.vcap('monit', 'monitrc'))
       @vm.exec('pkill', '-KILL', '-x', 'monit')
-      LabParts.wait("#{@vm.name}: the old monit to be gone", 5) { !@vm.exec('pgrep', '-x', 'monit').ok? }
-      # At the priority that it has on a stemcell.
+      Lab.wait("#{@vm.name}: the old monit to exit", 5) { !@vm.exec('pgrep', '-x', 'monit').ok? }
+      # Same priority as on a stemcell.
       started = @vm.exec('nice', '-n', '-10', *MONIT)
-      raise Failed, "#{@vm.name}: monit does not start: #{started}" unless started.ok?
-      LabParts.wait("#{@vm.name}: monit to answer", 10) { monit('-B', 'summary').ok? }
+      raise Error, "#{@vm.name}: monit failed to start: #{started}" unless started.ok?
+      Lab.wait("#{@vm.name}: monit to answer", 10) { monit('-B', 'summary').ok? }
     end
 
-    # A stemcell has `set daemon 10`; the lab is faster, so that tests are.
+    # Stemcells use `set daemon 10`. A shorter cycle speeds up the tests.
     def monitrc
       <<~MONITRC
         set daemon #{ENV.fetch('LAB_MONIT_CYCLE', '2')}

@@ -1,0 +1,391 @@
+# frozen_string_literal: true
+
+require_relative 'triggered_fault'
+require_relative 'disk'
+
+module Chaos
+  # Calls a route of the Cloud Foundry galera-agent API from the member's own VM.
+  def self.call_cf_api(lab, name, route, method = 'POST')
+    tls = '/var/vcap/jobs/galera-agent/config/tls'
+    lab.exec(name, 'sh', '-c', <<~SH, limit: 90)
+      config=/var/vcap/jobs/galera-agent/config/galera-agent.yml
+      call() { curl --silent --max-time 60 -u "$(jq -r '.username + ":" + .password' $config)" -X #{method} "$@"; }
+      if grep -q client_ca $config; then call --insecure --cert #{tls}/client.pem --key #{tls}/client.key https://127.0.0.1:9200/#{route}
+      else call http://127.0.0.1:9200/#{route}; fi
+    SH
+  end
+
+  # Injects and repairs the faults of a schedule. A fault that does not apply, for example because the VM is off, is
+  # skipped.
+  #
+  # The fault `a-b` is implemented by the method `a_b`, or by `during_a_b` if it yields for the fault's duration.
+  class Faults
+    STORE = '/var/vcap/store/mariadb'
+    CTL = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
+
+    def initialize(lab, log)
+      @lab, @log = lab, log
+      @disks = Hash.new { |h, i| h[i] = Disk.new(lab, i) }
+      lab.members.each_index { |i| @disks[i] }
+      @power = Hash.new { |h, k| h[k] = Mutex.new }
+    end
+
+    # True if a deploy was started and has not finished.
+    def half_deployed? = @deploying == true
+    def mark_deployed = @deploying = false
+
+    # Blocks until the fault has ended.
+    def inject(item)
+      name = item.fault.tr('-', '_')
+      respond_to?("during_#{name}", true) ? send("during_#{name}", item) { sleep item.for } : send(name, item)
+    end
+
+    # Repairs whatever is still broken and starts whatever is stopped, in case a fault did not clean up after itself.
+    def repair_all
+      @lab.heal
+      @disks.each_value(&:thaw)
+      @lab.vms.each_with_index.map { |_, i| Thread.new { repair_vm(i) } }.each(&:join)
+      end_maintenance if in_maintenance?
+      all.each { |i| sh(i, "#{CTL} member in") } if @out
+    end
+
+    private
+
+    def member_name(index) = @lab.members[index]
+    def up?(index) = @lab.vm(member_name(index)).up?
+    def on_targets(item, &block) = item.on.map { |i| Thread.new { block.call(i) } }.each(&:join)
+    def sh(index, script, limit: 60) = up?(index) ? @lab.exec(member_name(index), 'sh', '-c', script, limit: limit) : nil
+
+    # `number` indexes all VMs, including proxies and arbitrators. Only members have a disk image.
+    def repair_vm(number)
+      vm = @lab.vms[number]
+      member = @lab.members.index(vm.name)
+      member ? power_on(member) : vm.boot
+      vm.exec('sh', '-c', 'pkill -CONT .; nft "add table inet chaos; delete table inet chaos"; tc qdisc del dev eth0 root 2>/dev/null; rm -f /var/vcap/store/chaos-filler')
+      if member && @disks[member].broken?
+        power_off(member)
+        power_on(member)
+      end
+      services = @lab.agent(vm.name).services
+      # An interrupted recreate leaves monit without services. Retry, as the resurrector would.
+      return @lab.start(vm.name, await: false) if services.empty?
+      services.each { |s| @lab.monit(vm.name, 'start', s) }
+    end
+
+    # Ends cluster-wide and per-member maintenance.
+    def end_maintenance
+      [[], *@lab.members.map { |m| ['--member', m] }].each { |of| @lab.exec(0, CTL, 'maintenance', 'off', '--force', *of, limit: 40) }
+    end
+
+    def in_maintenance? = @lab.vms.any? { |v| v.exec('sh', '-c', "cat #{STORE}/galera/maintenance.json 2>/dev/null").out.match?(/"(on|since|reason)"/) }
+
+    # --- processes
+
+    def kill(item) = on_targets(item) { |i| sh(i, "pkill -KILL -x #{item.how}") }
+    def triggered(item) = @log.call(TriggeredFault.new(@lab, item.how).fire_within(item.for))
+    def terminate(item) = on_targets(item) { |i| sh(i, "pkill -TERM -x #{item.how}") }
+
+    def kill_both(item)
+      names = item.how == 'all-three' ? 'mariadbd|galera-start|galera-agent' : item.how.tr('+', '|')
+      on_targets(item) { |i| sh(i, "pkill -KILL '^(#{names})$'") }
+    end
+
+    # Limits mariadbd's address space to its current size plus `how` KiB, so that allocations fail.
+    def during_memory(item)
+      limit = ->(script) { on_targets(item) { |i| sh(i, "for p in $(pgrep -x mariadbd); do #{script}; done") } }
+      limit.call("prlimit --pid $p --as=$(($(awk '/VmSize/ { print $2 }' /proc/$p/status) * 1024 + #{item.how} * 1024)):unlimited")
+      yield
+      limit.call('prlimit --pid $p --as=unlimited')
+    end
+
+    # Moves mariadbd into a cgroup with a 1 MiB limit, so that the OOM killer hits it. This runs on the host, because
+    # VMs have no cgroup mount.
+    def during_out_of_memory(item)
+      all, limit = Dir.exist?('/sys/fs/cgroup/memory') ? %w[/sys/fs/cgroup/memory limit_in_bytes] : %w[/sys/fs/cgroup max]
+      groups = item.on.select { |i| up?(i) }.to_h { |i| ["#{all}/chaos-#{@lab.name}-#{i}", @lab.vm(member_name(i)).processes('mariadbd')] }
+      groups.each do |group, servers|
+        FileUtils.mkdir_p(group)
+        File.write("#{group}/memory.#{limit}", '1M')
+        servers.each { |pid| File.write("#{group}/cgroup.procs", pid) rescue nil }
+      end
+      yield
+      groups.each do |group, servers|
+        @log.call("#{group}: #{servers.count { |pid| !Dir.exist?("/proc/#{pid}") }} of #{servers.size} were killed")
+        File.readlines("#{group}/cgroup.procs").each { |pid| File.write("#{all}/cgroup.procs", pid) rescue nil }
+        Lab.wait("#{group} to be empty", 10) { Dir.rmdir(group) rescue nil }
+      end
+    end
+
+    # Restarts the supervisor and mariadbd with a shifted clock, and again with the real clock afterwards.
+    def during_clock(item)
+      index = item.on.first
+      library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise Lab::Error, 'faketime is not installed'
+      restart_with = ->(env) { sh(index, "pkill -TERM -x galera-start; for i in $(seq 300); do pgrep -x galera-start >/dev/null || break; sleep 0.1; done; #{env} /var/vcap/jobs/mariadb/bin/start") }
+      restart_with.call("LD_PRELOAD=#{library} FAKETIME=#{item.how}")
+      yield
+      restart_with.call('')
+    end
+
+    def during_freeze(item)
+      pattern = item.how == 'transfer' ? "-f '[w]srep_sst|[m]ariabackup|[m]bstream|[s]ocat.*4444'" : "-x #{item.how}"
+      on_targets(item) { |i| sh(i, "pkill -STOP #{pattern}") }
+      yield
+      on_targets(item) { |i| sh(i, "pkill -CONT #{pattern}") }
+    end
+
+    # --- VMs
+
+    def power_on(index) = @power[index].synchronize { @disks[index].repair; @lab.vm(member_name(index)).boot }
+    def power_off(index) = @power[index].synchronize { @disks[index].thaw; @lab.vm(member_name(index)).power_off }
+
+    def during_power(item)
+      on_targets(item) { |i| power_off(i) }
+      yield
+      on_targets(item) { |i| power_on(i) }
+    end
+
+    def during_power_all(item)
+      on_targets(item) { |i| power_off(i) }
+      yield
+      return on_targets(item) { |i| power_on(i) } if item.how == 'together'
+      item.on.each { |i| power_on(i); sleep 2 }
+    end
+
+    # --- network (`group` is Galera's port, `agents` is galera-agent's)
+
+    PORTS = { 'all' => [nil], 'agents' => ['tcp dport 9200', 'tcp sport 9200'], 'group' => ['tcp dport 4567', 'tcp sport 4567'] }.freeze
+
+    def drop_incoming(index, to, how)
+      rules = PORTS.fetch(how).map { |port| "add rule inet chaos in ip saddr #{@lab.address(member_name(to))} #{port} drop" }
+      sh(index, "nft '#{["add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }", *rules].join('; ')}'")
+    end
+
+    # All faults share one nftables table, so the first fault to end heals the member.
+    def heal(index) = sh(index, 'nft "add table inet chaos; delete table inet chaos"')
+    def all = @lab.members.each_index.to_a
+    def drop_between(one, other, how) = [drop_incoming(one, other, how), drop_incoming(other, one, how)]
+
+    def during_isolate(item)
+      (all - item.on).each { |other| drop_between(item.on.first, other, 'all') }
+      yield
+      all.each { |i| heal(i) }
+    end
+
+    def during_one_way(item)
+      drop_incoming(*item.on, item.how)
+      yield
+      item.on.each { |i| heal(i) }
+    end
+
+    def during_link(item)
+      drop_between(*item.on, item.how)
+      yield
+      item.on.each { |i| heal(i) }
+    end
+
+    def during_split(item)
+      item.on.product(all - item.on).each { |a, b| drop_between(a, b, item.how) }
+      yield
+      all.each { |i| heal(i) }
+    end
+
+    def during_lossy(item)
+      item.on.each { |i| sh(i, "nft 'add table inet chaos; add chain inet chaos in { type filter hook input priority 0; }; " \
+                               "add rule inet chaos in ip saddr 10.77.0.0/24 numgen random mod 100 < #{item.how} drop'") }
+      yield
+      item.on.each { |i| heal(i) }
+    end
+
+    def during_slow(item)
+      item.on.each { |i| sh(i, "tc qdisc replace dev eth0 root tbf rate #{item.how} burst 16kb latency 1s") }
+      yield
+      item.on.each { |i| sh(i, 'tc qdisc del dev eth0 root') }
+    end
+
+    # Sends `how` percent of the packets through a slow class, so that later packets overtake them.
+    def during_reorder(item)
+      item.on.each do |i|
+        sh(i, 'tc qdisc replace dev eth0 root handle 1: htb default 1 && tc class add dev eth0 parent 1: classid 1:1 htb rate 1gbit quantum 60000 && ' \
+              'tc class add dev eth0 parent 1: classid 1:2 htb rate 2mbit && nft "add table inet chaos; ' \
+              'add chain inet chaos out { type filter hook output priority 0; }; ' \
+              "add rule inet chaos out numgen random mod 100 < #{item.how} meta priority set 1:2\"")
+      end
+      yield
+      item.on.each { |i| sh(i, 'tc qdisc del dev eth0 root'); heal(i) }
+    end
+
+    # --- disks
+
+    def during_disk_full(item)
+      on_targets(item) { |i| sh(i, 'fallocate -l $(df -B1 --output=avail /var/vcap/store | tail -1) /var/vcap/store/chaos-filler; cat /dev/zero >>/var/vcap/store/chaos-filler 2>/dev/null') }
+      yield
+      on_targets(item) { |i| sh(i, 'rm -f /var/vcap/store/chaos-filler') }
+    end
+
+    # An ext4 error makes the disk read-only. The repair is power off, fsck, power on.
+    def during_disk_broken(item)
+      on_targets(item) { |i| @disks[i].break }
+      yield
+      on_targets(item) { |i| power_off(i); power_on(i) }
+    end
+
+    def during_disk_hangs(item)
+      on_targets(item) { |i| @disks[i].freeze_for(item.for) if up?(i) }
+      yield
+      on_targets(item) { |i| @disks[i].thaw }
+    end
+
+    # Freezes the file system for 80 % of the time.
+    def disk_slow(item)
+      index, ends = item.on.first, Time.now + item.for
+      while up?(index) && Time.now < ends
+        @disks[index].freeze_for(0.4)
+        sleep 0.4
+        @disks[index].thaw
+        sleep 0.1
+      end
+    end
+
+    def during_old_disk(item)
+      index = item.on.first
+      return unless up?(index)
+      @disks[index].take_snapshot
+      yield
+      power_off(index)
+      # A rollback destroys commits that only this member has, which no guarantee covers.
+      another_member_synced?(index) ? @disks[index].restore_snapshot(item.how) : @log.call("#{member_name(index)}: snapshot not restored: no other member is Synced")
+      power_on(index)
+    end
+
+    def during_new_disk(item)
+      index = item.on.first
+      power_off(index)
+      yield
+      return power_on(index) unless another_member_synced?(index) || @log.call("#{member_name(index)}: disk not replaced: no other member is Synced")
+      @power[index].synchronize { @lab.recreate(member_name(index), lose_disk: true, await: false) }
+    end
+
+    def another_member_synced?(index)
+      (all - [index]).any? do |i|
+        up?(i) && @lab.sql(member_name(i), "SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN ('wsrep_cluster_status', 'wsrep_local_state_comment') ORDER BY 1", limit: 5)
+                          .out.split == %w[Primary Synced]
+      end
+    end
+
+    # --- files
+
+    def no_view(item)
+      file = "#{STORE}/data/gvwstate.dat"
+      on_targets(item) { |i| sh(i, "pkill -KILL -x mariadbd; #{item.how == 'removed' ? "rm -f #{file}" : "truncate -s 0 #{file}"}") }
+    end
+
+    def no_member_state(item)
+      file = "#{STORE}/galera/memory.json"
+      what = { 'torn' => "truncate -s $(($(stat -c %s #{file}) / 2)) #{file}", 'emptied' => "truncate -s 0 #{file}", 'removed' => "rm -f #{file}" }.fetch(item.how)
+      on_targets(item) { |i| sh(i, "pkill -KILL '^(mariadbd|galera-start)$'; #{what}") }
+    end
+
+    # --- operator and BOSH actions
+
+    def during_monit(item)
+      index = item.on.first
+      return unless up?(index)
+      @lab.monit(member_name(index), item.how == 'unmonitor' ? 'unmonitor' : item.how, 'mariadb')
+      sh(index, 'pkill -KILL -x mariadbd') if item.how == 'unmonitor'
+      yield
+      @lab.monit(member_name(index), 'start', 'mariadb') if up?(index)
+    end
+
+    def during_stop(item)
+      name = member_name(item.on.first)
+      @lab.stop(name, skip_drain: item.how == 'skip-drain')
+      yield
+      @lab.start(name, await: false)
+    end
+
+    def restart_all(item)
+      parallel = item.how == 'parallel'
+      return @lab.restart(nil, parallel: true, await: false) if parallel
+      @lab.members.each { |name| @lab.stop(name); @lab.start(name, await: false) }
+    end
+
+    # A deploy that hits another fault stays unfinished until Run#redeploy repeats it.
+    def deploy(item)
+      @deploying = true
+      @lab.deploy(force: true)
+      @deploying = false
+    end
+
+    def scale(item)
+      @deploying = true
+      size = @lab.members.size
+      nodes = item.how == 'out' ? size + 1 : size - 1
+      @lab.deploy(nodes: nodes) if nodes.between?(2, 5)
+      @lab.deploy(nodes: size)
+      @deploying = false
+    end
+
+    def errand(item)
+      from = item.how == 'one' ? item.on : all.take(2)
+      from.map { |i| Thread.new { log_result(i, up?(i) && @lab.run_errand('bootstrap', instance: member_name(i)).values.first) } }.each(&:join)
+    end
+
+    # Calls one route of the Cloud Foundry API, or the sequence of its bootstrap errand: stop all members, bootstrap the
+    # most advanced one, join the rest.
+    def during_cf_api(item)
+      index = item.on.first
+      return cf_bootstrap_sequence if item.how == 'errand'
+      log_result(index, api(index, item.how))
+      yield
+      log_result(index, api(index, 'start_mysql_join')) if item.how == 'stop_mysql'
+    end
+
+    def cf_bootstrap_sequence
+      all.each { |i| log_result(i, api(i, 'stop_mysql')) }
+      positions = all.to_h { |i| [i, api(i, 'sequence_number', 'GET')&.out.to_i] }
+      first = positions.max_by(&:last).first
+      log_result(first, api(first, 'start_mysql_bootstrap'))
+      (all - [first]).each { |i| log_result(i, api(i, 'start_mysql_join')) }
+    end
+
+    def api(index, route, method = 'POST') = up?(index) ? Chaos.call_cf_api(@lab, member_name(index), route, method) : nil
+
+    def during_maintenance(item)
+      index = item.on.first
+      arguments = item.how == 'member' ? ['--member', member_name(index)] : []
+      log_result(index, up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', 'on', '--reason', 'chaos', '--for', '1m', *arguments))
+      yield
+      log_result(index, up?(index) && @lab.exec(member_name(index), CTL, 'maintenance', 'off', '--force', *arguments))
+    end
+
+    def move(item)
+      index = item.on.first
+      log_result(index, sh(index, "#{'timeout -s KILL 1.5' if item.how == 'killed'} #{CTL} writer move #{"--to #{member_name(index)}" if item.how == 'here'}"))
+    end
+
+    def during_out(item)
+      index, @out = item.on.first, true
+      log_result(index, sh(index, "#{CTL} member out"))
+      yield
+      log_result(index, sh(index, "#{CTL} member in"))
+    end
+
+    # --- SQL
+
+    def ddl(item)
+      statement = { 'create' => "CREATE TABLE IF NOT EXISTS chaos.made_#{item.at.to_i} (a INT PRIMARY KEY) AS SELECT n AS a FROM chaos.entries GROUP BY n",
+                    'alter' => "ALTER TABLE chaos.bulk ADD COLUMN IF NOT EXISTS c#{item.at.to_i} INT DEFAULT 7, ADD INDEX IF NOT EXISTS (v)",
+                    'drop' => 'DROP TABLE IF EXISTS chaos.made_1, chaos.made_2, chaos.made_3' }.fetch(item.how)
+      log_result(item.on.first, sql(item.on.first, statement))
+    end
+
+    def bulk(item)
+      statement = { 'insert' => "INSERT INTO chaos.bulk (v) SELECT CONCAT('v', seq) FROM chaos.seq_1_to_20000", 'update' => "UPDATE chaos.bulk SET v = CONCAT(v, '+')",
+                    'delete' => 'DELETE FROM chaos.bulk WHERE id % 2 = 0' }.fetch(item.how)
+      log_result(item.on.first, sql(item.on.first, statement))
+    end
+
+    def sql(index, statement) = up?(index) ? @lab.sql(member_name(index), statement, limit: 60) : nil
+    def log_result(index, result) = @log.call("#{member_name(index)}: #{result ? "#{result.status}: #{result.to_s.split.join(' ')[0, 300]}" : 'VM is off'}")
+  end
+end

@@ -1,0 +1,113 @@
+# frozen_string_literal: true
+
+module Chaos
+  # Checks the invariants that must hold after all faults are repaired.
+  class Invariants
+    # Processes that may remain on a VM: its init, the lab's helpers and this release's daemons.
+    EXPECTED_PROCESSES = %w[init.sh sleep monit galera-start galera-agent galera-backup galera-proxy galera-arbitrat haproxy garbd mariadbd timeout ps].freeze
+
+    attr_reader :failures
+
+    def initialize(lab, workload) = (@lab, @workload, @failures = lab, workload, [])
+
+    def healthy?
+      size = (deployed.size + @lab.instances_with_job('arbitrator').size).to_s
+      deployed.any? && deployed.all? { |m| status(m) == ['Primary', size, 'Synced'] }
+    end
+
+    # Members that have their jobs installed. An interrupted deploy may leave an empty VM.
+    def deployed = @lab.members.select { |m| Dir.exist?(@lab.vm(m).vcap('jobs')) && @lab.agent(m).jobs.include?('mariadb') }
+
+    # Returns [cluster_status, cluster_size, local_state_comment], or [] if the member is unreachable.
+    def status(member)
+      return [] unless @lab.vm(member).up?
+      names = %w[cluster_status cluster_size local_state_comment].map { |n| "'wsrep_#{n}'" }.join(', ')
+      @lab.persistent_client(member).query("SELECT VARIABLE_VALUE FROM information_schema.GLOBAL_STATUS WHERE VARIABLE_NAME IN (#{names}) ORDER BY VARIABLE_NAME = 'wsrep_local_state_comment', VARIABLE_NAME DESC")
+    end
+
+    # Runs all checks. The workload must have stopped. Lost writes are tolerated only if the operator abandoned data.
+    def check(data_abandoned:)
+      lost = missing_writes
+      @lost = lost.size
+      fail_check("#{lost.size} acknowledged writes are missing on some member, although no data was abandoned: #{lost.first(10).join(', ')}") if lost.any? && !data_abandoned
+      check_tables_match
+      check_balances
+      @workload.ledger.violations.first(5).each { |v| fail_check("reader: #{v}") } unless data_abandoned
+      check_no_leftover_processes
+      self
+    end
+
+    def lost = @lost || 0
+
+    private
+
+    def fail_check(what) = @failures << what
+
+    def rows(member, statement)
+      result = @lab.sql(member, "SET SESSION wsrep_sync_wait = 1; #{statement}", limit: 60)
+      return fail_check("#{member}: #{statement}: #{result}") && [] unless result.ok?
+      result.out.lines.map { |l| l.chomp.split("\t") }
+    end
+
+    # Returns the acknowledged writes that any reachable member lacks. `check_tables_match` reports unreachable members.
+    def missing_writes
+      reachable = @lab.members.select { |m| @lab.sql(m, 'SELECT 1 FROM chaos.entries LIMIT 1').ok? }
+      missing = reachable.map do |member|
+        entries = rows(member, 'SELECT writer, n FROM chaos.entries').to_h { |w, n| ["#{w} #{n}", true] }
+        transfers = rows(member, 'SELECT id FROM chaos.transfers').to_h { |id,| [id, true] }
+        @workload.ledger.entries.map { |e| "#{e.writer} #{e.number}" }.reject { |e| entries[e] } + @workload.ledger.transfers.reject { |t| transfers[t] }
+      end
+      missing.reduce([], :|)
+    end
+
+    # Galera ignores a DDL that fails on one member, for example on a full disk. That is acceptable if the diagnosis
+    # reports it.
+    def schemas_differ?
+      up = @lab.members.find { |m| @lab.vm(m).up? }
+      up && Lab.wait('the diagnosis to report different schemas', 60, pause: 2) { @lab.exec(up, Faults::CTL, 'diagnose', '--json', limit: 40).out.include?('"SchemasDiffer"') }
+    rescue Lab::Error
+      false
+    end
+
+    # Drops the tables whose schema differs between members, so that the rest can still be compared.
+    def without_mismatched_tables(sums)
+      shapes = sums.values.map { |sum| sum.select { |row| row.size == 3 } }
+      mismatched = (shapes.reduce(:|) - shapes.reduce(:&)).map(&:first).uniq
+      sums.transform_values { |sum| sum.reject { |table, *| mismatched.include?(table.delete_prefix('chaos.')) } }
+    end
+
+    def check_tables_match
+      tables = rows(@lab.members.first, "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1").flatten
+      sums = @lab.members.to_h do |member|
+        shape = rows(member, "SELECT TABLE_NAME, COLUMN_NAME, COLUMN_TYPE FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1, 2") +
+                rows(member, "SELECT TABLE_NAME, INDEX_NAME, COLUMN_NAME FROM information_schema.STATISTICS WHERE TABLE_SCHEMA = 'chaos' ORDER BY 1, 2, 3")
+        [member, shape + rows(member, "CHECKSUM TABLE #{tables.map { |t| "chaos.#{t}" }.join(', ')} EXTENDED")]
+      end
+      return if sums.values.uniq.size == 1
+      sums = without_mismatched_tables(sums) if schemas_differ?
+      first, *others = sums.to_a
+      others.each { |name, sum| fail_check("#{name} differs from #{first.first}: #{((sum - first.last) | (first.last - sum)).first(6)}") if sum != first.last }
+    end
+
+    # Each account's balance must match its transfers.
+    def check_balances
+      statement = "SELECT a.id FROM chaos.accounts a WHERE a.balance <> #{Workload::INITIAL_BALANCE} - (SELECT COALESCE(SUM(amount), 0) FROM chaos.transfers WHERE payer = a.id) + (SELECT COALESCE(SUM(amount), 0) FROM chaos.transfers WHERE payee = a.id)"
+      @lab.members.each do |member|
+        mismatched = rows(member, statement).flatten
+        fail_check("#{member}: accounts #{mismatched.join(', ')} do not match their transfers") if mismatched.any?
+      end
+    end
+
+    # No SST process may remain. The timeout allows for work that follows Synced, such as mariadb-upgrade.
+    def check_no_leftover_processes
+      seen = {}
+      @lab.close_clients
+      Lab.wait('leftover processes to exit', 90, pause: 1) do
+        seen = @lab.vms.to_h { |vm| [vm.name, vm.exec('ps', '-eo', 'comm=').out.split("\n").map(&:strip) - EXPECTED_PROCESSES] }.reject { |_, names| names.empty? }
+        seen.empty?
+      end
+    rescue Lab::Error
+      fail_check("leftover processes: #{seen.map { |name, names| "#{names.join(', ')} on #{name}" }.join('; ')}")
+    end
+  end
+end

@@ -1,0 +1,116 @@
+# frozen_string_literal: true
+
+require 'json'
+
+module Chaos
+  # A simulated operator who runs exactly the commands that `galera-ctl diagnose` recommends, and nothing else.
+  class Operator
+    FORCED_BOOTSTRAP = %r{/var/vcap/jobs/bootstrap/bin/run --node ([\w/-]+)((?: --new-history| --during-maintenance| --accept-(?:missing|alive) [\w/-]+)*)}
+    REJOIN_CODES = %w[AheadOfCluster OtherHistory Inconsistent UnknownPosition TableMissing].freeze
+    # The operator acts after this many consecutive diagnoses, INTERVAL seconds apart, recommend the same command.
+    CONFIRMATIONS = 4
+    INTERVAL = 4
+    # If this many actions have not helped, the advice is wrong.
+    MAX_ACTIONS = 4
+    # The bootstrap errand's exit code for a refusal.
+    REFUSED = 3
+
+    attr_reader :actions, :abandoned, :refusals
+
+    def initialize(lab, log, confirmations: CONFIRMATIONS, interval: INTERVAL)
+      @lab, @log, @confirmations, @interval = lab, log, confirmations, interval
+      @actions, @abandoned, @refusals, @recent_advice = [], [], [], []
+    end
+
+    def diagnose
+      vm = @lab.members.find { |m| @lab.vm(m).up? } or return nil
+      result = @lab.exec(vm, Faults::CTL, 'diagnose', '--json', limit: 40)
+      JSON.parse(result.out)['diagnosis']
+    rescue JSON::ParserError
+      @log.call("diagnose on #{vm}: #{result.status}: #{result}"[0, 400])
+      nil
+    end
+
+    # Runs one diagnosis, and acts if the recent ones agree. Returns true if it acted.
+    def step
+      return false if @actions.size >= MAX_ACTIONS || (@last && now - @last < @interval)
+      @last = now
+      diagnosis = diagnose
+      @recent_advice = (@recent_advice + [diagnosis && recommended_action(diagnosis)]).last(@confirmations)
+      return false unless @recent_advice.size == @confirmations && @recent_advice.uniq.size == 1 && @recent_advice.first
+      @recent_advice = []
+      perform(*recommended_action(diagnosis))
+      true
+    end
+
+    private
+
+    def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+
+    # Returns the recommended action as [name, *arguments], or nil to wait.
+    def recommended_action(diagnosis)
+      commands = diagnosis.dig('advice', 'commands')
+      # Try `monit start` first, once per member. If it does not help, move on to the other advice.
+      idle = commands.find { |c| c['run'] == 'monit start mariadb' && @actions.none? { |what| what.end_with?("mariadb on #{c['on']}") } }
+      return [:start, idle['on']] if idle
+      if diagnosis['class'].start_with?('down')
+        force = commands.find { |c| c['last_resort'] }
+        return [:forced, *force['run'].match(FORCED_BOOTSTRAP).captures] if diagnosis['class'] == 'down_needs_person' && force
+        return [:errand] if commands.any? { |c| c['run'] == 'bosh run-errand bootstrap' }
+      end
+      member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
+      return [:rejoin, member['name'], member['sentence'].match?(/voted (this member|it) out/)] if member && diagnosis['class'] == 'degraded'
+      stopped = diagnosis['members'].find { |m| m['sentence'].include?('/start_mysql_join starts it') }
+      [:join, stopped['name']] if stopped && diagnosis['members'].any? { |m| m['code'] == 'MemberOk' }
+    end
+
+    def perform(what, *arguments)
+      case what
+      when :forced then force_bootstrap(*arguments)
+      when :errand then errand
+      when :rejoin then abandon_data(*arguments)
+      when :join then record_action("/start_mysql_join on #{arguments.first}", Chaos.call_cf_api(@lab, arguments.first, 'start_mysql_join'))
+      when :start then record_action("monit start mariadb on #{arguments.first}", @lab.monit(arguments.first, 'start', 'mariadb'))
+      end
+    end
+
+    def force_bootstrap(node, accepted)
+      arguments = accepted.split
+      @abandoned.concat(arguments.reject { |w| w.start_with?('--') })
+      result = @lab.exec(node, '/var/vcap/jobs/bootstrap/bin/run', '--node', node, *arguments, limit: 300)
+      record_action("bin/run --node #{node}#{accepted}", result)
+      record_refusal("bin/run --node #{node}#{accepted}", result) if refused?(result)
+    end
+
+    def errand
+      results = @lab.run_errand('bootstrap')
+      record_action('bosh run-errand bootstrap', results.values.map(&:to_s).join)
+      record_refusal('bosh run-errand bootstrap', results.values.first) if results.values.all? { |r| refused?(r) }
+    end
+
+    # A recommended command that is then refused counts as a bug in the diagnosis.
+    #
+    # An inconsistent member may hold the only copy of acknowledged writes (if the others' disks were full, for
+    # example), and the diagnosis warns of that. Abandoning any other member's data must lose nothing, unless a
+    # bootstrap was forced.
+    def abandon_data(member, inconsistent)
+      result = @lab.exec(member, Faults::CTL, 'rejoin', '--abandon-data', limit: 90)
+      # Another member has started an SST since the diagnosis.
+      return @log.call("#{member}: #{result.text}") if result.text.include?('run this again once one is')
+      record_action("galera-ctl rejoin --abandon-data on #{member}", result)
+      @abandoned << member if inconsistent && result.ok?
+      return if result.ok?
+      record_refusal("#{member}: galera-ctl rejoin --abandon-data", result)
+      record_action("monit restart mariadb on #{member}", @lab.monit(member, 'restart', 'mariadb'))
+    end
+
+    # The cluster may have recovered automatically between the diagnosis and the command.
+    def refused?(result) = result.status == REFUSED && !result.text.include?('a primary component exists')
+    def record_refusal(what, result) = @refusals << "#{what} was refused: #{result.text[/Refused.*/]}#{result.err}"
+
+    def record_action(what, result)
+      @actions << what
+      @log.call("operator runs: #{what}\n#{result.to_s.gsub(/^/, '    ')}")
+    end
+  end
+end

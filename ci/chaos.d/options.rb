@@ -1,0 +1,37 @@
+# frozen_string_literal: true
+
+module Chaos
+  SEEDS_PER_CLUSTER = 5
+  PASSWORD = 'chaos'
+
+  # The cluster configuration for a seed. Consecutive seeds share a configuration, and so a lab, because deploying takes
+  # longer than most schedules.
+  Options = Struct.new(:members, :sst, :tls, :arbitrator, :proxy, :recovery, :extra_ops, :extra_properties, keyword_init: true) do
+    # Command-line settings override the drawn ones.
+    def self.draw(seed, members: nil, ops: [], properties: {})
+      random = Random.new(seed / SEEDS_PER_CLUSTER)
+      count = members || [3, 3, 3, 3, 3, 2, 2, 4, 5].sample(random: random)
+      tls = random.rand < 0.25
+      new(members: count, sst: !tls && random.rand < 0.5 ? 'rsync' : 'mariabackup', tls: tls,
+          arbitrator: random.rand < 0.5 && count == 2, proxy: random.rand < 0.25,
+          recovery: random.rand < 0.15 ? 'errand' : 'provable', extra_ops: ops, extra_properties: properties)
+    end
+
+    def ops
+      names = ['small-footprint', ('rsync-sst' if sst == 'rsync'), ('tls' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy)]
+      names.compact.map { |name| File.join(Lab::RELEASE, "templates/ops/#{name}.yml") } + extra_ops
+    end
+
+    # Timeouts are shortened to match schedules that last seconds.
+    def properties
+      { 'mariadb.auto_recovery' => recovery, 'mariadb.restore_timeout' => '20s', 'mariadb.join_stall_timeout' => '20s',
+        'mariadb.start_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
+        'mariadb.drain.patience' => '5s', 'mariadb.seeded_databases' => ['chaos'],
+        'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }.merge(extra_properties)
+    end
+
+    def to_s
+      ["#{members} members", sst, ('TLS' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy), "auto_recovery #{recovery}", *extra_ops, *extra_properties.map { |path, value| "#{path}=#{value}" }].compact.join(', ')
+    end
+  end
+end

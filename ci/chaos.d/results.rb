@@ -1,0 +1,54 @@
+# frozen_string_literal: true
+
+require 'fileutils'
+require 'json'
+
+module Chaos
+  # Stores one JSON line per run, and summarizes them as Markdown tables.
+  class Results
+    FILE = File.join(Lab::RELEASE, 'target', 'chaos', 'results.jsonl')
+
+    def self.add(record)
+      FileUtils.mkdir_p(File.dirname(FILE))
+      File.open(FILE, 'a') { |f| f.puts(JSON.dump(record)) }
+    end
+
+    def self.all = File.exist?(FILE) ? File.readlines(FILE).map { |l| JSON.parse(l) } : []
+
+    def initialize(records = self.class.all) = @records = records
+
+    def to_s
+      <<~TEXT
+        | | |
+        |---|---|
+        | schedules | #{@records.size}, of #{@records.map { |r| r['seed'] }.uniq.size} seeds |
+        | faults injected | #{sum('faults', &:size)} |
+        | writes acknowledged | #{sum('acknowledged')} |
+        | transfers acknowledged | #{sum('transfers')} |
+        | reads compared | #{sum('reads')} |
+        | acknowledged writes lost without data being abandoned | #{@records.select { |r| r['abandoned'].empty? }.sum { |r| r['lost'] }} |
+        | schedules that needed an operator | #{@records.count { |r| r['operator'].any? }} |
+        | schedules that failed | #{@records.count { |r| r['failures'].any? }} |
+
+        | time from repair until all members are Synced | schedules | median | p90 | max |
+        |---|---|---|---|---|
+        #{recovery_times.map { |kind, seconds| "| #{kind} | #{seconds.size} | #{[0.5, 0.9, 1.0].map { |p| format('%.1f s', percentile(seconds, p)) }.join(' | ')} |" }.join("\n")}
+
+        | fault | injected | in schedules that failed |
+        |---|---|---|
+        #{faults.map { |name, (n, failed)| "| #{name} | #{n} | #{failed} |" }.join("\n")}
+      TEXT
+    end
+
+    private
+
+    def sum(field, &size) = @records.sum { |r| size ? size.call(r[field]) : r[field] }
+
+    def recovery_times = @records.select { |r| r['seconds'] }.group_by { |r| r['recovery'] }.transform_values { |rs| rs.map { |r| r['seconds'] }.sort }.sort_by { |_, s| -s.size }
+    def percentile(sorted, part) = sorted[[(sorted.size * part).ceil - 1, 0].max]
+
+    def faults
+      @records.flat_map { |r| r['faults'].map { |f| [f, r['failures'].any?] } }.group_by(&:first).transform_values { |fs| [fs.size, fs.count(&:last)] }.sort
+    end
+  end
+end

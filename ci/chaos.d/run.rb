@@ -1,0 +1,223 @@
+# frozen_string_literal: true
+
+require_relative '../lab.d/lab'
+require_relative 'options'
+require_relative 'schedule'
+require_relative 'workload'
+require_relative 'faults'
+require_relative 'switchovers'
+require_relative 'operator'
+require_relative 'invariants'
+require_relative 'backup_check'
+require_relative 'results'
+
+module Chaos
+  # Runs one seed: starts a workload on a healthy cluster, injects the scheduled faults, repairs them, waits for
+  # recovery and checks the invariants.
+  class Run
+    # Seconds that a fault may overrun the schedule. FAULT_LIMIT covers a drain, stop or errand; DEPLOY_LIMIT a rolling
+    # deploy.
+    FAULT_LIMIT = 150
+    DEPLOY_LIMIT = 600
+
+    attr_reader :seed, :schedule, :failures
+
+    def initialize(lab, seed, schedule, options, within:, operator: true, out: $stdout)
+      @lab, @seed, @schedule, @options, @within, @use_operator, @out = lab, seed, schedule, options, within, operator, out
+      @failures, @log, @started_at = [], [], Time.now
+      # Set here because a run can fail before the checks start.
+      @workload, @invariants, @operator = Workload.new(lab, "s#{seed}"), nil, Operator.new(lab, method(:log))
+    end
+
+    def failed? = @failures.any?
+
+    def call(backups: false, switchovers: false)
+      await_health('the initial cluster to be healthy', 90)
+      Workload.prepare(@lab)
+      @initial_epochs, @backup_check = epoch_history, (BackupCheck.new(@lab) if backups)
+      @workload.start
+      sleep 1
+      inject_faults
+      @invariants = Invariants.new(@lab, @workload)
+      await_recovery
+      redeploy if @failures.empty? && @faults.half_deployed?
+      check_diagnosis if @failures.empty?
+      check_writes if @failures.empty?
+      check_single_writer if switchovers && @failures.empty?
+      @workload.stop
+      @failures.concat(@invariants.check(data_abandoned: @operator.abandoned.any?).failures) if @seconds
+      @failures.concat(@operator.refusals)
+      @failures.concat(@backup_check.failures) if backups && @failures.empty?
+      self
+    rescue Lab::Error, SystemCallError => e
+      @failures << "test harness error: #{e.message}"
+      self
+    ensure
+      @workload.stop
+      # Do not record an interrupted run as a pass.
+      record_result if failed? || !$!
+      save_logs if failed?
+    end
+
+    def log(what)
+      @log << format('%s %6.1f s  %s', Time.now.utc.strftime('%T.%L'), Time.now - @started_at, what)
+      @out.puts("    #{@log.last}") if ENV['CHAOS_VERBOSE']
+    end
+
+    # Directory for the logs of a failed seed.
+    def log_dir = @log_dir ||= File.join(Lab::RELEASE, 'target', 'chaos', "#{@seed}-#{Time.now.utc.strftime('%Y%m%dT%H%M%S')}")
+
+    private
+
+    def await_health(what, limit)
+      invariants = Invariants.new(@lab, nil)
+      Lab.wait(what, limit, pause: 0.5) { invariants.healthy? }
+    end
+
+    def inject_faults
+      @faults, from = Faults.new(@lab, method(:log)), now
+      threads = @schedule.items.map do |item|
+        Thread.new do
+          sleep [item.at - (now - from), 0].max
+          log("start #{item}")
+          @faults.inject(item)
+          log("end   #{item.fault} on #{item.on.join(',')}")
+        rescue Lab::Error, SystemCallError => e
+          log("error #{item.fault} on #{item.on.join(',')}: #{e.message.split("\n").join(' ')[0, 400]}")
+        end
+      end
+      ends = now + @schedule.items.map(&:ends).max
+      threads.zip(@schedule.items).each do |thread, item|
+        limit = %w[deploy scale].include?(item.fault) ? DEPLOY_LIMIT : FAULT_LIMIT
+        next if thread.join([ends + limit - now, 0.1].max)
+        thread.kill
+        @failures << "#{item.fault} on #{item.on.join(',')} did not end within #{limit} s"
+      end
+      @primary = @lab.members.any? { |m| Invariants.new(@lab, nil).status(m).first == 'Primary' }
+      @faults.repair_all
+      log('all faults repaired')
+    end
+
+    # Waits until all members are Synced. Each operator action restarts the timeout.
+    def await_recovery
+      @repaired_at = Time.now
+      from, deployments = now, 0
+      until @invariants.healthy?
+        if now - from > @within
+          @failures << "not all Synced #{@within} s after #{@operator.actions.last || 'all faults were repaired'}: #{diagnosis_summary}"
+          return
+        end
+        from = now if @use_operator && @operator.step
+        # Members disagree about the member list until the interrupted deploy is finished.
+        if @faults.half_deployed? && @operator.diagnose&.fetch('code') == 'MembershipConfigMismatch' && (deployments += 1) <= 3
+          redeploy(required: false)
+          from = now
+        end
+        sleep 0.3
+      end
+      @seconds = (Time.now - @repaired_at).round(1)
+      log("all Synced #{@seconds} s after all faults were repaired")
+    end
+
+    # Repeats a deploy that a fault interrupted, as an operator would.
+    def redeploy(required: true)
+      log('repeating the deploy')
+      @lab.deploy(nodes: @options.members, force: true)
+      @faults.mark_deployed
+      await_health('all to be Synced after the deployment', @within)
+    rescue Lab::Error => e
+      # A cluster without a Primary Component may need the operator first. The deploy is repeated after that.
+      required ? @failures << "deploy failed on a healthy cluster: #{e.message}" : log("deploy failed, will retry: #{e.message.lines.first}")
+    end
+
+    # Checks that `galera-ctl diagnose` also reports Healthy.
+    def check_diagnosis
+      Lab.wait('the diagnosis to be Healthy', 30, pause: 1) { @operator.diagnose&.fetch('code') == 'Healthy' }
+    rescue Lab::Error
+      @failures << "all members are Synced, but the diagnosis is not Healthy: #{diagnosis_summary}"
+    end
+
+    def diagnosis_summary
+      diagnosis = @operator.diagnose or return 'no diagnosis'
+      "#{diagnosis['code']}: #{diagnosis['sentence']}; run: #{diagnosis.dig('advice', 'run')}; automatic: #{diagnosis.dig('advice', 'by_itself')}; " +
+        diagnosis['members'].map { |m| "#{m['name']} #{m['code']} (#{m['sentence']})" }.join(', ')
+    end
+
+    # Checks that every member acknowledges writes again.
+    def check_writes
+      Lab.wait('writes on every member to be acknowledged', 20, pause: 0.3) { @workload.served?(@repaired_at + (@seconds || 0)) }
+    rescue Lab::Error => e
+      @failures << "#{e.message} (#{@workload.ledger.connection_errors})"
+    end
+
+    def check_single_writer
+      Lab.wait('all proxies to have the same writer', 30, pause: 0.5) { Switchovers.one_writer?(@lab) }
+    rescue Lab::Error => e
+      @failures << e.message
+    end
+
+    # Returns the longest epoch history of any member, as [creator, proof] pairs.
+    def epoch_history
+      @lab.members.map do |m|
+        JSON.parse(@lab.exec(m, 'cat', "#{Faults::STORE}/galera/memory.json").out).dig('content', 'lineage').map { |i| [i['by'], i['proof'].to_s[/\w+/]] }
+      rescue JSON::ParserError, NoMethodError
+        []
+      end.max_by(&:size)
+    end
+
+    def recovery_method
+      return "operator: #{@operator.actions.map { |d| d[%r{rejoin|--node|errand|monit|start_mysql_join}] }.uniq.join(', ').sub('--node', 'forced bootstrap')}" if @operator.actions.any?
+      return 'never' unless @seconds
+      new_epochs = epoch_history.drop(@initial_epochs.size).map(&:last)
+      return "bootstrap: #{new_epochs.map { |p| p || 'manual' }.uniq.join(', ')}" if new_epochs.any?
+      return 'nothing to recover' if @seconds < 0.5
+      @primary ? 'members joined a primary' : 'PC recovery or re-merge'
+    end
+
+    def record_result
+      Results.add('seed' => @seed, 'at' => @started_at.utc.strftime('%FT%TZ'), 'options' => @options.to_s, 'faults' => @schedule.items.map(&:fault),
+                  'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads, 'lost' => @invariants&.lost || 0,
+                  'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method, 'operator' => @operator.actions,
+                  'abandoned' => @operator.abandoned, 'failures' => @failures)
+    end
+
+    def ledger = @workload.ledger
+
+    public
+
+    def to_s
+      return "seed #{@seed}: FAILED\n  #{@failures.join("\n  ")}\n  #{@options}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  logs: #{log_dir}" if failed?
+      "seed #{@seed}: ok, #{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery_method} in #{@seconds} s" \
+        "#{", lost in data that the operator abandoned: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
+    end
+
+    private
+
+    # Saves logs, diagnoses, state files and an incident report.
+    def save_logs
+      FileUtils.mkdir_p(log_dir)
+      File.write(File.join(log_dir, 'schedule.json'), @schedule.dump)
+      File.write(File.join(log_dir, 'chaos.log'), [@options.to_s, *@schedule.items, *@log, *@failures, *ledger.violations].join("\n"))
+      @lab.vms.each do |vm|
+        place = File.join(log_dir, vm.name.tr('/', '-'))
+        FileUtils.mkdir_p(place)
+        FileUtils.cp_r(Dir[vm.vcap('sys', 'log', '*')], place)
+        next unless vm.up?
+        { 'diagnose' => "#{Faults::CTL} diagnose", 'processes' => 'ps axfo pid,ppid,stat,etime,wchan:20,args', 'sockets' => 'ss -tanp',
+          'galera' => "cd #{Faults::STORE}; ls -la . data galera; cat data/grastate.dat data/gvwstate.dat galera/memory.json", 'journal' => "cat #{Faults::STORE}/galera/journal.jsonl" }
+          .each { |name, command| File.write(File.join(place, "#{name}.txt"), vm.exec('sh', '-c', command, limit: 40).to_s) }
+      end
+      save_report
+    rescue Lab::Error, SystemCallError => e
+      @failures << "could not save all logs: #{e.message}"
+    end
+
+    def save_report
+      first = @lab.members.find { |m| @lab.vm(m).up? } or return
+      @lab.exec(first, 'sh', '-c', "#{Faults::CTL} report --last 10m --directory /var/vcap/sys/log/chaos-report", limit: 90)
+      FileUtils.cp_r(@lab.vm(first).vcap('sys', 'log', 'chaos-report'), log_dir) if Dir.exist?(@lab.vm(first).vcap('sys', 'log', 'chaos-report'))
+    end
+
+    def now = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+  end
+end

@@ -1,0 +1,140 @@
+# frozen_string_literal: true
+
+require_relative '../lab.d/connection'
+
+module Chaos
+  # Records acknowledged writes, read anomalies and connection errors.
+  class Ledger
+    Entry = Struct.new(:writer, :number, :at)
+    attr_reader :entries, :transfers, :violations, :connection_errors, :newest
+    attr_accessor :reads
+
+    def initialize
+      @entries, @transfers, @violations, @connection_errors, @newest, @reads = [], [], [], Hash.new(0), {}, 0
+    end
+
+    def record_write(writer, number)
+      @entries << Entry.new(writer, number, Time.now)
+      @newest[writer] = number
+    end
+
+    # The longest time without any acknowledged write, in seconds.
+    def longest_gap = @entries.map(&:at).sort.each_cons(2).map { |a, b| b - a }.max || 0.0
+  end
+
+  # One writer per member and proxy, and two readers per member, one of them causal.
+  class Workload
+    QUERY_TIMEOUT = 8
+    ACCOUNTS = 40
+    INITIAL_BALANCE = 1000
+
+    attr_reader :ledger
+
+    def initialize(lab, name)
+      @lab, @name, @ledger, @threads = lab, name, Ledger.new, []
+    end
+
+    def self.prepare(lab)
+      statements = ['DROP DATABASE IF EXISTS chaos', 'CREATE DATABASE IF NOT EXISTS chaos',
+                    'CREATE TABLE chaos.entries (writer VARCHAR(24), n INT, PRIMARY KEY (writer, n))',
+                    'CREATE TABLE chaos.accounts (id INT PRIMARY KEY, balance INT)',
+                    'CREATE TABLE chaos.transfers (id VARCHAR(32) PRIMARY KEY, payer INT, payee INT, amount INT)',
+                    'CREATE TABLE chaos.bulk (id INT AUTO_INCREMENT PRIMARY KEY, v VARCHAR(64))',
+                    "INSERT INTO chaos.accounts VALUES #{(0...ACCOUNTS).map { |i| "(#{i}, #{INITIAL_BALANCE})" }.join(', ')}"]
+      result = lab.sql(lab.members.first, statements.join('; '))
+      raise Lab::Error, "cannot create the tables: #{result}" unless result.ok?
+      # Wait until every member has applied the statements.
+      lab.members.each { |m| lab.sql(m, 'SET SESSION wsrep_sync_wait = 1; SELECT COUNT(*) FROM chaos.accounts') }
+    end
+
+    def start
+      @lab.client_namespace
+      instances = @lab.members + @lab.instances_with_job('proxy')
+      # Look the addresses up now, because a scale-in may remove an instance temporarily.
+      @addresses = instances.to_h { |instance| [instance, @lab.address(instance)] }
+      @threads = instances.flat_map do |instance|
+        [client { writer(instance) }] + (@lab.members.include?(instance) ? [false, true].map { |causal| client { reader(instance, causal) } } : [])
+      end
+    end
+
+    def stop
+      @stopping = true
+      @threads.each(&:join)
+    end
+
+    # True if every member has acknowledged a write after `since`. Members added by an interrupted scale-out have no
+    # writer.
+    def served?(since) = (@lab.members & @addresses.keys).all? { |instance| @ledger.entries.reverse_each.take_while { |e| e.at > since }.any? { |e| e.writer == writer_name(instance) } }
+
+    private
+
+    def writer_name(instance) = "#{@name}-#{instance}"
+
+    # Runs the block in a thread, reconnecting after errors until `stop`.
+    def client
+      Thread.new do
+        until @stopping
+          begin
+            yield
+          rescue Lab::Connection::Lost => e
+            @ledger.connection_errors[e.message] += 1
+            sleep 0.2
+          end
+        end
+      end
+    end
+
+    def with_session(instance)
+      session = Lab::Connection.new(@lab, @addresses.fetch(instance), user: 'chaos', password: PASSWORD, timeout: QUERY_TIMEOUT)
+      yield session until @stopping
+    ensure
+      session&.close
+    end
+
+    def writer(instance)
+      @numbers ||= Hash.new(0)
+      with_session(instance) do |session|
+        number = @numbers[instance] += 1
+        number % 4 == 0 ? transfer(session, instance, number) : write(session, instance, number)
+        sleep 0.05
+      end
+    end
+
+    def write(session, instance, number)
+      session.query("INSERT INTO chaos.entries VALUES ('#{writer_name(instance)}', #{number})")
+      @ledger.record_write(writer_name(instance), number)
+    end
+
+    def transfer(session, instance, number)
+      id, amount = "#{writer_name(instance)}-#{number}", 1 + rand(9)
+      payer, payee = (0...ACCOUNTS).to_a.sample(2)
+      session.query('START TRANSACTION', "UPDATE chaos.accounts SET balance = balance - #{amount} WHERE id = #{payer}",
+                  "UPDATE chaos.accounts SET balance = balance + #{amount} WHERE id = #{payee}",
+                  "INSERT INTO chaos.transfers VALUES ('#{id}', #{payer}, #{payee}, #{amount})", 'COMMIT')
+      @ledger.transfers << id
+    end
+
+    # Checks that reads are monotonic within a connection, and that a causal read sees every write acknowledged before
+    # it. Monotonicity is not checked across connections: a commit is visible just before it is durable, so a power loss
+    # can undo it.
+    def reader(instance, causal)
+      seen = Hash.new(0)
+      with_session(instance) do |session|
+        known = causal ? @ledger.newest.dup : {}
+        rows = session.query("SET SESSION wsrep_sync_wait = #{causal ? 1 : 0}", 'SELECT writer, MAX(n) FROM chaos.entries GROUP BY writer',
+                           "SELECT 'sum', SUM(balance) FROM chaos.accounts").to_h
+        sum = rows.delete('sum').to_i
+        violation('sum', instance, "#{sum} instead of #{ACCOUNTS * INITIAL_BALANCE}") if sum != ACCOUNTS * INITIAL_BALANCE
+        found = rows.transform_values(&:to_i)
+        seen.merge(known) { |_, a, b| [a, b].max }.each do |writer, number|
+          violation(causal ? 'causal' : 'monotonic', instance, "#{writer} #{found[writer].inspect} after #{number}") if (found[writer] || 0) < number
+        end
+        seen.merge!(found)
+        @ledger.reads += 1
+        sleep 0.2
+      end
+    end
+
+    def violation(kind, instance, what) = @ledger.violations << "#{Time.now.utc.strftime('%T.%L')} #{kind} read on #{instance}: #{what}"
+  end
+end

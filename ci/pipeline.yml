@@ -44,7 +44,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/unpack ../blobstore/blobstore.tar blobs; ci/test']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/unpack ../blobstore/blobstore.tar blobs; ci/test; ci/test --extended']}
 
 # `test` runs Debian's server. No release is made of servers that were never compiled.
 - name: packages
@@ -67,12 +67,12 @@ jobs:
         args:
         - -euc
         - |
-          ci/setup
+          ci/setup all
           ci/unpack ../blobstore/blobstore.tar blobs
           ci/blobs
           ci/compile galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
-          ci/test --only compile compiled
-          LAB_SERIES=11.8 ci/test --only compiled
+          ci/test-packages
+          LAB_SERIES=11.8 ci/test --only compiled_packages
 
 - name: campaigns
   serial: true
@@ -87,8 +87,10 @@ jobs:
     - var: command
       values:
       - ci/deny
-      - cargo build --locked --release; ci/blobs galera-4; ci/compile galera-4; ci/storm 100
-      - LAB_SERIES=11.8 ci/test
+      - cargo build --locked --release; ci/blobs galera-4; ci/compile galera-4; ci/chaos 100
+      - export LAB_SERIES=11.8; ci/test; ci/test --extended
+      - ci/test-integrations
+      - ci/test-chaos
       - ci/model 600
       - cargo install --locked cargo-mutants; ci/mutants
       - rustup toolchain install nightly --profile minimal; cargo install --locked cargo-fuzz; ci/fuzz 10
@@ -98,7 +100,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      run: {dir: repo, path: bash, args: [-euc, 'ci/setup; ci/unpack ../blobstore/blobstore.tar blobs; ((.:command))']}
+      run: {dir: repo, path: bash, args: [-euc, 'ci/setup all; ci/unpack ../blobstore/blobstore.tar blobs; ((.:command))']}
 
 - name: final-release
   serial: true
@@ -120,7 +122,7 @@ jobs:
         args:
         - -euc
         - |
-          ci/setup
+          ci/setup packages
           version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
           ci/unpack ../blobstore/blobstore.tar blobs .blobstore
           ci/release --final "$version" "../made/mariadb-galera-$version.tgz"

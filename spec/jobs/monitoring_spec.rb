@@ -37,7 +37,7 @@ RSpec.describe 'Alert rules and dashboard', type: :rendering do
     expect(warnings - read('src/cluster/diagnosis/codes.rs')[/pub enum WarningCode.*?^}/m].scan(/^    (\w+),/).flatten).to eq([])
   end
 
-  it 'have panels whose queries Prometheus reads' do
+  it 'have panels whose queries Prometheus reads', :extended do
     queries = dashboard['panels'].flat_map { |p| p['targets'] }.map.with_index { |t, n| { 'record' => "q#{n}", 'expr' => t['expr'] } }
     output, status = Open3.capture2e('promtool', 'check', 'rules', '/dev/stdin', stdin_data: { 'groups' => [{ 'name' => 'x', 'rules' => queries }] }.to_yaml)
     expect(status).to be_success, output
@@ -56,7 +56,7 @@ RSpec.describe 'Alert rules and dashboard', type: :rendering do
     expect(metrics.reject { |m| read('docs/interface.md').include?("`#{m}`") }).to eq([])
   end
 
-  it 'are accepted by Prometheus itself' do
+  it 'are accepted by Prometheus itself', :extended do
     output, status = Open3.capture2e('promtool', 'check', 'rules', File.join(RELEASE_DIR, 'docs/alerts.yml'))
     expect(status).to be_success, output
   end

@@ -28,7 +28,7 @@ RSpec.describe 'The timeline as a page', type: :rendering do
     expect(@out.lines.grep(/no quorum possible/).size).to be >= 1
   end
 
-  it 'is shown by a browser: a lane, bands, signs, a row for each event' do
+  it 'is shown by a browser: a lane, bands, signs, a row for each event', :extended do
     dom = browser('--dump-dom')
     expect(dom).to include('<title>Timeline</title>', 'class="band nonprimary"', '<h2>PartialKnowledge</h2>')
     signs = dom.scan(/<a href="#e(\d+)" class="sign/).flatten
@@ -37,7 +37,7 @@ RSpec.describe 'The timeline as a page', type: :rendering do
     expect(dom).not_to match(/<details open/)
   end
 
-  it 'opens the evidence of a sign that is clicked, and is whole without scripts' do
+  it 'opens the evidence of a sign that is clicked, and is whole without scripts', :extended do
     target = browser('--dump-dom')[/<a href="#(e\d+)" class="sign trouble"/, 1]
     opened = browser('--dump-dom', url: "file://#{@dir}/page.html##{target}")
     expect(opened).to match(%r{<tr id="#{target}".*?<details open="">.*?<pre><i>mysql-1\.err\.log:\d+</i> 2017-10-21 21:57:36}m)
@@ -48,7 +48,7 @@ RSpec.describe 'The timeline as a page', type: :rendering do
     expect(plain).to include('no nodes coming from prim view, prim not possible')
   end
 
-  it 'can be looked at, and printed' do
+  it 'can be looked at, and printed', :extended do
     browser("--screenshot=#{@dir}/page.png", '--window-size=1280,1400', '--hide-scrollbars')
     png = File.binread("#{@dir}/page.png")
     expect(png[16, 8].unpack('N2')).to eq([1280, 1400])
@@ -60,7 +60,7 @@ RSpec.describe 'The timeline as a page', type: :rendering do
     expect(pdf).to match(%r{/MediaBox \[0 0 84\d(\.\d+)? 59\d(\.\d+)?\]})
   end
 
-  it 'does not run what a log says' do
+  it 'does not run what a log says', :extended do
     Dir.mktmpdir do |dir|
       evil = %q(<script>document.title='owned'</script><img src=x onerror="document.title='owned'">)
       File.write("#{dir}/x.log", "2026-11-21 10:00:00 0 [ERROR] #{evil}\n2026-11-21 10:00:01 0 [Note] Starting MariaDB 1 as process 7\n")

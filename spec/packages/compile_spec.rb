@@ -5,9 +5,9 @@ require_relative '../../ci/release.d/blobs'
 require_relative '../../ci/release.d/compile'
 
 # The packages of this release, compiled as on a compilation VM. The small ones are compiled here if they were not
-# before; `ci/test` has fetched what they are made from. The large ones take longer than all other tests together: they
+# before; `ci/test-packages` has fetched what they are made from. The large ones take longer than all other tests together: they
 # are looked at where `ci/compile` has made them, and said not to have been built where not.
-RSpec.describe 'Package' do
+RSpec.describe 'Package', :packages do
   small = %w[rust-1-linux mariadb-galera socat rsync haproxy galera-4]
   large = %w[mariadb mariadb-11-8]
 

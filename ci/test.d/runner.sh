@@ -1,0 +1,145 @@
+# shellcheck shell=bash
+# Shared by ci/test and ci/test-*: runs suites in parallel, summarizes failures and removes leftover labs.
+#
+# RSpec tags assign each example to exactly one script. The first matching line wins:
+#
+#   :packages            ci/test-packages
+#   :s3, :mariadb_11_8   ci/test-integrations
+#   :chaos               ci/test-chaos
+#   spec/cluster         ci/test if tagged :core, otherwise ci/test --extended
+#   spec/jobs            ci/test --extended if tagged :extended, otherwise ci/test
+#   spec/packages        ci/test --extended
+
+export LAB_PROFILE=debug
+# Cluster specs mostly wait, so more suites than cores can run at once. Timeouts are relaxed to match.
+export LAB_TIMEOUT_FACTOR=${LAB_TIMEOUT_FACTOR:-3}
+max_parallel=${TEST_JOBS:-7}
+
+suites=()
+results=$(mktemp -d)
+export LAB_NAMES=$results/labs
+touch "$results/durations" "$LAB_NAMES"
+
+lab_names() { sort -u "$LAB_NAMES"; }
+
+kill_tree() {
+  local children child
+  children=$(pgrep -P "$1") || true
+  kill "$1" 2>/dev/null || true
+  for child in $children; do kill_tree "$child"; done
+}
+
+clean_up() {
+  local pid lab
+  for pid in $(jobs -pr); do kill_tree "$pid"; done
+  for lab in $(lab_names); do ci/lab --lab "$lab" down || true; done
+  rm -rf "$results"
+}
+trap clean_up EXIT
+
+# Installs the given ci/setup tiers while Cargo builds the executables.
+set_up_and_build() {
+  echo '== setup and build'
+  # Incremental compilation makes a first build about 10 % slower, so use it only where its cache already exists.
+  [ -n "$(ls -A target/debug/incremental 2>/dev/null)" ] || export CARGO_INCREMENTAL=0
+  ci/setup build
+  ci/setup "$@" &
+  local setup=$!
+  # Never interrupt dpkg.
+  cargo build --locked --workspace || { wait "$setup"; return 1; }
+  wait "$setup"
+}
+
+# Prints the spec files in a directory that use any of the given tags.
+files_tagged() {
+  local dir=$1 tags
+  tags=$(IFS='|'; echo "${*:2}")
+  grep -rlE --include='*_spec.rb' "[ (]:($tags)\b|[ (]($tags): true" "$dir" | sort
+}
+
+# start_suite NAME COMMAND...: runs the command in the background as soon as a slot is free. Its output is printed when
+# it ends, so that suites do not interleave.
+start_suite() {
+  local name=$1
+  shift
+  suites+=("$name")
+  while [ "$(jobs -pr | wc -l)" -ge "$max_parallel" ]; do wait -n || true; done
+  (
+    started=$SECONDS
+    # Not `if "$@"`, which would disable `set -e` inside a shell function.
+    set +e
+    (set -e; "$@") 3>&1 >"$results/$name.out" 2>&1
+    echo $? >"$results/$name.status"
+    cat "$results/$name.out"
+    echo "$((SECONDS - started)) s $name" >>"$results/durations"
+  ) &
+}
+
+# Runs a CPU-bound command at low priority, so that it does not cause timeouts in the labs.
+low_priority() {
+  renice -n 10 $BASHPID >/dev/null
+  "$@"
+}
+
+# run_rspec NAME ARGUMENT...: for use with start_suite. Each failure is also reported at once, in one line.
+run_rspec() {
+  rspec "${@:2}" --format documentation --format json --out "$results/$1.json" --format failures --out >(cat >&3)
+}
+
+# start_specs PATH RSPEC_OPTION...: starts a spec file or directory as one suite.
+start_specs() {
+  local name=${1#spec/} priority=(low_priority)
+  name=${name%_spec.rb}
+  name=${name//\//-}
+  [[ $1 != spec/cluster/* ]] || priority=()
+  start_suite "$name" "${priority[@]}" run_rspec "$name" "$@"
+}
+
+print_slowest() {
+  echo '== slowest suites'
+  sort -rn "$results/durations" | awk 'NR <= 8'
+  compgen -G "$results/*.json" >/dev/null || return 0
+  echo '== slowest examples'
+  jq -r '.examples[] | "\(.run_time | round) s \(.file_path):\(.line_number) \(.full_description)"' "$results"/*.json |
+    sort -rn | awk 'NR <= 12' | cut -c1-160
+}
+
+# Repeats the failures of the named suites. The short form comes last, because CI systems may keep only the end of a log.
+print_failures() {
+  local name
+  for name in "$@"; do
+    if grep -qi '^failures:' "$results/$name.out"; then sed -n '/^[Ff]ailures:/,$p' "$results/$name.out"; else tail -40 "$results/$name.out"; fi
+  done
+  for name in "$@"; do
+    echo "FAILED: $name"
+    if [ -s "$results/$name.json" ]; then
+      jq -r '[.examples[] | select(.status == "failed")][:3][]
+        | "\(.file_path):\(.line_number) \(.full_description[:160])\n  \(.exception.message | gsub("\\s+"; " ") | .[:400])"' "$results/$name.json"
+    else
+      grep -m 6 -A 1 -E '^(error|thread .* panicked)' "$results/$name.out" | cut -c1-400
+    fi
+  done
+}
+
+# Waits for all suites, prints a summary, and exits with 1 if a suite failed or leaked a lab.
+finish() {
+  wait
+  print_slowest || true
+  local name lab failed=() status=0
+  [ "${#suites[@]}" -gt 0 ] || { echo "FAILED: no tests were selected" >&2; exit 1; }
+  for name in "${suites[@]}"; do
+    [ "$(cat "$results/$name.status" 2>/dev/null)" = 0 ] || failed+=("$name")
+  done
+  if [ "${#failed[@]}" -gt 0 ]; then
+    print_failures "${failed[@]}" >&2 || true
+    status=1
+  fi
+  for lab in $(lab_names); do
+    if compgen -G "/run/netns/mg-$lab-*" >/dev/null; then
+      echo "FAILED: lab $lab left network namespaces behind" >&2
+      status=1
+    fi
+  done
+  [ "$status" = 0 ] || exit 1
+  echo "All tests passed in $((SECONDS / 60)) min $((SECONDS % 60)) s."
+}

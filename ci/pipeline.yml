@@ -1,5 +1,5 @@
 ---
-# For Concourse. docs/pipeline.md names the variables, and says what of this was run.
+# Concourse pipeline. docs/pipeline.md lists the variables and says which parts have been run.
 resources:
 - name: repo
   type: git
@@ -7,11 +7,11 @@ resources:
 - name: image
   type: registry-image
   source: {repository: ((image))}
-- name: night
+- name: midnight
   type: time
   source: {start: '00:00', stop: '01:00'}
-# A task keeps nothing, so the local blobstore lies in a bucket between releases. So does blobs/: Debian drops old archives.
-# Only these folders are unpacked: whoever can write to the bucket must not replace a script.
+# Tasks are stateless, so the local blobstore is kept in a bucket between releases. So is blobs/, because Debian removes
+# old archives. Only these directories are extracted, so that write access to the bucket cannot replace a script.
 - name: blobstore
   type: s3
   source:
@@ -46,11 +46,11 @@ jobs:
       inputs: [{name: repo}, {name: blobstore}]
       run: {dir: repo, path: bash, args: [-euc, 'ci/unpack ../blobstore/blobstore.tar blobs; ci/test; ci/test --extended']}
 
-# `test` runs Debian's server. No release is made of servers that were never compiled.
+# The `test` job uses Debian's MariaDB. This job ensures that the packaged servers compile and run before a release.
 - name: packages
   serial: true
   plan:
-  - {get: night, trigger: true}
+  - {get: midnight, trigger: true}
   - {get: repo, passed: [test]}
   - {get: image}
   - {get: blobstore}
@@ -74,15 +74,15 @@ jobs:
           ci/test-packages
           LAB_SERIES=11.8 ci/test --only compiled_packages
 
-- name: campaigns
+- name: nightly
   serial: true
   plan:
-  - {get: night, trigger: true}
+  - {get: midnight, trigger: true}
   - {get: repo, passed: [test]}
   - {get: image}
   - {get: blobstore}
-  - task: campaign
-    # One after the other; one that fails does not end the others.
+  - task: long-test
+    # The commands run sequentially. A failure does not stop the remaining ones.
     across:
     - var: command
       values:
@@ -114,7 +114,7 @@ jobs:
     config:
       platform: linux
       inputs: [{name: repo}, {name: blobstore}]
-      outputs: [{name: repo}, {name: made}]
+      outputs: [{name: repo}, {name: artifacts}]
       params: {NAME: ((git_name)), EMAIL: ((git_email))}
       run:
         dir: repo
@@ -125,12 +125,12 @@ jobs:
           ci/setup packages
           version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
           ci/unpack ../blobstore/blobstore.tar blobs .blobstore
-          ci/release --final "$version" "../made/mariadb-galera-$version.tgz"
-          tar cf ../made/blobstore.tar --hard-dereference .blobstore blobs
+          ci/release --final "$version" "../artifacts/mariadb-galera-$version.tgz"
+          tar cf ../artifacts/blobstore.tar --hard-dereference .blobstore blobs
           git add CHANGELOG.md releases .final_builds
           git -c user.name="$NAME" -c user.email="$EMAIL" commit -m "Release $version"
-          echo "v$version" >../made/tag
-  # In this order: no commit names files that were not kept, and no tarball is without its commit.
-  - {put: blobstore, params: {file: made/blobstore.tar}}
-  - {put: repo, params: {repository: repo, tag: made/tag}}
-  - {put: tarball, params: {file: made/*.tgz}}
+          echo "v$version" >../artifacts/tag
+  # Order matters: upload the blobs before the commit that references them, and push the commit before its tarball.
+  - {put: blobstore, params: {file: artifacts/blobstore.tar}}
+  - {put: repo, params: {repository: repo, tag: artifacts/tag}}
+  - {put: tarball, params: {file: artifacts/*.tgz}}

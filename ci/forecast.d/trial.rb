@@ -2,42 +2,43 @@
 
 require_relative '../lab.d/lab'
 
-# One failure: forecast, made, repaired. What came is told by the servers and their logs, without a look at the forecast.
-class Trial
+# Gets the forecast for one failure, injects the failure, and repairs it. The observed outcome is derived only from the
+# servers and their logs, independently of the forecast.
+class ForecastTrial
   CTL = '/var/vcap/packages/mariadb-galera/bin/galera-ctl'
-  # Who has done nothing for so many seconds waits: members without quorum act after 20.
-  QUIET = 25
+  # Seconds without progress after which the cluster counts as waiting. Members without quorum act after 20 seconds.
+  IDLE_TIMEOUT = 25
 
-  def initialize(lab, kind, of, windows)
-    @lab, @kind, @of, @windows, @table = lab, kind, of, windows, "trial.t#{SecureRandom.hex(4)}"
-    named = kind.start_with?('az') ? lab.vms.select { |vm| of.include?(vm.instance['az']) }.map(&:name) : of
-    @off = kind.start_with?('power') ? lab.instances : kind == 'az_cut' ? [] : named
-    @emptied = kind.end_with?('disk') ? of : []
-    @cuts = { 'az_cut' => named.product(lab.instances - named), 'network' => lab.instances.combination(2) }.fetch(kind, [])
+  def initialize(lab, kind, targets, windows)
+    @lab, @kind, @targets, @windows, @table = lab, kind, targets, windows, "trial.t#{SecureRandom.hex(4)}"
+    affected = kind.start_with?('az') ? lab.vms.select { |vm| targets.include?(vm.instance['az']) }.map(&:name) : targets
+    @powered_off = kind.start_with?('power') ? lab.instances : kind == 'az_cut' ? [] : affected
+    @wiped = kind.end_with?('disk') ? targets : []
+    @cuts = { 'az_cut' => affected.product(lab.instances - affected), 'network' => lab.instances.combination(2) }.fetch(kind, [])
   end
 
   def run
-    wait('a settled cluster') { whole? && lab.members.all? { |i| settled?(i) } }
+    wait('a settled cluster') { healthy? && lab.members.all? { |i| settled?(i) } }
     sql(0, "CREATE DATABASE IF NOT EXISTS trial; CREATE TABLE #{@table} (n INT PRIMARY KEY, filler BLOB)")
-    @told = forecast['cases'].find { |c| c.values_at('failure', 'of') == [@kind, @of] } or raise "no forecast of #{@kind} #{@of}"
-    rows = @windows && rows_of_a_window
-    @past, @logs = past, lab.members.to_h { |i| [i, log(i).size] }
-    acknowledged = writing { fail! }
-    serving = went_on
-    fill((rows * @windows).round) if rows
+    @forecast = forecast['cases'].find { |c| c.values_at('failure', 'of') == [@kind, @targets] } or raise "no forecast of #{@kind} #{@targets}"
+    rows = @windows && rows_per_ist_window
+    @epochs_before, @log_offsets = epoch_ids, lab.members.to_h { |i| [i, log(i).size] }
+    acknowledged = while_writing { inject_failure }
+    serving = serving_members
+    write_filler((rows * @windows).round) if rows
     repaired = repair(serving)
-    back = serving.empty? ? {} : (lab.members - serving).to_h { |i| [i, transfer(i)] }
-    @came = [serving.empty? ? 'waits' : 'goes_on', repaired, back]
-    @lost = lab.members.map { |i| (acknowledged - kept(i)).size }.max
+    transfers = serving.empty? ? {} : (lab.members - serving).to_h { |i| [i, transfer_method(i)] }
+    @observed = [serving.empty? ? 'waits' : 'goes_on', repaired, transfers]
+    @lost = lab.members.map { |i| (acknowledged - stored_rows(i)).size }.max
     self
   end
 
-  # A loss that is forecast may come, and need not.
-  def agrees? = foretold == @came && (@lost.zero? || !@told['loss'].nil?)
+  # Forecast data loss is a possibility, so a run that loses nothing still agrees.
+  def agrees? = predicted == @observed && (@lost.zero? || !@forecast['loss'].nil?)
 
   def cells
-    [[@kind, *@of, *("(#{@windows} windows)" if @windows)].join(' '), said(*foretold, @told.dig('loss', 'is') || 'safe'),
-     said(*@came, "#{@lost} lost"), @seconds || '', agrees? ? 'yes' : 'NO']
+    [[@kind, *@targets, *("(#{@windows} windows)" if @windows)].join(' '), format_outcome(*predicted, @forecast.dig('loss', 'is') || 'safe'),
+     format_outcome(*@observed, "#{@lost} lost"), @seconds || '', agrees? ? 'yes' : 'NO']
   end
 
   private
@@ -46,97 +47,99 @@ class Trial
 
   def wait(what, &block) = Lab.wait(what, 120, pause: 0.3, &block)
   def clock = Process.clock_gettime(Process::CLOCK_MONOTONIC)
-  def sql(on, statement) = lab.sql(on, statement, limit: 120).tap { |it| raise "#{on}: #{it}" unless it.ok? }.out
+  def sql(member, statement) = lab.sql(member, statement, limit: 120).tap { |it| raise "#{member}: #{it}" unless it.ok? }.out
   def ctl(command) = JSON.parse(lab.exec(0, CTL, command, '--json').out)
   def forecast = wait('a forecast') { ctl('forecast')['forecast']&.then { |it| it if it.dig('ist', 'written') } }
-  def log(of) = File.binread(lab.vm(of).path('/var/vcap/sys/log/mariadb/mariadb.err.log'))
-  def memory(of) = JSON.parse(File.read(lab.vm(of).path('/var/vcap/store/mariadb/galera/memory.json')))['content']
-  def past = memory(0)['lineage'].map { |incarnation| incarnation['id'] }
-  def status(of) = lab.persistent_client(of).query("SHOW STATUS LIKE 'wsrep%'").to_h { |line| line.delete_prefix('wsrep_').split("\t", 2).values_at(0, 1) }
-  def votes(of) = status(of).then { |it| it['cluster_status'] == 'Primary' ? it['cluster_weight'].to_i : 0 }
-  def whole? = lab.members.all? { |i| votes(i) == lab.instances.size && status(i)['local_state_comment'] == 'Synced' }
-  def settled?(of) = memory(of).then { |it| it['incarnation'] && it.values_at('joining', 'copied', 'beginning').none? }
-  def kept(on) = lab.sql(on, "SET SESSION wsrep_sync_wait=1; SELECT n FROM #{@table}").out.split.map(&:to_i)
-  def said(meanwhile, repaired, back, loss) = [[meanwhile, repaired].uniq.join(', then '), *back.map { |it| it.join(' by ') }, loss].join('; ')
+  def log(member) = File.binread(lab.vm(member).path('/var/vcap/sys/log/mariadb/mariadb.err.log'))
+  def member_state(member) = JSON.parse(File.read(lab.vm(member).path('/var/vcap/store/mariadb/galera/memory.json')))['content']
+  def epoch_ids = member_state(0)['lineage'].map { |epoch| epoch['id'] }
+  def status(member) = lab.persistent_client(member).query("SHOW STATUS LIKE 'wsrep%'").to_h { |line| line.delete_prefix('wsrep_').split("\t", 2).values_at(0, 1) }
+  def votes(member) = status(member).then { |it| it['cluster_status'] == 'Primary' ? it['cluster_weight'].to_i : 0 }
+  def healthy? = lab.members.all? { |i| votes(i) == lab.instances.size && status(i)['local_state_comment'] == 'Synced' }
+  def settled?(member) = member_state(member).then { |it| it['incarnation'] && it.values_at('joining', 'copied', 'beginning').none? }
+  def stored_rows(member) = lab.sql(member, "SET SESSION wsrep_sync_wait=1; SELECT n FROM #{@table}").out.split.map(&:to_i)
+  def format_outcome(meanwhile, repaired, transfers, loss) = [[meanwhile, repaired].uniq.join(', then '), *transfers.map { |it| it.join(' by ') }, loss].join('; ')
 
-  def foretold
-    back = @told['back'].transform_values { |how| how['is'] == 'ist' && @windows.to_f > 1 ? 'sst' : how['is'] }
-    [@told.dig('meanwhile', 'is'), @told['repaired'].values_at('is', 'by').compact.join(' by '), back]
+  def predicted
+    transfers = @forecast['back'].transform_values { |transfer| transfer['is'] == 'ist' && @windows.to_f > 1 ? 'sst' : transfer['is'] }
+    [@forecast.dig('meanwhile', 'is'), @forecast['repaired'].values_at('is', 'by').compact.join(' by '), transfers]
   end
 
-  def fail!
+  def inject_failure
     @cuts.map { |link| Thread.new { lab.cut_link(*link) } }.each(&:join)
-    lab.power_off(*@off)
+    lab.power_off(*@powered_off)
   end
 
-  # The rows that mysql/0 acknowledged, up to the failure. Its client may wait until Galera has noticed that.
-  def writing
-    client, rows, over = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT), [], false
-    writer = Thread.new { (rows << rows.size) && sleep(0.005) while !over && client.query_once("INSERT INTO #{@table} (n) VALUES (#{rows.size})") }
+  # Writes to mysql/0 while the block injects the failure, and returns the acknowledged rows. The client may block until
+  # Galera detects the failure.
+  def while_writing
+    client, rows, done = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT), [], false
+    writer = Thread.new { (rows << rows.size) && sleep(0.005) while !done && client.query_once("INSERT INTO #{@table} (n) VALUES (#{rows.size})") }
     wait('writes') { rows.size > 200 }
     yield
     rows
   ensure
-    over = true
+    done = true
     writer&.join
     client&.close
   end
 
-  def fill(rows) = sql(0, "DELIMITER //\nFOR i IN 1..#{rows} DO REPLACE INTO #{@table} VALUES (-1, RANDOM_BYTES(1000)), (-2, REPEAT(MD5(RAND()), 150)); END FOR")
+  def write_filler(rows) = sql(0, "DELIMITER //\nFOR i IN 1..#{rows} DO REPLACE INTO #{@table} VALUES (-1, RANDOM_BYTES(1000)), (-2, REPEAT(MD5(RAND()), 150)); END FOR")
 
-  # How many such transactions are one IST window, by what the agents count of 200.
-  def rows_of_a_window
-    counted = -> { forecast['ist'].dig('written', 'seconds').then { |was| wait('a later count') { forecast['ist'].then { |it| it if it.dig('written', 'seconds') > was + 1 } } } }
-    before = counted.call
-    fill(200)
-    200 * before['gcache_bytes'] / (counted.call.dig('written', 'bytes') - before.dig('written', 'bytes'))
+  # Returns how many filler transactions fit in the IST window, extrapolated from the bytes that the agents count for 200.
+  def rows_per_ist_window
+    next_sample = -> { forecast['ist'].dig('written', 'seconds').then { |previous| wait('the next write sample') { forecast['ist'].then { |it| it if it.dig('written', 'seconds') > previous + 1 } } } }
+    before = next_sample.call
+    write_filler(200)
+    200 * before['gcache_bytes'] / (next_sample.call.dig('written', 'bytes') - before.dig('written', 'bytes'))
   end
 
-  # The members that take writes while the failure lasts.
-  def went_on
-    running = lab.members - @off
+  # Returns the members that accept writes during the failure.
+  def serving_members
+    running = lab.members - @powered_off
     return [] if running.empty?
-    wait('Galera to notice') { running.all? { |i| votes(i) < lab.instances.size } }
-    since, serving = clock, []
-    writes = ->(on) { votes(on).positive? && lab.sql(on, "REPLACE INTO #{@table} (n) VALUES (-3)").ok? }
-    wait('members to go on, or not') { (serving = running.select(&writes)).any? || clock - since > QUIET }
+    wait('Galera to detect the failure') { running.all? { |i| votes(i) < lab.instances.size } }
+    idle_since, serving = clock, []
+    writes = ->(member) { votes(member).positive? && lab.sql(member, "REPLACE INTO #{@table} (n) VALUES (-3)").ok? }
+    wait('a member to accept writes, or the idle timeout') { (serving = running.select(&writes)).any? || clock - idle_since > IDLE_TIMEOUT }
     serving
   end
 
   def repair(serving)
-    begun = clock
+    started = clock
     lab.heal
-    lab.power_on(*(@off - @emptied))
-    @emptied.each { |i| lab.recreate(i, lose_disk: true, await: false) }
-    return decide unless returns?
-    @seconds = (clock - begun).round
-    wait('members to remember') { lab.members.all? { |i| settled?(i) } }
-    return 'starts_empty' unless past.first == @past.first
-    return 'returns by proof' unless past == @past
-    serving.any? ? 'goes_on' : "returns by #{@off.empty? ? 'merge' : 'restore'}"
+    lab.power_on(*(@powered_off - @wiped))
+    @wiped.each { |i| lab.recreate(i, lose_disk: true, await: false) }
+    return recover_manually unless recovers?
+    @seconds = (clock - started).round
+    wait('members to persist their state') { lab.members.all? { |i| settled?(i) } }
+    return 'starts_empty' unless epoch_ids.first == @epochs_before.first
+    return 'returns by proof' unless epoch_ids == @epochs_before
+    serving.any? ? 'goes_on' : "returns by #{@powered_off.empty? ? 'merge' : 'restore'}"
   end
 
-  # Not where those that were off start no server.
-  def returns?
-    since = clock
-    wait('the cluster to return, or to wait') do
-      since = clock if @off.empty? || (@off & lab.members).any? { |i| lab.mariadbd(i) }
-      whole? || clock - since > QUIET
+  # Returns whether the cluster recovers automatically. Stops waiting once no restarted member has run mariadbd for
+  # IDLE_TIMEOUT.
+  def recovers?
+    idle_since = clock
+    wait('the cluster to recover, or the idle timeout') do
+      idle_since = clock if @powered_off.empty? || (@powered_off & lab.members).any? { |i| lab.mariadbd(i) }
+      healthy? || clock - idle_since > IDLE_TIMEOUT
     end
-    whole?
+    healthy?
   end
 
-  # As the diagnosis tells an operator, so that what was lost can be counted.
-  def decide
+  # Follows the diagnosis's advice as an operator would, so that the lost rows can be counted.
+  def recover_manually
     last = ctl('status').dig('diagnosis', 'advice', 'commands').find { |command| command['last_resort'] }
     result = lab.exec(0, 'sh', '-c', last ? last['run'] : '/var/vcap/jobs/bootstrap/bin/run')
-    raise "an operator did not bring it back: #{result}" unless result.ok?
-    wait('all to be back') { whole? }
+    raise "manual recovery failed: #{result}" unless result.ok?
+    wait('all members to be Synced') { healthy? }
     'waits'
   end
 
-  def transfer(of)
-    since = log(of)[@logs[of]..]
-    since.include?('SST completed on joiner') ? 'sst' : since.include?('IST received') ? 'ist' : 'nothing'
+  def transfer_method(member)
+    new_log = log(member)[@log_offsets[member]..]
+    new_log.include?('SST completed on joiner') ? 'sst' : new_log.include?('IST received') ? 'ist' : 'nothing'
   end
 end

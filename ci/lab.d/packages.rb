@@ -77,7 +77,7 @@ class Lab
 
     def compiled_package(name)
       self.class.compiled_dir(name) or raise Error, "LAB_COMPILED: package #{name} is not compiled: run `ci/blobs #{name}` and `ci/compile #{name}`"
-    rescue Release::Failed => e
+    rescue Release::Error => e
       raise Error, "LAB_COMPILED: #{e.message}"
     end
 

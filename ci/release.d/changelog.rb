@@ -1,7 +1,7 @@
 # frozen_string_literal: true
 
 module Release
-  # CHANGELOG.md: a section "Unreleased", and under it one for each final release.
+  # CHANGELOG.md, which has an "Unreleased" section followed by one section for each final release.
   class Changelog
     FILE = 'CHANGELOG.md'
 
@@ -10,6 +10,6 @@ module Release
     def unreleased = @text[/^## Unreleased\n(.*?)(?=^## |\z)/m, 1].to_s.strip
     def empty? = unreleased.lines.grep_v(/\A(#|\s*\z)/).empty?
     def versions = @text.scan(/^## (\d+\.\d+\.\d+)/).flatten
-    def released(version) = @text.sub(/^## Unreleased\n/, "## Unreleased\n\n## #{version} - #{Time.now.utc.strftime('%F')}\n")
+    def with_release(version) = @text.sub(/^## Unreleased\n/, "## Unreleased\n\n## #{version} - #{Time.now.utc.strftime('%F')}\n")
   end
 end

@@ -6,7 +6,8 @@ require 'tmpdir'
 require_relative 'package'
 
 module Release
-  # Runs a command whose mounts and processes end with it, also where the caller is interrupted. Tells whether it succeeded.
+  # Runs a command in new mount and PID namespaces, so that its mounts and processes are cleaned up even if the caller
+  # is interrupted. Returns whether the command succeeded.
   def self.unshare(*command, log:, environment: ENV.to_h)
     pid = Process.spawn(environment, 'unshare', '--mount', '--pid', '--fork', '--mount-proc', '--kill-child', *command,
                         in: '/dev/null', %i[out err] => [log, 'w'], unsetenv_others: true, chdir: '/')
@@ -19,40 +20,40 @@ module Release
     end
   end
 
-  # Compiles a package as bosh-agent does on a compilation VM: `bash -x packaging` in the compile directory, the
-  # declared dependencies in /var/vcap/packages, and, which BOSH does not promise otherwise, no network.
+  # Compiles a package the way bosh-agent does on a compilation VM: `bash -x packaging` in the compile directory, with
+  # the declared dependencies in /var/vcap/packages. There is no network, because BOSH does not guarantee one.
   #
-  # A result is kept outside the checkout under a key of everything it was made from, so the next run finds it.
+  # Results are cached outside the checkout, keyed by a hash of all inputs.
   class Compile
     CACHE = ENV.fetch('COMPILE_CACHE', '/var/tmp/mariadb-galera-compiled')
 
     attr_reader :package
 
-    # `stemcell` is the root of the system that compiles: this machine's, or a chroot.
+    # `stemcell` is the root file system to compile in: the host's or a chroot.
     def initialize(package, cache: CACHE, stemcell: '/', progress: ->(line) { warn line })
       @package, @cache, @stemcell, @progress = package, cache, stemcell, progress
     end
 
     def key
       @key ||= begin
-        Digest::SHA256.hexdigest([system_name, package.fingerprint, *dependencies.map(&:key)].join(' '))[0, 40]
+        Digest::SHA256.hexdigest([os_name, package.fingerprint, *dependencies.map(&:key)].join(' '))[0, 40]
       end
     end
 
-    # Where the compiled package lies, once it does.
+    # The cache directory of the compiled package. It exists only after a successful compilation.
     def directory = File.join(@cache, package.name, key)
     def log = "#{directory}.log"
     def compiled? = Dir.exist?(directory)
 
-    # Compiles what is not there yet, dependencies first. Returns the directory.
+    # Compiles the package and its dependencies unless they are cached. Returns the package's cache directory.
     def call
-      raise Failed, 'compiling needs root, for namespaces of its own' unless Process.uid.zero?
+      raise Error, 'compiling requires root to create namespaces' unless Process.uid.zero?
       return directory if compiled?
-      raise Failed, "package #{package.name} is vendored: what it is made from is in another release" if package.vendored?
+      raise Error, "package #{package.name} is vendored: its sources are in another release" if package.vendored?
       compiled = dependencies.to_h { |d| [d.package.name, d.call] }
       FileUtils.mkdir_p(File.dirname(directory))
       File.open(File.join(File.dirname(directory), '.lock'), File::RDWR | File::CREAT) do |lock|
-        # Two who want the same wait for one.
+        # A concurrent run waits for the lock and then reuses the result.
         lock.flock(File::LOCK_EX)
         compile(compiled) unless compiled?
       end
@@ -61,31 +62,31 @@ module Release
 
     private
 
-    # What a compiler of another release of the system makes is another package, as it is for BOSH's stemcells.
-    def system_name = File.read(File.join(@stemcell, 'etc/os-release'))[/^PRETTY_NAME="?([^"\n]+)/, 1]
-    # On a VM, BOSH_INSTALL_TARGET is a link to this place below /var/vcap.
-    def installed = File.join('data/packages', package.name, package.fingerprint)
+    # Part of the cache key, because compiled packages are specific to an OS release, as they are to a BOSH stemcell.
+    def os_name = File.read(File.join(@stemcell, 'etc/os-release'))[/^PRETTY_NAME="?([^"\n]+)/, 1]
+    # On a VM, BOSH_INSTALL_TARGET is a symlink to this path under /var/vcap.
+    def install_path = File.join('data/packages', package.name, package.fingerprint)
     def dependencies = @dependencies ||= package.dependencies.map { |d| Compile.new(d, cache: @cache, stemcell: @stemcell, progress: @progress) }
 
     def compile(compiled)
-      @progress.call("compiling #{package.name} (#{package.fingerprint[0, 12]}); its output goes to #{log}")
-      began = Process.clock_gettime(Process::CLOCK_MONOTONIC)
+      @progress.call("compiling #{package.name} (#{package.fingerprint[0, 12]}); logging to #{log}")
+      started = Process.clock_gettime(Process::CLOCK_MONOTONIC)
       Dir.mktmpdir("#{package.name}-", @cache) do |vcap|
         File.chmod(0o755, vcap)
         prepare(vcap, compiled)
         run(vcap, compiled)
         unless File.symlink?(File.join(vcap, 'packages', package.name))
-          raise Failed, "package #{package.name} replaced the link BOSH_INSTALL_TARGET: BOSH packs only where that link led"
+          raise Error, "package #{package.name} replaced the BOSH_INSTALL_TARGET symlink: BOSH archives only the symlink's original target"
         end
-        File.rename(File.join(vcap, installed), directory)
+        File.rename(File.join(vcap, install_path), directory)
       end
-      @progress.call("compiled #{package.name} in #{(Process.clock_gettime(Process::CLOCK_MONOTONIC) - began).round} s")
+      @progress.call("compiled #{package.name} in #{(Process.clock_gettime(Process::CLOCK_MONOTONIC) - started).round} s")
     end
 
     def prepare(vcap, compiled)
       target = File.join(vcap, 'data/compile', package.name)
-      FileUtils.mkdir_p([target, File.join(vcap, installed), File.join(vcap, 'packages'), *compiled.keys.map { |p| File.join(vcap, 'packages', p) }])
-      File.symlink(File.join('/var/vcap', installed), File.join(vcap, 'packages', package.name))
+      FileUtils.mkdir_p([target, File.join(vcap, install_path), File.join(vcap, 'packages'), *compiled.keys.map { |p| File.join(vcap, 'packages', p) }])
+      File.symlink(File.join('/var/vcap', install_path), File.join(vcap, 'packages', package.name))
       package.files.each do |path, file|
         FileUtils.mkdir_p(File.dirname(File.join(target, path)))
         FileUtils.copy_entry(file, File.join(target, path))
@@ -98,11 +99,11 @@ module Release
                       'BOSH_COMPILE_TARGET' => "/var/vcap/data/compile/#{package.name}",
                       'BOSH_INSTALL_TARGET' => "/var/vcap/packages/#{package.name}",
                       'BOSH_PACKAGE_NAME' => package.name, 'BOSH_PACKAGE_VERSION' => package.fingerprint }
-      # nproc obeys it, so it bounds the jobs of make.
+      # nproc honors OMP_NUM_THREADS, so the variable limits the number of make jobs.
       environment.merge!(ENV.slice('OMP_NUM_THREADS'))
       command = ['--net', File.join(__dir__, 'compile.sh'), @stemcell, vcap, *compiled.flatten]
       return if Release.unshare(*command, log: log, environment: environment)
-      raise Failed, "package #{package.name} does not compile; the end of #{log}:\n#{File.readlines(log).last(25).join}"
+      raise Error, "package #{package.name} failed to compile; last lines of #{log}:\n#{File.readlines(log).last(25).join}"
     end
   end
 end

@@ -1,6 +1,7 @@
 #!/bin/bash
-# What a compilation VM is to one package. Runs in namespaces of its own: no network, and mounts that end with it.
-# Arguments: the root of the system, the directory that becomes /var/vcap, then name and directory of each dependency.
+# Simulates a compilation VM for one package. Release::Compile runs this in private network, mount and PID namespaces.
+# Usage: compile.sh ROOT VCAP_DIR [DEPENDENCY_NAME DEPENDENCY_DIR]...
+# ROOT is the root file system to compile in. VCAP_DIR is mounted as /var/vcap.
 set -euo pipefail
 root=${1%/}
 vcap=$2
@@ -14,14 +15,14 @@ fi
 mount --bind "$vcap" "$root/var/vcap"
 while [ "$#" -gt 0 ]; do
   mount --bind "$2" "$root/var/vcap/packages/$1"
-  # On a VM each package is unpacked anew for each compilation: what one writes into another is lost.
+  # Read-only, because a VM unpacks the dependencies for each compilation and so discards changes to them.
   mount -o remount,bind,ro "$root/var/vcap/packages/$1"
   shift 2
 done
-# What this machine has besides its distribution is not on a stemcell.
-for place in "$root"/{opt,root,usr/local,home,srv}; do
-  if [ -d "$place" ]; then mount -t tmpfs -o mode=0755 tmpfs "$place"; fi
+# Hide locally installed software, which a stemcell does not have.
+for dir in "$root"/{opt,root,usr/local,home,srv}; do
+  if [ -d "$dir" ]; then mount -t tmpfs -o mode=0755 tmpfs "$dir"; fi
 done
-# A stemcell's is as small.
+# A stemcell's /tmp is equally small.
 mount -t tmpfs -o mode=1777,size=128m tmpfs "$root/tmp"
 exec chroot "$root/" env --chdir="$BOSH_COMPILE_TARGET" nice -n 5 bash -x packaging

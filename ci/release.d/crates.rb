@@ -5,8 +5,8 @@ require 'tmpdir'
 require_relative 'blobs'
 
 module Release
-  # The crates of Cargo.lock as one archive: the files of the registry as they are, under their names. Nothing is
-  # unpacked or compressed again, so the archive is the same whoever makes it, and whatever their Cargo and tar.
+  # Packs the crates in Cargo.lock into one tar archive. The registry's .crate files are stored unmodified, so the
+  # archive is reproducible across machines and across Cargo and tar versions.
   module Crates
     BLOB = 'mariadb-galera/crates.tar'
     Crate = Struct.new(:name, :version, :checksum) do
@@ -20,33 +20,33 @@ module Release
         value = ->(key) { text[/^#{key} = "([^"]+)"/, 1] }
         next unless value['source']
         name, source = value['name'], value['source']
-        raise Failed, "#{name} in Cargo.lock is from #{source}: only crates.io can be packed" unless source.include?('crates.io')
+        raise Error, "#{name} in Cargo.lock is from #{source}: only crates.io is supported" unless source.include?('crates.io')
         Crate.new(name, value['version'], value['checksum'])
       end.sort_by(&:file)
     end
 
-    # Fetches what is not in Cargo's cache yet, checks each crate against Cargo.lock, and writes the archive.
+    # Fetches missing crates, verifies each checksum against Cargo.lock, and writes the archive to `target`.
     def pack(target, root = ROOT)
-      raise Failed, 'cargo could not fetch the crates of Cargo.lock' unless system('cargo', 'fetch', '--locked', '--quiet', chdir: root)
+      raise Error, 'cargo could not fetch the crates of Cargo.lock' unless system('cargo', 'fetch', '--locked', '--quiet', chdir: root)
       Dir.mktmpdir do |dir|
         Dir.mkdir(File.join(dir, 'crates'))
-        locked(root).each { |crate| File.binwrite(File.join(dir, 'crates', crate.file), content(crate)) }
-        # Neither time nor owner nor the order of the directory gets in.
+        locked(root).each { |crate| File.binwrite(File.join(dir, 'crates', crate.file), read_verified(crate)) }
+        # Normalize timestamps, owners, modes and entry order.
         tar = %w[tar --format=ustar --sort=name --mtime=@0 --owner=root:0 --group=root:0 --mode=u=rwX,go=rX --create]
-        raise Failed, "#{target} could not be written" unless system(*tar, '--file', target, '--directory', dir, 'crates')
+        raise Error, "could not write #{target}" unless system(*tar, '--file', target, '--directory', dir, 'crates')
       end
     end
 
-    def content(crate)
+    def read_verified(crate)
       file = Dir.glob(File.join(ENV.fetch('CARGO_HOME', File.expand_path('~/.cargo')), 'registry/cache/*', crate.file)).first
-      raise Failed, "#{crate.file} is not in Cargo's cache, although it was fetched: is CARGO_HOME right?" unless file
+      raise Error, "#{crate.file} is not in Cargo's cache after `cargo fetch`: check CARGO_HOME" unless file
       bytes = File.binread(file)
-      raise Failed, "#{file} is not what Cargo.lock says (#{crate.checksum})" unless Digest::SHA256.hexdigest(bytes) == crate.checksum
+      raise Error, "#{file} does not match the checksum in Cargo.lock (#{crate.checksum})" unless Digest::SHA256.hexdigest(bytes) == crate.checksum
       bytes
     end
 
-    # What an archive holds: file => SHA-256
-    def packed(archive)
+    # Returns the SHA-256 of each file in the archive, by file name.
+    def checksums(archive)
       File.open(archive, 'rb') do |io|
         Gem::Package::TarReader.new(io).each_with_object({}) do |entry, files|
           files[File.basename(entry.full_name)] = Digest::SHA256.hexdigest(entry.read) if entry.file?

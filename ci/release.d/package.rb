@@ -6,10 +6,10 @@ require 'yaml'
 module Release
   ROOT = ENV.fetch('RELEASE_DIR', File.expand_path('../..', __dir__))
 
-  # What cannot go on; its message is for the person who ran the command.
-  class Failed < StandardError; end
+  # A fatal error whose message is shown to the user without a backtrace.
+  class Error < StandardError; end
 
-  # A package as `bosh create-release` sees it: which files its globs take in, and its fingerprint.
+  # A BOSH package as `bosh create-release` sees it: the files that its globs match, and its fingerprint.
   class Package
     def self.all(root = ROOT) = Dir.children(File.join(root, 'packages')).sort.map { |name| new(name, root) }
 
@@ -17,24 +17,25 @@ module Release
 
     def initialize(name, root = ROOT)
       @name, @root = name, root
-      raise Failed, "there is no package #{name} in #{File.join(root, 'packages')}" unless File.exist?(directory('spec')) || vendored?
+      raise Error, "there is no package #{name} in #{File.join(root, 'packages')}" unless File.exist?(directory('spec')) || vendored?
     end
 
     def directory(*parts) = File.join(root, 'packages', name, *parts)
 
-    # `bosh vendor-package` leaves a lock in place of spec and packaging: the package comes from another release.
+    # A package imported from another release by `bosh vendor-package` has spec.lock instead of spec and packaging.
     def vendored? = File.exist?(directory('spec.lock'))
     def spec = @spec ||= vendored? ? {} : YAML.load_file(directory('spec'))
     def packaging = File.read(directory('packaging'))
     def globs = spec['files'] || []
     def dependencies = (spec['dependencies'] || []).map { |d| Package.new(d, root) }
 
-    # Path in the package => file here. As the CLI does: src before blobs, dot files too, directories not followed.
+    # Maps each path in the package to a local file. As in the bosh CLI, src/ takes precedence over blobs/, dotfiles
+    # are included, and symlinks to directories are not followed.
     def files = globs.map { |glob| matches(glob) }.reverse.reduce({}, :merge)
 
     def matches(glob)
-      %w[blobs src].map do |side|
-        base = File.join(root, side)
+      %w[blobs src].map do |dir|
+        base = File.join(root, dir)
         found = Dir.glob(glob, File::FNM_DOTMATCH, base: base).to_h { |f| [f, File.join(base, f)] }
         found.reject { |_, file| File.lstat(file).directory? }
       end.reduce({}, :merge)
@@ -42,13 +43,13 @@ module Release
 
     def unmatched = globs.select { |glob| matches(glob).empty? }
 
-    # The CLI's own algorithm (release/resource/fingerprint.go): every file's path, content and executable bit,
-    # the packaging script, and the names of the dependencies.
+    # Implements the bosh CLI's algorithm (release/resource/fingerprint.go). It hashes each file's path, content and
+    # executable bit, the packaging script, and the names of the dependencies.
     def fingerprint
       return YAML.load_file(directory('spec.lock')).fetch('fingerprint') if vendored?
       missing = unmatched
       if missing.any?
-        raise Failed, "package #{name}: nothing matches #{missing.join(', ')}; `ci/blobs` fetches blobs, `ci/vendor` makes that of the crates"
+        raise Error, "package #{name}: nothing matches #{missing.join(', ')}; run `ci/blobs` to fetch blobs, or `ci/vendor` to build the crates archive"
       end
       entries = files.to_h { |path, file| [path, "#{digest(file)}#{mode(file)}"] }.merge('packaging' => digest(directory('packaging')))
       text = "v2#{entries.sort.join}#{(spec['dependencies'] || []).sort.join(',')}"
@@ -57,7 +58,7 @@ module Release
 
     private
 
-    # A link is packed as a link: what counts is where it points.
+    # Symlinks are archived as symlinks, so the digest covers the target path.
     def digest(file)
       "sha256:#{File.symlink?(file) ? Digest::SHA256.hexdigest(File.readlink(file)) : Digest::SHA256.file(file).hexdigest}"
     end

@@ -3,14 +3,14 @@
 require 'tmpdir'
 require_relative '../../ci/release.d/compile'
 
-# The compile step itself, with packages that only look around. Real ones are in compile_spec.rb.
+# Tests Release::Compile with dummy packages that inspect their environment. compile_spec.rb covers the real packages.
 RSpec.describe 'ci/compile' do
   let(:root) { Dir.mktmpdir('release-', '/var/tmp') }
   let(:lines) { [] }
 
   before do
     package('tool', "install -D /dev/stdin \"$BOSH_INSTALL_TARGET/bin/tool\" <<<'#!/bin/sh\necho a tool'\nchmod +x \"$BOSH_INSTALL_TARGET/bin/tool\"")
-    package('stranger', 'touch "$BOSH_INSTALL_TARGET/stranger"')
+    package('unrelated', 'touch "$BOSH_INSTALL_TARGET/unrelated"')
   end
 
   after { FileUtils.rm_rf(root) }
@@ -27,87 +27,88 @@ RSpec.describe 'ci/compile' do
     File.write(File.join(root, path), text)
   end
 
-  def step(name) = Release::Compile.new(Release::Package.new(name, root), cache: File.join(root, 'cache'), progress: ->(line) { lines << line })
-  def product(name, file) = File.read(File.join(step(name).call, file))
+  def compiler(name) = Release::Compile.new(Release::Package.new(name, root), cache: File.join(root, 'cache'), progress: ->(line) { lines << line })
+  def compiled_file(name, file) = File.read(File.join(compiler(name).call, file))
 
-  it 'runs the script as bosh-agent does: by bash -x, in the compile directory, with its four variables' do
-    package('look', <<~'SH')
+  it 'runs the packaging script like bosh-agent: with bash -x, in the compile directory, with the BOSH_* variables' do
+    package('probe', <<~'SH')
       env | sort >"$BOSH_INSTALL_TARGET/env"
       pwd >"$BOSH_INSTALL_TARGET/pwd"
       find . -type f | sort >"$BOSH_INSTALL_TARGET/files"
       echo "$-" >"$BOSH_INSTALL_TARGET/flags"
     SH
-    expect(product('look', 'env').lines(chomp: true)).to include(
-      'BOSH_COMPILE_TARGET=/var/vcap/data/compile/look', 'BOSH_INSTALL_TARGET=/var/vcap/packages/look', 'BOSH_PACKAGE_NAME=look',
-      "BOSH_PACKAGE_VERSION=#{Release::Package.new('look', root).fingerprint}", 'PATH=/usr/sbin:/usr/bin:/sbin:/bin'
+    expect(compiled_file('probe', 'env').lines(chomp: true)).to include(
+      'BOSH_COMPILE_TARGET=/var/vcap/data/compile/probe', 'BOSH_INSTALL_TARGET=/var/vcap/packages/probe', 'BOSH_PACKAGE_NAME=probe',
+      "BOSH_PACKAGE_VERSION=#{Release::Package.new('probe', root).fingerprint}", 'PATH=/usr/sbin:/usr/bin:/sbin:/bin'
     )
-    expect(product('look', 'env')).not_to match(/^(HOME|CARGO\w*|GEM\w*|RUBY\w*)=/)
-    expect(product('look', 'pwd')).to eq("/var/vcap/data/compile/look\n")
-    expect(product('look', 'files')).to eq("./look/file\n./packaging\n")
-    expect(product('look', 'flags')).to include('x')
+    expect(compiled_file('probe', 'env')).not_to match(/^(HOME|CARGO\w*|GEM\w*|RUBY\w*)=/)
+    expect(compiled_file('probe', 'pwd')).to eq("/var/vcap/data/compile/probe\n")
+    expect(compiled_file('probe', 'files')).to eq("./packaging\n./probe/file\n")
+    expect(compiled_file('probe', 'flags')).to include('x')
   end
 
-  it 'gives it a link to install into, and refuses a script that replaces the link' do
-    package('look', 'rm "$BOSH_INSTALL_TARGET"; mkdir "$BOSH_INSTALL_TARGET"')
-    expect { step('look').call }.to raise_error(Release::Failed, /package look replaced the link/)
+  it 'rejects a script that replaces the BOSH_INSTALL_TARGET symlink' do
+    package('probe', 'rm "$BOSH_INSTALL_TARGET"; mkdir "$BOSH_INSTALL_TARGET"')
+    expect { compiler('probe').call }.to raise_error(Release::Error, /package probe replaced the BOSH_INSTALL_TARGET symlink/)
   end
 
-  # uutils 0.7 puts a directory in the place of that link (uutils/coreutils, issue 11469). GNU's install, which runs here, does not.
-  it 'is given no script of this release that uses `install -D`' do
+  # `install -D` in uutils 0.7 replaces that symlink with a directory (uutils/coreutils issue 11469). The host's GNU
+  # install does not, so compiling here would not detect the problem.
+  it 'finds no `install -D` in the packaging scripts' do
     expect(Release::Package.all.reject(&:vendored?).select { |p| p.packaging.match?(/\binstall\b.* -D/) }.map(&:name)).to eq([])
   end
 
-  it 'gives it no network' do
-    package('look', 'ip -brief link >"$BOSH_INSTALL_TARGET/link"; if (exec 3<>/dev/tcp/127.0.0.1/9) 2>"$BOSH_INSTALL_TARGET/error"; then exit 1; fi')
-    expect(product('look', 'link')).to match(/\Alo\s+DOWN/)
-    expect(product('look', 'link').lines.size).to eq(1)
-    expect(product('look', 'error')).to include('unreachable')
+  it 'blocks network access' do
+    package('probe', 'ip -brief link >"$BOSH_INSTALL_TARGET/link"; if (exec 3<>/dev/tcp/127.0.0.1/9) 2>"$BOSH_INSTALL_TARGET/error"; then exit 1; fi')
+    expect(compiled_file('probe', 'link')).to match(/\Alo\s+DOWN/)
+    expect(compiled_file('probe', 'link').lines.size).to eq(1)
+    expect(compiled_file('probe', 'error')).to include('unreachable')
   end
 
-  it 'gives it the declared dependencies, which it cannot change, and no other package' do
-    package('look', <<~'SH', dependencies: ['tool'])
+  it 'mounts only the declared dependencies, read-only' do
+    package('probe', <<~'SH', dependencies: ['tool'])
       ls /var/vcap/packages >"$BOSH_INSTALL_TARGET/packages"
-      /var/vcap/packages/tool/bin/tool >"$BOSH_INSTALL_TARGET/said"
+      /var/vcap/packages/tool/bin/tool >"$BOSH_INSTALL_TARGET/output"
       if touch /var/vcap/packages/tool/mine; then exit 1; fi
     SH
-    step('stranger').call
-    expect(product('look', 'packages')).to eq("look\ntool\n")
-    expect(product('look', 'said')).to eq("a tool\n")
+    compiler('unrelated').call
+    expect(compiled_file('probe', 'packages')).to eq("probe\ntool\n")
+    expect(compiled_file('probe', 'output')).to eq("a tool\n")
   end
 
-  it 'gives it nothing that only this machine has' do
-    package('look', 'ls -A /root /usr/local /home >"$BOSH_INSTALL_TARGET/found"')
-    expect(product('look', 'found').scan(/^[^:\n]+$/)).to eq([])
+  it 'hides software installed locally on the host' do
+    package('probe', 'ls -A /root /usr/local /home >"$BOSH_INSTALL_TARGET/found"')
+    expect(compiled_file('probe', 'found').scan(/^[^:\n]+$/)).to eq([])
   end
 
-  it 'compiles once, and again when the package or what it depends on has changed' do
-    package('look', ': nothing', dependencies: ['tool'])
-    2.times { step('look').call }
-    expect(lines.grep(/^compiled/).map { |l| l[/\w+ \w+/] }).to eq(['compiled tool', 'compiled look'])
+  it 'caches the result and recompiles when a dependency changes' do
+    package('probe', ': nothing', dependencies: ['tool'])
+    2.times { compiler('probe').call }
+    expect(lines.grep(/^compiled/).map { |l| l[/\w+ \w+/] }).to eq(['compiled tool', 'compiled probe'])
     write('src/tool/file', 'other text')
-    step('look').call
+    compiler('probe').call
     expect(lines.grep(/^compiled/).size).to eq(4)
   end
 
-  it 'keeps nothing of a script that failed, and shows the end of what it said' do
-    package('look', "touch \"$BOSH_INSTALL_TARGET/half\"\necho 'the compiler is out of order' >&2\nexit 7")
+  it 'discards a failed build and shows the end of its log' do
+    package('probe', "touch \"$BOSH_INSTALL_TARGET/half\"\necho 'the compiler crashed' >&2\nexit 7")
     2.times do
-      expect { step('look').call }.to raise_error(Release::Failed, /package look does not compile; the end of .*the compiler is out of order/m)
+      expect { compiler('probe').call }.to raise_error(Release::Error, /package probe failed to compile; last lines of .*the compiler crashed/m)
     end
-    expect(step('look')).not_to be_compiled
-    expect(Dir.children(File.join(root, 'cache')).grep(/\Alook-/)).to eq([])
+    expect(compiler('probe')).not_to be_compiled
+    expect(Dir.children(File.join(root, 'cache')).grep(/\Aprobe-/)).to eq([])
   end
 
-  it 'refuses a package whose files are not there' do
-    package('look', ': nothing')
-    FileUtils.rm(File.join(root, 'src/look/file'))
-    expect { step('look').call }.to raise_error(Release::Failed, %r{package look: nothing matches look/file})
+  it 'rejects a package with missing files' do
+    package('probe', ': nothing')
+    FileUtils.rm(File.join(root, 'src/probe/file'))
+    expect { compiler('probe').call }.to raise_error(Release::Error, %r{package probe: nothing matches probe/file})
   end
 
-  it 'says that it cannot compile what `bosh vendor-package` has put in a package\'s place' do
-    package('look', ': nothing', dependencies: ['tool'])
+  it 'rejects a vendored dependency' do
+    package('probe', ': nothing', dependencies: ['tool'])
     FileUtils.rm_rf(File.join(root, 'packages/tool'))
     write('packages/tool/spec.lock', { 'name' => 'tool', 'fingerprint' => 'abc' }.to_yaml)
-    expect { step('look').call }.to raise_error(Release::Failed, /package tool is vendored/)
+    expect { compiler('probe').call }.to raise_error(Release::Error, /package tool is vendored/)
   end
 end

@@ -3,7 +3,7 @@
 require 'tmpdir'
 require_relative '../../ci/release.d/package'
 
-# BOSH compiles a package again only if its fingerprint changes: what does not change it is not deployed.
+# BOSH recompiles a package only when its fingerprint changes, so a change that the fingerprint misses is not deployed.
 RSpec.describe 'The fingerprint of mariadb-galera' do
   around do |example|
     Dir.mktmpdir do |dir|
@@ -24,12 +24,12 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
 
   %w[src/Cargo.toml src/Cargo.lock src/lib.rs src/main.rs packages/mariadb-galera/packaging
      blobs/mariadb-galera/crates.tar].each do |file|
-    it "is another when #{file} changes" do
+    it "changes when #{file} is modified" do
       expect { touch(file) }.to(change { fingerprint })
     end
   end
 
-  it 'is another when a source file is added, and the old one when it is gone again' do
+  it 'changes when a source file is added, and reverts when the file is removed' do
     before = fingerprint
     write('src/cluster/new.rs', '')
     expect(fingerprint).not_to eq(before)
@@ -37,21 +37,21 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
     expect(fingerprint).to eq(before)
   end
 
-  it 'is another when the dependencies change' do
+  it 'changes when the dependencies change' do
     spec = File.read(File.join(@root, 'packages/mariadb-galera/spec'))
     expect { write('packages/mariadb-galera/spec', spec.sub('- rust-1-linux', '- rust-2-linux')) }.to(change { fingerprint })
   end
 
-  it 'is the same when only what BOSH does not pack changes' do
+  it 'ignores files that BOSH does not include in the package' do
     expect { touch('packages/mariadb-galera/spec') }.not_to(change { fingerprint })
   end
 
-  it 'cannot be had without the crates: the sentence says what makes them' do
+  it 'fails with a hint when the crates archive is missing' do
     FileUtils.rm(File.join(@root, 'blobs/mariadb-galera/crates.tar'))
-    expect { fingerprint }.to raise_error(Release::Failed, /nothing matches mariadb-galera.crates.tar; .*`ci.vendor`/)
+    expect { fingerprint }.to raise_error(Release::Error, /nothing matches mariadb-galera.crates.tar; .*`ci.vendor`/)
   end
 
-  it 'takes in the lock that Cargo reads: the one of the workspace is a link to it' do
+  it 'covers the lock file that the workspace Cargo.lock links to' do
     expect(File.readlink(File.join(RELEASE_DIR, 'Cargo.lock'))).to eq('src/Cargo.lock')
     expect(Release::Package.new('mariadb-galera', @root).files.keys).to include('Cargo.toml', 'Cargo.lock')
   end

@@ -9,7 +9,7 @@ RSpec.describe 'ci/pipeline.yml' do
 
   let(:pipeline) { YAML.safe_load(read('ci/pipeline.yml')) }
   let(:plans) { pipeline['jobs'].to_h { |job| job.values_at('name', 'plan') } }
-  # job => all that its tasks give to bash
+  # Maps each job to the shell commands of its tasks.
   let(:commands) do
     plans.transform_values do |plan|
       plan.select { |step| step['task'] }.flat_map do |task|
@@ -18,7 +18,7 @@ RSpec.describe 'ci/pipeline.yml' do
     end
   end
 
-  it 'calls scripts that exist, with options that they name' do
+  it 'calls only existing scripts, with options that they support' do
     calls = commands.values.join("\n").scan(%r{(ci/[^\s;]+)([^;\n]*)})
     expect(calls.map(&:first)).to include('ci/test', 'ci/chaos', 'ci/release')
     calls.each do |script, arguments|
@@ -32,7 +32,7 @@ RSpec.describe 'ci/pipeline.yml' do
     expect(status).to be_success, out
   end
 
-  it 'uses the resources that it declares, and gets what a task needs before it' do
+  it 'uses exactly the declared resources, and fetches the inputs of each task before running it' do
     expect(plans.values.flatten.filter_map { |step| step['get'] || step['put'] }.uniq).to match_array(pipeline['resources'].map { |r| r['name'] })
     plans.each_value do |plan|
       task = plan.find { |step| step['task'] }
@@ -40,24 +40,24 @@ RSpec.describe 'ci/pipeline.yml' do
     end
   end
 
-  it 'tests each commit, runs campaigns at night, and releases by hand what was tested' do
+  it 'tests each commit, runs the long tests nightly, and releases only tested commits on a manual trigger' do
     triggers = plans.transform_values { |plan| plan.filter_map { |step| step['get'] if step['trigger'] } }
-    expect(triggers).to eq('test' => ['repo'], 'packages' => ['night'], 'campaigns' => ['night'], 'final-release' => [])
+    expect(triggers).to eq('test' => ['repo'], 'packages' => ['midnight'], 'nightly' => ['midnight'], 'final-release' => [])
     expect(plans.values_at('packages', 'final-release')).to match(%w[test packages].map { |job| include({ 'get' => 'repo', 'passed' => [job] }) })
     expect(commands['packages'][%r{ci/compile (.*)}, 1].split).to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
   end
 
-  it 'has the variables that its document names' do
-    named = read('docs/pipeline.md')[/^\| variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
-    expect(read('ci/pipeline.yml').scan(/\(\((\w+)\)\)/).uniq).to match_array(named)
+  it 'uses exactly the variables listed in docs/pipeline.md' do
+    documented = read('docs/pipeline.md')[/^\| variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
+    expect(read('ci/pipeline.yml').scan(/\(\((\w+)\)\)/).uniq).to match_array(documented)
   end
 
-  it 'takes files and folders from its bucket, and replaces no script through a link' do
+  it 'rejects a blobstore archive that would overwrite a script through a symlink' do
     expect(read('ci/pipeline.yml')).not_to match(/tar x/)
     Dir.mktmpdir do |dir|
-      made = 'mkdir -p repo/ci good/blobs good/ci link; echo ours >repo/ci/test; echo theirs | tee good/blobs/test >good/ci/test; ln -s ci link/blobs; ' \
+      setup = 'mkdir -p repo/ci good/blobs good/ci link; echo ours >repo/ci/test; echo theirs | tee good/blobs/test >good/ci/test; ln -s ci link/blobs; ' \
              'tar cf good.tar -C good blobs ci; tar cf bad.tar -C link blobs; tar rf bad.tar -C good blobs/test; touch none.tar'
-      expect(system('sh', '-ec', made, chdir: dir)).to be(true)
+      expect(system('sh', '-ec', setup, chdir: dir)).to be(true)
       unpack = ->(name) { system(File.join(RELEASE_DIR, 'ci/unpack'), "../#{name}.tar", 'blobs', chdir: "#{dir}/repo", err: File::NULL) }
       expect(%w[bad none good].map(&unpack)).to eq([false, true, true])
       expect(%w[ci blobs].map { |folder| File.read("#{dir}/repo/#{folder}/test") }).to eq(%W[ours\n theirs\n])

@@ -9,7 +9,7 @@ RSpec.describe 'ci/release' do
 
   around { |example| Dir.mktmpdir { |dir| @dir = dir; example.run } }
 
-  it 'says plainly that nothing was built where the bosh CLI is not installed, and exits with 3' do
+  it 'exits with 3 and an explanation when the bosh CLI is not installed' do
     %w[bash dirname env].each { |name| File.symlink(Open3.capture2('which', name).first.chomp, File.join(@dir, name)) }
     out, err, status = release(File.join(@dir, 'release.tgz'), env: { 'PATH' => @dir })
     expect(out).to eq('')
@@ -19,20 +19,20 @@ RSpec.describe 'ci/release' do
     expect(File).not_to exist(File.join(@dir, 'release.tgz'))
   end
 
-  it 'refuses options that it does not know, with its usage' do
+  it 'prints the usage when an option lacks its argument' do
     [%w[--final], %w[--version]].each do |arguments|
       _, err, status = release(*arguments)
       expect([status.exitstatus, err]).to match([2, /\Ausage: ci\/release/])
     end
   end
 
-  it 'builds a tarball of all jobs and packages, whose fingerprints are those that ci/compile goes by' do
+  it 'builds a tarball of all jobs and packages, with the fingerprints that ci/compile computes' do
     installed = system('which', 'bosh', out: File::NULL)
-    skip 'NOT BUILT HERE: the bosh CLI is not installed, so this run says nothing about `bosh create-release`' unless installed
-    missing = Release::Blob.all.select(&:wrong).map(&:path)
+    skip 'NOT BUILT HERE: the bosh CLI is not installed, so `bosh create-release` was not tested' unless installed
+    missing = Release::Blob.all.select(&:mismatch).map(&:path)
     skip "NOT BUILT HERE: `ci/blobs` has not fetched #{missing.join(', ')}" if missing.any?
     tarball = File.join(@dir, 'release.tgz')
-    # The CLI remembers what it built, beside what it builds from: in a copy, that is forgotten.
+    # The bosh CLI records its builds in the release directory, so build in a temporary copy.
     Dir.mktmpdir(nil, File.join(RELEASE_DIR, 'target')) do |copy|
       parts = %w[Cargo.lock Cargo.toml LICENSE blobs ci config jobs packages src].map { |part| File.join(RELEASE_DIR, part) }
       expect(system('cp', '--archive', '--link', *parts, copy)).to be(true)

@@ -1,5 +1,5 @@
 ---
-# Two of three members in one AZ, and commits that are not synced.
+# Puts two of the three members in one AZ, and disables the fsync at commit.
 - type: replace
   path: /instance_groups/name=mysql/azs
   value: [z1, z2]

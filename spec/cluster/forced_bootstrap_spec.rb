@@ -47,7 +47,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.power_off(2)
     start_all([0, 1])
-    expect(follow_advice(/PartialKnowledge: not reachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).given_up).to eq(['mysql/2'])
+    expect(follow_advice(/PartialKnowledge: not reachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
     lab.power_on(2)
     lab.start(2, await: false)
     follow_advice(/./, needs_operator: false)
@@ -140,7 +140,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.members.each { |i| lab.exec(i, 'sh', '-c', "rm -rf #{data_path(i)}") }
     start_all
-    expect(follow_advice(/NoData|no member has data/).given_up).not_to be_empty
+    expect(follow_advice(/NoData|no member has data/).abandoned).not_to be_empty
     ledger.clear
   end
 
@@ -152,12 +152,12 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     lab.power_off(0, 1)
     lab.power_on(2)
     lab.start(2, await: false)
-    expect(follow_advice(/PartialKnowledge/, until_healthy: %w[mysql/2]).given_up).to match_array(%w[mysql/0 mysql/1])
+    expect(follow_advice(/PartialKnowledge/, until_healthy: %w[mysql/2]).abandoned).to match_array(%w[mysql/0 mysql/1])
     lab.power_off(2)
     lab.members.each { |i| FileUtils.rm_f(lab.vm(i).vcap('store/mariadb/data/gvwstate.dat')) }
     lab.power_on(*lab.members)
     lab.members.each { |i| lab.start(i, await: false) }
-    expect(follow_advice(/Diverged: the members were bootstrapped apart/).given_up).not_to be_empty
+    expect(follow_advice(/Diverged: the members were bootstrapped apart/).abandoned).not_to be_empty
     expect_nothing_lost
   end
 
@@ -167,7 +167,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     wait('a view of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
     lab.power_off(0, 1)
     lab.power_on(0, 1)
-    expect(follow_advice(/PartialKnowledge: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).given_up).to eq(['mysql/2'])
+    expect(follow_advice(/PartialKnowledge: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
     lab.power_on(2)
     follow_advice(/./, needs_operator: false)
     expect_nothing_lost

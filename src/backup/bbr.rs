@@ -7,19 +7,19 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
+use host::say;
+use protocol::backup::restore_rules::{RestoreConsent, check_restore};
+use protocol::coordinator::is_synced;
+use protocol::exit::ProgramExit;
 
-use super::going_back::{carry_out, refused};
-use super::job::Job;
-use super::source::Wanted;
-use super::taking;
-use crate::cluster::backup::going_back::{Consent, may_go_back};
-use crate::cluster::leading::synced;
-use crate::exit::Exit;
-use crate::say;
+use crate::context::BackupContext;
+use crate::create;
+use crate::restore::{print_refusal, restore_cluster};
+use crate::restore_point::RestorePointArgs;
 
 /// A script, by its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub enum Script {
+pub enum BbrScript {
     /// Whether the others are to be run on this instance
     Metadata,
     /// The member that takes the backup is Synced
@@ -37,35 +37,38 @@ pub enum Script {
 }
 
 /// Runs it.
-pub fn run(job: &Job, script: Script) -> Result<Exit> {
+pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<ProgramExit> {
     // bbr brings a file back to the index that it came from. The order of the link may differ in another deployment.
-    let highest = job.member.cluster.members.iter().max_by_key(|member| member.index);
-    let acts = highest.map_or(&job.member.instance, |member| &member.name);
+    let highest = context.member.cluster.members.iter().max_by_key(|member| member.index);
+    let acting_member = highest.map_or(&context.member.instance, |member| &member.name);
     // `bbr deployment restore` names deployment and artifact: that is the person's word.
-    let consent = Consent { stop: true, ..Consent::default() };
+    let consent = RestoreConsent { stop_cluster: true, ..RestoreConsent::default() };
     match script {
-        Script::Metadata => {
+        BbrScript::Metadata => {
             // The same on all members: bbr leaves an instance group at the first instance that skips.
-            say!("{}", serde_json::json!({ "skip_bbr_scripts": !job.config.bbr }));
-            Ok(Exit::Done)
+            say!("{}", serde_json::json!({ "skip_bbr_scripts": !context.config.bbr }));
+            Ok(ProgramExit::Done)
         }
-        _ if !job.config.bbr => Ok(Exit::Done),
+        _ if !context.config.bbr => Ok(ProgramExit::Done),
         // All look beforehand: bbr does not visit an instance without a VM, and would call empty files a success.
-        _ if *acts != job.member.instance && !matches!(script, Script::PreBackupLock | Script::PreRestoreLock) => {
-            Ok(Exit::Done)
+        _ if *acting_member != context.member.instance
+            && !matches!(script, BbrScript::PreBackupLock | BbrScript::PreRestoreLock) =>
+        {
+            Ok(ProgramExit::Done)
         }
-        Script::Backup => taking::here(job),
-        Script::PreRestoreLock => {
-            Ok(may_go_back(&job.look(), acts, &consent, 0).map_or_else(|why| refused(&why), |()| Exit::Done))
+        BbrScript::Backup => create::create_backup_locally(context),
+        BbrScript::PreRestoreLock => Ok(check_restore(&context.poll_members(), acting_member, &consent, 0)
+            .map_or_else(|reason| print_refusal(&reason), |()| ProgramExit::Done)),
+        BbrScript::Restore => {
+            restore_cluster(context, &RestorePointArgs::default().resolve(&context.repository)?, &consent)
         }
-        Script::Restore => carry_out(job, &Wanted::default().source(&job.shelf)?, &consent),
-        Script::PreBackupLock | Script::PostBackupUnlock | Script::PostRestoreUnlock => {
-            let (begun, limit) = (Instant::now(), job.member.timeouts.gate);
-            while !job.look().iter().any(|view| view.member.name == *acts && synced(view)) {
-                ensure!(begun.elapsed() < limit, "{acts} is not Synced after {} s", limit.as_secs());
+        BbrScript::PreBackupLock | BbrScript::PostBackupUnlock | BbrScript::PostRestoreUnlock => {
+            let (started_at, timeout) = (Instant::now(), context.member.timeouts.drain_unhealthy_peer);
+            while !context.poll_members().iter().any(|peer| peer.member.name == *acting_member && is_synced(peer)) {
+                ensure!(started_at.elapsed() < timeout, "{acting_member} is not Synced after {} s", timeout.as_secs());
                 std::thread::sleep(Duration::from_millis(500));
             }
-            Ok(Exit::Done)
+            Ok(ProgramExit::Done)
         }
     }
 }

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use chrono::DateTime;
 use croner::Cron;
+use galera::timestamp::Timestamp;
+use host::config::{Config, Secret};
 use serde::Deserialize;
 
-use super::sealing::Keys;
-use crate::config::{Config, Secret, duration};
-use crate::galera::moment::Moment;
+use crate::codec::EncryptionKeys;
 
 /// What `galera-backup` is told.
 #[derive(Debug, Clone, Deserialize)]
@@ -24,9 +24,9 @@ pub struct BackupConfig {
     /// What must be mounted there.
     pub mounted_at: PathBuf,
     /// A bucket.
-    pub s3: Option<S3>,
+    pub s3: Option<S3Config>,
     /// How long the store has for one step: a request, or the next piece of a stream.
-    #[serde(deserialize_with = "duration")]
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub store_timeout: Duration,
     /// Public keys of age.
     pub recipients: Vec<String>,
@@ -35,27 +35,27 @@ pub struct BackupConfig {
     /// So many backups stay.
     pub keep: usize,
     /// And all that are younger than this.
-    #[serde(deserialize_with = "duration")]
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub keep_for: Duration,
     /// So many MiB of data are read in a second at most; 0 is no limit.
     pub speed_limit: u32,
     /// When backups are taken.
-    pub schedule: Option<Schedule>,
+    pub schedule: Option<CronSchedule>,
     /// When the newest is verified.
-    pub verify_schedule: Option<Schedule>,
+    pub verify_schedule: Option<CronSchedule>,
     /// Whether binary logs are shipped.
-    pub ship_logs: bool,
+    pub archive_binlogs: bool,
     /// How often they are, and the store is looked at.
-    #[serde(deserialize_with = "duration")]
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub interval: Duration,
     /// A proven backup is to be no older.
-    #[serde(deserialize_with = "duration")]
-    pub proven_within: Duration,
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
+    pub verified_within: Duration,
     /// Logs are to be shipped within this.
-    #[serde(deserialize_with = "duration")]
-    pub shipped_within: Duration,
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
+    pub archived_within: Duration,
     /// How long BOSH waits for a run before it stops the member.
-    #[serde(deserialize_with = "duration")]
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub stop_timeout: Duration,
     /// Whether BOSH Backup and Restore is to use this job.
     pub bbr: bool,
@@ -74,7 +74,7 @@ pub struct BackupConfig {
 /// A bucket of a store that speaks S3.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct S3 {
+pub struct S3Config {
     /// Its name.
     pub bucket: String,
     /// A folder in it, or nothing.
@@ -94,32 +94,34 @@ pub struct S3 {
 /// Times in the form of cron, in UTC.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(try_from = "String")]
-pub struct Schedule(Cron);
+pub struct CronSchedule(Cron);
 
-impl TryFrom<String> for Schedule {
+impl TryFrom<String> for CronSchedule {
     type Error = String;
 
-    fn try_from(text: String) -> Result<Schedule, String> {
+    fn try_from(text: String) -> Result<CronSchedule, String> {
         /// In 2026.
-        const SOME_TIME: Moment = Moment(1_790_000_000_000);
-        let schedule = text.parse().ok().map(Schedule).filter(|it| it.last_before(SOME_TIME).is_some());
+        const REFERENCE_TIME: Timestamp = Timestamp(1_790_000_000_000);
+        let schedule =
+            text.parse().ok().map(CronSchedule).filter(|parsed| parsed.previous_occurrence(REFERENCE_TIME).is_some());
         schedule.ok_or_else(|| format!("expected times as cron has them, such as \"0 2 * * *\", found {text:?}"))
     }
 }
 
-impl Schedule {
+impl CronSchedule {
     /// The latest of its times that has come.
-    pub(super) fn last_before(&self, now: Moment) -> Option<Moment> {
+    pub(crate) fn previous_occurrence(&self, now: Timestamp) -> Option<Timestamp> {
         let now = DateTime::from_timestamp(i64::try_from(now.0 / 1000).ok()?, 0)?;
-        u64::try_from(self.0.find_previous_occurrence(&now, true).ok()?.timestamp_millis()).ok().map(Moment)
+        u64::try_from(self.0.find_previous_occurrence(&now, true).ok()?.timestamp_millis()).ok().map(Timestamp)
     }
 }
 
 impl Config for BackupConfig {
-    fn fault(&self) -> Option<String> {
+    fn validation_error(&self) -> Option<String> {
         let (directory, disk) = (self.directory.display(), self.mounted_at.display());
-        let half_a_key = |s3: &S3| s3.access_key_id.is_some() != s3.secret_access_key.is_some();
-        let no_url = |url: &str| !reqwest::Url::parse(url).is_ok_and(|url| ["http", "https"].contains(&url.scheme()));
+        let has_partial_credentials = |s3: &S3Config| s3.access_key_id.is_some() != s3.secret_access_key.is_some();
+        let is_invalid_url =
+            |url: &str| !reqwest::Url::parse(url).is_ok_and(|url| ["http", "https"].contains(&url.scheme()));
         Some(if !self.directory.is_absolute() {
             format!("directory: expected an absolute path, found {directory}")
         } else if !self.directory.starts_with(&self.mounted_at) {
@@ -128,16 +130,16 @@ impl Config for BackupConfig {
             "keep: expected at least 1".into()
         } else if self.interval.min(self.store_timeout) < Duration::from_secs(1) {
             "interval, store_timeout: expected at least 1s".into()
-        } else if self.s3.as_ref().is_some_and(half_a_key) {
+        } else if self.s3.as_ref().is_some_and(has_partial_credentials) {
             "s3: access_key_id and secret_access_key are given together or not at all".into()
-        } else if self.s3.as_ref().and_then(|s3| s3.endpoint.as_deref()).is_some_and(no_url) {
+        } else if self.s3.as_ref().and_then(|s3| s3.endpoint.as_deref()).is_some_and(is_invalid_url) {
             "s3.endpoint: expected a URL that begins with https or http".into()
         } else if self.identity.is_some() && self.recipients.is_empty() {
             "encryption.identity is given without encryption.recipients: nothing would be encrypted".into()
         } else if self.verify_schedule.is_some() && !self.recipients.is_empty() && self.identity.is_none() {
             "verify_schedule: needs encryption.identity, since backups are encrypted".into()
         } else {
-            Keys::new(&self.recipients, self.identity.as_ref().map(Secret::reveal)).err()?.to_string()
+            EncryptionKeys::new(&self.recipients, self.identity.as_ref().map(Secret::reveal)).err()?.to_string()
         })
     }
 }
@@ -145,26 +147,27 @@ impl Config for BackupConfig {
 /// `decision.yml` of job `restore`: an errand takes no arguments.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Decision {
+pub struct RestoreErrandConfig {
     /// The member that restores; the last one where none is given.
     pub instance: Option<String>,
     /// The arguments of `restore`.
-    pub words: Vec<String>,
+    pub args: Vec<String>,
 }
 
-impl Config for Decision {
-    fn fault(&self) -> Option<String> {
+impl Config for RestoreErrandConfig {
+    fn validation_error(&self) -> Option<String> {
         None
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use galera::table_test::check_all_rows;
+
     use super::*;
-    use crate::rows::every;
 
     #[test]
-    fn a_schedule_tells_its_last_time() {
+    fn schedule_returns_its_previous_occurrence() {
         let rows = [
             ("0 2 * * *", "2026-03-02 01:59", Some("2026-03-01 02:00")),
             ("0 2 * * *", "2026-03-02 02:00", Some("2026-03-02 02:00")),
@@ -172,9 +175,10 @@ mod tests {
             ("0 0 30 2 *", "2026-03-04 00:00", None),
             ("at night", "2026-03-04 00:00", None),
         ];
-        every(rows, |(text, now, last)| {
-            let found = Schedule::try_from(text.to_owned()).map(|it| it.last_before(Moment::parse(now).unwrap()));
-            assert_eq!(found.ok(), last.map(Moment::parse), "{text}");
+        check_all_rows(rows, |(text, now, last)| {
+            let found = CronSchedule::try_from(text.to_owned())
+                .map(|parsed| parsed.previous_occurrence(Timestamp::parse(now).unwrap()));
+            assert_eq!(found.ok(), last.map(Timestamp::parse), "{text}");
         });
     }
 }

@@ -4,44 +4,44 @@
 //! the XID of a commit is Galera's seqno. The times of the events around the rows differ between members. A DDL has no
 //! XID, and one that fails uses up a GTID.
 
-use std::fmt;
+use std::fmt::{self, Display};
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::moment::Moment;
+use crate::timestamp::Timestamp;
 
 /// What each file begins with.
-pub const MAGIC: [u8; 4] = *b"\xfebin";
+pub const BINLOG_MAGIC: [u8; 4] = *b"\xfebin";
 /// The bytes of an event's header.
-pub const HEADER: usize = 19;
+pub const EVENT_HEADER_BYTES: usize = 19;
 /// `gtid_domain_id` of `my.cnf`: what one member writes alone. That is no part of the cluster's history.
-pub const LOCAL_DOMAIN: u32 = 4567;
+pub const LOCAL_GTID_DOMAIN_ID: u32 = 4567;
 
-const QUERY: u8 = 2;
-const FORMAT: u8 = 15;
-const XID: u8 = 16;
-const TABLE_MAP: u8 = 19;
-const INCIDENT: u8 = 26;
-const XA_PREPARE: u8 = 38;
-const GTID: u8 = 162;
-const START_ENCRYPTION: u8 = 164;
-const QUERY_COMPRESSED: u8 = 165;
+const QUERY_EVENT: u8 = 2;
+const FORMAT_DESCRIPTION_EVENT: u8 = 15;
+const XID_EVENT: u8 = 16;
+const TABLE_MAP_EVENT: u8 = 19;
+const INCIDENT_EVENT: u8 = 26;
+const XA_PREPARE_EVENT: u8 = 38;
+const GTID_EVENT: u8 = 162;
+const START_ENCRYPTION_EVENT: u8 = 164;
+const QUERY_COMPRESSED_EVENT: u8 = 165;
 
 /// MariaDB's name of a transaction, `0-1-42`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gtid {
     /// The domain, which has its own numbers.
-    pub domain: u32,
+    pub domain_id: u32,
     /// `server_id`.
-    pub server: u32,
+    pub server_id: u32,
     /// Its number. That is not Galera's seqno.
     pub sequence: u64,
 }
 
 impl fmt::Display for Gtid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}-{}-{}", self.domain, self.server, self.sequence)
+        write!(f, "{}-{}-{}", self.domain_id, self.server_id, self.sequence)
     }
 }
 
@@ -49,145 +49,166 @@ impl FromStr for Gtid {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Gtid, Self::Err> {
-        let read = || {
+        let parse = || {
             let (domain, rest) = text.split_once('-')?;
             let (server, sequence) = rest.split_once('-')?;
-            Some(Gtid { domain: domain.parse().ok()?, server: server.parse().ok()?, sequence: sequence.parse().ok()? })
+            Some(Gtid {
+                domain_id: domain.parse().ok()?,
+                server_id: server.parse().ok()?,
+                sequence: sequence.parse().ok()?,
+            })
         };
-        read().ok_or("expected a GTID such as 0-1-42")
+        parse().ok_or("expected a GTID such as 0-1-42")
     }
 }
 
 /// By which a commit is found in the log of any member. After a forced bootstrap, seqnos and GTIDs are given a second
 /// time: the time tells these apart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Mark {
+pub struct CommitId {
     /// Galera's seqno.
     pub seqno: u64,
     /// When its last statement began, to the second.
-    pub time: Moment,
+    pub time: Timestamp,
 }
 
 /// One transaction, or one DDL.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Transaction {
+pub struct BinlogTransaction {
     /// Its GTID.
     pub gtid: Gtid,
     /// When its last statement began, to the second, by the clock of the member that the client wrote on.
-    pub time: Moment,
+    pub time: Timestamp,
     /// Galera's seqno, where the log tells it.
     pub seqno: Option<u64>,
     /// The first words of its statement, or the first table that it writes. Never a value: that may be a password.
-    pub subject: String,
+    pub summary: String,
 }
 
-impl Transaction {
+impl BinlogTransaction {
     /// Its mark, if it has one.
-    pub fn mark(&self) -> Option<Mark> {
-        self.seqno.map(|seqno| Mark { seqno, time: self.time })
+    pub fn commit_id(&self) -> Option<CommitId> {
+        self.seqno.map(|seqno| CommitId { seqno, time: self.time })
+    }
+}
+
+impl Display for BinlogTransaction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}  {:<15}  {}", self.time, self.gtid.to_string(), self.summary)
     }
 }
 
 /// What stands before each event.
 #[derive(Debug, Clone, Copy)]
-pub struct Header {
-    time: Moment,
-    kind: u8,
-    server: u32,
+pub struct BinlogEventHeader {
+    time: Timestamp,
+    event_type: u8,
+    server_id: u32,
     /// How many bytes follow it.
-    pub body: u64,
+    pub body_bytes: u64,
 }
 
-impl Header {
+impl BinlogEventHeader {
     /// None where these bytes are no header.
-    pub fn parse(bytes: &[u8]) -> Option<Header> {
-        let word = |from| at(bytes, from).map(u32::from_le_bytes);
-        let body = u64::from(word(9)?).checked_sub(HEADER as u64)?;
-        Some(Header { time: Moment(u64::from(word(0)?) * 1000), kind: *bytes.get(4)?, server: word(5)?, body })
+    pub fn parse(bytes: &[u8]) -> Option<BinlogEventHeader> {
+        let read_u32 = |offset| read_array(bytes, offset).map(u32::from_le_bytes);
+        let body_bytes = u64::from(read_u32(9)?).checked_sub(EVENT_HEADER_BYTES as u64)?;
+        Some(BinlogEventHeader {
+            time: Timestamp(u64::from(read_u32(0)?) * 1000),
+            event_type: *bytes.get(4)?,
+            server_id: read_u32(5)?,
+            body_bytes,
+        })
     }
 }
 
-fn at<const N: usize>(bytes: &[u8], from: usize) -> Option<[u8; N]> {
-    bytes.get(from..)?.first_chunk().copied()
+fn read_array<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
+    bytes.get(offset..)?.first_chunk().copied()
 }
 
 /// What an event is to the cluster's history.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Part {
+pub enum BinlogEventRole {
     /// It says how the events after it are written.
-    Format,
+    FormatDescription,
     /// A transaction begins with it.
-    First,
+    TransactionStart,
     /// It belongs to the one that has begun.
-    Within,
+    TransactionBody,
     /// This transaction ends with it.
-    Last(Transaction),
+    TransactionEnd(BinlogTransaction),
     /// This member alone changed a definition: by RSU, or in the second phase of an `ALTER`. Rows that follow may
     /// not fit the tables of before, and a server that applies them drops a new column without a word.
-    Alone(Transaction),
+    LocalDdl(BinlogTransaction),
     /// Nothing.
-    Other,
+    Ignored,
 }
 
 /// Puts events together.
 #[derive(Debug, Default)]
-pub struct Reading {
-    open: Option<Transaction>,
+pub struct TransactionAssembler {
+    open_transaction: Option<BinlogTransaction>,
     /// Whether one statement is all of it.
     standalone: bool,
     has_rows: bool,
 }
 
-impl Reading {
+impl TransactionAssembler {
     /// The next event, with the first bytes of its body. None where the log cannot be read on: it is encrypted or
     /// garbled, or says itself that it lacks something.
-    pub fn next(&mut self, header: Header, body: &[u8]) -> Option<Part> {
-        let part = self.any(header, body)?;
-        let local = |it: &Transaction| it.gtid.domain == LOCAL_DOMAIN;
-        Some(match part {
-            Part::Last(it) if local(&it) && self.standalone && !keeps_definitions(&it.subject) => Part::Alone(it),
-            Part::Last(it) if local(&it) => Part::Other,
-            _ if self.open.as_ref().is_some_and(local) => Part::Other,
-            part => part,
+    pub fn push_event(&mut self, header: BinlogEventHeader, body: &[u8]) -> Option<BinlogEventRole> {
+        let role = self.classify_event(header, body)?;
+        let is_local = |transaction: &BinlogTransaction| transaction.gtid.domain_id == LOCAL_GTID_DOMAIN_ID;
+        Some(match role {
+            BinlogEventRole::TransactionEnd(transaction)
+                if is_local(&transaction) && self.standalone && !preserves_schema(&transaction.summary) =>
+            {
+                BinlogEventRole::LocalDdl(transaction)
+            }
+            BinlogEventRole::TransactionEnd(transaction) if is_local(&transaction) => BinlogEventRole::Ignored,
+            _ if self.open_transaction.as_ref().is_some_and(is_local) => BinlogEventRole::Ignored,
+            role => role,
         })
     }
 
-    fn any(&mut self, header: Header, body: &[u8]) -> Option<Part> {
-        match header.kind {
-            INCIDENT | START_ENCRYPTION => None,
-            FORMAT => self.open.is_none().then_some(Part::Format),
-            GTID if self.open.is_some() => None,
-            GTID => {
-                let (sequence, domain) = (u64::from_le_bytes(at(body, 0)?), u32::from_le_bytes(at(body, 8)?));
-                let gtid = Gtid { domain, server: header.server, sequence };
-                let open = Some(Transaction { gtid, time: header.time, seqno: None, subject: String::new() });
-                *self = Reading { open, standalone: body.get(12)? & 1 == 1, has_rows: false };
-                Some(Part::First)
+    fn classify_event(&mut self, header: BinlogEventHeader, body: &[u8]) -> Option<BinlogEventRole> {
+        match header.event_type {
+            INCIDENT_EVENT | START_ENCRYPTION_EVENT => None,
+            FORMAT_DESCRIPTION_EVENT => self.open_transaction.is_none().then_some(BinlogEventRole::FormatDescription),
+            GTID_EVENT if self.open_transaction.is_some() => None,
+            GTID_EVENT => {
+                let (sequence, domain_id) =
+                    (u64::from_le_bytes(read_array(body, 0)?), u32::from_le_bytes(read_array(body, 8)?));
+                let gtid = Gtid { domain_id, server_id: header.server_id, sequence };
+                let open_transaction =
+                    Some(BinlogTransaction { gtid, time: header.time, seqno: None, summary: String::new() });
+                *self = TransactionAssembler { open_transaction, standalone: body.get(12)? & 1 == 1, has_rows: false };
+                Some(BinlogEventRole::TransactionStart)
             }
-            _ => self.within(header, body),
+            _ => self.classify_body_event(header, body),
         }
     }
 
-    fn within(&mut self, header: Header, body: &[u8]) -> Option<Part> {
-        let Some(open) = &mut self.open else { return Some(Part::Other) };
-        let ends = match header.kind {
-            XID => {
-                open.seqno = Some(u64::from_le_bytes(at(body, 0)?)).filter(|_| self.has_rows);
+    fn classify_body_event(&mut self, header: BinlogEventHeader, body: &[u8]) -> Option<BinlogEventRole> {
+        let Some(open) = &mut self.open_transaction else { return Some(BinlogEventRole::Ignored) };
+        let ends_transaction = match header.event_type {
+            XID_EVENT => {
+                open.seqno = Some(u64::from_le_bytes(read_array(body, 0)?)).filter(|_| self.has_rows);
                 true
             }
-            QUERY if self.standalone => {
-                (open.time, open.subject) = (header.time, first_words(statement(body).unwrap_or_default()));
+            QUERY_EVENT if self.standalone => {
+                (open.time, open.summary) = (header.time, redacted_prefix(parse_query_text(body).unwrap_or_default()));
                 true
             }
             // What changes no table of InnoDB ends so, as the next values of a sequence do.
-            QUERY => matches!(statement(body), Some(b"COMMIT" | b"ROLLBACK")),
-            QUERY_COMPRESSED if self.standalone => {
+            QUERY_EVENT => matches!(parse_query_text(body), Some(b"COMMIT" | b"ROLLBACK")),
+            QUERY_COMPRESSED_EVENT if self.standalone => {
                 open.time = header.time;
                 true
             }
-            XA_PREPARE => true,
-            TABLE_MAP if open.subject.is_empty() => {
-                open.subject = table(body).unwrap_or_default();
+            XA_PREPARE_EVENT => true,
+            TABLE_MAP_EVENT if open.summary.is_empty() => {
+                open.summary = parse_table_name(body).unwrap_or_default();
                 false
             }
             23..=25 | 30..=32 | 166..=171 => {
@@ -196,31 +217,35 @@ impl Reading {
             }
             _ => false,
         };
-        if ends { self.open.take().map(Part::Last) } else { Some(Part::Within) }
+        if ends_transaction {
+            self.open_transaction.take().map(BinlogEventRole::TransactionEnd)
+        } else {
+            Some(BinlogEventRole::TransactionBody)
+        }
     }
 }
 
 /// The server itself truncates tables in memory after a restart.
-fn keeps_definitions(statement: &str) -> bool {
+fn preserves_schema(statement: &str) -> bool {
     ["FLUSH", "ANALYZE", "OPTIMIZE", "REPAIR", "TRUNCATE"].iter().any(|word| statement.to_uppercase().starts_with(word))
 }
 
 /// Without the checksum that follows it.
-fn statement(body: &[u8]) -> Option<&[u8]> {
-    let (database, variables) = (usize::from(*body.get(8)?), usize::from(u16::from_le_bytes(at(body, 11)?)));
+fn parse_query_text(body: &[u8]) -> Option<&[u8]> {
+    let (database, variables) = (usize::from(*body.get(8)?), usize::from(u16::from_le_bytes(read_array(body, 11)?)));
     body.get(13 + variables + database + 1..body.len().checked_sub(4)?)
 }
 
-fn table(body: &[u8]) -> Option<String> {
-    let name = |from: usize| body.get(from + 1..from + 1 + usize::from(*body.get(from)?));
+fn parse_table_name(body: &[u8]) -> Option<String> {
+    let name = |offset: usize| body.get(offset + 1..offset + 1 + usize::from(*body.get(offset)?));
     let database = name(8)?;
-    Some(first_words(&[database, b".", name(10 + database.len())?].concat()))
+    Some(redacted_prefix(&[database, b".", name(10 + database.len())?].concat()))
 }
 
-fn first_words(text: &[u8]) -> String {
+fn redacted_prefix(text: &[u8]) -> String {
     let text = String::from_utf8_lossy(text);
-    let own = text.split("/* generated by server").next().unwrap_or_default();
-    let plain = own.chars().take_while(|c| !"'\"(".contains(*c)).map(|c| if c.is_control() { ' ' } else { c });
+    let client_text = text.split("/* generated by server").next().unwrap_or_default();
+    let plain = client_text.chars().take_while(|c| !"'\"(".contains(*c)).map(|c| if c.is_control() { ' ' } else { c });
     plain.take(40).collect::<String>().trim().to_owned()
 }
 
@@ -229,88 +254,113 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::rows::every;
+    use crate::table_test::check_all_rows;
 
-    fn gtid(domain: u32, flags: u8) -> (u8, Vec<u8>) {
-        (GTID, [&7_u64.to_le_bytes()[..], &domain.to_le_bytes(), &[flags]].concat())
+    fn gtid_event(domain: u32, flags: u8) -> (u8, Vec<u8>) {
+        (GTID_EVENT, [&7_u64.to_le_bytes()[..], &domain.to_le_bytes(), &[flags]].concat())
     }
 
-    fn query(text: &str) -> (u8, Vec<u8>) {
+    fn query_event(text: &str) -> (u8, Vec<u8>) {
         let lengths = [0, 0, 0, 0, 0, 0, 0, 0, 4, 0, 0, 9, 0];
-        (QUERY, [&lengths[..], b"variables", b"shop\0", text.as_bytes(), b"crc!"].concat())
+        (QUERY_EVENT, [&lengths[..], b"variables", b"shop\0", text.as_bytes(), b"crc!"].concat())
     }
 
     #[test]
-    fn a_header_tells_seconds_and_counts_itself() {
+    fn header_has_timestamp_in_seconds_and_length_includes_header() {
         let read = |length| {
-            let bytes = [7, 0, 0, 0, XID, 2, 0, 0, 0, length, 0, 0, 0, 0, 0, 0, 0, 0, 0];
-            Header::parse(&bytes).map(|it| (it.time, it.kind, it.server, it.body))
+            let bytes = [7, 0, 0, 0, XID_EVENT, 2, 0, 0, 0, length, 0, 0, 0, 0, 0, 0, 0, 0, 0];
+            BinlogEventHeader::parse(&bytes)
+                .map(|header| (header.time, header.event_type, header.server_id, header.body_bytes))
         };
-        assert_eq!([31, 18].map(read), [Some((Moment(7000), XID, 2, 12)), None]);
+        assert_eq!([31, 18].map(read), [Some((Timestamp(7000), XID_EVENT, 2, 12)), None]);
     }
 
     #[test]
-    fn what_a_member_writes_alone_is_no_part_of_the_history() {
-        let cases =
-            [(0, [Part::Format, Part::First, Part::Within]), (LOCAL_DOMAIN, [Part::Format, Part::Other, Part::Other])];
-        every(cases, |(domain, parts)| {
-            let (mut reading, events) = (Reading::default(), [(FORMAT, vec![]), gtid(domain, 12), (23, vec![])]);
-            let header = |kind| Header { time: Moment(0), kind, server: 1, body: 0 };
-            assert_eq!(events.map(|(kind, body)| reading.next(header(kind), &body)), parts.map(Some));
+    fn local_domain_transactions_are_ignored() {
+        let cases = [
+            (
+                0,
+                [
+                    BinlogEventRole::FormatDescription,
+                    BinlogEventRole::TransactionStart,
+                    BinlogEventRole::TransactionBody,
+                ],
+            ),
+            (
+                LOCAL_GTID_DOMAIN_ID,
+                [BinlogEventRole::FormatDescription, BinlogEventRole::Ignored, BinlogEventRole::Ignored],
+            ),
+        ];
+        check_all_rows(cases, |(domain, roles)| {
+            let (mut assembler, events) = (
+                TransactionAssembler::default(),
+                [(FORMAT_DESCRIPTION_EVENT, vec![]), gtid_event(domain, 12), (23, vec![])],
+            );
+            let header = |event_type| BinlogEventHeader { time: Timestamp(0), event_type, server_id: 1, body_bytes: 0 };
+            assert_eq!(events.map(|(kind, body)| assembler.push_event(header(kind), &body)), roles.map(Some));
         });
     }
 
     #[test]
-    fn events_make_transactions() {
-        let (xid, rows) = (|| (XID, 9_u64.to_le_bytes().to_vec()), || (23, vec![]));
-        let map = || (TABLE_MAP, b"12345678\x01a\0\x02tt\0".to_vec());
-        let second_map = (TABLE_MAP, b"12345678\x01b\0\x01u\0".to_vec());
+    fn events_are_assembled_into_transactions() {
+        let (xid, rows) = (|| (XID_EVENT, 9_u64.to_le_bytes().to_vec()), || (23, vec![]));
+        let map = || (TABLE_MAP_EVENT, b"12345678\x01a\0\x02tt\0".to_vec());
+        let second_map = (TABLE_MAP_EVENT, b"12345678\x01b\0\x01u\0".to_vec());
         let cases = [
-            (vec![gtid(0, 12), map(), rows(), xid()], "0-1-7 at 2 Some(9) a.tt"),
-            (vec![gtid(0, 12), map(), second_map, rows(), xid()], "0-1-7 at 3 Some(9) a.tt"),
-            (vec![gtid(0, 41), (QUERY_COMPRESSED, vec![])], "0-1-7 at 1 None "),
-            (vec![gtid(0, 40), (QUERY_COMPRESSED, vec![]), rows(), xid()], "0-1-7 at 2 Some(9) "),
-            (vec![gtid(0, 76), rows(), query("XA END 'x'"), (XA_PREPARE, vec![])], "0-1-7 at 1 None "),
-            (vec![gtid(0, 12), rows(), query("ROLLBACK TO `s`"), rows(), xid()], "0-1-7 at 3 Some(9) "),
-            (vec![gtid(0, 41), query("SET PASSWORD\n= 'secret'")], "0-1-7 at 1 None SET PASSWORD ="),
-            (vec![gtid(0, 8), rows(), query("COMMIT")], "0-1-7 at 1 None "),
-            (vec![gtid(0, 40), query("CREATE TABLE t"), xid()], "0-1-7 at 0 None "),
-            (vec![gtid(LOCAL_DOMAIN, 12), rows(), xid()], ""),
-            (vec![gtid(LOCAL_DOMAIN, 41), query("ALTER TABLE t")], "alone"),
-            (vec![gtid(LOCAL_DOMAIN, 41), query("flush tables")], ""),
-            (vec![gtid(0, 12), rows()], ""),
-            (vec![gtid(0, 12), rows(), gtid(0, 12)], "unreadable"),
-            (vec![gtid(0, 12), rows(), (FORMAT, vec![])], "unreadable"),
-            (vec![(INCIDENT, vec![])], "unreadable"),
-            (vec![(START_ENCRYPTION, vec![])], "unreadable"),
+            (vec![gtid_event(0, 12), map(), rows(), xid()], "0-1-7 at 2 Some(9) a.tt"),
+            (vec![gtid_event(0, 12), map(), second_map, rows(), xid()], "0-1-7 at 3 Some(9) a.tt"),
+            (vec![gtid_event(0, 41), (QUERY_COMPRESSED_EVENT, vec![])], "0-1-7 at 1 None "),
+            (vec![gtid_event(0, 40), (QUERY_COMPRESSED_EVENT, vec![]), rows(), xid()], "0-1-7 at 2 Some(9) "),
+            (
+                vec![gtid_event(0, 76), rows(), query_event("XA END 'x'"), (XA_PREPARE_EVENT, vec![])],
+                "0-1-7 at 1 None ",
+            ),
+            (vec![gtid_event(0, 12), rows(), query_event("ROLLBACK TO `s`"), rows(), xid()], "0-1-7 at 3 Some(9) "),
+            (vec![gtid_event(0, 41), query_event("SET PASSWORD\n= 'secret'")], "0-1-7 at 1 None SET PASSWORD ="),
+            (vec![gtid_event(0, 8), rows(), query_event("COMMIT")], "0-1-7 at 1 None "),
+            (vec![gtid_event(0, 40), query_event("CREATE TABLE t"), xid()], "0-1-7 at 0 None "),
+            (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 12), rows(), xid()], ""),
+            (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("ALTER TABLE t")], "alone"),
+            (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("flush tables")], ""),
+            (vec![gtid_event(0, 12), rows()], ""),
+            (vec![gtid_event(0, 12), rows(), gtid_event(0, 12)], "unreadable"),
+            (vec![gtid_event(0, 12), rows(), (FORMAT_DESCRIPTION_EVENT, vec![])], "unreadable"),
+            (vec![(INCIDENT_EVENT, vec![])], "unreadable"),
+            (vec![(START_ENCRYPTION_EVENT, vec![])], "unreadable"),
         ];
-        every(cases, |(events, expected)| {
-            let mut reading = Reading::default();
-            let told = (0..).zip(events).map(|(time, (kind, body))| {
-                match reading.next(Header { time: Moment(time), kind, server: 1, body: 0 }, &body) {
-                    Some(Part::Last(it)) => format!("{} at {} {:?} {}", it.gtid, it.time.0, it.seqno, it.subject),
-                    Some(Part::Alone(_)) => "alone".into(),
+        check_all_rows(cases, |(events, expected)| {
+            let mut assembler = TransactionAssembler::default();
+            let rendered = (0..).zip(events).map(|(time, (event_type, body))| {
+                match assembler.push_event(
+                    BinlogEventHeader { time: Timestamp(time), event_type, server_id: 1, body_bytes: 0 },
+                    &body,
+                ) {
+                    Some(BinlogEventRole::TransactionEnd(transaction)) => format!(
+                        "{} at {} {:?} {}",
+                        transaction.gtid, transaction.time.0, transaction.seqno, transaction.summary
+                    ),
+                    Some(BinlogEventRole::LocalDdl(_)) => "alone".into(),
                     Some(_) => String::new(),
                     None => "unreadable".into(),
                 }
             });
-            assert_eq!(told.collect::<String>(), expected);
+            assert_eq!(rendered.collect::<String>(), expected);
         });
     }
 
     proptest! {
         #[test]
-        fn any_bytes_are_read(events: Vec<(u8, Vec<u8>)>) {
-            let mut reading = Reading::default();
+        fn arbitrary_events_do_not_panic(events: Vec<(u8, Vec<u8>)>) {
+            let mut assembler = TransactionAssembler::default();
             for (kind, body) in events {
-                let kind = *[GTID, QUERY, TABLE_MAP, XID].get(usize::from(kind % 5)).unwrap_or(&kind);
-                let _ = Header::parse(&body).map(|header| reading.next(Header { kind, ..header }, &body));
+                let event_type = *[GTID_EVENT, QUERY_EVENT, TABLE_MAP_EVENT, XID_EVENT].get(usize::from(kind % 5)).unwrap_or(&kind);
+                let _ = BinlogEventHeader::parse(&body).map(|header| assembler.push_event(BinlogEventHeader { event_type, ..header }, &body));
             }
         }
 
         #[test]
-        fn a_gtid_is_read_as_it_is_written(domain: u32, server: u32, sequence: u64) {
-            let gtid = Gtid { domain, server, sequence };
+        fn gtid_round_trips(domain_id: u32, server_id: u32, sequence: u64) {
+            let gtid = Gtid { domain_id, server_id, sequence };
             prop_assert_eq!(gtid.to_string().parse(), Ok(gtid));
         }
     }

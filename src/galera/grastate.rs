@@ -6,9 +6,9 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Garbled;
-use super::position::Position;
-use super::uuid::Uuid;
+use crate::StateFileParseError;
+use crate::position::Position;
+use crate::uuid::Uuid;
 
 /// The name of the file in the data directory.
 pub const FILE_NAME: &str = "grastate.dat";
@@ -28,25 +28,25 @@ pub struct Grastate {
 
 impl Grastate {
     /// Reads the text of the file; comments and unknown lines are skipped as Galera skips them.
-    pub fn parse(text: &str) -> Result<Grastate, Garbled> {
+    pub fn parse(text: &str) -> Result<Grastate, StateFileParseError> {
         let value = |key: &str| {
             text.lines()
                 .filter_map(|line| line.split_once(':'))
                 .find(|(name, _)| name.trim() == key)
                 .map(|(_, value)| value.trim())
-                .ok_or_else(|| Garbled(format!("no line `{key}:`")))
+                .ok_or_else(|| StateFileParseError(format!("no line `{key}:`")))
         };
         let uuid = value("uuid")?;
         let seqno = value("seqno")?;
         Ok(Grastate {
             version: value("version")?.to_owned(),
-            uuid: uuid.parse().map_err(|e| Garbled(format!("uuid: {e}")))?,
-            seqno: seqno.parse().map_err(|_| Garbled(format!("seqno is no number: {seqno:.40?}")))?,
+            uuid: uuid.parse().map_err(|e| StateFileParseError(format!("uuid: {e}")))?,
+            seqno: seqno.parse().map_err(|_| StateFileParseError(format!("seqno is no number: {seqno:.40?}")))?,
             safe_to_bootstrap: match value("safe_to_bootstrap")? {
                 "0" => false,
                 "1" => true,
                 other => {
-                    return Err(Garbled(format!("safe_to_bootstrap is neither 0 nor 1: {other:.40?}")));
+                    return Err(StateFileParseError(format!("safe_to_bootstrap is neither 0 nor 1: {other:.40?}")));
                 }
             },
         })
@@ -54,14 +54,14 @@ impl Grastate {
 
     /// The position after a clean stop. Meaningless while `mariadbd` runs: a donor's pause writes a
     /// seqno too.
-    pub fn clean_position(&self) -> Option<Position> {
+    pub fn clean_shutdown_position(&self) -> Option<Position> {
         Position::from_raw(self.uuid, self.seqno)
     }
 
     /// Whether `safe_to_bootstrap: 1` may be believed: Galera keeps the flag when it zeroes the
     /// UUID and the seqno, and such a flag says nothing.
-    pub fn validly_safe(&self) -> bool {
-        self.safe_to_bootstrap && self.clean_position().is_some()
+    pub fn has_valid_safe_to_bootstrap(&self) -> bool {
+        self.safe_to_bootstrap && self.clean_shutdown_position().is_some()
     }
 
     /// The file's text, as Galera writes it.
@@ -84,30 +84,32 @@ mod tests {
 
     const CLEAN: &str = "# GALERA saved state\nversion: 2.1\nuuid:    746e46f3-8f76-11e7-9c1c-a220eabab4ba\nseqno:   13\nsafe_to_bootstrap: 1\n";
 
+    // Covers: G5
     #[test]
-    fn g5_the_position_after_a_clean_stop() {
+    fn position_is_parsed_after_clean_shutdown() {
         let state = Grastate::parse(CLEAN).unwrap();
-        assert_eq!(state.clean_position().unwrap().to_string(), "746e46f3-8f76-11e7-9c1c-a220eabab4ba:13");
-        assert!(state.validly_safe());
+        assert_eq!(state.clean_shutdown_position().unwrap().to_string(), "746e46f3-8f76-11e7-9c1c-a220eabab4ba:13");
+        assert!(state.has_valid_safe_to_bootstrap());
         assert_eq!(state.render(), CLEAN);
     }
 
+    // Covers: G6
     #[test]
-    fn g6_a_crashed_member_has_no_clean_position() {
-        assert_eq!(Grastate::parse(&CLEAN.replace("13", "-1")).unwrap().clean_position(), None);
+    fn crashed_member_has_no_clean_position() {
+        assert_eq!(Grastate::parse(&CLEAN.replace("13", "-1")).unwrap().clean_shutdown_position(), None);
     }
 
     #[test]
-    fn a_flag_on_a_nil_history_or_without_a_seqno_is_not_believed() {
+    fn safe_to_bootstrap_is_invalid_without_uuid_or_seqno() {
         for text in
             [CLEAN.replace("13", "-1"), CLEAN.replace("746e46f3-8f76-11e7-9c1c-a220eabab4ba", &Uuid::NIL.to_string())]
         {
-            assert!(!Grastate::parse(&text).unwrap().validly_safe());
+            assert!(!Grastate::parse(&text).unwrap().has_valid_safe_to_bootstrap());
         }
     }
 
     #[test]
-    fn what_galera_reads_as_safe_we_read_as_garbled() {
+    fn incomplete_file_is_a_parse_error() {
         for text in [
             "",
             "\0\0\0\0",
@@ -123,13 +125,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn text_and_back(uuid: u128, seqno: i64, safe: bool) {
+        fn grastate_round_trips(uuid: u128, seqno: i64, safe: bool) {
             let state = Grastate { version: "2.1".into(), uuid: Uuid::from_u128(uuid), seqno, safe_to_bootstrap: safe };
             prop_assert_eq!(Grastate::parse(&state.render()), Ok(state));
         }
 
         #[test]
-        fn no_text_makes_the_parser_panic(text in "\\PC{0,200}") {
+        fn arbitrary_text_does_not_panic(text in "\\PC{0,200}") {
             let _ = Grastate::parse(&text);
         }
     }

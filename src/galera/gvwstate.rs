@@ -6,14 +6,14 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::Garbled;
-use super::uuid::Uuid;
+use crate::StateFileParseError;
+use crate::uuid::Uuid;
 
 /// The name of the file in the data directory.
 pub const FILE_NAME: &str = "gvwstate.dat";
 
 /// The view that Galera is to restore under new names, as it was: Galera writes its own file anew when it is started.
-pub const RENAMED_FROM: &str = "gvwstate.dat.was";
+pub const ORIGINAL_VIEW_FILE_NAME: &str = "gvwstate.dat.was";
 
 /// A saved primary view, and who this member was in it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -44,14 +44,14 @@ pub struct ViewId {
 impl SavedView {
     /// A view in which nobody has been yet, for Galera to restore. Its number is 0, which no view has that came about;
     /// one by which its members find each other has at least 1.
-    pub fn offered(my_uuid: Uuid, mut members: Vec<Uuid>) -> SavedView {
+    pub fn new_synthetic(my_uuid: Uuid, mut members: Vec<Uuid>) -> SavedView {
         members.sort();
         let representative = members.first().copied().unwrap_or(my_uuid);
         SavedView { my_uuid, seq: 0, representative, members, bootstrap: false }
     }
 
     /// Whether it was only offered: nobody was ever in it.
-    pub fn is_offered(&self) -> bool {
+    pub fn is_synthetic(&self) -> bool {
         self.seq == 0
     }
 
@@ -60,8 +60,11 @@ impl SavedView {
     /// Under their old names a member that lives, cut off from them, is let in among them once it hears them
     /// ("re-merge"): the last primary view that *it* was in is complete then. Galera goes on from what that one has,
     /// and whoever has more aborts (`spec/cluster/by_itself_spec.rb`). Each member finds the same new names by itself.
-    pub fn renamed(&self) -> SavedView {
-        SavedView::offered(self.my_uuid.renamed(), self.members.iter().map(|member| member.renamed()).collect())
+    pub fn with_new_member_uuids(&self) -> SavedView {
+        SavedView::new_synthetic(
+            self.my_uuid.derive_new_member_uuid(),
+            self.members.iter().map(|member| member.derive_new_member_uuid()).collect(),
+        )
     }
 
     /// The text of the file.
@@ -77,29 +80,36 @@ impl SavedView {
     }
 
     /// Reads the text of the file. Only a whole primary view counts.
-    pub fn parse(text: &str) -> Result<SavedView, Garbled> {
-        let garbled = |what: &str| Garbled(what.to_owned());
-        let uuid = |text: Option<&str>, what: &str| {
-            let uuid: Uuid = text.unwrap_or_default().parse().map_err(|e| Garbled(format!("{what}: {e}")))?;
+    pub fn parse(text: &str) -> Result<SavedView, StateFileParseError> {
+        let parse_error = |label: &str| StateFileParseError(label.to_owned());
+        let uuid = |text: Option<&str>, label: &str| {
+            let uuid: Uuid =
+                text.unwrap_or_default().parse().map_err(|e| StateFileParseError(format!("{label}: {e}")))?;
             // A nil UUID with the incarnation counted up is what an empty file becomes at a start.
-            if uuid.same_member(Uuid::NIL) { Err(Garbled(format!("{what} is the nil UUID"))) } else { Ok(uuid) }
+            if uuid.is_same_member(Uuid::NIL) {
+                Err(StateFileParseError(format!("{label} is the nil UUID")))
+            } else {
+                Ok(uuid)
+            }
         };
-        let (mut mine, mut id, mut members, mut inside, mut ended) = (None, None, Vec::new(), false, false);
+        let (mut own_uuid, mut id, mut members, mut inside, mut ended) = (None, None, Vec::new(), false, false);
         let mut bootstrap = false;
         for line in text.lines().map(str::trim) {
             let mut words = line.split_whitespace();
             match (words.next(), inside) {
-                (Some("my_uuid:"), false) => mine = Some(uuid(words.next(), "my_uuid")?),
+                (Some("my_uuid:"), false) => own_uuid = Some(uuid(words.next(), "my_uuid")?),
                 (Some("#vwbeg"), false) => inside = true,
                 (Some("#vwend"), true) => (inside, ended) = (false, true),
                 (Some("view_id:"), true) => {
                     // 3 is V_PRIM in gcomm/src/view.hpp
                     if words.next() != Some("3") {
-                        return Err(garbled("the view is not a primary one"));
+                        return Err(parse_error("the view is not a primary one"));
                     }
                     let representative = uuid(words.next(), "view_id")?;
-                    let seq =
-                        words.next().and_then(|w| w.parse().ok()).ok_or_else(|| garbled("view_id has no number"))?;
+                    let seq = words
+                        .next()
+                        .and_then(|w| w.parse().ok())
+                        .ok_or_else(|| parse_error("view_id has no number"))?;
                     id = Some((representative, seq));
                 }
                 (Some("bootstrap:"), true) => bootstrap = words.next() == Some("1"),
@@ -107,20 +117,22 @@ impl SavedView {
                 _ => {}
             }
         }
-        let my_uuid = mine.ok_or_else(|| garbled("no my_uuid"))?;
-        let (representative, seq) = id.ok_or_else(|| garbled("no view_id"))?;
+        let my_uuid = own_uuid.ok_or_else(|| parse_error("no my_uuid"))?;
+        let (representative, seq) = id.ok_or_else(|| parse_error("no view_id"))?;
         if !ended {
-            return Err(garbled("the view does not end"));
+            return Err(parse_error("the view does not end"));
         }
-        if !members.iter().any(|m| m.same_member(my_uuid)) {
-            return Err(garbled("my_uuid is not among the members"));
+        if !members.iter().any(|m| m.is_same_member(my_uuid)) {
+            return Err(parse_error("my_uuid is not among the members"));
         }
         Ok(SavedView { my_uuid, seq, representative, members, bootstrap })
     }
 
     /// Whether both members saved the same view: same number and the same members.
-    pub fn same_view(&self, other: &SavedView) -> bool {
-        self.seq == other.seq && self.members.len() == other.members.len() && self.members.iter().all(|m| other.has(*m))
+    pub fn is_same_view(&self, other: &SavedView) -> bool {
+        self.seq == other.seq
+            && self.members.len() == other.members.len()
+            && self.members.iter().all(|m| other.contains_member(*m))
     }
 
     /// What tells this view from any other.
@@ -129,13 +141,13 @@ impl SavedView {
     }
 
     /// Whether this member represented the view.
-    pub fn represented_here(&self) -> bool {
-        self.representative.same_member(self.my_uuid)
+    pub fn is_own_member_representative(&self) -> bool {
+        self.representative.is_same_member(self.my_uuid)
     }
 
     /// Whether the member was in this view.
-    pub fn has(&self, member: Uuid) -> bool {
-        self.members.iter().any(|m| m.same_member(member))
+    pub fn contains_member(&self, member: Uuid) -> bool {
+        self.members.iter().any(|m| m.is_same_member(member))
     }
 }
 
@@ -148,17 +160,21 @@ mod tests {
     const VIEW: &str = "my_uuid: 069ddd4c-b7c4-11e7-8000-a220eabab4ba\n#vwbeg\nview_id: 3 069ddd4c-b7c4-11e7-8000-a220eabab4ba 107\nbootstrap: 0\nmember: 069ddd4c-b7c4-11e7-8000-a220eabab4ba 0\nmember: 11247975-b7c4-11e7-8000-a220eabab4ba 0\n#vwend\n";
 
     #[test]
-    fn a_saved_view() {
+    fn saved_view_is_parsed() {
         let view = SavedView::parse(VIEW).unwrap();
-        assert!(!view.is_offered() && !view.bootstrap);
+        assert!(!view.is_synthetic() && !view.bootstrap);
         assert!(SavedView::parse(&VIEW.replace("bootstrap: 0", "bootstrap: 1")).unwrap().bootstrap, "it was promoted");
         assert_eq!((view.seq, view.members.len()), (107, 2));
-        assert!(view.has("11247975-b7c4-11e7-8003-a220eabab4ba".parse().unwrap()), "incarnations do not count");
+        assert!(
+            view.contains_member("11247975-b7c4-11e7-8003-a220eabab4ba".parse().unwrap()),
+            "incarnations do not count"
+        );
     }
 
+    // Covers: K17
     #[test]
-    fn k17_a_file_that_is_not_whole_counts_as_absent() {
-        let torn = [
+    fn incomplete_file_is_a_parse_error() {
+        let invalid = [
             "",
             "my_uuid: 069ddd4c-b7c4-11e7-8000-a220eabab4ba\n",
             VIEW.trim_end_matches("#vwend\n"),
@@ -166,50 +182,54 @@ mod tests {
             &VIEW.replace("my_uuid: 0", "my_uuid: 1"),
             &VIEW.replace("069ddd4c-b7c4-11e7-8000-a220eabab4ba", "00000000-0000-0000-0001-000000000000"),
         ];
-        for text in torn {
+        for text in invalid {
             assert!(SavedView::parse(text).is_err(), "{text:?}");
         }
     }
 
     #[test]
-    fn what_is_rendered_is_read_again() {
+    fn saved_view_round_trips() {
         let view = SavedView::parse(VIEW).unwrap();
         assert_eq!(view.render(), VIEW);
-        let offered = SavedView::offered(view.my_uuid, view.members.iter().rev().copied().collect());
-        assert_eq!((offered.representative, offered.is_offered()), (view.representative, true));
-        assert_eq!(SavedView::parse(&offered.render()).unwrap(), offered);
+        let synthetic = SavedView::new_synthetic(view.my_uuid, view.members.iter().rev().copied().collect());
+        assert_eq!((synthetic.representative, synthetic.is_synthetic()), (view.representative, true));
+        assert_eq!(SavedView::parse(&synthetic.render()).unwrap(), synthetic);
     }
 
+    // Covers: T2
     #[test]
-    fn t2_each_member_of_a_view_finds_the_same_new_names() {
+    fn all_members_derive_the_same_new_uuids() {
         let view = SavedView::parse(VIEW).unwrap();
-        let renamed = view.renamed();
-        assert!(renamed.is_offered() && view.members.iter().all(|member| !renamed.has(*member)));
+        let renamed = view.with_new_member_uuids();
+        assert!(renamed.is_synthetic() && view.members.iter().all(|member| !renamed.contains_member(*member)));
         let other = SavedView { my_uuid: view.members[1], ..view };
-        assert!(other.renamed().same_view(&renamed) && other.renamed().my_uuid != renamed.my_uuid);
+        assert!(
+            other.with_new_member_uuids().is_same_view(&renamed)
+                && other.with_new_member_uuids().my_uuid != renamed.my_uuid
+        );
     }
 
     #[test]
-    fn the_same_view_has_the_same_number_and_members() {
-        let one = SavedView::parse(VIEW).unwrap();
-        let mut restarted = one.clone();
+    fn views_are_equal_by_seq_and_members() {
+        let view = SavedView::parse(VIEW).unwrap();
+        let mut restarted = view.clone();
         restarted.my_uuid = "11247975-b7c4-11e7-8001-a220eabab4ba".parse().unwrap();
         restarted.members.reverse();
-        assert!(one.same_view(&restarted));
+        assert!(view.is_same_view(&restarted));
         restarted.seq += 1;
-        assert!(!one.same_view(&restarted));
+        assert!(!view.is_same_view(&restarted));
     }
 
     proptest! {
         #[test]
-        fn no_text_makes_the_parser_panic(text in "(my_uuid: |#vwbeg\n|view_id: 3 |member: |#vwend|[0-9a-f-]{0,36}|\n| ){0,20}") {
+        fn arbitrary_text_does_not_panic(text in "(my_uuid: |#vwbeg\n|view_id: 3 |member: |#vwend|[0-9a-f-]{0,36}|\n| ){0,20}") {
             let _ = SavedView::parse(&text);
         }
 
         #[test]
-        fn every_cut_of_a_view_is_garbled_or_the_whole(cut in 0usize..280) {
-            let cut = cut.min(VIEW.len());
-            if let Ok(view) = SavedView::parse(&VIEW[..cut]) {
+        fn truncated_file_never_parses_as_another_view(length in 0usize..280) {
+            let length = length.min(VIEW.len());
+            if let Ok(view) = SavedView::parse(&VIEW[..length]) {
                 prop_assert_eq!(view, SavedView::parse(VIEW).unwrap());
             }
         }

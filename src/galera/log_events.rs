@@ -4,30 +4,30 @@
 //! with its time. The phrases are those of Galera 3 and 4 and of MariaDB since 10.1, in their own spelling
 //! (`safe_to_bootsrap` is Galera 3.20's).
 
-use super::log_identities::{Identities, short_id};
-use super::moment::Moment;
+use crate::log_node_ids::{LoggedNodeIds, parse_short_uuid};
+use crate::timestamp::Timestamp;
 
 /// What happened.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Happening {
+pub enum ErrorLogEvent {
     /// `mariadbd` began, as this process.
-    Started(Option<u32>),
+    ServerStarted(Option<u32>),
     /// A run only to find the position began.
-    RecoveryBegun,
+    PositionRecoveryStarted,
     /// Where the storage engine stands.
-    Recovered(String),
+    PositionRecovered(String),
     /// What `grastate.dat` said.
-    SavedState(String),
+    GrastateLoaded(String),
     /// A saved view was found: it waits for exactly its members.
-    ViewRestored,
+    GvwstateLoaded,
     /// A new group was begun (`--wsrep-new-cluster`).
-    GroupBegun,
+    Bootstrapped,
     /// A view of the group, with the short ids of its members.
     View {
         /// With quorum?
-        primary: bool,
+        is_primary: bool,
         /// Who represents it.
-        by: String,
+        representative: String,
         /// Its number.
         seq: String,
         /// Who is in it.
@@ -36,16 +36,16 @@ pub enum Happening {
     /// The same as the server sees it.
     Component {
         /// With quorum?
-        primary: bool,
+        is_primary: bool,
         /// How many members.
-        members: u32,
+        member_count: u32,
     },
     /// In a primary component at this position.
-    Connected(String),
+    ConnectedToCluster(String),
     /// Caught up.
     Synced,
     /// It opened SQL.
-    Ready,
+    ReadyForConnections,
     /// It is stopping.
     Stopping,
     /// It stopped in order.
@@ -53,217 +53,229 @@ pub enum Happening {
     /// It died of this signal.
     Crashed(String),
     /// Something about a state transfer.
-    Transfer,
+    StateTransfer,
     /// Something is wrong.
-    Trouble,
+    Problem,
     /// Something worth knowing.
     Note,
     /// More about what came before.
-    More,
+    Continuation,
 }
 
 /// A line, or several, that tell something.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LogEvent {
+pub struct ErrorLogEntry {
     /// When.
-    pub at: Moment,
+    pub timestamp: Timestamp,
     /// What.
-    pub what: Happening,
+    pub event: ErrorLogEvent,
     /// The same in words, identifiers as Galera writes them.
-    pub text: String,
+    pub description: String,
     /// The number of its first line, from 1.
-    pub line: usize,
+    pub line_number: usize,
     /// The line, cut if it is long.
-    pub evidence: String,
+    pub raw_line: String,
 }
 
 /// Where a line is cut.
-const LONGEST: usize = 300;
+const MAX_LINE_CHARS: usize = 300;
 
 /// Phrase, and what it means. The first that fits counts.
-const PHRASES: &[(&str, Happening, &str)] = &[
+const EVENT_PATTERNS: &[(&str, ErrorLogEvent, &str)] = &[
     (
         "restore pc from disk successfully",
-        Happening::ViewRestored,
+        ErrorLogEvent::GvwstateLoaded,
         "found its saved view, and waits for exactly its members",
     ),
-    ("bootstrapping new group", Happening::GroupBegun, "begins a new group"),
-    ("clear restored view", Happening::Note, "the saved view is done with"),
-    ("promote to primary component", Happening::Note, "the saved view is complete: promoted to primary component"),
+    ("bootstrapping new group", ErrorLogEvent::Bootstrapped, "begins a new group"),
+    ("clear restored view", ErrorLogEvent::Note, "the saved view is done with"),
+    ("promote to primary component", ErrorLogEvent::Note, "the saved view is complete: promoted to primary component"),
     (
         "are still in unknown state, unable to rebootstrap",
-        Happening::Trouble,
+        ErrorLogEvent::Problem,
         "cannot become primary: members are in an unknown state",
     ),
     (
         "Found more than one re-merged primary component candidate",
-        Happening::Trouble,
+        ErrorLogEvent::Problem,
         "several candidates for a re-merged primary component",
     ),
-    ("No node with complete state", Happening::Trouble, "no member of this component has the complete state"),
-    ("no nodes coming from prim view", Happening::Trouble, "nobody comes from a primary view: no quorum possible"),
-    ("No nodes coming from primary view", Happening::Trouble, "nobody comes from a primary view: no quorum possible"),
-    ("is inconsistent to restored view", Happening::Trouble, "another member saved another view than this one"),
-    ("failed to reach primary view", Happening::Trouble, "found no primary component in time"),
-    ("gcomm backend connection: 110", Happening::Trouble, "found no primary component in time"),
+    ("No node with complete state", ErrorLogEvent::Problem, "no member of this component has the complete state"),
+    ("no nodes coming from prim view", ErrorLogEvent::Problem, "nobody comes from a primary view: no quorum possible"),
+    (
+        "No nodes coming from primary view",
+        ErrorLogEvent::Problem,
+        "nobody comes from a primary view: no quorum possible",
+    ),
+    ("is inconsistent to restored view", ErrorLogEvent::Problem, "another member saved another view than this one"),
+    ("failed to reach primary view", ErrorLogEvent::Problem, "found no primary component in time"),
+    ("gcomm backend connection: 110", ErrorLogEvent::Problem, "found no primary component in time"),
     (
         "It may not be safe to bootstrap",
-        Happening::Trouble,
+        ErrorLogEvent::Problem,
         "Galera refuses to begin from here: safe_to_bootstrap is 0",
     ),
-    ("Reversing history:", Happening::Trouble, "has transactions that the cluster lacks; Galera aborts"),
-    ("is greater than group seqno", Happening::Trouble, "has transactions that the cluster lacks; Galera aborts"),
-    ("inconsistent with group. Leaving", Happening::Trouble, "its data differs from the others': voted out"),
-    ("Inconsistent by consensus", Happening::Trouble, "its data differs from the others': voted out"),
-    ("initiates vote on", Happening::Trouble, "a vote on differing data begins"),
-    ("Votes over", Happening::Note, "the vote is over"),
-    ("evicted out of the cluster", Happening::Trouble, "evicted by the others"),
-    ("evicted permanently from cluster", Happening::Trouble, "evicted by the others"),
-    ("same UUID already exists", Happening::Trouble, "another member has the same identifier"),
-    ("my group:", Happening::Trouble, "a peer is of another group"),
-    ("certificate verify failed", Happening::Trouble, "TLS between members fails"),
-    ("No space left on device", Happening::Trouble, "the disk is full"),
-    ("Disk full (", Happening::Trouble, "the disk is full"),
-    ("free some space", Happening::Trouble, "the disk is full"),
-    ("Too many connections", Happening::Trouble, "no connection is left for clients"),
-    ("Out of memory", Happening::Trouble, "no memory is left"),
-    ("Will never receive state", Happening::Trouble, "will never receive state"),
-    ("node restart required", Happening::Trouble, "a state transfer failed; this life leads nowhere"),
+    ("Reversing history:", ErrorLogEvent::Problem, "has transactions that the cluster lacks; Galera aborts"),
+    ("is greater than group seqno", ErrorLogEvent::Problem, "has transactions that the cluster lacks; Galera aborts"),
+    ("inconsistent with group. Leaving", ErrorLogEvent::Problem, "its data differs from the others': voted out"),
+    ("Inconsistent by consensus", ErrorLogEvent::Problem, "its data differs from the others': voted out"),
+    ("initiates vote on", ErrorLogEvent::Problem, "a vote on differing data begins"),
+    ("Votes over", ErrorLogEvent::Note, "the vote is over"),
+    ("evicted out of the cluster", ErrorLogEvent::Problem, "evicted by the others"),
+    ("evicted permanently from cluster", ErrorLogEvent::Problem, "evicted by the others"),
+    ("same UUID already exists", ErrorLogEvent::Problem, "another member has the same identifier"),
+    ("my group:", ErrorLogEvent::Problem, "a peer is of another group"),
+    ("certificate verify failed", ErrorLogEvent::Problem, "TLS between members fails"),
+    ("No space left on device", ErrorLogEvent::Problem, "the disk is full"),
+    ("Disk full (", ErrorLogEvent::Problem, "the disk is full"),
+    ("free some space", ErrorLogEvent::Problem, "the disk is full"),
+    ("Too many connections", ErrorLogEvent::Problem, "no connection is left for clients"),
+    ("Out of memory", ErrorLogEvent::Problem, "no memory is left"),
+    ("Will never receive state", ErrorLogEvent::Problem, "will never receive state"),
+    ("node restart required", ErrorLogEvent::Problem, "a state transfer failed; this life leads nowhere"),
     // Galera says "SST" of the transfer script, which runs before an IST too.
-    ("SST failed", Happening::Trouble, "a state transfer failed"),
-    ("impossible to select State Transfer donor", Happening::Transfer, "no donor is free to give state"),
-    ("requested state transfer", Happening::Transfer, "asks for state"),
-    ("State transfer to ", Happening::Transfer, "a state transfer ended"),
-    ("State transfer from ", Happening::Transfer, "a state transfer ended"),
-    ("Waiting for SST to complete", Happening::Transfer, "waits for a state transfer"),
-    ("SST received:", Happening::Transfer, "the script of its state transfer ended"),
-    ("SST succeeded for position", Happening::More, ""),
-    ("Receiving IST: ", Happening::Transfer, "receives what it missed (IST)"),
-    ("desyncs itself from group", Happening::Note, "is desynced"),
-    ("resyncs itself to group", Happening::Note, "is no longer desynced"),
-    ("suspecting node:", Happening::Note, "suspects a peer"),
-    ("forgetting ", Happening::Note, "forgets a peer"),
-    ("Synchronized with group", Happening::Synced, "Synced"),
-    (": ready for connections", Happening::Ready, "opened SQL"),
-    ("Received shutdown signal", Happening::Stopping, "is stopping"),
-    ("Normal shutdown", Happening::Stopping, "is stopping"),
-    ("(initiated by:", Happening::Stopping, "is stopping"),
-    ("Shutdown complete", Happening::Stopped, "stopped in order"),
-    ("Received NON-PRIMARY", Happening::More, ""),
-    ("view# -1: non-Primary", Happening::More, ""),
-    ("State transfer required", Happening::More, ""),
-    ("Assertion", Happening::Trouble, "an assertion failed"),
+    ("SST failed", ErrorLogEvent::Problem, "a state transfer failed"),
+    ("impossible to select State Transfer donor", ErrorLogEvent::StateTransfer, "no donor is free to give state"),
+    ("requested state transfer", ErrorLogEvent::StateTransfer, "asks for state"),
+    ("State transfer to ", ErrorLogEvent::StateTransfer, "a state transfer ended"),
+    ("State transfer from ", ErrorLogEvent::StateTransfer, "a state transfer ended"),
+    ("Waiting for SST to complete", ErrorLogEvent::StateTransfer, "waits for a state transfer"),
+    ("SST received:", ErrorLogEvent::StateTransfer, "the script of its state transfer ended"),
+    ("SST succeeded for position", ErrorLogEvent::Continuation, ""),
+    ("Receiving IST: ", ErrorLogEvent::StateTransfer, "receives what it missed (IST)"),
+    ("desyncs itself from group", ErrorLogEvent::Note, "is desynced"),
+    ("resyncs itself to group", ErrorLogEvent::Note, "is no longer desynced"),
+    ("suspecting node:", ErrorLogEvent::Note, "suspects a peer"),
+    ("forgetting ", ErrorLogEvent::Note, "forgets a peer"),
+    ("Synchronized with group", ErrorLogEvent::Synced, "Synced"),
+    (": ready for connections", ErrorLogEvent::ReadyForConnections, "opened SQL"),
+    ("Received shutdown signal", ErrorLogEvent::Stopping, "is stopping"),
+    ("Normal shutdown", ErrorLogEvent::Stopping, "is stopping"),
+    ("(initiated by:", ErrorLogEvent::Stopping, "is stopping"),
+    ("Shutdown complete", ErrorLogEvent::Stopped, "stopped in order"),
+    ("Received NON-PRIMARY", ErrorLogEvent::Continuation, ""),
+    ("view# -1: non-Primary", ErrorLogEvent::Continuation, ""),
+    ("State transfer required", ErrorLogEvent::Continuation, ""),
+    ("Assertion", ErrorLogEvent::Problem, "an assertion failed"),
 ];
 
 /// Everything that this text tells, in its order, and who is who in it. Lines without a time belong to the
 /// one before.
-pub fn log_events(text: &str) -> (Vec<LogEvent>, Identities) {
-    let (mut found, mut identities): (Vec<LogEvent>, Identities) = (Vec::new(), Identities::default());
-    let (mut now, mut in_view) = (None, false);
+pub fn parse_error_log(text: &str) -> (Vec<ErrorLogEntry>, LoggedNodeIds) {
+    let (mut entries, mut identities): (Vec<ErrorLogEntry>, LoggedNodeIds) = (Vec::new(), LoggedNodeIds::default());
+    let (mut current_time, mut in_view) = (None, false);
     for (number, line) in text.lines().enumerate() {
         let number = number.saturating_add(1);
-        identities.learn(line);
-        let rest = match Moment::of_line(line) {
+        identities.update_from_line(line);
+        let rest = match Timestamp::parse_log_prefix(line) {
             Some((at, rest)) => {
-                (now, in_view) = (Some(at), false);
+                (current_time, in_view) = (Some(at), false);
                 rest
             }
             None if in_view => {
-                in_view = more_of_view(&mut found, line);
+                in_view = append_view_member(&mut entries, line);
                 continue;
             }
             None => line.trim_start(),
         };
-        let (Some(at), Some((what, text))) = (now, told(rest)) else { continue };
-        in_view = matches!(what, Happening::View { .. });
-        let evidence: String = line.chars().take(LONGEST).collect();
-        found.push(LogEvent { at, what, text, line: number, evidence });
+        let (Some(timestamp), Some((event, description))) = (current_time, classify_line(rest)) else { continue };
+        in_view = matches!(event, ErrorLogEvent::View { .. });
+        let raw_line: String = line.chars().take(MAX_LINE_CHARS).collect();
+        entries.push(ErrorLogEntry { timestamp, event, description, line_number: number, raw_line });
     }
-    (found, identities)
+    (entries, identities)
 }
 
 /// A line within `view(... memb {`: true while members follow.
-fn more_of_view(found: &mut [LogEvent], line: &str) -> bool {
-    let Some(LogEvent { what: Happening::View { members, .. }, .. }) = found.last_mut() else { return false };
-    match short_id(line.trim()) {
+fn append_view_member(entries: &mut [ErrorLogEntry], line: &str) -> bool {
+    let Some(ErrorLogEntry { event: ErrorLogEvent::View { members, .. }, .. }) = entries.last_mut() else {
+        return false;
+    };
+    match parse_short_uuid(line.trim()) {
         Some(id) => members.push(id.to_owned()),
         None => return false,
     }
     true
 }
 
-fn told(line: &str) -> Option<(Happening, String)> {
-    let words = |text: &str| text.to_owned();
+fn classify_line(line: &str) -> Option<(ErrorLogEvent, String)> {
+    let owned = |text: &str| text.to_owned();
     if line.contains("as process ") && (line.contains("tarting MariaDB") || line.contains(") starting as process")) {
-        let pid = after(line, "as process ").and_then(|p| p.trim_end_matches('.').parse().ok());
-        let shown = pid.map(|p: u32| format!(" as process {p}")).unwrap_or_default();
-        return Some((Happening::Started(pid), format!("mariadbd started{shown}")));
+        let pid = word_after(line, "as process ").and_then(|p| p.trim_end_matches('.').parse().ok());
+        let pid_suffix = pid.map(|p: u32| format!(" as process {p}")).unwrap_or_default();
+        return Some((ErrorLogEvent::ServerStarted(pid), format!("mariadbd started{pid_suffix}")));
     }
     if line.contains("Running position recovery") {
-        return Some((Happening::RecoveryBegun, words("looks for its position")));
+        return Some((ErrorLogEvent::PositionRecoveryStarted, owned("looks for its position")));
     }
-    if let Some(position) = after(line, "Recovered position").filter(|_| line.contains("WSREP")) {
-        let known = position.contains(':') && position.contains('-');
-        return known.then(|| (Happening::Recovered(words(position)), format!("stands at {position} (recovered)")));
+    if let Some(position) = word_after(line, "Recovered position").filter(|_| line.contains("WSREP")) {
+        let is_position = position.contains(':') && position.contains('-');
+        return is_position
+            .then(|| (ErrorLogEvent::PositionRecovered(owned(position)), format!("stands at {position} (recovered)")));
     }
-    if let Some(position) = after(line, "connected to cluster at position ").or_else(|| primary_state(line)) {
-        return Some((Happening::Connected(words(position)), format!("is in the cluster at {position}")));
+    if let Some(position) =
+        word_after(line, "connected to cluster at position ").or_else(|| parse_galera3_primary_position(line))
+    {
+        return Some((ErrorLogEvent::ConnectedToCluster(owned(position)), format!("is in the cluster at {position}")));
     }
     if let Some(state) = line.split_once("Found saved state: ").map(|(_, state)| state.trim()) {
-        return Some((Happening::SavedState(words(state)), format!("grastate.dat says {state}")));
+        return Some((ErrorLogEvent::GrastateLoaded(owned(state)), format!("grastate.dat says {state}")));
     }
     if let Some((_, view)) = line.split_once("view(view_id(") {
-        return view_of(view);
+        return parse_view_line(view);
     }
     if let Some((_, component)) = line.split_once("New COMPONENT: primary = ") {
-        let primary = component.starts_with("yes");
-        let members = after(component, "memb_num = ").and_then(|n| n.parse().ok()).unwrap_or_default();
-        let quorum = if primary { "primary" } else { "without quorum" };
-        return Some((Happening::Component { primary, members }, format!("component of {members}, {quorum}")));
+        let is_primary = component.starts_with("yes");
+        let member_count = word_after(component, "memb_num = ").and_then(|n| n.parse().ok()).unwrap_or_default();
+        let quorum = if is_primary { "primary" } else { "without quorum" };
+        return Some((
+            ErrorLogEvent::Component { is_primary, member_count },
+            format!("component of {member_count}, {quorum}"),
+        ));
     }
-    if let Some(signal) = after(line, " got signal ").filter(|_| line.contains("[ERROR]")) {
-        return Some((Happening::Crashed(words(signal)), format!("died of signal {signal}")));
+    if let Some(signal) = word_after(line, " got signal ").filter(|_| line.contains("[ERROR]")) {
+        return Some((ErrorLogEvent::Crashed(owned(signal)), format!("died of signal {signal}")));
     }
-    if let Some((_, happening, text)) = PHRASES.iter().find(|(phrase, _, _)| line.contains(phrase)) {
-        return Some((happening.clone(), detailed(text, line)));
+    if let Some((_, event, text)) = EVENT_PATTERNS.iter().find(|(phrase, _, _)| line.contains(phrase)) {
+        return Some((event.clone(), append_line_details(text, line)));
     }
-    let error = line.split_once("[ERROR]").map(|(_, said)| said.trim().chars().take(160).collect());
-    error.map(|said| (Happening::Trouble, said))
+    let error = line.split_once("[ERROR]").map(|(_, message)| message.trim().chars().take(160).collect());
+    error.map(|message| (ErrorLogEvent::Problem, message))
 }
 
-fn view_of(view: &str) -> Option<(Happening, String)> {
+fn parse_view_line(view: &str) -> Option<(ErrorLogEvent, String)> {
     let mut parts = view.split([',', ')']).map(str::trim);
     let (kind, by, seq) = (parts.next()?, parts.next()?, parts.next()?);
-    let primary = matches!(kind, "PRIM" | "V_PRIM");
+    let is_primary = matches!(kind, "PRIM" | "V_PRIM");
     // Views of transition between two others say nothing that these do not.
-    (primary || matches!(kind, "NON_PRIM" | "V_NON_PRIM")).then_some(())?;
-    let what = Happening::View { primary, by: by.into(), seq: seq.into(), members: Vec::new() };
-    Some((what, format!("{} view {seq} of {by}", if primary { "primary" } else { "non-primary" })))
+    (is_primary || matches!(kind, "NON_PRIM" | "V_NON_PRIM")).then_some(())?;
+    let what = ErrorLogEvent::View { is_primary, representative: by.into(), seq: seq.into(), members: Vec::new() };
+    Some((what, format!("{} view {seq} of {by}", if is_primary { "primary" } else { "non-primary" })))
 }
 
 /// Galera 3's word for it.
-fn primary_state(line: &str) -> Option<&str> {
+fn parse_galera3_primary_position(line: &str) -> Option<&str> {
     let (_, state) = line.split_once("New cluster view: global state: ")?;
     state.contains(": Primary, ").then(|| state.split(',').next())?
 }
 
 /// Says who, where the line does.
-fn detailed(text: &str, line: &str) -> String {
-    let said = line.split_once("WSREP: ").map_or(line, |(_, said)| said).trim();
+fn append_line_details(text: &str, line: &str) -> String {
+    let message = line.split_once("WSREP: ").map_or(line, |(_, message)| message).trim();
     let names =
         ["requested state transfer", "State transfer", "desyncs", "resyncs", "suspecting", "forgetting", "vote"];
     let numbers =
         ["Reversing history", "greater than group", "Receiving IST:", "SST received:", "impossible to select"];
-    if names.iter().chain(&numbers).any(|word| said.contains(word)) {
-        let said: String = said.chars().take(200).collect();
-        return format!("{text}: {said}");
+    if names.iter().chain(&numbers).any(|word| message.contains(word)) {
+        let message: String = message.chars().take(200).collect();
+        return format!("{text}: {message}");
     }
     text.to_owned()
 }
 
 /// The word after a mark.
-fn after<'a>(line: &'a str, mark: &str) -> Option<&'a str> {
-    let (_, rest) = line.split_once(mark)?;
+fn word_after<'a>(line: &'a str, marker: &str) -> Option<&'a str> {
+    let (_, rest) = line.split_once(marker)?;
     rest.trim_start_matches([':', ' ']).split([' ', ';']).next().filter(|word| !word.is_empty())
 }
 
@@ -273,16 +285,20 @@ mod tests {
 
     use super::*;
 
-    const SEED: &str = include_str!("../cluster/diagnosis/fixtures/seed_000_error_log.txt");
+    const OUTAGE_LOG: &str = include_str!("../diagnostics/diagnosis/fixtures/seed_000_error_log.txt");
 
+    // Covers: K8, K13
     #[test]
-    fn k8_k13_the_log_of_seed_000_as_events() {
-        let (events, identities) = log_events(SEED);
-        let told: Vec<(String, &str)> =
-            events.iter().filter(|e| e.what != Happening::More).map(|e| (e.at.clock(), e.text.as_str())).collect();
+    fn real_outage_log_is_parsed_into_events() {
+        let (events, identities) = parse_error_log(OUTAGE_LOG);
+        let descriptions: Vec<(String, &str)> = events
+            .iter()
+            .filter(|e| e.event != ErrorLogEvent::Continuation)
+            .map(|e| (e.timestamp.time_of_day(), e.description.as_str()))
+            .collect();
         let at = |clock: &str, text: &'static str| (clock.to_owned(), text);
         assert_eq!(
-            told.iter().take(7).cloned().collect::<Vec<_>>(),
+            descriptions.iter().take(7).cloned().collect::<Vec<_>>(),
             [
                 at("21:56:54", "looks for its position"),
                 at("21:56:55", "mariadbd started as process 1822"),
@@ -293,67 +309,70 @@ mod tests {
                 at("21:57:36", "nobody comes from a primary view: no quorum possible"),
             ]
         );
-        assert_eq!(told.last().unwrap().1, "component of 3, without quorum");
-        assert_eq!(identities.own.as_deref(), Some("069ddd4c"));
-        assert_eq!(identities.addresses["26d54452"], "10.62.154.13");
+        assert_eq!(descriptions.last().unwrap().1, "component of 3, without quorum");
+        assert_eq!(identities.current_own_id.as_deref(), Some("069ddd4c"));
+        assert_eq!(identities.address_by_id["26d54452"], "10.62.154.13");
     }
 
     #[test]
-    fn a_view_of_galera_4_has_its_members() {
+    fn galera_4_view_lists_its_members() {
         let text = "2026-11-21  8:39:16 0 [Note] WSREP: view(view_id(PRIM,08bc8243-a737,2) memb {\n\t08bc8243-a737,0\n\t09271dee-9209,0\n} joined {\n} left {\n\t0984f5ba-b0dc,0\n})\n2026-11-21  8:39:16 0 [Note] WSREP: view(view_id(REG,08bc8243-a737,2) memb {\n\t1,0\n})\n";
-        let (events, _) = log_events(text);
+        let (events, _) = parse_error_log(text);
         assert_eq!(events.len(), 1);
-        let Happening::View { primary, by, seq, members } = &events[0].what else { panic!("{events:?}") };
-        assert_eq!((*primary, by.as_str(), seq.as_str()), (true, "08bc8243-a737", "2"));
+        let ErrorLogEvent::View { is_primary, representative, seq, members } = &events[0].event else {
+            panic!("{events:?}")
+        };
+        assert_eq!((*is_primary, representative.as_str(), seq.as_str()), (true, "08bc8243-a737", "2"));
         assert_eq!(members, &["08bc8243-a737", "09271dee-9209"], "and not those that left");
     }
 
+    // Covers: K8, Q10
     #[test]
-    fn k8_q10_phrases_of_both_galeras() {
-        for (line, what) in [
+    fn galera_3_and_4_lines_are_classified() {
+        for (line, expected) in [
             (
                 "[Note] Starting MariaDB 10.11.19-MariaDB source revision x server_uid y= as process 170",
-                Happening::Started(Some(170)),
+                ErrorLogEvent::ServerStarted(Some(170)),
             ),
             (
                 "[Note] /usr/sbin/mysqld (mysqld 10.1.24-MariaDB) starting as process 1890 ...",
-                Happening::Started(Some(1890)),
+                ErrorLogEvent::ServerStarted(Some(1890)),
             ),
-            ("[Note] /usr/sbin/mariadbd: Shutdown complete", Happening::Stopped),
-            ("[Note] /usr/sbin/mariadbd (initiated by: unknown): Normal shutdown", Happening::Stopping),
-            ("[ERROR] mysqld got signal 6 ;", Happening::Crashed("6".into())),
+            ("[Note] /usr/sbin/mariadbd: Shutdown complete", ErrorLogEvent::Stopped),
+            ("[Note] /usr/sbin/mariadbd (initiated by: unknown): Normal shutdown", ErrorLogEvent::Stopping),
+            ("[ERROR] mysqld got signal 6 ;", ErrorLogEvent::Crashed("6".into())),
             (
                 "[Note] WSREP: Recovered position: 746e46f3-8f76-11e7-9c1c-a220eabab4ba:9,0-1-9",
-                Happening::Recovered("746e46f3-8f76-11e7-9c1c-a220eabab4ba:9,0-1-9".into()),
+                ErrorLogEvent::PositionRecovered("746e46f3-8f76-11e7-9c1c-a220eabab4ba:9,0-1-9".into()),
             ),
-            ("[Note] WSREP: Synchronized with group, ready for connections", Happening::Synced),
+            ("[Note] WSREP: Synchronized with group, ready for connections", ErrorLogEvent::Synced),
             (
                 "[ERROR] WSREP: Local state seqno (37) is greater than group seqno (34): states diverged.",
-                Happening::Trouble,
+                ErrorLogEvent::Problem,
             ),
             (
                 "[Note] WSREP: Member 2.0 (mysql/2) requested state transfer from '*any*'. Selected 0.0 (mysql/0)(SYNCED) as donor.",
-                Happening::Transfer,
+                ErrorLogEvent::StateTransfer,
             ),
-            ("[Warning] WSREP: Member 1.0 (x) initiates vote on 7:8,deadbeef:  x;", Happening::Trouble),
+            ("[Warning] WSREP: Member 1.0 (x) initiates vote on 7:8,deadbeef:  x;", ErrorLogEvent::Problem),
             (
                 "[Note] WSREP: New cluster view: global state: 746e46f3-8f76:9, view# 3: Primary, number of nodes: 3",
-                Happening::Connected("746e46f3-8f76:9".into()),
+                ErrorLogEvent::ConnectedToCluster("746e46f3-8f76:9".into()),
             ),
-            ("[ERROR] whatever else", Happening::Trouble),
+            ("[ERROR] whatever else", ErrorLogEvent::Problem),
         ] {
-            let (events, _) = log_events(&format!("2026-11-21  8:39:16 0 {line}"));
-            assert_eq!(events.first().map(|e| &e.what), Some(&what), "{line}");
+            let (events, _) = parse_error_log(&format!("2026-11-21  8:39:16 0 {line}"));
+            assert_eq!(events.first().map(|e| &e.event), Some(&expected), "{line}");
         }
         for line in ["Service thread queue flushed.", "a script runs as process 7", "Recovered position: 746e46f3-8f"] {
-            assert_eq!(log_events(&format!("2026-11-21  8:39:16 0 [Note] WSREP: {line}")).0, [], "{line}");
+            assert_eq!(parse_error_log(&format!("2026-11-21  8:39:16 0 [Note] WSREP: {line}")).0, [], "{line}");
         }
     }
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(text in "(2026-11-21  8:39:16 |view\\(view_id\\(|PRIM,|New COMPONENT: primary = |memb_num = |Recovered position|as process |tarting MariaDB|\\PC|\n){0,30}") {
-            let _ = log_events(&text);
+        fn arbitrary_text_does_not_panic(text in "(2026-11-21  8:39:16 |view\\(view_id\\(|PRIM,|New COMPONENT: primary = |memb_num = |Recovered position|as process |tarting MariaDB|\\PC|\n){0,30}") {
+            let _ = parse_error_log(&text);
         }
     }
 }

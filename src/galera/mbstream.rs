@@ -10,71 +10,71 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What each chunk begins with. Flags, its kind, and the length of its path follow, then the path (xbstream.h).
-pub const MAGIC: &[u8; 8] = b"XBSTCK01";
+pub const CHUNK_MAGIC: &[u8; 8] = b"XBSTCK01";
 /// Bytes that no path has: `FN_REFLEN`.
-pub const PATH_BELOW: u64 = 512;
+pub const PATH_LENGTH_LIMIT: u64 = 512;
 
 /// What a chunk does to the file that it names.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum MbstreamChunkKind {
     /// Writes to it. Length (8 bytes), offset (8), checksum (4) and the bytes follow.
     Payload,
     /// Moves in it. An offset (8 bytes) follows.
     Seek,
     /// Closes it.
-    End,
+    EndOfFile,
     /// Renames it. A length (4 bytes) and the new path follow.
     Rename,
     /// Removes it; a folder with all that is in it.
     Remove,
 }
 
-impl Kind {
+impl MbstreamChunkKind {
     /// `mbstream` reads a kind that it does not know as a payload.
-    pub fn of(byte: u8) -> Kind {
+    pub fn from_byte(byte: u8) -> MbstreamChunkKind {
         match byte {
-            b'S' => Kind::Seek,
-            b'E' => Kind::End,
-            b'R' => Kind::Rename,
-            b'D' => Kind::Remove,
-            _ => Kind::Payload,
+            b'S' => MbstreamChunkKind::Seek,
+            b'E' => MbstreamChunkKind::EndOfFile,
+            b'R' => MbstreamChunkKind::Rename,
+            b'D' => MbstreamChunkKind::Remove,
+            _ => MbstreamChunkKind::Payload,
         }
     }
 }
 
 /// Whether what is written to this file is the new name of a table, as `schema/table`.
-pub fn names_a_table(path: &str) -> bool {
+pub fn is_table_rename_file(path: &str) -> bool {
     path.ends_with(".ren")
 }
 
 /// What a stream has said of its databases so far.
 #[derive(Debug, Default)]
-pub struct Databases {
-    copied: BTreeSet<String>,
-    defined: BTreeSet<String>,
+pub struct DroppedDatabaseTracker {
+    copied_databases: BTreeSet<String>,
+    defined_databases: BTreeSet<String>,
     /// Those that lost tables or were dropped, with old and new names of the tables that were renamed.
-    emptied: BTreeMap<String, Vec<(String, String)>>,
+    drop_candidates: BTreeMap<String, Vec<(String, String)>>,
 }
 
-impl Databases {
-    /// Takes note of a chunk, and says whether it is to be passed on. `written` counts where it [`names_a_table`].
-    pub fn passes(&mut self, kind: Kind, path: &str, written: &str) -> bool {
+impl DroppedDatabaseTracker {
+    /// Takes note of a chunk, and says whether it is to be passed on. `written` counts where it [`is_table_rename_file`].
+    pub fn should_forward_chunk(&mut self, kind: MbstreamChunkKind, path: &str, payload: &str) -> bool {
         let Some((database, file)) = path.split_once('/') else {
             // `DROP DATABASE IF EXISTS ibdata1` would remove that file.
-            if kind == Kind::Remove && self.copied.contains(path) {
-                self.emptied.entry(path.into()).or_default();
+            if kind == MbstreamChunkKind::Remove && self.copied_databases.contains(path) {
+                self.drop_candidates.entry(path.into()).or_default();
             }
-            return kind != Kind::Remove;
+            return kind != MbstreamChunkKind::Remove;
         };
-        self.copied.insert(database.into());
-        match (kind, file.rsplit_once('.').map_or("", |(_, ending)| ending)) {
+        self.copied_databases.insert(database.into());
+        match (kind, file.rsplit_once('.').map_or("", |(_, extension)| extension)) {
             // A table of this name was dropped. Where the file is there, it is the definition of a later one.
-            (Kind::Remove, "frm") => return false,
-            (Kind::End, "frm" | "opt") => drop(self.defined.insert(database.into())),
-            (Kind::End, "del") => drop(self.emptied.entry(database.into()).or_default()),
-            (Kind::Payload, "ren") => {
+            (MbstreamChunkKind::Remove, "frm") => return false,
+            (MbstreamChunkKind::EndOfFile, "frm" | "opt") => drop(self.defined_databases.insert(database.into())),
+            (MbstreamChunkKind::EndOfFile, "del") => drop(self.drop_candidates.entry(database.into()).or_default()),
+            (MbstreamChunkKind::Payload, "ren") => {
                 let table = path.trim_end_matches(".ren");
-                self.emptied.entry(database.into()).or_default().push((table.into(), written.into()));
+                self.drop_candidates.entry(database.into()).or_default().push((table.into(), payload.into()));
             }
             _ => {}
         }
@@ -83,21 +83,23 @@ impl Databases {
 
     /// The chunks with which the stream is to end: they remove the databases that have no definition. Tables that were
     /// moved out of these are put in their places first, as `.new`, which a preparation takes after `.del` and `.ren`.
-    pub fn end(self) -> Vec<u8> {
+    pub fn into_trailing_chunks(self) -> Vec<u8> {
         let mut chunks = Vec::new();
-        for (database, renamed) in self.emptied.iter().filter(|(database, _)| !self.defined.contains(*database)) {
+        for (database, renamed) in
+            self.drop_candidates.iter().filter(|(database, _)| !self.defined_databases.contains(*database))
+        {
             for (from, to) in renamed {
-                chunks.extend(chunk(b'R', &[&format!("{from}.ibd"), &format!("{to}.new")]));
+                chunks.extend(encode_path_chunk(b'R', &[&format!("{from}.ibd"), &format!("{to}.new")]));
             }
-            chunks.extend(chunk(b'D', &[database]));
+            chunks.extend(encode_path_chunk(b'D', &[database]));
         }
         chunks
     }
 }
 
 /// One that consists of paths.
-pub(crate) fn chunk(kind: u8, paths: &[&str]) -> Vec<u8> {
-    let mut bytes = [&MAGIC[..], &[0, kind]].concat();
+pub fn encode_path_chunk(kind: u8, paths: &[&str]) -> Vec<u8> {
+    let mut bytes = [&CHUNK_MAGIC[..], &[0, kind]].concat();
     for path in paths {
         bytes.extend(u32::try_from(path.len()).unwrap_or(u32::MAX).to_le_bytes());
         bytes.extend(path.as_bytes());
@@ -108,30 +110,34 @@ pub(crate) fn chunk(kind: u8, paths: &[&str]) -> Vec<u8> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::rows::every;
+    use crate::table_test::check_all_rows;
 
     /// What is held back, and the end. `E:a/t.ibd` is a chunk of that kind; `=` and what is written may follow.
-    fn mended(chunks: &str) -> (Vec<&str>, String) {
-        let mut databases = Databases::default();
-        let mut passes = |word: &str| {
-            let (path, written) = word[2..].split_once('=').unwrap_or((&word[2..], ""));
-            databases.passes(Kind::of(word.as_bytes()[0]), path, if names_a_table(path) { written } else { "" })
+    fn filter_chunks(chunks: &str) -> (Vec<&str>, String) {
+        let mut tracker = DroppedDatabaseTracker::default();
+        let mut forwards = |word: &str| {
+            let (path, payload) = word[2..].split_once('=').unwrap_or((&word[2..], ""));
+            tracker.should_forward_chunk(
+                MbstreamChunkKind::from_byte(word.as_bytes()[0]),
+                path,
+                if is_table_rename_file(path) { payload } else { "" },
+            )
         };
-        let held = chunks.split_whitespace().filter(|word| !passes(word)).collect();
-        (held, databases.end().escape_ascii().to_string())
+        let withheld = chunks.split_whitespace().filter(|word| !forwards(word)).collect();
+        (withheld, tracker.into_trailing_chunks().escape_ascii().to_string())
     }
 
     #[test]
-    fn a_copy_has_the_databases_and_tables_that_are_defined_at_its_end() {
-        let gone = r"XBSTCK01\x00D\x01\x00\x00\x00a";
-        let moved = [r"XBSTCK01\x00R\x07\x00\x00\x00a/t.ibd\x07\x00\x00\x00b/u.new", gone].concat();
+    fn only_databases_without_definitions_are_removed() {
+        let drop_chunk = r"XBSTCK01\x00D\x01\x00\x00\x00a";
+        let moved = [r"XBSTCK01\x00R\x07\x00\x00\x00a/t.ibd\x07\x00\x00\x00b/u.new", drop_chunk].concat();
         let rows = [
             ("E:ibdata1 E:a/t.ibd E:a/t.frm E:a/db.opt", "", "", "no DDL"),
-            ("E:a/t.ibd E:a/t.del D:a", "D:a", gone, "dropped"),
-            ("E:a/t.MYD D:a/t.MYD D:a", "D:a", gone, "dropped, without InnoDB"),
+            ("E:a/t.ibd E:a/t.del D:a", "D:a", drop_chunk, "dropped"),
+            ("E:a/t.MYD D:a/t.MYD D:a", "D:a", drop_chunk, "dropped, without InnoDB"),
             ("E:a/t.ibd E:a/t.frm E:a/db.opt E:a/t.new D:a", "D:a", "", "dropped and made again"),
             ("E:a/t.ibd E:a/db.opt E:a/t.del D:a", "D:a", "", "made again, and empty"),
-            ("E:a/t.ibd E:a/t.del", "", gone, "dropped after mariadb-backup has stopped looking"),
+            ("E:a/t.ibd E:a/t.del", "", drop_chunk, "dropped after mariadb-backup has stopped looking"),
             ("E:a/t.ibd E:a/u.frm E:a/t.del", "", "", "a table dropped, in a database without db.opt"),
             ("E:a/t.ibd E:b/u.frm P:a/t.ren=b/u D:a", "D:a", &moved, "moved out, then dropped"),
             ("E:a/t.ibd E:a/db.opt E:b/u.frm P:a/t.ren=b/u D:a", "D:a", "", "moved out, dropped and made again"),
@@ -139,15 +145,15 @@ mod tests {
             ("E:undo/undo001 E:undo", "", "", "no database"),
             ("E:ibdata1 D:ibdata1", "D:ibdata1", "", "no database of this name was there to drop"),
         ];
-        every(rows, |(chunks, held, end, why)| {
-            assert_eq!(mended(chunks), (held.split_whitespace().collect(), end.into()), "{why}");
+        check_all_rows(rows, |(chunks, withheld, end, case)| {
+            assert_eq!(filter_chunks(chunks), (withheld.split_whitespace().collect(), end.into()), "{case}");
         });
     }
 
     #[test]
-    fn a_chunk_is_read_by_its_kind() {
-        use Kind::*;
-        assert_eq!(b"PSERDx".map(Kind::of), [Payload, Seek, End, Rename, Remove, Payload]);
-        assert_eq!(["a/t.ren", "a/t.ibd"].map(names_a_table), [true, false]);
+    fn chunk_kind_is_parsed_from_type_byte() {
+        use super::MbstreamChunkKind::*;
+        assert_eq!(b"PSERDx".map(MbstreamChunkKind::from_byte), [Payload, Seek, EndOfFile, Rename, Remove, Payload]);
+        assert_eq!(["a/t.ren", "a/t.ibd"].map(is_table_rename_file), [true, false]);
     }
 }

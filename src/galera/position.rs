@@ -11,7 +11,7 @@ use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-use super::uuid::Uuid;
+use crate::uuid::Uuid;
 
 /// A transaction's number within its history. Galera's -1 (undefined) is not a `Seqno`.
 pub type Seqno = u64;
@@ -20,85 +20,85 @@ pub type Seqno = u64;
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Position {
-    history: Uuid,
+    state_uuid: Uuid,
     seqno: Seqno,
 }
 
 /// Two positions belong to different histories, so neither is ahead of the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct DifferentHistories {
+pub struct DifferentStateUuids {
     /// The history of the first position.
-    pub one: Uuid,
+    pub left: Uuid,
     /// The history of the second.
-    pub other: Uuid,
+    pub right: Uuid,
 }
 
-impl fmt::Display for DifferentHistories {
+impl fmt::Display for DifferentStateUuids {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} and {} are different histories", self.one, self.other)
+        write!(f, "{} and {} are different histories", self.left, self.right)
     }
 }
 
 impl Position {
     /// A position, unless the history is nil: what stands on the nil UUID is not known.
-    pub fn new(history: Uuid, seqno: Seqno) -> Option<Position> {
-        (!history.is_nil()).then_some(Position { history, seqno })
+    pub fn new(state_uuid: Uuid, seqno: Seqno) -> Option<Position> {
+        (!state_uuid.is_nil()).then_some(Position { state_uuid, seqno })
     }
 
     /// From Galera's raw pair, where nil and negative mean "unknown".
-    pub fn from_raw(history: Uuid, seqno: i64) -> Option<Position> {
-        Seqno::try_from(seqno).ok().and_then(|seqno| Position::new(history, seqno))
+    pub fn from_raw(state_uuid: Uuid, seqno: i64) -> Option<Position> {
+        Seqno::try_from(seqno).ok().and_then(|seqno| Position::new(state_uuid, seqno))
     }
 
     /// The history's UUID.
-    pub fn history(self) -> Uuid {
-        self.history
+    pub fn state_uuid(self) -> Uuid {
+        self.state_uuid
     }
 
-    /// The sequence number, meaningful within [`Position::history`] only.
+    /// The sequence number, meaningful within [`Position::state_uuid`] only.
     pub fn seqno(self) -> Seqno {
         self.seqno
     }
 
     /// How this position stands against another one of the same history.
-    pub fn against(self, other: Position) -> Result<Ordering, DifferentHistories> {
-        if self.history == other.history {
+    pub fn try_cmp(self, other: Position) -> Result<Ordering, DifferentStateUuids> {
+        if self.state_uuid == other.state_uuid {
             Ok(self.seqno.cmp(&other.seqno))
         } else {
-            Err(DifferentHistories { one: self.history, other: other.history })
+            Err(DifferentStateUuids { left: self.state_uuid, right: other.state_uuid })
         }
     }
 }
 
 /// The text was not a position.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NotAPosition(String);
+pub struct ParsePositionError(String);
 
-impl fmt::Display for NotAPosition {
+impl fmt::Display for ParsePositionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "expected uuid:seqno with a UUID that is not nil and a seqno from 0, found {:?}", self.0)
     }
 }
 
-impl std::error::Error for NotAPosition {}
+impl std::error::Error for ParsePositionError {}
 
 impl FromStr for Position {
-    type Err = NotAPosition;
+    type Err = ParsePositionError;
 
-    fn from_str(text: &str) -> Result<Position, NotAPosition> {
+    fn from_str(text: &str) -> Result<Position, ParsePositionError> {
         let parsed = text.split_once(':').and_then(|(uuid, seqno)| {
             // "+5" would pass as a number, but Galera never writes it.
             let digits = !seqno.is_empty() && seqno.bytes().all(|b| b.is_ascii_digit());
             Position::new(uuid.parse().ok()?, digits.then(|| seqno.parse().ok())??)
         });
-        parsed.ok_or_else(|| NotAPosition(text.chars().take(80).collect()))
+        parsed.ok_or_else(|| ParsePositionError(text.chars().take(80).collect()))
     }
 }
 
 impl TryFrom<String> for Position {
-    type Error = NotAPosition;
+    type Error = ParsePositionError;
 
-    fn try_from(text: String) -> Result<Position, NotAPosition> {
+    fn try_from(text: String) -> Result<Position, ParsePositionError> {
         text.parse()
     }
 }
@@ -111,7 +111,7 @@ impl From<Position> for String {
 
 impl fmt::Display for Position {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}:{}", self.history, self.seqno)
+        write!(f, "{}:{}", self.state_uuid, self.seqno)
     }
 }
 
@@ -123,38 +123,40 @@ impl fmt::Debug for Position {
 
 /// Several owners' positions that were found to be of one history, and may therefore be compared.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct OneHistory<T> {
-    history: Uuid,
+pub struct ComparablePositions<T> {
+    state_uuid: Uuid,
     entries: Vec<(T, Seqno)>,
 }
 
-impl<T> OneHistory<T> {
+impl<T> ComparablePositions<T> {
     /// All positions, if there is at least one and all are of one history.
-    pub fn of(entries: impl IntoIterator<Item = (T, Position)>) -> Result<OneHistory<T>, Option<DifferentHistories>> {
+    pub fn try_from_entries(
+        entries: impl IntoIterator<Item = (T, Position)>,
+    ) -> Result<ComparablePositions<T>, Option<DifferentStateUuids>> {
         let mut entries = entries.into_iter();
         let (owner, first) = entries.next().ok_or(None)?;
-        let mut all = OneHistory { history: first.history, entries: vec![(owner, first.seqno)] };
+        let mut positions = ComparablePositions { state_uuid: first.state_uuid, entries: vec![(owner, first.seqno)] };
         for (owner, next) in entries {
-            first.against(next).map_err(Some)?;
-            all.entries.push((owner, next.seqno));
+            first.try_cmp(next).map_err(Some)?;
+            positions.entries.push((owner, next.seqno));
         }
-        Ok(all)
+        Ok(positions)
     }
 
     /// The history that all share.
-    pub fn history(&self) -> Uuid {
-        self.history
+    pub fn state_uuid(&self) -> Uuid {
+        self.state_uuid
     }
 
     /// The highest sequence number.
-    pub fn highest(&self) -> Seqno {
+    pub fn max_seqno(&self) -> Seqno {
         self.entries.iter().map(|(_, seqno)| *seqno).max().unwrap_or_default()
     }
 
     /// The owners that stand at the highest sequence number, in the order in which they came.
-    pub fn furthest(&self) -> impl Iterator<Item = &T> {
-        let highest = self.highest();
-        self.entries.iter().filter(move |(_, seqno)| *seqno == highest).map(|(owner, _)| owner)
+    pub fn most_advanced(&self) -> impl Iterator<Item = &T> {
+        let max_seqno = self.max_seqno();
+        self.entries.iter().filter(move |(_, seqno)| *seqno == max_seqno).map(|(owner, _)| owner)
     }
 }
 
@@ -164,65 +166,75 @@ mod tests {
 
     use super::*;
 
-    const A: &str = "746e46f3-8f76-11e7-9c1c-a220eabab4ba";
-    const B: &str = "846e46f3-8f76-11e7-9c1c-a220eabab4ba";
+    const UUID_A: &str = "746e46f3-8f76-11e7-9c1c-a220eabab4ba";
+    const UUID_B: &str = "846e46f3-8f76-11e7-9c1c-a220eabab4ba";
 
-    fn at(text: &str) -> Position {
+    fn parse_position(text: &str) -> Position {
         text.parse().unwrap()
     }
 
+    // Covers: G12
     #[test]
-    fn g12_positions_are_compared_as_numbers_and_within_one_history_only() {
-        assert_eq!(at(&format!("{A}:9")).against(at(&format!("{A}:10"))), Ok(Ordering::Less));
-        assert!(at(&format!("{A}:9")).against(at(&format!("{B}:10"))).is_err());
+    fn positions_compare_numerically_and_only_within_one_state_uuid() {
+        assert_eq!(
+            parse_position(&format!("{UUID_A}:9")).try_cmp(parse_position(&format!("{UUID_A}:10"))),
+            Ok(Ordering::Less)
+        );
+        assert!(parse_position(&format!("{UUID_A}:9")).try_cmp(parse_position(&format!("{UUID_B}:10"))).is_err());
     }
 
     #[test]
-    fn what_galera_means_as_unknown_is_no_position() {
+    fn nil_uuid_and_negative_seqno_are_rejected() {
         for bad in [
-            format!("{A}:-1"),
+            format!("{UUID_A}:-1"),
             format!("{}:5", Uuid::NIL),
-            format!("{A}:"),
-            format!("{A}:+5"),
-            A.to_string(),
+            format!("{UUID_A}:"),
+            format!("{UUID_A}:+5"),
+            UUID_A.to_string(),
             String::new(),
-            format!("{A}:18446744073709551616"),
+            format!("{UUID_A}:18446744073709551616"),
         ] {
             assert!(bad.parse::<Position>().is_err(), "{bad}");
         }
-        assert_eq!(Position::from_raw(A.parse().unwrap(), -1), None);
+        assert_eq!(Position::from_raw(UUID_A.parse().unwrap(), -1), None);
         assert_eq!(Position::from_raw(Uuid::NIL, 5), None);
     }
 
     #[test]
-    fn the_furthest_of_one_history() {
-        let all = OneHistory::of([
-            ("a", at(&format!("{A}:9"))),
-            ("b", at(&format!("{A}:10"))),
-            ("c", at(&format!("{A}:10"))),
+    fn most_advanced_requires_one_state_uuid() {
+        let all = ComparablePositions::try_from_entries([
+            ("a", parse_position(&format!("{UUID_A}:9"))),
+            ("b", parse_position(&format!("{UUID_A}:10"))),
+            ("c", parse_position(&format!("{UUID_A}:10"))),
         ])
         .unwrap();
-        assert_eq!(all.furthest().collect::<Vec<_>>(), [&"b", &"c"]);
-        assert!(OneHistory::of([("a", at(&format!("{A}:9"))), ("b", at(&format!("{B}:1")))]).is_err());
-        assert_eq!(OneHistory::<&str>::of([]), Err(None));
+        assert_eq!(all.most_advanced().collect::<Vec<_>>(), [&"b", &"c"]);
+        assert!(
+            ComparablePositions::try_from_entries([
+                ("a", parse_position(&format!("{UUID_A}:9"))),
+                ("b", parse_position(&format!("{UUID_B}:1")))
+            ])
+            .is_err()
+        );
+        assert_eq!(ComparablePositions::<&str>::try_from_entries([]), Err(None));
     }
 
     proptest! {
         #[test]
-        fn text_and_back(uuid in 1u128.., seqno: u64) {
+        fn position_round_trips(uuid in 1u128.., seqno: u64) {
             let position = Position::new(Uuid::from_u128(uuid), seqno).unwrap();
             prop_assert_eq!(position.to_string().parse::<Position>(), Ok(position));
         }
 
         #[test]
-        fn no_text_makes_the_parser_panic(text in ".{0,90}") {
+        fn arbitrary_text_does_not_panic(text in ".{0,90}") {
             let _ = text.parse::<Position>();
         }
     }
 
     #[test]
-    fn a_position_travels_as_galera_writes_it() {
-        let text = format!("{A}:9");
-        assert_eq!(serde_json::to_value(at(&text)).unwrap(), text);
+    fn position_serializes_as_uuid_colon_seqno() {
+        let text = format!("{UUID_A}:9");
+        assert_eq!(serde_json::to_value(parse_position(&text)).unwrap(), text);
     }
 }

@@ -12,7 +12,7 @@ pub struct Uuid(u128);
 
 /// A member that restores a saved view counts up the incarnation in bytes 8 and 9 of its UUID, and Galera leaves these
 /// bytes out when it compares (gcomm/src/view.cpp).
-const INCARNATION: u128 = 0xffff << 48;
+const INCARNATION_MASK: u128 = 0xffff << 48;
 
 impl Uuid {
     /// What Galera writes where it knows no history.
@@ -29,51 +29,51 @@ impl Uuid {
     }
 
     /// The same as a *group member*'s UUID before its first start.
-    pub fn of_a_new_member(self) -> Uuid {
-        Uuid(self.0 & !INCARNATION)
+    pub fn without_incarnation(self) -> Uuid {
+        Uuid(self.0 & !INCARNATION_MASK)
     }
 
     /// Another name for the same *group member*, which nobody has had: the next time of its birth.
-    pub fn renamed(self) -> Uuid {
-        Uuid(self.of_a_new_member().0.wrapping_add(1 << 96))
+    pub fn derive_new_member_uuid(self) -> Uuid {
+        Uuid(self.without_incarnation().0.wrapping_add(1 << 96))
     }
 
     /// Whether two *group member* UUIDs name the same member across restarts.
-    pub fn same_member(self, other: Uuid) -> bool {
-        self.of_a_new_member() == other.of_a_new_member()
+    pub fn is_same_member(self, other: Uuid) -> bool {
+        self.without_incarnation() == other.without_incarnation()
     }
 }
 
 /// The text was not a UUID.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NotAUuid(String);
+pub struct ParseUuidError(String);
 
-impl fmt::Display for NotAUuid {
+impl fmt::Display for ParseUuidError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "expected a UUID such as 746e46f3-8f76-11e7-9c1c-a220eabab4ba, found {:?}", self.0)
     }
 }
 
-impl std::error::Error for NotAUuid {}
+impl std::error::Error for ParseUuidError {}
 
 impl FromStr for Uuid {
-    type Err = NotAUuid;
+    type Err = ParseUuidError;
 
-    fn from_str(text: &str) -> Result<Uuid, NotAUuid> {
-        let not = || NotAUuid(text.chars().take(60).collect());
+    fn from_str(text: &str) -> Result<Uuid, ParseUuidError> {
+        let error = || ParseUuidError(text.chars().take(60).collect());
         let groups: Vec<&str> = text.split('-').collect();
-        let shape = groups.iter().map(|g| g.len()).eq([8, 4, 4, 4, 12]);
-        if !shape || !text.bytes().all(|b| b == b'-' || b.is_ascii_hexdigit()) {
-            return Err(not());
+        let has_valid_shape = groups.iter().map(|g| g.len()).eq([8, 4, 4, 4, 12]);
+        if !has_valid_shape || !text.bytes().all(|b| b == b'-' || b.is_ascii_hexdigit()) {
+            return Err(error());
         }
-        u128::from_str_radix(&groups.concat(), 16).map(Uuid).map_err(|_| not())
+        u128::from_str_radix(&groups.concat(), 16).map(Uuid).map_err(|_| error())
     }
 }
 
 impl TryFrom<String> for Uuid {
-    type Error = NotAUuid;
+    type Error = ParseUuidError;
 
-    fn try_from(text: String) -> Result<Uuid, NotAUuid> {
+    fn try_from(text: String) -> Result<Uuid, ParseUuidError> {
         text.parse()
     }
 }
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_text_form_of_galera_is_a_uuid() {
+    fn only_hyphenated_form_is_accepted() {
         for good in ["746e46f3-8f76-11e7-9c1c-a220eabab4ba", "00000000-0000-0000-0000-000000000000"] {
             assert_eq!(good.parse::<Uuid>().unwrap().to_string(), good);
         }
@@ -129,21 +129,21 @@ mod tests {
     }
 
     #[test]
-    fn a_member_is_the_same_after_its_incarnation_was_counted_up() {
+    fn member_identity_ignores_incarnation() {
         let before: Uuid = "069ddd4c-b7c4-11e7-8000-a220eabab4ba".parse().unwrap();
         let after: Uuid = "069ddd4c-b7c4-11e7-8001-a220eabab4ba".parse().unwrap();
         let other: Uuid = "069ddd4d-b7c4-11e7-8000-a220eabab4ba".parse().unwrap();
-        assert!(before.same_member(after) && !before.same_member(other));
+        assert!(before.is_same_member(after) && !before.is_same_member(other));
     }
 
     proptest! {
         #[test]
-        fn text_and_back(n: u128) {
+        fn uuid_round_trips(n: u128) {
             prop_assert_eq!(Uuid::from_u128(n).to_string().parse::<Uuid>(), Ok(Uuid::from_u128(n)));
         }
 
         #[test]
-        fn no_text_makes_the_parser_panic(text in ".{0,60}") {
+        fn arbitrary_text_does_not_panic(text in ".{0,60}") {
             let _ = text.parse::<Uuid>();
         }
     }

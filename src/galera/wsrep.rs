@@ -4,13 +4,13 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::position::Position;
-use super::uuid::Uuid;
+use crate::position::Position;
+use crate::uuid::Uuid;
 
 /// `wsrep_cluster_status`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum ClusterStatus {
+pub enum WsrepClusterStatus {
     /// Member of a component with quorum.
     Primary,
     /// In a component without quorum.
@@ -22,7 +22,7 @@ pub enum ClusterStatus {
 /// `wsrep_local_state`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum LocalState {
+pub enum WsrepLocalState {
     /// 0: not (or no longer) part of a primary component.
     Initialized,
     /// 1: about to receive, or receiving, state.
@@ -37,18 +37,18 @@ pub enum LocalState {
     Inconsistent,
 }
 
-impl LocalState {
+impl WsrepLocalState {
     /// Whether the member has all of its state, and clients may be served.
-    pub fn has_data(self) -> bool {
-        matches!(self, LocalState::Joined | LocalState::Donor | LocalState::Synced)
+    pub fn has_complete_state(self) -> bool {
+        matches!(self, WsrepLocalState::Joined | WsrepLocalState::Donor | WsrepLocalState::Synced)
     }
 }
 
 /// The status of a `mariadbd` whose SQL answers.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Wsrep {
+pub struct WsrepStatus {
     /// Whether, and in what kind of component.
-    pub cluster_status: ClusterStatus,
+    pub cluster_status: WsrepClusterStatus,
     /// The history of the component.
     pub cluster_state_uuid: Option<Uuid>,
     /// Members of the component.
@@ -56,7 +56,7 @@ pub struct Wsrep {
     /// The component's view number; none while not primary (Galera shows -1 as 2^64-1).
     pub cluster_conf_id: Option<u64>,
     /// The member's state.
-    pub local_state: LocalState,
+    pub local_state: WsrepLocalState,
     /// The same in Galera's words.
     pub local_state_comment: String,
     /// The history of the member's data.
@@ -81,7 +81,7 @@ pub struct Wsrep {
     pub provider_version: String,
     /// `wsrep_on`; OFF, the server takes writes that no other member gets.
     #[serde(default = "on")]
-    pub on: bool,
+    pub wsrep_on: bool,
     /// `wsrep_desync`: desynced by hand. A donor is desynced without it.
     #[serde(default)]
     pub desync: bool,
@@ -111,7 +111,7 @@ pub struct Wsrep {
     pub evs_evict_list: String,
     /// `pc.ignore_sb` or `pc.ignore_quorum`, those of them that are on.
     #[serde(default)]
-    pub quorum_ignored: Vec<String>,
+    pub quorum_override_options: Vec<String>,
 }
 
 /// An older agent does not tell `wsrep_on`; it is OFF only where a person made it so.
@@ -119,34 +119,34 @@ fn on() -> bool {
     true
 }
 
-impl Wsrep {
+impl WsrepStatus {
     /// From the rows of `SHOW GLOBAL STATUS LIKE 'wsrep%'` and those of the variables of that name, which
     /// are no less telling, and the variable `read_only`; none where the server has no wsrep status at all
     /// (not a Galera server).
-    pub fn from_rows(rows: &BTreeMap<String, String>, read_only: bool) -> Option<Wsrep> {
+    pub fn from_rows(rows: &BTreeMap<String, String>, read_only: bool) -> Option<WsrepStatus> {
         let text = |name: &str| rows.get(name).map(String::as_str).unwrap_or_default();
         let number = |name: &str| text(name).parse::<u64>().ok().filter(|n| *n != u64::MAX);
         let uuid = |name: &str| text(name).parse::<Uuid>().ok().filter(|u| !u.is_nil());
         let comment = text("wsrep_local_state_comment");
         // Seen on a member that was cut off soon after an IST: Galera's log says `Received NON-PRIMARY`, SQL goes
         // on to say Primary, Synced and the old size, for ever. These two come from the group itself.
-        let alone = text("wsrep_cluster_weight") == "0" && number("wsrep_local_index").is_none();
-        Some(Wsrep {
+        let is_isolated = text("wsrep_cluster_weight") == "0" && number("wsrep_local_index").is_none();
+        Some(WsrepStatus {
             cluster_status: match rows.get("wsrep_cluster_status")?.to_ascii_lowercase().as_str() {
-                "primary" if !alone => ClusterStatus::Primary,
-                "primary" | "non-primary" => ClusterStatus::NonPrimary,
-                _ => ClusterStatus::Disconnected,
+                "primary" if !is_isolated => WsrepClusterStatus::Primary,
+                "primary" | "non-primary" => WsrepClusterStatus::NonPrimary,
+                _ => WsrepClusterStatus::Disconnected,
             },
             cluster_state_uuid: uuid("wsrep_cluster_state_uuid"),
             cluster_size: number("wsrep_cluster_size").and_then(|n| u32::try_from(n).ok()).unwrap_or_default(),
             cluster_conf_id: number("wsrep_cluster_conf_id"),
             local_state: match (number("wsrep_local_state"), comment) {
-                (_, "Inconsistent") => LocalState::Inconsistent,
-                (Some(1), _) => LocalState::Joining,
-                (Some(2), _) => LocalState::Donor,
-                (Some(3), _) => LocalState::Joined,
-                (Some(4), _) => LocalState::Synced,
-                _ => LocalState::Initialized,
+                (_, "Inconsistent") => WsrepLocalState::Inconsistent,
+                (Some(1), _) => WsrepLocalState::Joining,
+                (Some(2), _) => WsrepLocalState::Donor,
+                (Some(3), _) => WsrepLocalState::Joined,
+                (Some(4), _) => WsrepLocalState::Synced,
+                _ => WsrepLocalState::Initialized,
             },
             local_state_comment: comment.to_owned(),
             local_state_uuid: uuid("wsrep_local_state_uuid"),
@@ -155,11 +155,11 @@ impl Wsrep {
             connected: text("wsrep_connected") == "ON",
             last_committed: number("wsrep_last_committed"),
             gcomm_uuid: uuid("wsrep_gcomm_uuid"),
-            incoming_addresses: if alone { String::new() } else { text("wsrep_incoming_addresses").to_owned() },
+            incoming_addresses: if is_isolated { String::new() } else { text("wsrep_incoming_addresses").to_owned() },
             desync_count: number("wsrep_desync_count").and_then(|n| u32::try_from(n).ok()).unwrap_or_default(),
             read_only,
             provider_version: text("wsrep_provider_version").to_owned(),
-            on: !text("wsrep_on").eq_ignore_ascii_case("off"),
+            wsrep_on: !text("wsrep_on").eq_ignore_ascii_case("off"),
             desync: is_on(text("wsrep_desync")),
             reject_queries: !matches!(text("wsrep_reject_queries"), "" | "NONE"),
             flow_control_active: is_on(text("wsrep_flow_control_active")),
@@ -169,13 +169,16 @@ impl Wsrep {
             local_cached_downto: number("wsrep_local_cached_downto").filter(|n| *n > 0),
             evs_delayed: text("wsrep_evs_delayed").to_owned(),
             evs_evict_list: text("wsrep_evs_evict_list").to_owned(),
-            quorum_ignored: options_on(text("wsrep_provider_options"), &["pc.ignore_sb", "pc.ignore_quorum"]),
+            quorum_override_options: enabled_provider_options(
+                text("wsrep_provider_options"),
+                &["pc.ignore_sb", "pc.ignore_quorum"],
+            ),
         })
     }
 
     /// How many members of the component have no data: garbd has no address for clients, so Galera lists an
     /// empty one for it.
-    pub fn arbitrators(&self) -> u32 {
+    pub fn arbitrator_count(&self) -> u32 {
         let known = self.incoming_addresses.split(',').any(|a| !a.trim().is_empty());
         let empty = self.incoming_addresses.split(',').filter(|a| a.trim().is_empty()).count();
         if known { u32::try_from(empty).unwrap_or_default() } else { 0 }
@@ -183,56 +186,57 @@ impl Wsrep {
 
     /// Whether the list of addresses is of the view that the size is of: a member that was receiving a full copy when
     /// the view changed keeps the list of the view before, until the next one.
-    pub fn lists_all(&self) -> bool {
+    pub fn is_address_list_current(&self) -> bool {
         u32::try_from(self.incoming_addresses.split(',').count()).is_ok_and(|listed| listed == self.cluster_size)
     }
 
     /// Whether both tell of one and the same view; none where one of the lists is of a view before, and the numbers are
     /// the same: two halves of a cluster may count alike.
-    pub fn same_view(&self, other: &Wsrep) -> Option<bool> {
-        let numbers = |w: &Wsrep| (w.cluster_conf_id, w.cluster_size, w.cluster_state_uuid);
+    pub fn is_same_view(&self, other: &WsrepStatus) -> Option<bool> {
+        let numbers = |w: &WsrepStatus| (w.cluster_conf_id, w.cluster_size, w.cluster_state_uuid);
         if numbers(self) != numbers(other) {
             return Some(false);
         }
-        (self.lists_all() && other.lists_all()).then(|| self.listed() == other.listed())
+        (self.is_address_list_current() && other.is_address_list_current())
+            .then(|| self.sorted_addresses() == other.sorted_addresses())
     }
 
     /// The addresses of the view; the order says nothing.
-    fn listed(&self) -> Vec<&str> {
+    fn sorted_addresses(&self) -> Vec<&str> {
         let mut addresses: Vec<&str> = self.incoming_addresses.split(',').map(str::trim).collect();
         addresses.sort_unstable();
         addresses
     }
 
     /// How many members of the component have data.
-    pub fn members_with_data(&self) -> u32 {
-        self.cluster_size.saturating_sub(self.arbitrators())
+    pub fn data_member_count(&self) -> u32 {
+        self.cluster_size.saturating_sub(self.arbitrator_count())
     }
 
     /// `wsrep_local_state` as Galera numbers it.
     pub fn local_state_number(&self) -> u8 {
         match self.local_state {
-            LocalState::Initialized | LocalState::Inconsistent => 0,
-            LocalState::Joining => 1,
-            LocalState::Donor => 2,
-            LocalState::Joined => 3,
-            LocalState::Synced => 4,
+            WsrepLocalState::Initialized | WsrepLocalState::Inconsistent => 0,
+            WsrepLocalState::Joining => 1,
+            WsrepLocalState::Donor => 2,
+            WsrepLocalState::Joined => 3,
+            WsrepLocalState::Synced => 4,
         }
     }
 
     /// Whether this member is in a component with quorum.
     pub fn is_primary(&self) -> bool {
-        self.cluster_status == ClusterStatus::Primary
+        self.cluster_status == WsrepClusterStatus::Primary
     }
 
     /// Whether it serves: primary, caught up, and statements are let through.
     pub fn is_synced(&self) -> bool {
-        self.is_primary() && self.local_state == LocalState::Synced && self.ready
+        self.is_primary() && self.local_state == WsrepLocalState::Synced && self.ready
     }
 
     /// The same, and a donor too: clients go on meanwhile.
-    pub fn serves(&self) -> bool {
-        self.is_primary() && matches!(self.local_state, LocalState::Synced | LocalState::Donor) && self.ready
+    pub fn can_serve_clients(&self) -> bool {
+        self.is_primary() && matches!(self.local_state, WsrepLocalState::Synced | WsrepLocalState::Donor) && self.ready
     }
 
     /// The position of a live member; `last_committed` is also true while non-primary.
@@ -247,7 +251,7 @@ fn is_on(value: &str) -> bool {
 }
 
 /// Those of the named provider options that are on.
-fn options_on(options: &str, names: &[&str]) -> Vec<String> {
+fn enabled_provider_options(options: &str, names: &[&str]) -> Vec<String> {
     let pairs = options.split(';').filter_map(|option| option.split_once('='));
     pairs
         .map(|(name, value)| (name.trim(), value.trim()))
@@ -257,40 +261,20 @@ fn options_on(options: &str, names: &[&str]) -> Vec<String> {
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
-    use crate::rows::every;
-
-    /// A healthy member of a component of three.
-    pub(crate) fn synced(history: &str, seqno: u64) -> Wsrep {
-        let rows = [
-            ("wsrep_cluster_status", "Primary"),
-            ("wsrep_cluster_state_uuid", history),
-            ("wsrep_local_state_uuid", history),
-            ("wsrep_cluster_size", "3"),
-            ("wsrep_cluster_conf_id", "3"),
-            ("wsrep_local_state", "4"),
-            ("wsrep_local_state_comment", "Synced"),
-            ("wsrep_local_index", "0"),
-            ("wsrep_ready", "ON"),
-            ("wsrep_connected", "ON"),
-            ("wsrep_last_committed", &seqno.to_string()),
-        ]
-        .into_iter()
-        .map(|(k, v)| (k.to_owned(), v.to_owned()))
-        .collect();
-        Wsrep::from_rows(&rows, false).unwrap()
-    }
+    use crate::fixtures::synced_status;
+    use crate::table_test::check_all_rows;
 
     #[test]
-    fn a_synced_member() {
-        let wsrep = synced("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42);
+    fn synced_status_is_parsed() {
+        let wsrep = synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42);
         assert!(wsrep.is_synced() && wsrep.connected);
         assert_eq!(wsrep.position().unwrap().seqno(), 42);
     }
 
     #[test]
-    fn a_member_without_quorum_still_has_its_position() {
+    fn non_primary_member_keeps_its_position() {
         let mut rows: BTreeMap<String, String> = BTreeMap::new();
         for (k, v) in [
             ("wsrep_cluster_status", "non-Primary"),
@@ -304,14 +288,15 @@ pub(crate) mod tests {
         ] {
             rows.insert(k.into(), v.into());
         }
-        let wsrep = Wsrep::from_rows(&rows, false).unwrap();
+        let wsrep = WsrepStatus::from_rows(&rows, false).unwrap();
         assert!(!wsrep.is_primary() && !wsrep.is_synced());
         assert_eq!((wsrep.cluster_conf_id, wsrep.local_index), (None, None));
         assert_eq!(wsrep.position().unwrap().seqno(), 7);
     }
 
+    // Covers: K3
     #[test]
-    fn k3_a_member_whose_sql_goes_on_to_say_primary_after_it_was_cut_off() {
+    fn stale_primary_status_of_isolated_member_is_non_primary() {
         let rows = |weight: &str, index: &str| {
             let pairs = [
                 ("wsrep_cluster_status", "Primary"),
@@ -324,20 +309,20 @@ pub(crate) mod tests {
             ];
             pairs.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect::<BTreeMap<String, String>>()
         };
-        let cut_off = Wsrep::from_rows(&rows("0", "18446744073709551615"), false).unwrap();
-        assert!(!cut_off.is_primary() && !cut_off.is_synced() && cut_off.incoming_addresses.is_empty());
+        let isolated = WsrepStatus::from_rows(&rows("0", "18446744073709551615"), false).unwrap();
+        assert!(!isolated.is_primary() && !isolated.is_synced() && isolated.incoming_addresses.is_empty());
         for (weight, index) in [("3", "0"), ("0", "0"), ("3", "18446744073709551615")] {
-            assert!(Wsrep::from_rows(&rows(weight, index), false).unwrap().is_synced(), "{weight} {index}");
+            assert!(WsrepStatus::from_rows(&rows(weight, index), false).unwrap().is_synced(), "{weight} {index}");
         }
     }
 
     #[test]
-    fn a_server_without_galera() {
-        assert_eq!(Wsrep::from_rows(&BTreeMap::new(), false), None);
+    fn server_without_galera_has_no_status() {
+        assert_eq!(WsrepStatus::from_rows(&BTreeMap::new(), false), None);
     }
 
     #[test]
-    fn what_slows_or_endangers_the_cluster() {
+    fn flow_control_and_unsafe_settings_are_parsed() {
         let rows = [
             ("wsrep_cluster_status", "Primary"),
             ("wsrep_on", "OFF"),
@@ -349,31 +334,31 @@ pub(crate) mod tests {
             ("wsrep_provider_options", "pc.ignore_quorum = false; pc.ignore_sb = true; pc.weight = 1"),
         ];
         let rows = rows.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect();
-        let wsrep = Wsrep::from_rows(&rows, false).unwrap();
-        assert!(!wsrep.on && wsrep.desync && wsrep.reject_queries);
+        let wsrep = WsrepStatus::from_rows(&rows, false).unwrap();
+        assert!(!wsrep.wsrep_on && wsrep.desync && wsrep.reject_queries);
         assert!(wsrep.flow_control_requested && !wsrep.flow_control_active);
-        assert_eq!((wsrep.local_recv_queue, wsrep.quorum_ignored), (17, vec!["pc.ignore_sb".to_owned()]));
+        assert_eq!((wsrep.local_recv_queue, wsrep.quorum_override_options), (17, vec!["pc.ignore_sb".to_owned()]));
     }
 
     #[test]
-    fn an_older_agents_answer_is_understood() {
-        let mut answer = serde_json::to_value(synced("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
-        let fields = answer.as_object_mut().unwrap();
+    fn status_from_older_agent_deserializes() {
+        let mut json = serde_json::to_value(synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
+        let fields = json.as_object_mut().unwrap();
         for newer in ["on", "desync", "reject_queries", "local_recv_queue", "evs_delayed", "quorum_ignored"] {
             assert!(fields.remove(newer).is_some(), "{newer}");
         }
-        assert!(serde_json::from_value::<Wsrep>(answer).unwrap().on);
+        assert!(serde_json::from_value::<WsrepStatus>(json).unwrap().wsrep_on);
     }
 
-    fn read(status: &str, more: &[(&str, &str)]) -> Wsrep {
+    fn parse_status(status: &str, more: &[(&str, &str)]) -> WsrepStatus {
         let rows = [&[("wsrep_cluster_status", status)], more].concat();
-        Wsrep::from_rows(&rows.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect(), false).unwrap()
+        WsrepStatus::from_rows(&rows.into_iter().map(|(k, v)| (k.to_owned(), v.to_owned())).collect(), false).unwrap()
     }
 
     #[test]
-    fn each_state_is_read_and_told_again_by_its_number() {
-        use ClusterStatus::*;
-        use LocalState::*;
+    fn local_state_number_round_trips() {
+        use super::WsrepClusterStatus::*;
+        use super::WsrepLocalState::*;
         let rows = [
             ("non-Primary", "0", "Initialized", (NonPrimary, Initialized, 0)),
             ("Primary", "1", "Joining: receiving State Transfer", (Primary, Joining, 1)),
@@ -382,22 +367,23 @@ pub(crate) mod tests {
             ("Primary", "4", "Synced", (Primary, Synced, 4)),
             ("Disconnected", "5", "Inconsistent", (Disconnected, Inconsistent, 0)),
         ];
-        every(rows, |(status, number, comment, expected)| {
-            let found = read(status, &[("wsrep_local_state", number), ("wsrep_local_state_comment", comment)]);
+        check_all_rows(rows, |(status, number, comment, expected)| {
+            let found = parse_status(status, &[("wsrep_local_state", number), ("wsrep_local_state_comment", comment)]);
             assert_eq!((found.cluster_status, found.local_state, found.local_state_number()), expected);
         });
     }
 
     #[test]
-    fn an_empty_cache_reaches_back_to_nothing() {
-        let oldest = |said| read("Primary", &[("wsrep_local_cached_downto", said)]).local_cached_downto;
+    fn empty_gcache_has_no_oldest_seqno() {
+        let oldest = |value| parse_status("Primary", &[("wsrep_local_cached_downto", value)]).local_cached_downto;
         assert_eq!(["0", "18446744073709551615", "1"].map(oldest), [None, None, Some(1)]);
     }
 
     #[test]
-    fn an_arbitrator_is_an_empty_address_among_others() {
-        let seen = crate::cluster::situation::primary(0, 9, &[0]).wsrep.unwrap();
-        let among = |addresses: &str| Wsrep { incoming_addresses: addresses.into(), ..seen.clone() }.arbitrators();
-        assert_eq!(["a:1,b:1", "a:1,,b:1", ""].map(among), [0, 1, 0]);
+    fn empty_incoming_address_counts_as_arbitrator() {
+        let status = synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 9);
+        let count_arbitrators =
+            |addresses: &str| WsrepStatus { incoming_addresses: addresses.into(), ..status.clone() }.arbitrator_count();
+        assert_eq!(["a:1,b:1", "a:1,,b:1", ""].map(count_arbitrators), [0, 1, 0]);
     }
 }

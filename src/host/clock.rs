@@ -4,47 +4,47 @@
 use std::fs;
 use std::time::{SystemTime, UNIX_EPOCH};
 
+use galera::timestamp::Timestamp;
+use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-use crate::galera::moment::Moment;
-use crate::galera::uuid::Uuid;
-
 /// The present moment.
-pub fn now() -> Moment {
-    Moment::from(SystemTime::now())
+pub fn now() -> Timestamp {
+    Timestamp::from(SystemTime::now())
 }
 
 /// Seconds since the epoch.
-pub fn seconds_since_epoch() -> u64 {
+pub fn unix_time_secs() -> u64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map(|d| d.as_secs()).unwrap_or_default()
 }
 
 /// A moment of one boot of the VM. Moments of two boots cannot be compared.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Uptime {
+pub struct BootInstant {
     /// The kernel's boot id.
-    pub boot: String,
+    pub boot_id: String,
     /// Seconds since then.
-    pub seconds: u64,
+    pub uptime_secs: u64,
 }
 
-impl Uptime {
+impl BootInstant {
     /// Now.
-    pub fn now() -> Uptime {
+    pub fn now() -> BootInstant {
         let uptime = fs::read_to_string("/proc/uptime").unwrap_or_default();
-        let seconds = uptime.split(['.', ' ']).next().and_then(|s| s.parse().ok()).unwrap_or_default();
-        Uptime { boot: boot_id(), seconds }
+        let uptime_secs = uptime.split(['.', ' ']).next().and_then(|s| s.parse().ok()).unwrap_or_default();
+        BootInstant { boot_id: boot_id(), uptime_secs }
     }
 
     /// For how many seconds it has been since an earlier moment; none where the VM was restarted since.
-    pub fn since(&self, earlier: &Uptime) -> Option<u64> {
-        (!self.boot.is_empty() && self.boot == earlier.boot).then(|| self.seconds.saturating_sub(earlier.seconds))
+    pub fn secs_since(&self, earlier: &BootInstant) -> Option<u64> {
+        (!self.boot_id.is_empty() && self.boot_id == earlier.boot_id)
+            .then(|| self.uptime_secs.saturating_sub(earlier.uptime_secs))
     }
 }
 
 /// The boot of the VM, where it is known.
-pub fn boot() -> Option<Uuid> {
+pub fn boot_uuid() -> Option<Uuid> {
     boot_id().parse().ok()
 }
 

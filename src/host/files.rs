@@ -8,40 +8,40 @@ use anyhow::{Context, Result};
 
 /// The end of a log as text: from byte `since` on, and `most` bytes at most. One that is shorter was rotated, and is
 /// read from its beginning.
-pub fn tail(path: &Path, since: u64, most: u64) -> io::Result<String> {
+pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
-    let since = if since > length { 0 } else { since };
-    file.seek(SeekFrom::Start(since.max(length.saturating_sub(most))))?;
+    let offset = if offset > length { 0 } else { offset };
+    file.seek(SeekFrom::Start(offset.max(length.saturating_sub(max_bytes))))?;
     let mut bytes = Vec::new();
-    file.take(most).read_to_end(&mut bytes)?;
+    file.take(max_bytes).read_to_end(&mut bytes)?;
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// Writes a file atomically: temporary file in the same folder, fsync, rename, fsync of the folder.
 pub fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {
-    write(path, content, mode).with_context(|| format!("write {}", path.display()))
+    write_and_rename(path, content, mode).with_context(|| format!("write {}", path.display()))
 }
 
-fn write(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
+fn write_and_rename(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     use std::os::unix::fs::PermissionsExt;
-    let folder = folder_of(path);
+    let dir = parent_dir(path);
     let mut temporary =
-        tempfile::Builder::new().prefix(".new-").permissions(fs::Permissions::from_mode(mode)).tempfile_in(folder)?;
+        tempfile::Builder::new().prefix(".new-").permissions(fs::Permissions::from_mode(mode)).tempfile_in(dir)?;
     temporary.write_all(content)?;
     temporary.as_file().sync_all()?;
     temporary.persist(path).map_err(|e| e.error)?;
-    sync_folder(folder)
+    sync_dir(dir)
 }
 
 /// Renames within one file system, durably.
 pub fn rename_durably(from: &Path, to: &Path) -> Result<()> {
-    let renamed = fs::rename(from, to).and_then(|()| sync_folder(folder_of(to)));
+    let renamed = fs::rename(from, to).and_then(|()| sync_dir(parent_dir(to)));
     renamed.with_context(|| format!("rename {} to {}", from.display(), to.display()))
 }
 
 /// Writes all to disk that other programs left in memory on the file system of this path.
-pub fn sync_disk_of(path: &Path) -> Result<()> {
+pub fn sync_filesystem(path: &Path) -> Result<()> {
     let opened = File::open(path).with_context(|| format!("open {}", path.display()))?;
     nix::unistd::syncfs(&opened).with_context(|| format!("sync the disk of {}", path.display()))
 }
@@ -50,13 +50,13 @@ pub fn sync_disk_of(path: &Path) -> Result<()> {
 pub fn remove_durably(path: &Path) -> Result<()> {
     let removed = match fs::remove_file(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
-        other => other.and_then(|()| sync_folder(folder_of(path))),
+        other => other.and_then(|()| sync_dir(parent_dir(path))),
     };
     removed.with_context(|| format!("remove {}", path.display()))
 }
 
 /// Reads a text file, none if it is not there. Bytes that are no text are replaced, for parsers to find.
-pub fn read_if_there(path: &Path) -> io::Result<Option<String>> {
+pub fn read_if_exists(path: &Path) -> io::Result<Option<String>> {
     match fs::read(path) {
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(None),
@@ -64,12 +64,12 @@ pub fn read_if_there(path: &Path) -> io::Result<Option<String>> {
     }
 }
 
-fn folder_of(path: &Path) -> &Path {
+fn parent_dir(path: &Path) -> &Path {
     path.parent().filter(|p| !p.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-fn sync_folder(folder: &Path) -> io::Result<()> {
-    File::open(folder)?.sync_all()
+fn sync_dir(dir: &Path) -> io::Result<()> {
+    File::open(dir)?.sync_all()
 }
 
 #[cfg(test)]
@@ -79,29 +79,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_disk_that_cannot_be_synced_is_named() {
+    fn sync_error_names_the_path() {
         let dir = tempfile::tempdir().unwrap();
-        sync_disk_of(dir.path()).unwrap();
-        let gone = dir.path().join("gone");
-        assert!(format!("{:#}", sync_disk_of(&gone).unwrap_err()).contains(&gone.display().to_string()));
+        sync_filesystem(dir.path()).unwrap();
+        let missing = dir.path().join("gone");
+        assert!(format!("{:#}", sync_filesystem(&missing).unwrap_err()).contains(&missing.display().to_string()));
     }
 
     #[test]
-    fn a_file_is_replaced_whole_and_with_its_mode() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("x");
+    fn atomic_write_replaces_content_and_mode() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("x");
         write_atomically(&path, b"one", 0o600).unwrap();
         write_atomically(&path, b"two", 0o640).unwrap();
         assert_eq!(fs::read(&path).unwrap(), b"two");
         assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o640);
-        assert_eq!(fs::read_dir(folder.path()).unwrap().count(), 1, "no temporary file is left");
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1, "no temporary file is left");
         remove_durably(&path).unwrap();
         remove_durably(&path).unwrap();
-        assert_eq!(read_if_there(&path).unwrap(), None);
+        assert_eq!(read_if_exists(&path).unwrap(), None);
     }
 
     #[test]
-    fn an_error_names_the_file() {
+    fn write_error_names_the_file() {
         let error = write_atomically(Path::new("/nowhere/at/all"), b"", 0o600).unwrap_err();
         assert!(format!("{error:#}").contains("/nowhere/at/all"));
     }

@@ -7,8 +7,8 @@ use crate::log;
 
 /// Allows so many open files; what is started afterwards inherits it. Where the limit cannot be raised as far as
 /// wanted (containers), what there is must do: `mariadbd` and HAProxy adjust themselves, and that is told.
-pub fn allow(wanted: u64) -> Result<()> {
-    let limit = allow_up_to(wanted)?;
+pub fn raise_limit_or_warn(wanted: u64) -> Result<()> {
+    let limit = raise_limit(wanted)?;
     if limit < wanted {
         log::warn("start.open_files", &[("wanted", &wanted), ("limit", &limit)]);
     }
@@ -16,7 +16,7 @@ pub fn allow(wanted: u64) -> Result<()> {
 }
 
 /// The same without a word, for a command that a person runs. Returns how many are allowed.
-pub fn allow_up_to(wanted: u64) -> Result<u64> {
+pub fn raise_limit(wanted: u64) -> Result<u64> {
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).context("read the limit of open files")?;
     if hard < wanted && setrlimit(Resource::RLIMIT_NOFILE, wanted, wanted).is_ok() {
         return Ok(wanted);

@@ -15,12 +15,12 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
 
-use crate::config::Hooks;
-use crate::{log, trust};
+use crate::config::OperatorHooksConfig;
+use crate::{log, safe_path};
 
 /// When a hook runs. Each has a folder of its name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Hook {
+pub enum OperatorHookKind {
     /// The diagnosis of the cluster changed.
     OnDiagnosis,
     /// A member is about to be made primary; a failure of this hook prevents that.
@@ -31,95 +31,100 @@ pub enum Hook {
     OnFailed,
 }
 
-impl Hook {
+impl OperatorHookKind {
     /// The name of its folder.
-    pub fn folder(self) -> &'static str {
+    pub fn dir_name(self) -> &'static str {
         match self {
-            Hook::OnDiagnosis => "on-diagnosis",
-            Hook::PreBootstrap => "pre-bootstrap",
-            Hook::PostBootstrap => "post-bootstrap",
-            Hook::OnFailed => "on-failed",
+            OperatorHookKind::OnDiagnosis => "on-diagnosis",
+            OperatorHookKind::PreBootstrap => "pre-bootstrap",
+            OperatorHookKind::PostBootstrap => "post-bootstrap",
+            OperatorHookKind::OnFailed => "on-failed",
         }
     }
 }
 
 /// A hook that ran, or should have.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Ran {
+pub struct OperatorHookResult {
     /// The executable.
-    pub hook: PathBuf,
+    pub executable: PathBuf,
     /// What went wrong, if anything, in words.
-    pub failed: Option<String>,
+    pub error: Option<String>,
     /// The end of what it said.
-    pub said: String,
+    pub output: String,
 }
 
-impl Ran {
+impl OperatorHookResult {
     /// Whether it did what it should.
     pub fn succeeded(&self) -> bool {
-        self.failed.is_none()
+        self.error.is_none()
     }
 
     /// In a sentence: `hook x ended with exit status: 3; it said: ...`.
-    pub fn sentence(&self) -> String {
-        let said = self.said.lines().last().map(|l| format!("; it said: {l}")).unwrap_or_default();
-        let how = self.failed.as_deref().unwrap_or("did its work");
-        format!("hook {} {how}{said}", self.hook.display())
+    pub fn describe(&self) -> String {
+        let output = self.output.lines().last().map(|l| format!("; it said: {l}")).unwrap_or_default();
+        let outcome = self.error.as_deref().unwrap_or("did its work");
+        format!("hook {} {outcome}{output}", self.executable.display())
     }
 }
 
 /// The most that is kept of what a hook says, in bytes; the rest is read and dropped.
-const MOST_SAID: usize = 16 * 1024;
+const MAX_OUTPUT_BYTES: usize = 16 * 1024;
 /// How often a running hook is looked at.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Runs all executables of this kind, one after the other, in the order of their names. `meanwhile` is called
 /// again and again while one runs.
-pub fn run(hooks: &Hooks, kind: Hook, facts: &Value, meanwhile: &mut dyn FnMut()) -> Vec<Ran> {
-    let mut all = Vec::new();
-    for hook in found(&hooks.directory, kind) {
-        let (failed, said) = match start(&hook, kind, facts) {
-            Ok(child) => finish(child, hooks.timeout, meanwhile),
+pub fn run_hooks(
+    hooks: &OperatorHooksConfig,
+    kind: OperatorHookKind,
+    payload: &Value,
+    on_tick: &mut dyn FnMut(),
+) -> Vec<OperatorHookResult> {
+    let mut results = Vec::new();
+    for executable in find_hook_executables(&hooks.directory, kind) {
+        let (error, output) = match spawn_hook(&executable, kind, payload) {
+            Ok(child) => wait_for_hook(child, hooks.timeout, on_tick),
             Err(e) => (Some(format!("was not run: {e:#}")), String::new()),
         };
-        for line in said.lines() {
-            log::info("hook.said", &[("hook", &hook.display()), ("line", &line)]);
+        for line in output.lines() {
+            log::info("hook.said", &[("hook", &executable.display()), ("line", &line)]);
         }
-        let ran = Ran { hook, failed, said };
-        match &ran.failed {
-            None => log::info("hook.ran", &[("hook", &ran.hook.display())]),
-            Some(why) => log::warn("hook.failed", &[("hook", &ran.hook.display()), ("why", why)]),
+        let result = OperatorHookResult { executable, error, output };
+        match &result.error {
+            None => log::info("hook.ran", &[("hook", &result.executable.display())]),
+            Some(reason) => log::warn("hook.failed", &[("hook", &result.executable.display()), ("why", reason)]),
         }
-        all.push(ran);
+        results.push(result);
     }
-    all
+    results
 }
 
 /// The executables of this kind. A `*` in the directory stands for every folder there, so that each job on the
 /// VM may bring hooks of its own.
-fn found(directory: &str, kind: Hook) -> Vec<PathBuf> {
-    let mut folders = vec![PathBuf::from("/")];
+fn find_hook_executables(directory: &str, kind: OperatorHookKind) -> Vec<PathBuf> {
+    let mut dirs = vec![PathBuf::from("/")];
     for part in Path::new(directory).components().skip(1).map(|c| c.as_os_str()) {
-        folders = match part.to_str() {
-            Some("*") => folders.iter().flat_map(|f| entries(f)).filter(|f| f.is_dir()).collect(),
-            _ => folders.iter().map(|f| f.join(part)).collect(),
+        dirs = match part.to_str() {
+            Some("*") => dirs.iter().flat_map(|f| sorted_dir_entries(f)).filter(|f| f.is_dir()).collect(),
+            _ => dirs.iter().map(|f| f.join(part)).collect(),
         };
     }
-    let files = folders.iter().flat_map(|f| entries(&f.join(kind.folder())));
+    let files = dirs.iter().flat_map(|f| sorted_dir_entries(&f.join(kind.dir_name())));
     files.filter(|f| f.metadata().is_ok_and(|m| m.is_file() && m.mode() & 0o111 != 0)).collect()
 }
 
-fn entries(folder: &Path) -> Vec<PathBuf> {
-    let mut found: Vec<PathBuf> = fs::read_dir(folder).into_iter().flatten().flatten().map(|e| e.path()).collect();
+fn sorted_dir_entries(hook_dir: &Path) -> Vec<PathBuf> {
+    let mut found: Vec<PathBuf> = fs::read_dir(hook_dir).into_iter().flatten().flatten().map(|e| e.path()).collect();
     found.sort();
     found
 }
 
-fn start(hook: &Path, kind: Hook, facts: &Value) -> Result<Child> {
+fn spawn_hook(hook: &Path, kind: OperatorHookKind, payload: &Value) -> Result<Child> {
     // What others than root and ourselves may write, or put there, is not run: it would get our rights.
-    let mut command = Command::new(trust::only_ours(hook)?);
-    command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("GALERA_EVENT", kind.folder());
-    for (name, value) in facts.as_object().into_iter().flatten() {
+    let mut command = Command::new(safe_path::resolve_trusted_path(hook)?);
+    command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("GALERA_EVENT", kind.dir_name());
+    for (name, value) in payload.as_object().into_iter().flatten() {
         let value = match value {
             Value::String(text) => text.replace('\0', ""),
             Value::Number(number) => number.to_string(),
@@ -129,54 +134,54 @@ fn start(hook: &Path, kind: Hook, facts: &Value) -> Result<Child> {
     }
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).current_dir("/").process_group(0);
     let mut child = command.spawn().context("start it")?;
-    let (stdin, facts) = (child.stdin.take(), facts.to_string());
+    let (stdin, payload) = (child.stdin.take(), payload.to_string());
     // One that does not read must not hold this up; its pipe breaks when it ends.
-    std::thread::spawn(move || stdin.map(|mut pipe| pipe.write_all(facts.as_bytes())));
+    std::thread::spawn(move || stdin.map(|mut pipe| pipe.write_all(payload.as_bytes())));
     Ok(child)
 }
 
-fn finish(mut child: Child, limit: Duration, meanwhile: &mut dyn FnMut()) -> (Option<String>, String) {
+fn wait_for_hook(mut child: Child, timeout: Duration, on_tick: &mut dyn FnMut()) -> (Option<String>, String) {
     let group = i32::try_from(child.id()).map(Pid::from_raw);
-    let (out, err) = (child.stdout.take().map(kept), child.stderr.take().map(kept));
-    let begun = Instant::now();
-    let ended: Option<ExitStatus> = loop {
+    let (out, err) = (child.stdout.take().map(capture_output), child.stderr.take().map(capture_output));
+    let started_at = Instant::now();
+    let exit_status: Option<ExitStatus> = loop {
         match child.try_wait() {
             Ok(Some(status)) => break Some(status),
-            Ok(None) if begun.elapsed() > limit => break None,
-            Ok(None) => std::thread::sleep(LOOK_EVERY.min(limit)),
+            Ok(None) if started_at.elapsed() > timeout => break None,
+            Ok(None) => std::thread::sleep(POLL_INTERVAL.min(timeout)),
             Err(_) => break None,
         }
-        meanwhile();
+        on_tick();
     };
     // Whatever it left behind ends with it.
     if let Ok(group) = group {
         let _ = killpg(group, Signal::SIGKILL);
     }
-    let failed = match ended {
+    let failed = match exit_status {
         Some(status) if status.success() => None,
         Some(status) => Some(format!("ended with {status}")),
         None => {
             let _ = child.wait();
-            Some(format!("was killed: it took longer than {}", humantime::format_duration(limit)))
+            Some(format!("was killed: it took longer than {}", humantime::format_duration(timeout)))
         }
     };
     // A process that left the group may still have the pipe; nobody waits for it.
-    let said = [out, err].into_iter().flatten().filter_map(|pipe| pipe.recv_timeout(Duration::from_secs(1)).ok());
-    (failed, said.collect())
+    let output = [out, err].into_iter().flatten().filter_map(|pipe| pipe.recv_timeout(Duration::from_secs(1)).ok());
+    (failed, output.collect())
 }
 
 /// Reads a pipe to its end, and keeps the beginning.
-fn kept(mut pipe: impl Read + Send + 'static) -> std::sync::mpsc::Receiver<String> {
-    let (done, said) = channel();
+fn capture_output(mut pipe: impl Read + Send + 'static) -> std::sync::mpsc::Receiver<String> {
+    let (sender, output) = channel();
     std::thread::spawn(move || {
         let (mut text, mut buffer) = (Vec::new(), [0; 4096]);
         while let Ok(read @ 1..) = pipe.read(&mut buffer) {
-            let room = MOST_SAID.saturating_sub(text.len()).min(read);
+            let room = MAX_OUTPUT_BYTES.saturating_sub(text.len()).min(read);
             text.extend_from_slice(buffer.get(..room).unwrap_or_default());
         }
-        let _ = done.send(String::from_utf8_lossy(&text).into_owned());
+        let _ = sender.send(String::from_utf8_lossy(&text).into_owned());
     });
-    said
+    output
 }
 
 #[cfg(test)]
@@ -184,60 +189,78 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+    use crate::processes::ProcessHandle;
 
-    fn hook(dir: &Path, name: &str, script: &str, mode: u32) {
-        let folder = dir.join("job/hooks/pre-bootstrap");
-        fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
-        fs::set_permissions(folder.join(name), fs::Permissions::from_mode(mode)).unwrap();
+    fn write_hook(dir: &Path, name: &str, script: &str, mode: u32) {
+        let hook_dir = dir.join("job/hooks/pre-bootstrap");
+        fs::create_dir_all(&hook_dir).unwrap();
+        fs::write(hook_dir.join(name), format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(hook_dir.join(name), fs::Permissions::from_mode(mode)).unwrap();
     }
 
-    fn run_all(dir: &Path, facts: Value) -> Vec<Ran> {
-        let hooks = Hooks { directory: format!("{}/*/hooks", dir.display()), timeout: Duration::from_millis(700) };
-        run(&hooks, Hook::PreBootstrap, &facts, &mut || ())
+    fn run_pre_bootstrap_hooks(dir: &Path, payload: Value) -> Vec<OperatorHookResult> {
+        let hooks = OperatorHooksConfig {
+            directory: format!("{}/*/hooks", dir.display()),
+            timeout: Duration::from_millis(700),
+        };
+        run_hooks(&hooks, OperatorHookKind::PreBootstrap, &payload, &mut || ())
     }
 
+    // Covers: S20
     #[test]
-    fn s20_hooks_run_in_order_with_their_facts_and_without_a_shell() {
+    fn hooks_run_in_order_with_payload_and_without_shell() {
         let dir = tempfile::tempdir().unwrap();
-        hook(dir.path(), "1", "echo \"$GALERA_EVENT $GALERA_PROOF\"; cat", 0o750);
-        hook(dir.path(), "2", "echo no >&2; exit 3", 0o750);
-        hook(dir.path(), "README", "exit 1", 0o640);
-        let ran = run_all(dir.path(), serde_json::json!({"proof": "$(touch /tmp/x); 'y", "n": {"deep": 1}}));
-        assert_eq!(ran.len(), 2);
+        write_hook(dir.path(), "1", "echo \"$GALERA_EVENT $GALERA_PROOF\"; cat", 0o750);
+        write_hook(dir.path(), "2", "echo no >&2; exit 3", 0o750);
+        write_hook(dir.path(), "README", "exit 1", 0o640);
+        let results =
+            run_pre_bootstrap_hooks(dir.path(), serde_json::json!({"proof": "$(touch /tmp/x); 'y", "n": {"deep": 1}}));
+        assert_eq!(results.len(), 2);
         assert_eq!(
-            ran[0].said,
+            results[0].output,
             "pre-bootstrap $(touch /tmp/x); 'y\n{\"n\":{\"deep\":1},\"proof\":\"$(touch /tmp/x); 'y\"}"
         );
-        assert!(ran[0].succeeded());
-        assert!(ran[1].sentence().ends_with("2 ended with exit status: 3; it said: no"), "{}", ran[1].sentence());
+        assert!(results[0].succeeded());
+        assert!(
+            results[1].describe().ends_with("2 ended with exit status: 3; it said: no"),
+            "{}",
+            results[1].describe()
+        );
     }
 
+    // Covers: S20
     #[test]
-    fn s20_a_hook_ends_at_its_limit_with_all_that_it_started() {
+    fn hook_and_its_children_are_killed_on_timeout() {
         let dir = tempfile::tempdir().unwrap();
-        hook(dir.path(), "1", "sleep 60 & echo $!; wait", 0o750);
-        let begun = Instant::now();
-        let ran = run_all(dir.path(), Value::Null);
-        assert!(begun.elapsed() < Duration::from_secs(5) && ran[0].sentence().contains("longer than"), "{ran:?}");
-        let child = ran[0].said.trim().parse().unwrap();
+        write_hook(dir.path(), "1", "sleep 60 & echo $!; wait", 0o750);
+        let started_at = Instant::now();
+        let results = run_pre_bootstrap_hooks(dir.path(), Value::Null);
+        assert!(
+            started_at.elapsed() < Duration::from_secs(5) && results[0].describe().contains("longer than"),
+            "{results:?}"
+        );
+        let child = results[0].output.trim().parse().unwrap();
         let gone = (0..100).any(|_| {
             std::thread::sleep(Duration::from_millis(20));
-            crate::host::processes::Handle::of(child).is_none()
+            ProcessHandle::from_pid(child).is_none()
         });
         assert!(gone, "its child was killed with it");
     }
 
+    // Covers: C1
     #[test]
-    fn c1_a_hook_that_others_may_write_is_not_run() {
+    fn hook_writable_by_others_is_not_run() {
         let dir = tempfile::tempdir().unwrap();
-        hook(dir.path(), "1", "exit 0", 0o777);
-        assert!(run_all(dir.path(), Value::Null)[0].sentence().contains("was not run: others"), "and counts as failed");
+        write_hook(dir.path(), "1", "exit 0", 0o777);
+        assert!(
+            run_pre_bootstrap_hooks(dir.path(), Value::Null)[0].describe().contains("was not run: others"),
+            "and counts as failed"
+        );
         // Nor one whose folder they may write, where they could put another one in its place.
-        hook(dir.path(), "1", "exit 0", 0o750);
+        write_hook(dir.path(), "1", "exit 0", 0o750);
         fs::set_permissions(dir.path().join("job/hooks"), fs::Permissions::from_mode(0o777)).unwrap();
-        let ran = run_all(dir.path(), Value::Null);
-        assert!(ran[0].sentence().contains("others than its owner may write"), "{}", ran[0].sentence());
-        assert_eq!(found("/nowhere/*/hooks", Hook::OnFailed), Vec::<PathBuf>::new());
+        let results = run_pre_bootstrap_hooks(dir.path(), Value::Null);
+        assert!(results[0].describe().contains("others than its owner may write"), "{}", results[0].describe());
+        assert_eq!(find_hook_executables("/nowhere/*/hooks", OperatorHookKind::OnFailed), Vec::<PathBuf>::new());
     }
 }

@@ -10,68 +10,67 @@ use anyhow::{Context, Result};
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
-
-use crate::cluster::life::giving::Given;
-use crate::cluster::observation::{Process, ProcessMark};
+use protocol::supervisor::running::donor_watchdog::DonorSample;
+use protocol::types::process::{ProcessId, ServerProcess};
 
 /// One process as /proc shows it. Its start time tells it from a later one with the same number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Handle {
+pub struct ProcessHandle {
     /// Process id.
     pub pid: i32,
-    started: u64,
+    start_ticks: u64,
 }
 
-impl Handle {
+impl ProcessHandle {
     /// The living process of this number; none if there is none, or only a zombie.
-    pub fn of(pid: i32) -> Option<Handle> {
-        Some(named(pid)?.0)
+    pub fn from_pid(pid: i32) -> Option<ProcessHandle> {
+        Some(read_handle_and_name(pid)?.0)
     }
 
     /// What tells this process from any other.
-    pub fn mark(&self) -> ProcessMark {
-        ProcessMark { pid: self.pid, started: self.started }
+    pub fn process_id(&self) -> ProcessId {
+        ProcessId { pid: self.pid, start_ticks: self.start_ticks }
     }
 
     /// Whether this very process still lives.
-    pub fn lives(&self) -> bool {
-        Handle::of(self.pid) == Some(*self)
+    pub fn is_alive(&self) -> bool {
+        ProcessHandle::from_pid(self.pid) == Some(*self)
     }
 
     /// Sends a signal, if it still lives.
-    pub fn signal(&self, signal: Signal) -> Result<()> {
-        if !self.lives() {
+    pub fn send_signal(&self, signal: Signal) -> Result<()> {
+        if !self.is_alive() {
             return Ok(());
         }
-        gone_is_fine(kill(Pid::from_raw(self.pid), signal))
+        ignore_esrch(kill(Pid::from_raw(self.pid), signal))
             .with_context(|| format!("send {signal} to process {}", self.pid))
     }
 
     /// Sends a signal to its whole process group, state transfer scripts included, if it leads one.
-    pub fn signal_group(&self, signal: Signal) -> Result<()> {
-        let leads = nix::unistd::getpgid(Some(Pid::from_raw(self.pid))).is_ok_and(|g| g.as_raw() == self.pid);
-        if !leads || !self.lives() {
-            return self.signal(signal);
+    pub fn send_signal_to_group(&self, signal: Signal) -> Result<()> {
+        let is_group_leader = nix::unistd::getpgid(Some(Pid::from_raw(self.pid))).is_ok_and(|g| g.as_raw() == self.pid);
+        if !is_group_leader || !self.is_alive() {
+            return self.send_signal(signal);
         }
-        gone_is_fine(killpg(Pid::from_raw(self.pid), signal))
+        ignore_esrch(killpg(Pid::from_raw(self.pid), signal))
             .with_context(|| format!("send {signal} to process group {}", self.pid))
     }
 }
 
 /// The living process of this number, and its short name.
-fn named(pid: i32) -> Option<(Handle, String)> {
+fn read_handle_and_name(pid: i32) -> Option<(ProcessHandle, String)> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     // The name, in brackets, may hold anything; the rest begins after the last bracket.
     let (head, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();
     let state = fields.next()?;
     // Field 22 of proc(5); two are gone before the bracket, one was the state.
-    let started = fields.nth(18)?.parse().ok()?;
+    let start_ticks = fields.nth(18)?.parse().ok()?;
     let name = head.split_once('(')?.1.to_owned();
-    (state != "Z" && state != "X").then_some((Handle { pid, started }, name))
+    (state != "Z" && state != "X").then_some((ProcessHandle { pid, start_ticks }, name))
 }
 
-fn gone_is_fine(sent: nix::Result<()>) -> nix::Result<()> {
+fn ignore_esrch(sent: nix::Result<()>) -> nix::Result<()> {
     match sent {
         Err(Errno::ESRCH) => Ok(()),
         other => other,
@@ -79,177 +78,192 @@ fn gone_is_fine(sent: nix::Result<()>) -> nix::Result<()> {
 }
 
 /// What a server may be called.
-const SERVER_NAMES: [&str; 2] = ["mariadbd", "mysqld"];
+const SERVER_PROGRAM_NAMES: [&str; 2] = ["mariadbd", "mysqld"];
 
 /// Where a server reads its options that was not told where: as distributions start it.
-const DISTRIBUTIONS: [&str; 2] = ["/etc/mysql/my.cnf", "/etc/my.cnf"];
+const DISTRO_DEFAULTS_FILES: [&str; 2] = ["/etc/mysql/my.cnf", "/etc/my.cnf"];
 
 /// Whether this is the command line of a server.
-fn is_server(arguments: &[String]) -> bool {
+fn is_server_command(arguments: &[String]) -> bool {
     let name = arguments.first().and_then(|program| Path::new(program).file_name());
-    name.is_some_and(|name| SERVER_NAMES.iter().any(|server| name == *server))
+    name.is_some_and(|name| SERVER_PROGRAM_NAMES.iter().any(|server| name == *server))
 }
 
 /// Whether a server with these arguments has this defaults file.
-fn reads(arguments: &[String], defaults_file: &Path) -> bool {
+fn uses_defaults_file(arguments: &[String], defaults_file: &Path) -> bool {
     match arguments.iter().find_map(|a| a.strip_prefix("--defaults-file=")) {
         Some(given) => Path::new(given) == defaults_file,
         None if arguments.iter().any(|a| a == "--no-defaults") => false,
-        None => DISTRIBUTIONS.iter().any(|d| Path::new(d) == defaults_file),
+        None => DISTRO_DEFAULTS_FILES.iter().any(|d| Path::new(d) == defaults_file),
     }
 }
 
 /// The `mariadbd` that runs with this defaults file, and what its command line tells.
-pub fn find_mariadbd(defaults_file: &Path) -> Option<(Handle, Process)> {
-    let mut found: Vec<(Handle, Process)> = pids()
+pub fn find_mariadbd(defaults_file: &Path) -> Option<(ProcessHandle, ServerProcess)> {
+    let mut found: Vec<(ProcessHandle, ServerProcess)> = all_pids()
         .filter_map(|pid| {
-            let arguments = arguments_of(pid)?;
-            (is_server(&arguments) && reads(&arguments, defaults_file)).then_some(())?;
-            let handle = Handle::of(pid)?;
-            Some((handle, described(handle.mark(), &arguments)))
+            let arguments = read_cmdline(pid)?;
+            (is_server_command(&arguments) && uses_defaults_file(&arguments, defaults_file)).then_some(())?;
+            let handle = ProcessHandle::from_pid(pid)?;
+            Some((handle, parse_server_process(handle.process_id(), &arguments)))
         })
         .collect();
     // A recovery beside a server would be the lesser fact.
-    found.sort_by_key(|(handle, process)| (process.recovering, handle.started));
+    found.sort_by_key(|(handle, process)| (process.is_offline_run, handle.start_ticks));
     found.into_iter().next()
 }
 
 /// The `garbd` that runs with this working directory, and the name of its group.
-pub fn find_garbd(workdir: &Path) -> Option<(Handle, String)> {
+pub fn find_garbd(workdir: &Path) -> Option<(ProcessHandle, String)> {
     let wanted = format!("--workdir={}", workdir.display());
-    pids().find_map(|pid| {
-        let arguments = arguments_of(pid)?;
+    all_pids().find_map(|pid| {
+        let arguments = read_cmdline(pid)?;
         let garbd = Path::new(arguments.first()?).file_name().is_some_and(|n| n == "garbd");
         (garbd && arguments.contains(&wanted)).then_some(())?;
         let group = arguments.iter().find_map(|a| a.strip_prefix("--group="))?;
-        Some((Handle::of(pid)?, group.to_owned()))
+        Some((ProcessHandle::from_pid(pid)?, group.to_owned()))
     })
 }
 
 /// In the environment of each `mariadbd` that is started here, and of all that it starts: its data directory.
-pub const BELOW_MARIADBD: &str = "MARIADB_GALERA_BELOW";
+pub const DATADIR_TAG_ENV_VAR: &str = "MARIADB_GALERA_BELOW";
 /// What forks while it is killed is met in another round.
-const ROUNDS: usize = 5;
+const MAX_KILL_ROUNDS: usize = 5;
 
 /// Ends what a `mariadbd` left behind when it died, none if one runs on this data directory. The scripts of state
 /// transfers live on, hold the port, and keep the other side's transfer waiting; so does what they started, which need
 /// not be in their group: `timeout` makes one of its own. Returns how many there were.
-pub fn end_orphaned_transfers(defaults_file: &Path, data_dir: &Path) -> Option<usize> {
+pub fn kill_orphaned_sst_processes(defaults_file: &Path, data_dir: &Path) -> Option<usize> {
     if find_mariadbd(defaults_file).is_some() {
         return None;
     }
-    let mut ended = 0;
-    for _ in 0..ROUNDS {
+    let mut killed = 0;
+    for _ in 0..MAX_KILL_ROUNDS {
         // One that was begun by somebody else than us has no mark: then a script's group tells what is below it.
-        let scripts = pids().filter(|pid| arguments_of(*pid).is_some_and(|a| transfers(&a, data_dir)));
+        let scripts =
+            all_pids().filter(|pid| read_cmdline(*pid).is_some_and(|a| is_sst_script_for_datadir(&a, data_dir)));
         let groups: Vec<Pid> = scripts.filter_map(|pid| nix::unistd::getpgid(Some(Pid::from_raw(pid))).ok()).collect();
-        let marked: Vec<i32> = pids().filter(|pid| is_below(*pid, data_dir)).collect();
-        if groups.is_empty() && marked.is_empty() {
+        let tagged: Vec<i32> = all_pids().filter(|pid| has_datadir_tag(*pid, data_dir)).collect();
+        if groups.is_empty() && tagged.is_empty() {
             break;
         }
-        ended += marked.len().max(groups.len());
+        killed += tagged.len().max(groups.len());
         for group in &groups {
             let _ = killpg(*group, Signal::SIGKILL);
         }
-        for pid in &marked {
+        for pid in &tagged {
             let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
         }
         std::thread::sleep(std::time::Duration::from_millis(5));
     }
-    Some(ended)
+    Some(killed)
 }
 
-fn is_below(pid: i32, data_dir: &Path) -> bool {
-    let mark = [BELOW_MARIADBD.as_bytes(), b"=", data_dir.as_os_str().as_bytes()].concat();
+fn has_datadir_tag(pid: i32, data_dir: &Path) -> bool {
+    let tag = [DATADIR_TAG_ENV_VAR.as_bytes(), b"=", data_dir.as_os_str().as_bytes()].concat();
     let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
-    environment.split(|b| *b == 0).any(|variable| variable == mark) && Handle::of(pid).is_some()
+    environment.split(|b| *b == 0).any(|variable| variable == tag) && ProcessHandle::from_pid(pid).is_some()
 }
 
-fn transfers(arguments: &[String], data_dir: &Path) -> bool {
-    is_transfer_script(arguments) && arguments.iter().any(|word| Path::new(word) == data_dir)
+fn is_sst_script_for_datadir(arguments: &[String], data_dir: &Path) -> bool {
+    is_sst_script(arguments) && arguments.iter().any(|argument| Path::new(argument) == data_dir)
 }
 
 /// Whether this is a script of a state transfer, which a shell runs.
-fn is_transfer_script(arguments: &[String]) -> bool {
-    arguments.iter().take(3).any(|word| word.contains("wsrep_sst_"))
+fn is_sst_script(arguments: &[String]) -> bool {
+    arguments.iter().take(3).any(|argument| argument.contains("wsrep_sst_"))
 }
 
-fn described(mark: ProcessMark, arguments: &[String]) -> Process {
+fn parse_server_process(process_id: ProcessId, arguments: &[String]) -> ServerProcess {
     let has = |name: &str| arguments.iter().any(|a| a.replace('_', "-") == name);
     let value = |wanted: &str| {
         let pairs = arguments.iter().filter_map(|a| a.split_once('='));
         pairs.filter(|(name, _)| name.replace('_', "-") == wanted).map(|(_, value)| value).next_back()
     };
-    Process {
-        pid: mark.pid,
-        started: mark.started,
-        new_cluster: has("--wsrep-new-cluster"),
+    ServerProcess {
+        pid: process_id.pid,
+        start_ticks: process_id.start_ticks,
+        has_new_cluster_flag: has("--wsrep-new-cluster"),
         // `--bootstrap` runs statements on data at rest, and has nothing to do with Galera's bootstrap.
-        recovering: has("--wsrep-recover") || has("--bootstrap"),
+        is_offline_run: has("--wsrep-recover") || has("--bootstrap"),
         start_position: value("--wsrep-start-position").and_then(|p| p.parse().ok()),
-        group: value("--wsrep-cluster-name").map(str::to_owned),
-        state_transfer: descendants(mark.pid)
+        group_name: value("--wsrep-cluster-name").map(str::to_owned),
+        has_sst_script: descendants(process_id.pid)
             .iter()
-            .any(|child| arguments_of(*child).is_some_and(|a| is_transfer_script(&a))),
+            .any(|child| read_cmdline(*child).is_some_and(|a| is_sst_script(&a))),
     }
 }
 
 /// The process of this program that was given this file, and not one that it forked itself.
-pub fn find_program(program: &str, file: &Path) -> Option<Handle> {
-    let runs = |pid: i32| {
-        let arguments = arguments_of(pid).unwrap_or_default();
-        let named = arguments.first().is_some_and(|a| Path::new(a).file_name().is_some_and(|n| n == program));
-        named && arguments.iter().any(|a| Path::new(a) == file)
+pub fn find_root_process(program: &str, file: &Path) -> Option<ProcessHandle> {
+    let matches_program = |pid: i32| {
+        let arguments = read_cmdline(pid).unwrap_or_default();
+        let name_matches = arguments.first().is_some_and(|a| Path::new(a).file_name().is_some_and(|n| n == program));
+        name_matches && arguments.iter().any(|a| Path::new(a) == file)
     };
-    pids().filter(|pid| runs(*pid) && !parent_of(*pid).is_some_and(runs)).find_map(Handle::of)
+    all_pids()
+        .filter(|pid| matches_program(*pid) && !parent_pid(*pid).is_some_and(matches_program))
+        .find_map(ProcessHandle::from_pid)
 }
 
 /// Ends this program, with all that it started, where it was given this socket. Whether there was one.
-pub fn end_with_socket(program: &Path, socket: &Path) -> bool {
+pub fn kill_clients_of_socket(program: &Path, socket: &Path) -> bool {
     let wanted = format!("--socket={}", socket.display());
-    let has_it = |pid: &i32| {
-        arguments_of(*pid)
+    let uses_socket = |pid: &i32| {
+        read_cmdline(*pid)
             .is_some_and(|a| a.first().is_some_and(|first| Path::new(first) == program) && a.contains(&wanted))
     };
     // It leads its group; a process that it forked and that has its arguments still goes with it.
-    let found: Vec<Handle> = pids().filter(has_it).filter_map(Handle::of).collect();
+    let found: Vec<ProcessHandle> = all_pids().filter(uses_socket).filter_map(ProcessHandle::from_pid).collect();
     for handle in &found {
-        let _ = handle.signal_group(Signal::SIGKILL);
+        let _ = handle.send_signal_to_group(Signal::SIGKILL);
     }
     !found.is_empty()
 }
 
 /// All processes below this one.
 fn descendants(pid: i32) -> Vec<i32> {
-    let parents: Vec<(i32, i32)> = pids().filter_map(|p| Some((p, parent_of(p)?))).collect();
-    let mut below = vec![pid];
-    let mut at = 0;
-    while let Some(parent) = below.get(at).copied() {
-        below.extend(parents.iter().filter(|(_, p)| *p == parent).map(|(child, _)| *child));
-        at += 1;
+    let parents: Vec<(i32, i32)> = all_pids().filter_map(|p| Some((p, parent_pid(p)?))).collect();
+    let mut descendant_pids = vec![pid];
+    let mut index = 0;
+    while let Some(parent) = descendant_pids.get(index).copied() {
+        descendant_pids.extend(parents.iter().filter(|(_, p)| *p == parent).map(|(child, _)| *child));
+        index += 1;
     }
-    below.split_off(1)
+    descendant_pids.split_off(1)
 }
 
-fn parent_of(pid: i32) -> Option<i32> {
+fn parent_pid(pid: i32) -> Option<i32> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
     stat.rsplit_once(')')?.1.split_whitespace().nth(1)?.parse().ok()
 }
 
-fn pids() -> impl Iterator<Item = i32> {
+fn all_pids() -> impl Iterator<Item = i32> {
     fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
 /// The command lines of servers that were read, by process.
-static SERVERS: Mutex<BTreeMap<i32, (ProcessMark, Vec<String>)>> = Mutex::new(BTreeMap::new());
+static SERVER_CMDLINE_CACHE: Mutex<BTreeMap<i32, (ProcessId, Vec<String>)>> = Mutex::new(BTreeMap::new());
 
 /// The command line; that of a server is read once. The kernel waits for a lock of the process's memory there, which
 /// may be held for as long as a disk hangs of which it has a file in its memory, as Galera has its cache.
-fn arguments_of(pid: i32) -> Option<Vec<String>> {
+fn read_cmdline(pid: i32) -> Option<Vec<String>> {
     // What a server has just forked has its command line too, and another name once it has its own.
-    let server = named(pid).filter(|(_, name)| SERVER_NAMES.contains(&name.as_str())).map(|(handle, _)| handle.mark());
-    let known = || Some(SERVERS.lock().ok()?.get(&pid).filter(|(mark, _)| Some(*mark) == server)?.1.clone());
-    if let Some(arguments) = server.and_then(|_| known()) {
+    let server = read_handle_and_name(pid)
+        .filter(|(_, name)| SERVER_PROGRAM_NAMES.contains(&name.as_str()))
+        .map(|(handle, _)| handle.process_id());
+    let cached = || {
+        Some(
+            SERVER_CMDLINE_CACHE
+                .lock()
+                .ok()?
+                .get(&pid)
+                .filter(|(process_id, _)| Some(*process_id) == server)?
+                .1
+                .clone(),
+        )
+    };
+    if let Some(arguments) = server.and_then(|_| cached()) {
         return Some(arguments);
     }
     let raw = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
@@ -260,22 +274,26 @@ fn arguments_of(pid: i32) -> Option<Vec<String>> {
         return None;
     }
     // A script in front of the server has its name too, and becomes the server under the same number.
-    if let (Some(mark), Ok(mut read)) = (server.filter(|_| is_server(&arguments)), SERVERS.lock()) {
-        read.retain(|pid, (mark, _)| Handle::of(*pid).is_some_and(|handle| handle.mark() == *mark));
-        read.insert(pid, (mark, arguments.clone()));
+    if let (Some(process_id), Ok(mut cache)) =
+        (server.filter(|_| is_server_command(&arguments)), SERVER_CMDLINE_CACHE.lock())
+    {
+        cache.retain(|pid, (process_id, _)| {
+            ProcessHandle::from_pid(*pid).is_some_and(|handle| handle.process_id() == *process_id)
+        });
+        cache.insert(pid, (process_id, arguments.clone()));
     }
     Some(arguments)
 }
 
 /// A process as a report shows it.
 #[derive(Debug, Clone)]
-pub struct Seen {
+pub struct ProcessListEntry {
     /// Process id.
     pub pid: i32,
     /// Its parent.
-    pub parent: i32,
+    pub parent_pid: i32,
     /// The user that it runs as.
-    pub user: u32,
+    pub uid: u32,
     /// One letter of proc(5): `D` waits for a disk.
     pub state: char,
     /// Memory.
@@ -287,22 +305,22 @@ pub struct Seen {
 }
 
 /// All processes.
-pub fn all() -> Vec<Seen> {
-    let mut found: Vec<Seen> = pids()
+pub fn list_processes() -> Vec<ProcessListEntry> {
+    let mut found: Vec<ProcessListEntry> = all_pids()
         .filter_map(|pid| {
             let status = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
             let field = |name: &str| {
                 let line = status.lines().find_map(|l| l.strip_prefix(name)?.strip_prefix(':'))?;
                 line.split_whitespace().next()
             };
-            Some(Seen {
+            Some(ProcessListEntry {
                 pid,
-                parent: field("PPid")?.parse().ok()?,
-                user: field("Uid")?.parse().ok()?,
+                parent_pid: field("PPid")?.parse().ok()?,
+                uid: field("Uid")?.parse().ok()?,
                 state: field("State")?.chars().next()?,
                 resident_kib: field("VmRSS").and_then(|kib| kib.parse().ok()).unwrap_or_default(),
                 name: field("Name")?.to_owned(),
-                arguments: arguments_of(pid).unwrap_or_default(),
+                arguments: read_cmdline(pid).unwrap_or_default(),
             })
         })
         .collect();
@@ -313,70 +331,75 @@ pub fn all() -> Vec<Seen> {
 /// How many bytes the state transfer scripts below a server, and all that they started, have made the disk write;
 /// none where no script runs. Only this is progress: a script that waits looks around every second, and a joiner
 /// that waits talks to its group.
-pub fn transferred(server: i32) -> Option<u64> {
-    let below = descendants(server);
-    let script = |pid: &i32| arguments_of(*pid).is_some_and(|a| is_transfer_script(&a));
-    below.iter().any(script).then(|| below.iter().map(|pid| of_io(*pid, &["write_bytes"])).sum())
+pub fn sst_bytes_written(server: i32) -> Option<u64> {
+    let descendant_pids = descendants(server);
+    let script = |pid: &i32| read_cmdline(*pid).is_some_and(|a| is_sst_script(&a));
+    descendant_pids
+        .iter()
+        .any(script)
+        .then(|| descendant_pids.iter().map(|pid| sum_io_counters(*pid, &["write_bytes"])).sum())
 }
 
 /// What this server gives, where a script of a donor runs.
-pub fn given(server: i32) -> Option<Given> {
-    const SENDERS: [&str; 5] = ["socat", "rsync", "openssl", "stunnel", "stunnel4"];
-    let scripts = donor_scripts(server);
-    let sends = |pid: &i32| {
-        let program = arguments_of(*pid).and_then(|a| Path::new(a.first()?).file_name()?.to_str().map(str::to_owned));
-        program.is_some_and(|name| SENDERS.contains(&name.as_str()))
+pub fn donor_sst_progress(server: i32) -> Option<DonorSample> {
+    const SENDER_PROGRAMS: [&str; 5] = ["socat", "rsync", "openssl", "stunnel", "stunnel4"];
+    let scripts = donor_script_pids(server);
+    let is_sender = |pid: &i32| {
+        let program = read_cmdline(*pid).and_then(|a| Path::new(a.first()?).file_name()?.to_str().map(str::to_owned));
+        program.is_some_and(|name| SENDER_PROGRAMS.contains(&name.as_str()))
     };
-    let below = scripts.iter().flat_map(|script| descendants(*script)).filter(sends);
-    let mark = |pid: i32| Handle::of(pid).map(|handle| handle.mark());
-    let sent = below.filter_map(|pid| Some((mark(pid)?, of_io(pid, &["rchar", "wchar"]))));
-    (!scripts.is_empty())
-        .then(|| Given { scripts: scripts.iter().copied().filter_map(mark).collect(), sent: sent.collect() })
+    let descendant_pids = scripts.iter().flat_map(|script| descendants(*script)).filter(is_sender);
+    let process_id = |pid: i32| ProcessHandle::from_pid(pid).map(|handle| handle.process_id());
+    let sent = descendant_pids.filter_map(|pid| Some((process_id(pid)?, sum_io_counters(pid, &["rchar", "wchar"]))));
+    (!scripts.is_empty()).then(|| DonorSample {
+        sst_scripts: scripts.iter().copied().filter_map(process_id).collect(),
+        sent_bytes: sent.collect(),
+    })
 }
 
-fn donor_scripts(server: i32) -> Vec<i32> {
-    let script = |pid: &i32| arguments_of(*pid).is_some_and(|a| gives(&a));
+fn donor_script_pids(server: i32) -> Vec<i32> {
+    let script = |pid: &i32| read_cmdline(*pid).is_some_and(|a| is_donor_script(&a));
     descendants(server).into_iter().filter(script).collect()
 }
 
-fn gives(arguments: &[String]) -> bool {
+fn is_donor_script(arguments: &[String]) -> bool {
     let role = |pair: &[String]| matches!(pair, [name, value] if name == "--role" && value == "donor");
-    is_transfer_script(arguments) && arguments.windows(2).any(role)
+    is_sst_script(arguments) && arguments.windows(2).any(role)
 }
 
 /// Ends the scripts by which this server gives its state, with all that they started; the server goes on without.
-pub fn end_giving(server: i32) -> usize {
-    let scripts = donor_scripts(server);
-    scripts.iter().for_each(|pid| end_all(*pid));
+pub fn kill_donor_scripts(server: i32) -> usize {
+    let scripts = donor_script_pids(server);
+    scripts.iter().for_each(|pid| kill_process_tree(*pid));
     scripts.len()
 }
 
 /// Ends a process, with all that it started.
-pub fn end_all(pid: i32) {
+pub fn kill_process_tree(pid: i32) {
     // It first, or it would start more.
-    for handle in std::iter::once(pid).chain(descendants(pid)).filter_map(Handle::of) {
-        let _ = handle.signal(Signal::SIGKILL);
+    for handle in std::iter::once(pid).chain(descendants(pid)).filter_map(ProcessHandle::from_pid) {
+        let _ = handle.send_signal(Signal::SIGKILL);
     }
 }
 
 /// How many bytes a process has read and written so far, sockets left out where the kernel counts them apart. It grows
 /// while a storage engine recovers, and not while it merely computes.
-pub fn moved(pid: i32) -> u64 {
-    of_io(pid, &["rchar", "wchar", "read_bytes", "write_bytes"])
+pub fn total_io_bytes(pid: i32) -> u64 {
+    sum_io_counters(pid, &["rchar", "wchar", "read_bytes", "write_bytes"])
 }
 
 /// The same, with all that it started.
-pub fn moved_by_all(pid: i32) -> u64 {
-    descendants(pid).into_iter().chain([pid]).map(moved).sum()
+pub fn process_tree_io_bytes(pid: i32) -> u64 {
+    descendants(pid).into_iter().chain([pid]).map(total_io_bytes).sum()
 }
 
 /// How many bytes it has had its disk read and write.
-pub fn stored(pid: i32) -> u64 {
-    of_io(pid, &["read_bytes", "write_bytes"])
+pub fn disk_io_bytes(pid: i32) -> u64 {
+    sum_io_counters(pid, &["read_bytes", "write_bytes"])
 }
 
 /// The sum of these lines of /proc/PID/io; those of the children that it has reaped are in it.
-fn of_io(pid: i32, keys: &[&str]) -> u64 {
+fn sum_io_counters(pid: i32, keys: &[&str]) -> u64 {
     let io = fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
     io.lines()
         .filter_map(|line| line.split_once(": "))
@@ -390,19 +413,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_transfer_script_is_known_by_its_data_directory() {
-        let of = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let script = of(
+    fn sst_script_is_matched_by_datadir() {
+        let split_args = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
+        let script = split_args(
             "/bin/bash -ue /usr/bin/wsrep_sst_rsync --role joiner --datadir /var/vcap/store/mariadb/data/ --parent 7",
         );
-        assert!(transfers(&script, Path::new("/var/vcap/store/mariadb/data")));
-        assert!(!transfers(&script, Path::new("/var/vcap/store/other")));
-        assert!(!transfers(&of("grep wsrep_sst /var/log"), Path::new("/var/vcap/store/mariadb/data")));
-        assert!(!gives(&script) && gives(&of("/bin/bash -ue /usr/bin/wsrep_sst_rsync --role donor --datadir /x/")));
+        assert!(is_sst_script_for_datadir(&script, Path::new("/var/vcap/store/mariadb/data")));
+        assert!(!is_sst_script_for_datadir(&script, Path::new("/var/vcap/store/other")));
+        assert!(!is_sst_script_for_datadir(
+            &split_args("grep wsrep_sst /var/log"),
+            Path::new("/var/vcap/store/mariadb/data")
+        ));
+        assert!(
+            !is_donor_script(&script)
+                && is_donor_script(&split_args("/bin/bash -ue /usr/bin/wsrep_sst_rsync --role donor --datadir /x/"))
+        );
     }
 
+    // Covers: T3
     #[test]
-    fn t3_what_left_its_group_and_its_parent_is_ended_with_the_scripts() {
+    fn reparented_sst_process_is_killed() {
         use std::os::unix::process::CommandExt;
 
         let dir = tempfile::tempdir().unwrap();
@@ -410,44 +440,52 @@ mod tests {
         // As a script does it: `timeout` has a group of its own, and its parent is gone.
         let mut script = std::process::Command::new("sh")
             .args(["-c", "timeout 60 sleep 60 & echo $!"])
-            .env(BELOW_MARIADBD, &data)
+            .env(DATADIR_TAG_ENV_VAR, &data)
             .process_group(0)
             .stdout(std::process::Stdio::piped())
             .spawn()
             .unwrap();
-        let mut said = String::new();
-        use std::io::{BufRead, BufReader};
-        BufReader::new(script.stdout.take().unwrap()).read_line(&mut said).unwrap();
-        let timeout: i32 = said.trim().parse().unwrap();
+        let mut output = String::new();
+        use std::io::BufRead;
+        use std::io::BufReader;
+        BufReader::new(script.stdout.take().unwrap()).read_line(&mut output).unwrap();
+        let timeout: i32 = output.trim().parse().unwrap();
         script.wait().unwrap();
-        assert!(Handle::of(timeout).is_some());
-        let nobody = Path::new("/nowhere/my.cnf");
-        assert_eq!(end_orphaned_transfers(nobody, Path::new("/nowhere")), Some(0), "of another data directory");
-        assert!(end_orphaned_transfers(nobody, &data).is_some_and(|ended| ended >= 1));
+        assert!(ProcessHandle::from_pid(timeout).is_some());
+        let unused_defaults_file = Path::new("/nowhere/my.cnf");
+        assert_eq!(
+            kill_orphaned_sst_processes(unused_defaults_file, Path::new("/nowhere")),
+            Some(0),
+            "of another data directory"
+        );
+        assert!(kill_orphaned_sst_processes(unused_defaults_file, &data).is_some_and(|killed| killed >= 1));
         let gone = (0..200).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(10));
-            Handle::of(timeout).is_none()
+            ProcessHandle::from_pid(timeout).is_none()
         });
         assert!(gone);
-        assert_eq!(end_orphaned_transfers(nobody, &data), Some(0));
+        assert_eq!(kill_orphaned_sst_processes(unused_defaults_file, &data), Some(0));
+    }
+
+    // Covers: G3
+    #[test]
+    fn server_is_matched_by_explicit_or_distro_defaults_file() {
+        let split_args = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
+        let (bosh_file, distro_file) = (Path::new("/var/vcap/my.cnf"), Path::new("/etc/mysql/my.cnf"));
+        let given = split_args("/x/mariadbd --defaults-file=/var/vcap/my.cnf");
+        let bare = split_args("/usr/sbin/mariadbd --wsrep_start_position=x:1");
+        assert_eq!([uses_defaults_file(&given, bosh_file), uses_defaults_file(&given, distro_file)], [true, false]);
+        assert_eq!([uses_defaults_file(&bare, bosh_file), uses_defaults_file(&bare, distro_file)], [false, true]);
+        assert!(!uses_defaults_file(&split_args("/usr/sbin/mariadbd --no-defaults --version"), distro_file));
     }
 
     #[test]
-    fn g3_a_server_is_known_by_its_defaults_file_as_distributions_start_it_too() {
-        let of = |text: &str| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-        let (ours, theirs) = (Path::new("/var/vcap/my.cnf"), Path::new("/etc/mysql/my.cnf"));
-        let given = of("/x/mariadbd --defaults-file=/var/vcap/my.cnf");
-        let bare = of("/usr/sbin/mariadbd --wsrep_start_position=x:1");
-        assert_eq!([reads(&given, ours), reads(&given, theirs)], [true, false]);
-        assert_eq!([reads(&bare, ours), reads(&bare, theirs)], [false, true]);
-        assert!(!reads(&of("/usr/sbin/mariadbd --no-defaults --version"), theirs));
-    }
-
-    #[test]
-    fn a_server_is_found_whose_script_was_seen_before_it() {
-        use std::io::{Read, Write};
+    fn server_is_found_after_wrapper_script_execs_it() {
+        use std::io::Read;
+        use std::io::Write;
         use std::os::unix::process::CommandExt;
-        use std::process::{Command, Stdio};
+        use std::process::Command;
+        use std::process::Stdio;
 
         let dir = tempfile::tempdir().unwrap();
         let (program, file) = (dir.path().join("mariadbd"), dir.path().join("my.cnf"));
@@ -468,16 +506,16 @@ mod tests {
     }
 
     #[test]
-    fn a_client_is_ended_with_its_group_by_its_program_and_socket() {
+    fn client_process_group_is_killed_by_program_and_socket() {
         use std::os::unix::process::CommandExt;
 
         let dir = tempfile::tempdir().unwrap();
         let (program, socket) = (dir.path().join("upgrade"), dir.path().join("sock"));
-        let ours = format!("--socket={}", socket.display());
+        let socket_arg = format!("--socket={}", socket.display());
         // Its shell has the program's name, and what does the work is below it.
         let mut child = std::process::Command::new("sh")
             .arg0(&program)
-            .args(["-c", "sleep 60; :", "--", &ours])
+            .args(["-c", "sleep 60; :", "--", &socket_arg])
             .process_group(0)
             .spawn()
             .unwrap();
@@ -485,32 +523,39 @@ mod tests {
         while descendants(pid).is_empty() {
             std::thread::yield_now();
         }
-        let below = descendants(pid);
-        assert!(!end_with_socket(&program, Path::new("/nowhere")) && !end_with_socket(Path::new("/other"), &socket));
-        assert!(end_with_socket(&program, &socket));
+        let descendant_pids = descendants(pid);
+        assert!(
+            !kill_clients_of_socket(&program, Path::new("/nowhere"))
+                && !kill_clients_of_socket(Path::new("/other"), &socket)
+        );
+        assert!(kill_clients_of_socket(&program, &socket));
         child.wait().unwrap();
         let gone = (0..500).any(|_| {
             std::thread::sleep(std::time::Duration::from_millis(10));
-            below.iter().all(|pid| Handle::of(*pid).is_none())
+            descendant_pids.iter().all(|pid| ProcessHandle::from_pid(*pid).is_none())
         });
         assert!(gone);
-        assert!(!end_with_socket(&program, &socket));
+        assert!(!kill_clients_of_socket(&program, &socket));
     }
 
     #[test]
-    fn a_handle_is_of_one_process_only() {
+    fn handle_does_not_match_reused_pid() {
         let own = i32::try_from(std::process::id()).unwrap();
-        let handle = Handle::of(own).unwrap();
-        assert!(handle.lives());
-        assert!(!Handle { started: handle.started + 1, ..handle }.lives(), "a reused number is another process");
+        let handle = ProcessHandle::from_pid(own).unwrap();
+        assert!(handle.is_alive());
+        assert!(
+            !ProcessHandle { start_ticks: handle.start_ticks + 1, ..handle }.is_alive(),
+            "a reused number is another process"
+        );
         let mut child = std::process::Command::new("true").spawn().unwrap();
         let pid = i32::try_from(child.id()).unwrap();
         child.wait().unwrap();
-        assert_eq!(Handle::of(pid), None);
+        assert_eq!(ProcessHandle::from_pid(pid), None);
     }
 
+    // Covers: K3, K6
     #[test]
-    fn k3_k6_what_a_command_line_tells() {
+    fn start_mode_is_parsed_from_command_line() {
         let arguments: Vec<String> = [
             "/var/vcap/packages/mariadb/bin/mysqld",
             "--wsrep_start_position=746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756",
@@ -518,9 +563,9 @@ mod tests {
         ]
         .map(String::from)
         .into();
-        let process = described(ProcessMark { pid: 0, started: 0 }, &arguments);
+        let process = parse_server_process(ProcessId { pid: 0, start_ticks: 0 }, &arguments);
         assert_eq!(process.start_position.unwrap().seqno(), 20_626_756);
-        assert!(process.new_cluster && !process.recovering);
-        assert!(described(ProcessMark { pid: 0, started: 0 }, &["--bootstrap".into()]).recovering);
+        assert!(process.has_new_cluster_flag && !process.is_offline_run);
+        assert!(parse_server_process(ProcessId { pid: 0, start_ticks: 0 }, &["--bootstrap".into()]).is_offline_run);
     }
 }

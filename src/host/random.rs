@@ -1,8 +1,7 @@
 //! Identifiers that nobody else has.
 
 use anyhow::{Context, Result};
-
-use crate::galera::uuid::Uuid;
+use galera::uuid::Uuid;
 
 /// A random UUID, drawn by the kernel.
 pub fn random_uuid() -> Result<Uuid> {
@@ -15,7 +14,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_two_are_the_same() {
+    fn random_uuids_differ() {
         assert_ne!(random_uuid().unwrap(), random_uuid().unwrap());
     }
 }

@@ -8,79 +8,89 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 use sha1::{Digest, Sha1};
 
-use super::files::{read_if_there, write_atomically};
-use super::sql::{Text, identifier, quoted};
-use crate::config::{Role, SeedConfig, SeedUser};
+use crate::config::{SeedConfig, SeedUser, SeedUserRole};
+use crate::files::{read_if_exists, write_atomically};
+use crate::sql::{LossyText, quote_identifier, quote_literal};
 
 /// Our own database: one row, written and read to see that writes reach every member.
-const OWN_DATABASE: &str = "mariadb_galera";
+const HEARTBEAT_DATABASE: &str = "mariadb_galera";
 
 /// Which configuration was last seeded from here. In the middle of a deployment the members that are yet to be updated
 /// still have the old one: started again, they must not take the new passwords back.
 #[derive(Debug)]
-pub struct Known {
-    mark: PathBuf,
-    before: Option<String>,
-    now: String,
+pub struct SeedMarker {
+    path: PathBuf,
+    applied_digest: Option<String>,
+    current_digest: String,
 }
 
-impl Known {
+impl SeedMarker {
     /// As this state directory has it.
-    pub fn in_dir(state_dir: &Path, seed_file: &Path) -> Result<Known> {
+    pub fn load(state_dir: &Path, seed_file: &Path) -> Result<SeedMarker> {
         let text = std::fs::read(seed_file).with_context(|| format!("read {}", seed_file.display()))?;
-        let now = Sha1::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();
-        let mark = state_dir.join("seeded");
-        let before = read_if_there(&mark).with_context(|| format!("read {}", mark.display()))?;
-        Ok(Known { mark, before, now })
+        let current_digest = Sha1::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();
+        let path = state_dir.join("seeded");
+        let applied_digest = read_if_exists(&path).with_context(|| format!("read {}", path.display()))?;
+        Ok(SeedMarker { path, applied_digest, current_digest })
     }
 
     /// Whether it is the one that there is.
-    pub fn is_known(&self) -> bool {
-        self.before.as_ref() == Some(&self.now)
+    pub fn is_current_config_applied(&self) -> bool {
+        self.applied_digest.as_ref() == Some(&self.current_digest)
     }
 
     /// The one that there is was seeded.
-    pub fn keep(&self) -> Result<()> {
-        if self.is_known() { Ok(()) } else { write_atomically(&self.mark, self.now.as_bytes(), 0o640) }
+    pub fn mark_applied(&self) -> Result<()> {
+        if self.is_current_config_applied() {
+            Ok(())
+        } else {
+            write_atomically(&self.path, self.current_digest.as_bytes(), 0o640)
+        }
     }
 }
 
 /// Makes what is missing, and where this configuration is not `known` changes what there is; returns what was changed,
 /// in words without secrets.
-pub fn seed(connection: &mut Conn, wanted: &SeedConfig, known: bool) -> Result<Vec<String>> {
+pub fn seed_databases_and_users(
+    connection: &mut Conn,
+    wanted: &SeedConfig,
+    already_applied: bool,
+) -> Result<Vec<String>> {
     // Known quoting rules, whatever the server's mode is.
     connection.query_drop("SET SESSION sql_mode = ''").context("set the session's mode")?;
     let mut changed = Vec::new();
-    let there: Vec<Text> =
+    let existing: Vec<LossyText> =
         connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("list databases")?;
-    for database in wanted.databases.iter().map(String::as_str).chain([OWN_DATABASE]) {
-        if !there.iter().any(|Text(name)| name == database) {
+    for database in wanted.databases.iter().map(String::as_str).chain([HEARTBEAT_DATABASE]) {
+        if !existing.iter().any(|LossyText(name)| name == database) {
             connection
-                .query_drop(format!("CREATE DATABASE IF NOT EXISTS {}", identifier(database)))
+                .query_drop(format!("CREATE DATABASE IF NOT EXISTS {}", quote_identifier(database)))
                 .with_context(|| format!("create database {database}"))?;
             changed.push(format!("database {database}"));
         }
     }
-    let own_table: Option<u8> = connection
+    let heartbeat_table: Option<u8> = connection
         .exec_first(
             "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = 'heartbeat'",
-            (OWN_DATABASE,),
+            (HEARTBEAT_DATABASE,),
         )
         .context("look for our own table")?;
-    if own_table.is_none() {
+    if heartbeat_table.is_none() {
         connection
-            .query_drop(format!("CREATE TABLE IF NOT EXISTS {OWN_DATABASE}.heartbeat (id INT PRIMARY KEY, token CHAR(36) NOT NULL) ENGINE=InnoDB"))
+            .query_drop(format!("CREATE TABLE IF NOT EXISTS {HEARTBEAT_DATABASE}.heartbeat (id INT PRIMARY KEY, token CHAR(36) NOT NULL) ENGINE=InnoDB"))
             .context("create our own table")?;
-        changed.push(format!("table {OWN_DATABASE}.heartbeat"));
+        changed.push(format!("table {HEARTBEAT_DATABASE}.heartbeat"));
     }
     for user in &wanted.users {
-        if seed_user(connection, user, known).with_context(|| format!("seed user {}@{}", user.name, user.host))? {
+        if seed_user(connection, user, already_applied)
+            .with_context(|| format!("seed user {}@{}", user.name, user.host))?
+        {
             changed.push(format!("user {}@{}", user.name, user.host));
         }
     }
-    for name in wanted.removed_users.iter().filter(|_| !known) {
-        for host in hosts_of(connection, name)? {
-            let account = format!("{}@{}", quoted(name), quoted(&host));
+    for name in wanted.removed_users.iter().filter(|_| !already_applied) {
+        for host in account_hosts(connection, name)? {
+            let account = format!("{}@{}", quote_literal(name), quote_literal(&host));
             connection
                 .query_drop(format!("DROP USER {account}"))
                 .with_context(|| format!("remove user {name}@{host}"))?;
@@ -91,7 +101,7 @@ pub fn seed(connection: &mut Conn, wanted: &SeedConfig, known: bool) -> Result<V
 }
 
 /// From where a user of this name may come: each is an account of its own.
-fn hosts_of(connection: &mut Conn, name: &str) -> Result<Vec<String>> {
+fn account_hosts(connection: &mut Conn, name: &str) -> Result<Vec<String>> {
     connection
         .exec(
             "SELECT Host FROM mysql.global_priv WHERE User = ? AND NOT COALESCE(JSON_VALUE(Priv, '$.is_role'), 0)",
@@ -100,52 +110,52 @@ fn hosts_of(connection: &mut Conn, name: &str) -> Result<Vec<String>> {
         .with_context(|| format!("look for user {name}"))
 }
 
-fn seed_user(connection: &mut Conn, user: &SeedUser, known: bool) -> Result<bool> {
+fn seed_user(connection: &mut Conn, user: &SeedUser, already_applied: bool) -> Result<bool> {
     // Made here: a password in a statement would be in the server's logs, and for a moment in its list of processes.
-    let hash = native_password(user.password.reveal());
+    let hash = native_password_hash(user.password.reveal());
     let current: Option<(String, u32)> = connection.exec_first(
         "SELECT COALESCE(JSON_VALUE(Priv, '$.authentication_string'), ''), COALESCE(JSON_VALUE(Priv, '$.max_user_connections'), 0) \
          FROM mysql.global_priv WHERE User = ? AND Host = ?",
         (&user.name, &user.host),
     )?;
-    if known && current.is_some() {
+    if already_applied && current.is_some() {
         return Ok(false);
     }
-    let (current, allowed) = current.unzip();
-    let account = format!("{}@{}", quoted(&user.name), quoted(&user.host));
+    let (current, current_max_connections) = current.unzip();
+    let account = format!("{}@{}", quote_literal(&user.name), quote_literal(&user.host));
     let mut changed = false;
     if current.as_deref() != Some(hash.as_str()) {
-        let secret = format!("IDENTIFIED VIA mysql_native_password USING {}", quoted(&hash));
+        let secret = format!("IDENTIFIED VIA mysql_native_password USING {}", quote_literal(&hash));
         connection.query_drop(format!("CREATE USER IF NOT EXISTS {account} {secret}"))?;
         connection.query_drop(format!("ALTER USER {account} {secret}"))?;
         changed = true;
     }
-    if allowed.unwrap_or_default() != user.max_connections {
+    if current_max_connections.unwrap_or_default() != user.max_connections {
         connection.query_drop(format!("ALTER USER {account} WITH MAX_USER_CONNECTIONS {}", user.max_connections))?;
         changed = true;
     }
-    let granted: Vec<String> = connection.query_map(format!("SHOW GRANTS FOR {account}"), |Text(grant)| grant)?;
-    let has = |what: &str| granted.iter().any(|line| line.starts_with(what));
+    let granted: Vec<String> = connection.query_map(format!("SHOW GRANTS FOR {account}"), |LossyText(grant)| grant)?;
+    let has = |grant: &str| granted.iter().any(|line| line.starts_with(grant));
     match user.role {
-        Role::Minimal => {}
-        Role::Reader | Role::Backup => {
-            let privileges = everywhere(user.role);
-            if !has_everywhere(&granted, privileges) {
+        SeedUserRole::Minimal => {}
+        SeedUserRole::Reader | SeedUserRole::Backup => {
+            let privileges = global_privileges(user.role);
+            if !has_global_privileges(&granted, privileges) {
                 connection.query_drop(format!("GRANT {} ON *.* TO {account}", privileges.join(", ")))?;
                 changed = true;
             }
         }
-        Role::Admin => {
+        SeedUserRole::Admin => {
             if !granted.iter().any(|g| g.starts_with("GRANT ALL PRIVILEGES ON *.*") && g.ends_with("WITH GRANT OPTION"))
             {
                 connection.query_drop(format!("GRANT ALL PRIVILEGES ON *.* TO {account} WITH GRANT OPTION"))?;
                 changed = true;
             }
         }
-        Role::Schema => {
+        SeedUserRole::Schema => {
             for database in &user.databases {
                 // In a grant, _ and % are wildcards unless escaped.
-                let name = identifier(&database.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%"));
+                let name = quote_identifier(&database.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%"));
                 if !has(&format!("GRANT ALL PRIVILEGES ON {name}.*")) {
                     connection.query_drop(format!("GRANT ALL PRIVILEGES ON {name}.* TO {account}"))?;
                     changed = true;
@@ -157,7 +167,7 @@ fn seed_user(connection: &mut Conn, user: &SeedUser, known: bool) -> Result<bool
 }
 
 /// What `mysql_native_password` keeps of a password: `*` and the SHA-1 of its SHA-1; of an empty one nothing.
-fn native_password(password: &str) -> String {
+fn native_password_hash(password: &str) -> String {
     if password.is_empty() {
         return String::new();
     }
@@ -166,67 +176,72 @@ fn native_password(password: &str) -> String {
 }
 
 /// What these roles may do in all databases, in the words of `SHOW GRANTS`.
-fn everywhere(role: Role) -> &'static [&'static str] {
+fn global_privileges(role: SeedUserRole) -> &'static [&'static str] {
     match role {
-        Role::Reader => &["SELECT", "PROCESS", "BINLOG MONITOR"],
-        Role::Backup => {
+        SeedUserRole::Reader => &["SELECT", "PROCESS", "BINLOG MONITOR"],
+        SeedUserRole::Backup => {
             &["SELECT", "RELOAD", "PROCESS", "LOCK TABLES", "BINLOG MONITOR", "SHOW VIEW", "EVENT", "TRIGGER"]
         }
-        Role::Admin | Role::Schema | Role::Minimal => &[],
+        SeedUserRole::Admin | SeedUserRole::Schema | SeedUserRole::Minimal => &[],
     }
 }
 
-fn has_everywhere(granted: &[String], privileges: &[&str]) -> bool {
-    let has = |what: &str| what == "ALL PRIVILEGES" || privileges.iter().all(|p| what.split(", ").any(|g| g == *p));
+fn has_global_privileges(granted: &[String], privileges: &[&str]) -> bool {
+    let has = |grant: &str| grant == "ALL PRIVILEGES" || privileges.iter().all(|p| grant.split(", ").any(|g| g == *p));
     granted.iter().any(|line| {
-        let what = line.strip_prefix("GRANT ").and_then(|rest| rest.split_once(" ON *.* TO "));
-        what.is_some_and(|(what, _)| has(what))
+        let grant = line.strip_prefix("GRANT ").and_then(|rest| rest.split_once(" ON *.* TO "));
+        grant.is_some_and(|(grant, _)| has(grant))
     })
 }
 
 /// Writes a token, to be read on every member.
-pub fn write_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
-    connection.exec_drop(format!("REPLACE INTO {OWN_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
+pub fn write_heartbeat_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
+    connection.exec_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
 }
 
 /// Commits something, so that InnoDB and the binary logs of all members tell a seqno. A row that stays the same is not
 /// logged.
-pub fn leave_mark(connection: &mut Conn) -> mysql::Result<()> {
-    connection.query_drop(format!("REPLACE INTO {OWN_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
+pub fn commit_marker_transaction(connection: &mut Conn) -> mysql::Result<()> {
+    connection.query_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
 }
 
 /// Reads the token, after everything that the cluster committed before has been applied here.
-pub fn read_token(connection: &mut Conn) -> mysql::Result<Option<String>> {
+pub fn read_heartbeat_token(connection: &mut Conn) -> mysql::Result<Option<String>> {
     connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
-    connection.query_first(format!("SELECT token FROM {OWN_DATABASE}.heartbeat WHERE id = 1"))
+    connection.query_first(format!("SELECT token FROM {HEARTBEAT_DATABASE}.heartbeat WHERE id = 1"))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
+    // Covers: C4
     #[test]
-    fn c4_a_password_is_kept_as_the_server_keeps_it() {
+    fn password_hash_matches_mysql_native_password() {
         for (password, hash) in [
             ("", ""),
             ("x", "*B69027D44F6E5EDC07F1AEAD1477967B16F28227"),
             ("it's \"se\\cret\" ü 😀", "*7599DDADFB0D320FF3C649CC5AE86AB7CB95B5E7"),
         ] {
-            assert_eq!(native_password(password), hash);
+            assert_eq!(native_password_hash(password), hash);
         }
     }
 
     #[test]
-    fn a_grant_is_asked_for_where_it_is_not_there() {
-        for (granted, role, there) in [
-            ("GRANT SELECT, PROCESS, BINLOG MONITOR ON *.* TO `a`@`%` IDENTIFIED BY PASSWORD '*9'", Role::Reader, true),
-            ("GRANT SELECT, RELOAD, PROCESS, BINLOG MONITOR ON *.* TO `a`@`%`", Role::Reader, true),
-            ("GRANT ALL PRIVILEGES ON *.* TO `a`@`%` WITH GRANT OPTION", Role::Backup, true),
-            ("GRANT SELECT, PROCESS ON *.* TO `a`@`%`", Role::Reader, false),
-            ("GRANT SELECT, PROCESS, BINLOG MONITOR ON `x`.* TO `a`@`%`", Role::Reader, false),
-            ("GRANT USAGE ON *.* TO `a`@`%`", Role::Backup, false),
+    fn missing_global_privileges_are_detected() {
+        for (granted, role, expected) in [
+            (
+                "GRANT SELECT, PROCESS, BINLOG MONITOR ON *.* TO `a`@`%` IDENTIFIED BY PASSWORD '*9'",
+                SeedUserRole::Reader,
+                true,
+            ),
+            ("GRANT SELECT, RELOAD, PROCESS, BINLOG MONITOR ON *.* TO `a`@`%`", SeedUserRole::Reader, true),
+            ("GRANT ALL PRIVILEGES ON *.* TO `a`@`%` WITH GRANT OPTION", SeedUserRole::Backup, true),
+            ("GRANT SELECT, PROCESS ON *.* TO `a`@`%`", SeedUserRole::Reader, false),
+            ("GRANT SELECT, PROCESS, BINLOG MONITOR ON `x`.* TO `a`@`%`", SeedUserRole::Reader, false),
+            ("GRANT USAGE ON *.* TO `a`@`%`", SeedUserRole::Backup, false),
         ] {
-            assert_eq!(has_everywhere(&[granted.to_owned()], everywhere(role)), there, "{granted}");
+            assert_eq!(has_global_privileges(&[granted.to_owned()], global_privileges(role)), expected, "{granted}");
         }
     }
 }

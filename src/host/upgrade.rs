@@ -8,83 +8,87 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
+use galera::release_series::ReleaseSeries;
+use galera::removed_options::{RemovedOptionEffect, find_rejected_option, find_removed_options};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use protocol::rules::upgrade_check::UpgradeBlocker;
 
-use super::datadir::DataDir;
-use super::mariadbd::{Work, search_path, version, wait_while_it_works};
-use super::processes;
-use super::sql::{self, Logs, Looks};
-use super::write_stalls::{Session, client_moves, held_up_applier};
-use crate::cluster::upgrade::Obstacle;
 use crate::config::MemberConfig;
-use crate::galera::options::{Fate, complained_of, removed};
-use crate::galera::series::Series;
-use crate::log;
-use crate::words::cannot::Cannot;
-use crate::words::gloss::Gloss;
+use crate::datadir::DataDir;
+use crate::datadir_refusal::DatadirRefusal;
+use crate::log_reason::LogReason;
+use crate::mariadbd::{ProgressCounter, read_server_version, search_path, wait_with_stall_timeout};
+use crate::sql::{self, QueryLogSettings, SqlProber};
+use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_client_progressing};
+use crate::{log, processes};
 
 /// Pause between two looks at whether it has ended.
-const LOOK_EVERY: Duration = Duration::from_millis(100);
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Pause between two looks at what its sessions are at, and whether an applier waits for a lock.
-const SESSIONS_EVERY: Duration = Duration::from_secs(1);
+const SESSION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often it is run where it has to make way, and the pause before it is run again.
-const TRIES: u32 = 20;
-const PAUSE: Duration = Duration::from_secs(3);
+const MAX_ATTEMPTS: u32 = 20;
+const RETRY_DELAY: Duration = Duration::from_secs(3);
 
 /// The tables of `mysql` that are kept without a log (`transactional=0` in mysql_system_tables.sql): a power loss may
 /// tear them, and nothing brings them back. The upgrade fails where one cannot be read, and makes those that are not
 /// there. What is lost with them are texts of HELP, and statistics that ANALYZE collects again.
-const WITHOUT_LOG: [&str; 7] =
+const NON_CRASH_SAFE_TABLES: [&str; 7] =
     ["column_stats", "index_stats", "table_stats", "help_category", "help_keyword", "help_relation", "help_topic"];
 
 /// How one run ended.
-enum Ended {
+enum UpgradeAttemptOutcome {
     Done,
     /// Why.
     Failed(String),
     /// What the group applies waited for a lock meanwhile; in words.
-    MadeWay(String),
+    YieldedToApplier(String),
 }
 
 /// Fails where the data was written by a later series than the server's, which would begin to change it before it finds
 /// out.
-pub fn is_no_downgrade(config: &MemberConfig) -> Result<()> {
-    let Some(data) = DataDir::at(&config.mariadb.data_dir).series()? else { return Ok(()) };
-    match Series::named_in(&version(config, Duration::from_secs(30))?) {
-        Some(server) if server < data => bail!(Cannot::Downgrade { data, server }),
+pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
+    let Some(data_series) = DataDir::new(&config.mariadb.data_dir).latest_release_series()? else { return Ok(()) };
+    match ReleaseSeries::find_in_version_text(&read_server_version(config, Duration::from_secs(30))?) {
+        Some(server_series) if server_series < data_series => {
+            bail!(DatadirRefusal::Downgrade { data_series, server_series })
+        }
         _ => Ok(()),
     }
 }
 
 /// The text of `my.cnf`.
-pub fn my_cnf(config: &MemberConfig) -> Result<String> {
+pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
     let path = &config.mariadb.defaults_file;
     fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
 }
 
 /// Fails where 11.8 would end for an option. It opens the data first, and then there is no way back.
-pub fn knows_its_options(config: &MemberConfig) -> Result<()> {
-    if config.mariadb.series < Some(Series::V11_8) {
+pub fn ensure_options_supported(config: &MemberConfig) -> Result<()> {
+    if config.mariadb.series < Some(ReleaseSeries::V11_8) {
         return Ok(());
     }
-    if let Some((option, fate)) = removed(&my_cnf(config)?).into_iter().find(|(_, fate)| *fate == Fate::Refused) {
-        bail!(Obstacle::Removed(option, fate));
+    if let Some((option, effect)) = find_removed_options(&read_my_cnf(config)?)
+        .into_iter()
+        .find(|(_, effect)| *effect == RemovedOptionEffect::FailsStartup)
+    {
+        bail!(UpgradeBlocker::RemovedOption(option, effect));
     }
     // Only before that step: without the data it knows no plugin that `INSTALL SONAME` has brought.
-    if DataDir::at(&config.mariadb.data_dir).series()?.is_some_and(|data| data < Series::V11_8) {
-        let (well, said) = options_tried(config).context("have mariadbd read its options")?;
-        let option = complained_of(&said).map(str::to_owned);
-        ensure!(well && option.is_none(), Obstacle::Rejected(option));
+    if DataDir::new(&config.mariadb.data_dir).latest_release_series()?.is_some_and(|data| data < ReleaseSeries::V11_8) {
+        let (succeeded, stderr) = dry_run_server_options(config).context("have mariadbd read its options")?;
+        let option = find_rejected_option(&stderr).map(str::to_owned);
+        ensure!(succeeded && option.is_none(), UpgradeBlocker::ConfigRejected(option));
     }
     Ok(())
 }
 
 /// Whether the server ends well that only reads its options, in an empty directory, and what it says.
-fn options_tried(config: &MemberConfig) -> Result<(bool, String)> {
+fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
     let empty = tempfile::tempdir_in(&config.paths.tmp_dir)?;
-    let said = empty.path().join("said");
+    let stderr_path = empty.path().join("said");
     let mut child = Command::new(&config.mariadb.program)
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
         .arg(format!("--datadir={}", empty.path().display()))
@@ -92,10 +96,15 @@ fn options_tried(config: &MemberConfig) -> Result<(bool, String)> {
         .env("PATH", search_path(config))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
-        .stderr(File::create(&said)?)
+        .stderr(File::create(&stderr_path)?)
         .spawn()?;
-    let status = wait_while_it_works(&mut child, "mariadbd --help", config.timeouts.recover_stall, &Work::default())?;
-    Ok((status.success(), String::from_utf8_lossy(&fs::read(said)?).into_owned()))
+    let status = wait_with_stall_timeout(
+        &mut child,
+        "mariadbd --help",
+        config.timeouts.wsrep_recover_stall,
+        &ProgressCounter::default(),
+    )?;
+    Ok((status.success(), String::from_utf8_lossy(&fs::read(stderr_path)?).into_owned()))
 }
 
 /// Runs `mariadb-upgrade`, which ends at once where its mark in the data directory is of this version. Each member does
@@ -108,43 +117,53 @@ fn options_tried(config: &MemberConfig) -> Result<(bool, String)> {
 ///
 /// `steps` grows while it comes further; it is given up where it has not for as long as a start may stand still. How
 /// long it takes in all is the size of the data's affair: it checks every table, and rewrites those that need it.
-pub fn system_tables(config: &MemberConfig, steps: &AtomicU64) -> Result<()> {
-    let begun = Instant::now();
+pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) -> Result<()> {
+    let started_at = Instant::now();
     let mut reason = String::new();
     let (socket, user) = (&config.mariadb.socket, &config.mariadb.admin_user);
     // One that a supervisor left behind when it died would be beside ours, and nobody would look whether it makes way.
-    if processes::end_with_socket(&config.mariadb.upgrade_program, socket) {
-        log::warn("upgrade.ended_one_left_behind", &[("logs", &Gloss::LogsMayBeOff)]);
+    if processes::kill_clients_of_socket(&config.mariadb.upgrade_program, socket) {
+        log::warn("upgrade.ended_one_left_behind", &[("logs", &LogReason::QueryLogsMayBeOff)]);
     }
-    let logs = sql::logs(socket, user).map_err(sql::in_words).context("ask which logs the server writes")?;
-    for tried in 1..=TRIES {
-        match run(config, logs, steps)? {
-            Ended::Done => {
-                log::info("upgrade.done", &[("after_ms", &begun.elapsed().as_millis())]);
+    let log_settings = sql::get_query_log_settings(socket, user)
+        .map_err(sql::to_readable_error)
+        .context("ask which logs the server writes")?;
+    for attempt in 1..=MAX_ATTEMPTS {
+        match run_mariadb_upgrade(config, log_settings, progress_count)? {
+            UpgradeAttemptOutcome::Done => {
+                log::info("upgrade.done", &[("after_ms", &started_at.elapsed().as_millis())]);
                 return Ok(());
             }
-            Ended::Failed(why) => {
-                let torn = sql::unreadable(socket, user, &WITHOUT_LOG).map_err(sql::in_words).context(why.clone())?;
-                if torn.is_empty() {
-                    bail!("{why}");
+            UpgradeAttemptOutcome::Failed(error) => {
+                let corrupt_tables = sql::find_corrupt_system_tables(socket, user, &NON_CRASH_SAFE_TABLES)
+                    .map_err(sql::to_readable_error)
+                    .context(error.clone())?;
+                if corrupt_tables.is_empty() {
+                    bail!("{error}");
                 }
-                log::warn("upgrade.torn_tables", &[("dropped", &torn.join(", ")), ("why", &why)]);
-                sql::drop_here(socket, user, &torn).map_err(sql::in_words).context("drop what a power loss tore")?;
-                reason = why;
+                log::warn("upgrade.torn_tables", &[("dropped", &corrupt_tables.join(", ")), ("why", &error)]);
+                sql::drop_system_tables_locally(socket, user, &corrupt_tables)
+                    .map_err(sql::to_readable_error)
+                    .context("drop what a power loss tore")?;
+                reason = error;
             }
-            Ended::MadeWay(waits) => {
-                log::warn("upgrade.made_way", &[("tried", &tried), ("waits", &waits)]);
-                reason = format!("it made way for what the group applies: {waits}");
-                std::thread::sleep(PAUSE);
+            UpgradeAttemptOutcome::YieldedToApplier(blocked_applier) => {
+                log::warn("upgrade.made_way", &[("tried", &attempt), ("waits", &blocked_applier)]);
+                reason = format!("it made way for what the group applies: {blocked_applier}");
+                std::thread::sleep(RETRY_DELAY);
             }
         }
     }
-    bail!("mariadb-upgrade was not done in {TRIES} tries; the last time {reason}")
+    bail!("mariadb-upgrade was not done in {MAX_ATTEMPTS} tries; the last time {reason}")
 }
 
-fn run(config: &MemberConfig, logs: Logs, steps: &AtomicU64) -> Result<Ended> {
+fn run_mariadb_upgrade(
+    config: &MemberConfig,
+    log_settings: QueryLogSettings,
+    progress_count: &AtomicU64,
+) -> Result<UpgradeAttemptOutcome> {
     let path = config.paths.log_dir.join("mariadb-upgrade.log");
-    let output = open(&path)?;
+    let output = open_log_file(&path)?;
     let mut child = Command::new(&config.mariadb.upgrade_program)
         .arg("--no-defaults")
         // Since 11.4 a client demands TLS also on the socket, and an operator may have switched it off.
@@ -160,51 +179,55 @@ fn run(config: &MemberConfig, logs: Logs, steps: &AtomicU64) -> Result<Ended> {
         .stderr(output)
         .spawn()
         .with_context(|| format!("start {}", config.mariadb.upgrade_program.display()))?;
-    let looks = Looks::default();
-    let (mut looked, mut before): (Instant, Vec<Session>) = (Instant::now(), Vec::new());
-    let mut moved = looked;
+    let prober = SqlProber::default();
+    let (mut last_polled_at, mut previous): (Instant, Vec<ProcesslistSession>) = (Instant::now(), Vec::new());
+    let mut last_progress_at = last_polled_at;
     loop {
         match child.try_wait().context("wait for mariadb-upgrade")? {
-            Some(status) if status.success() => return Ok(Ended::Done),
+            Some(status) if status.success() => return Ok(UpgradeAttemptOutcome::Done),
             Some(status) => {
-                let why = format!("mariadb-upgrade ended with {status}; {} tells why", path.display());
-                return Ok(Ended::Failed(why));
+                let error = format!("mariadb-upgrade ended with {status}; {} tells why", path.display());
+                return Ok(UpgradeAttemptOutcome::Failed(error));
             }
-            None if moved.elapsed() >= config.timeouts.join_stall => {
-                end(&mut child, config, logs);
-                let seconds = moved.elapsed().as_secs();
+            None if last_progress_at.elapsed() >= config.timeouts.join_stall => {
+                kill_and_restore_log_settings(&mut child, config, log_settings);
+                let seconds = last_progress_at.elapsed().as_secs();
                 bail!("mariadb-upgrade came no further for {seconds} s; {} tells how far it came", path.display())
             }
-            None if looked.elapsed() >= SESSIONS_EVERY => {
+            None if last_polled_at.elapsed() >= SESSION_POLL_INTERVAL => {
                 // Without an answer nothing is known of them; the next look tells.
-                let now = looks.sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
-                if let Some(waits) = held_up_applier(&before, &now) {
-                    end(&mut child, config, logs);
-                    return Ok(Ended::MadeWay(waits));
+                let current =
+                    prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
+                if let Some(blocked_applier) = find_blocked_applier(&previous, &current) {
+                    kill_and_restore_log_settings(&mut child, config, log_settings);
+                    return Ok(UpgradeAttemptOutcome::YieldedToApplier(blocked_applier));
                 }
-                if client_moves(&before, &now, &config.mariadb.admin_user) {
-                    steps.fetch_add(1, Ordering::Relaxed);
-                    moved = Instant::now();
+                if is_client_progressing(&previous, &current, &config.mariadb.admin_user) {
+                    progress_count.fetch_add(1, Ordering::Relaxed);
+                    last_progress_at = Instant::now();
                 }
-                (looked, before) = (Instant::now(), now);
+                (last_polled_at, previous) = (Instant::now(), current);
             }
-            None => std::thread::sleep(LOOK_EVERY),
+            None => std::thread::sleep(EXIT_POLL_INTERVAL),
         }
     }
 }
 
 /// It switches the server's logs off while it alters their tables, and on again; whoever ends it in between does that.
-fn end(child: &mut Child, config: &MemberConfig, logs: Logs) {
+fn kill_and_restore_log_settings(child: &mut Child, config: &MemberConfig, log_settings: QueryLogSettings) {
     if let Ok(pid) = i32::try_from(child.id()) {
         let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
     }
     let _ = child.wait();
-    if let Err(e) = sql::set_logs(&config.mariadb.socket, &config.mariadb.admin_user, logs) {
-        log::warn("upgrade.logs_not_set_back", &[("logs", &format!("{logs:?}")), ("why", &sql::in_words(e))]);
+    if let Err(e) = sql::set_query_log_settings(&config.mariadb.socket, &config.mariadb.admin_user, log_settings) {
+        log::warn(
+            "upgrade.logs_not_set_back",
+            &[("logs", &format!("{log_settings:?}")), ("why", &sql::to_readable_error(e))],
+        );
     }
 }
 
-fn open(path: &std::path::Path) -> Result<File> {
+fn open_log_file(path: &std::path::Path) -> Result<File> {
     let file = OpenOptions::new().create(true).append(true).mode(0o640).open(path);
     file.with_context(|| format!("open {}", path.display()))
 }

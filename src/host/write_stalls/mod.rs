@@ -2,29 +2,30 @@
 //! lock. What sessions are at tells, and needs no write of ours. That could not be bounded: once it is replicated,
 //! neither a time limit nor `KILL` ends it (docs/measured.md).
 
-mod holders;
+mod lock_holders;
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
-pub use self::holders::Lock;
-use crate::cluster::observation::WriteStall;
+pub use self::lock_holders::MetadataLock;
+use protocol::types::observation::WriteStall;
 
 /// So long at one statement in one of these states, and it is told. A commit takes milliseconds there; what Galera does
 /// in order takes as long as what is before it.
-const LONG: Duration = Duration::from_secs(30);
+const STALL_THRESHOLD: Duration = Duration::from_secs(30);
 
 /// Where a statement waits for its turn in the group's order.
-const TURN: [&str; 3] = ["Waiting for certification", "Waiting to execute in isolation", "Waiting for TOI DDL"];
+const TOTAL_ORDER_WAIT_STATES: [&str; 3] =
+    ["Waiting for certification", "Waiting to execute in isolation", "Waiting for TOI DDL"];
 
 /// Where it waits for a session with `LOCK TABLES`.
-const TABLE_LOCK: &str = "Waiting for table metadata lock";
+const METADATA_LOCK_WAIT_STATE: &str = "Waiting for table metadata lock";
 
 /// So many sessions are named.
-const MOST: usize = 3;
+const MAX_REPORTED_SESSIONS: usize = 3;
 
 /// The first words of what all members do at the same place of the order.
-const DDL: [&str; 11] = [
+const TOI_STATEMENT_PREFIXES: [&str; 11] = [
     "ALTER",
     "CREATE",
     "DROP",
@@ -39,193 +40,212 @@ const DDL: [&str; 11] = [
 ];
 
 /// These begin like that, and are not in the order.
-const LOCAL: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLACE TEMPORARY", "DROP TEMPORARY"];
+const TEMPORARY_DDL_PREFIXES: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLACE TEMPORARY", "DROP TEMPORARY"];
 
 /// The user of the server's own threads.
-const OWN_THREADS: &str = "system user";
+const SYSTEM_USER: &str = "system user";
 
 /// What one session is at.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Session {
+pub struct ProcesslistSession {
     /// Its number, which grows with each connection.
     pub id: u64,
     /// The number of its statement.
-    pub query: u64,
+    pub query_id: u64,
     /// Its user.
     pub user: String,
     /// `Query`, `Sleep` and others.
     pub command: String,
     /// For how many seconds.
-    pub seconds: i64,
+    pub elapsed_secs: i64,
     /// The server's word for what it is at.
     pub state: String,
     /// The beginning of its statement.
-    pub statement: String,
+    pub statement_prefix: String,
 }
 
-impl Session {
+impl ProcesslistSession {
     /// So many first words of its statement; what follows may be data.
-    fn words(&self, most: usize) -> String {
-        let mut text = self.statement.trim_start();
+    fn leading_keywords(&self, max_words: usize) -> String {
+        let mut text = self.statement_prefix.trim_start();
         while let Some((_, after)) = text.strip_prefix("/*").and_then(|inside| inside.split_once("*/")) {
             text = after.trim_start();
         }
         let plain = |word: &&str| word.chars().all(|c| c.is_ascii_alphabetic());
-        text.split_whitespace().take_while(plain).take(most).collect::<Vec<_>>().join(" ").to_uppercase()
+        text.split_whitespace().take_while(plain).take(max_words).collect::<Vec<_>>().join(" ").to_uppercase()
     }
 
     fn is_ddl(&self) -> bool {
-        let words = self.words(4);
-        let begins = |begin: &&str| words.starts_with(begin);
-        DDL.iter().any(begins) && !LOCAL.iter().any(begins)
+        let words = self.leading_keywords(4);
+        let has_prefix = |prefix: &&str| words.starts_with(prefix);
+        TOI_STATEMENT_PREFIXES.iter().any(has_prefix) && !TEMPORARY_DDL_PREFIXES.iter().any(has_prefix)
     }
 
-    fn waits(&self) -> bool {
+    fn is_waiting(&self) -> bool {
         self.state.starts_with("Waiting")
     }
 
     /// Whether it waits in the group's order, or holds its place there and waits for a lock. A DDL that takes part in
     /// the order has Galera zero the position in grastate.dat, until it is done. Rows that wait for a lock count only
     /// once all members wait: a dump that holds up a few of them is left alone.
-    fn stands_in_order(&self, on: Server) -> bool {
-        TURN.contains(&self.state.as_str())
-            || (on.ddl_under_way && self.waits() && self.is_ddl())
-            || (on.makes_all_wait && self.applies() && self.state == TABLE_LOCK)
+    fn is_blocked_in_total_order(&self, context: WriteStallContext) -> bool {
+        TOTAL_ORDER_WAIT_STATES.contains(&self.state.as_str())
+            || (context.ddl_in_progress && self.is_waiting() && self.is_ddl())
+            || (context.flow_control_requested && self.is_applier() && self.state == METADATA_LOCK_WAIT_STATE)
     }
 
     /// Whether it is at something that the group's order waits for, and that ends by itself.
-    fn works(&self) -> bool {
-        let writes_rows = self.applies() && self.state.contains("rows_log_event");
-        writes_rows || (self.command != "Sleep" && self.is_ddl() && !self.waits())
+    fn is_executing_replicated_work(&self) -> bool {
+        let writes_rows = self.is_applier() && self.state.contains("rows_log_event");
+        writes_rows || (self.command != "Sleep" && self.is_ddl() && !self.is_waiting())
     }
 
     /// Whether it is one of the threads that apply what the group delivers.
-    fn applies(&self) -> bool {
-        self.user == OWN_THREADS
+    fn is_applier(&self) -> bool {
+        self.user == SYSTEM_USER
     }
 
-    fn waits_for_a_lock(&self) -> bool {
-        self.waits() && self.state.ends_with(" lock")
+    fn is_waiting_for_lock(&self) -> bool {
+        self.is_waiting() && self.state.ends_with(" lock")
     }
 
-    fn named(&self) -> String {
-        format!("{} of {}, {} for {} s", self.id, self.user, self.command, self.seconds)
+    fn describe_connection(&self) -> String {
+        format!("{} of {}, {} for {} s", self.id, self.user, self.command, self.elapsed_secs)
     }
 
-    fn told(&self) -> String {
-        let words = self.words(2);
-        let what = if words.is_empty() { "a statement".into() } else { words };
-        format!("session {} ({what})", self.id)
+    fn describe_statement(&self) -> String {
+        let words = self.leading_keywords(2);
+        let label = if words.is_empty() { "a statement".into() } else { words };
+        format!("session {} ({label})", self.id)
     }
 }
 
 /// What is known of the server besides its sessions.
 #[derive(Debug, Clone, Copy)]
-pub struct Server<'a> {
+pub struct WriteStallContext<'a> {
     /// Whether a DDL has its turn.
-    pub ddl_under_way: bool,
+    pub ddl_in_progress: bool,
     /// Whether it asks for flow control.
-    pub makes_all_wait: bool,
+    pub flow_control_requested: bool,
     /// Its local administrator.
-    pub admin: &'a str,
+    pub admin_user: &'a str,
 }
 
 /// Since when which statement has waited.
 #[derive(Debug, Default)]
-pub struct WriteStalls {
-    since: HashMap<(u64, u64), Instant>,
+pub struct WriteStallDetector {
+    blocked_since: HashMap<(u64, u64), Instant>,
 }
 
-impl WriteStalls {
+impl WriteStallDetector {
     /// After another look at all sessions. Locks are asked for only where writes hang.
-    pub fn look(
+    pub fn detect_stall(
         &mut self,
-        sessions: &[Session],
-        on: Server,
-        locks: impl FnOnce() -> Vec<Lock>,
+        sessions: &[ProcesslistSession],
+        context: WriteStallContext,
+        locks: impl FnOnce() -> Vec<MetadataLock>,
         now: Instant,
     ) -> Option<WriteStall> {
-        let standing: Vec<&Session> = sessions.iter().filter(|s| s.stands_in_order(on)).collect();
-        let before = std::mem::take(&mut self.since);
-        self.since = standing
+        let blocked: Vec<&ProcesslistSession> =
+            sessions.iter().filter(|s| s.is_blocked_in_total_order(context)).collect();
+        let before = std::mem::take(&mut self.blocked_since);
+        self.blocked_since = blocked
             .iter()
             .map(|s| {
-                let mark = (s.id, s.query);
-                (mark, before.get(&mark).copied().unwrap_or(now))
+                let key = (s.id, s.query_id);
+                (key, before.get(&key).copied().unwrap_or(now))
             })
             .collect();
-        let waited = |s: &Session| {
-            let since = self.since.get(&(s.id, s.query)).copied().unwrap_or(now);
+        let waited = |s: &ProcesslistSession| {
+            let since = self.blocked_since.get(&(s.id, s.query_id)).copied().unwrap_or(now);
             now.saturating_duration_since(since)
         };
-        let longest = standing.iter().map(|s| waited(s)).max().filter(|long| *long >= LONG)?;
+        let longest = blocked.iter().map(|s| waited(s)).max().filter(|long| *long >= STALL_THRESHOLD)?;
         // All others wait for the one that holds its place. An applier's is sure to be in the order; a DDL of a client
         // may be outside of it, with `wsrep_on=OFF`.
-        let applied = standing.iter().find(|s| s.applies() && s.is_ddl());
-        let held_up = sessions.iter().find(|s| s.applies() && s.waits_for_a_lock());
-        let first = held_up
+        let applier_ddl = blocked.iter().find(|s| s.is_applier() && s.is_ddl());
+        let blocked_applier = sessions.iter().find(|s| s.is_applier() && s.is_waiting_for_lock());
+        let head = blocked_applier
             .as_ref()
-            .or(applied)
-            .or_else(|| standing.iter().find(|s| s.is_ddl() && s.waits_for_a_lock()))
-            .or_else(|| standing.iter().find(|s| s.is_ddl()))
-            .or_else(|| standing.iter().max_by_key(|s| waited(s)))?;
+            .or(applier_ddl)
+            .or_else(|| blocked.iter().find(|s| s.is_ddl() && s.is_waiting_for_lock()))
+            .or_else(|| blocked.iter().find(|s| s.is_ddl()))
+            .or_else(|| blocked.iter().max_by_key(|s| waited(s)))?;
         // One DDL has its turn. Where that is an applier's, what clients work at is outside the order.
-        let clients_turn = on.ddl_under_way && !held_up.is_some_and(Session::is_ddl);
-        let behind = sessions.iter().find(|s| s.works() && (s.applies() || clients_turn));
-        let holders = holders::of(first, sessions, &if behind.is_some() { Vec::new() } else { locks() }, on.admin);
-        let before = match (behind, holders.sessions.as_slice()) {
-            (None, []) => there_before(sessions, first),
-            (_, holding) => holding.iter().take(MOST).map(|s| s.named()).collect(),
+        let client_ddl_is_running = context.ddl_in_progress && !blocked_applier.is_some_and(ProcesslistSession::is_ddl);
+        let behind =
+            sessions.iter().find(|s| s.is_executing_replicated_work() && (s.is_applier() || client_ddl_is_running));
+        let holders = lock_holders::find_lock_holders(
+            head,
+            sessions,
+            &if behind.is_some() { Vec::new() } else { locks() },
+            context.admin_user,
+        );
+        let lock_holders = match (behind, holders.sessions.as_slice()) {
+            (None, []) => likely_lock_holders(sessions, head),
+            (_, holding) => holding.iter().take(MAX_REPORTED_SESSIONS).map(|s| s.describe_connection()).collect(),
         };
         Some(WriteStall {
-            seconds: longest.as_secs(),
-            waits: format!("{} is \"{}\"", first.told(), first.state),
-            behind: behind.map(Session::told),
-            before,
-            sure: holders.sure,
-            forgotten: holders.forgotten,
+            stalled_secs: longest.as_secs(),
+            blocked_statement: format!("{} is \"{}\"", head.describe_statement(), head.state),
+            running_statement: behind.map(ProcesslistSession::describe_statement),
+            lock_holders,
+            lock_holders_confirmed: holders.is_certain,
+            idle_lock_session_id: holders.idle_holder_id,
         })
     }
 }
 
 /// An applier's statement that waits for a lock in both of these looks.
-pub fn held_up_applier(before: &[Session], now: &[Session]) -> Option<String> {
-    let waited = |s: &&Session| before.iter().any(|b| (b.id, b.query) == (s.id, s.query) && b.waits_for_a_lock());
-    let held_up = now.iter().filter(|s| s.applies() && s.waits_for_a_lock()).find(waited)?;
-    Some(format!("{} is \"{}\"", held_up.told(), held_up.state))
+pub fn find_blocked_applier(previous: &[ProcesslistSession], current: &[ProcesslistSession]) -> Option<String> {
+    let waited = |s: &&ProcesslistSession| {
+        previous.iter().any(|b| (b.id, b.query_id) == (s.id, s.query_id) && b.is_waiting_for_lock())
+    };
+    let blocked_applier = current.iter().filter(|s| s.is_applier() && s.is_waiting_for_lock()).find(waited)?;
+    Some(format!("{} is \"{}\"", blocked_applier.describe_statement(), blocked_applier.state))
 }
 
 /// Whether a client of this user that stays for longer than a look is at work: at another statement than it was before,
 /// or still at one that waits for nobody.
-pub fn client_moves(before: &[Session], now: &[Session], user: &str) -> bool {
-    now.iter().filter(|s| s.user == user).any(|s| {
-        let was = before.iter().find(|b| b.id == s.id);
-        was.is_some_and(|b| b.query != s.query || (s.command != "Sleep" && !s.waits()))
+pub fn is_client_progressing(previous: &[ProcesslistSession], current: &[ProcesslistSession], user: &str) -> bool {
+    current.iter().filter(|s| s.user == user).any(|s| {
+        let earlier = previous.iter().find(|b| b.id == s.id);
+        earlier.is_some_and(|b| b.query_id != s.query_id || (s.command != "Sleep" && !s.is_waiting()))
     })
 }
 
 /// Who may hold the lock: a DDL that waits for one itself comes first, then whoever is at something. Whoever connected
 /// after a client's session cannot be in its way; an applier has been there from the beginning.
-fn there_before(sessions: &[Session], than: &Session) -> Vec<String> {
-    let earlier = |s: &Session| than.applies() || s.id < than.id;
-    let client = |s: &&Session| !s.applies() && earlier(s) && !TURN.contains(&s.state.as_str());
-    let mut found: Vec<&Session> = sessions.iter().filter(client).collect();
-    found.sort_by_key(|s| (!(s.is_ddl() && s.waits_for_a_lock()), s.command == "Sleep", -s.seconds));
-    found.iter().take(MOST).map(|s| s.named()).collect()
+fn likely_lock_holders(sessions: &[ProcesslistSession], waiter: &ProcesslistSession) -> Vec<String> {
+    let earlier = |s: &ProcesslistSession| waiter.is_applier() || s.id < waiter.id;
+    let client =
+        |s: &&ProcesslistSession| !s.is_applier() && earlier(s) && !TOTAL_ORDER_WAIT_STATES.contains(&s.state.as_str());
+    let mut found: Vec<&ProcesslistSession> = sessions.iter().filter(client).collect();
+    found.sort_by_key(|s| (!(s.is_ddl() && s.is_waiting_for_lock()), s.command == "Sleep", -s.elapsed_secs));
+    found.iter().take(MAX_REPORTED_SESSIONS).map(|s| s.describe_connection()).collect()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::rows::every;
+    use galera::table_test::check_all_rows;
 
-    pub(super) fn session(id: u64, user: &str, command: &str, state: &str, statement: &str) -> Session {
+    use super::*;
+
+    pub(super) fn session(id: u64, user: &str, command: &str, state: &str, statement: &str) -> ProcesslistSession {
         let (user, command, state) = (user.into(), command.into(), state.into());
-        Session { id, query: id * 10, user, command, seconds: 40, state, statement: statement.into() }
+        ProcesslistSession {
+            id,
+            query_id: id * 10,
+            user,
+            command,
+            elapsed_secs: 40,
+            state,
+            statement_prefix: statement.into(),
+        }
     }
 
     /// As seen on a member whose ALTER waits for a session with LOCK TABLES.
-    fn locked() -> Vec<Session> {
+    fn sessions_blocked_by_lock_tables() -> Vec<ProcesslistSession> {
         vec![
             session(126, "vcap", "Query", "Filling schema table", "SELECT ID FROM information_schema.PROCESSLIST"),
             session(121, "app", "Query", "Waiting for certification", "INSERT INTO shop.u (b) VALUES (1)"),
@@ -238,39 +258,67 @@ mod tests {
     }
 
     /// The last of looks that lie so many seconds after the first one.
-    fn after(looks: &[(u64, Vec<Session>)], ddl_under_way: bool) -> Option<WriteStall> {
-        let (begun, mut stalls) = (Instant::now(), WriteStalls::default());
-        let on = Server { ddl_under_way, makes_all_wait: false, admin: "vcap" };
-        let told = looks.iter().map(|(s, now)| stalls.look(now, on, Vec::new, begun + Duration::from_secs(*s)));
-        told.last().flatten()
+    fn stall_after_polls(polls: &[(u64, Vec<ProcesslistSession>)], ddl_in_progress: bool) -> Option<WriteStall> {
+        let (started_at, mut detector) = (Instant::now(), WriteStallDetector::default());
+        let context = WriteStallContext { ddl_in_progress, flow_control_requested: false, admin_user: "vcap" };
+        let results = polls
+            .iter()
+            .map(|(s, now)| detector.detect_stall(now, context, Vec::new, started_at + Duration::from_secs(*s)));
+        results.last().flatten()
     }
 
+    // Covers: T6
     #[test]
-    fn t6_writes_that_hang_behind_a_ddl_are_told_with_its_session() {
-        let found = after(&[(0, locked()), (15, locked()), (31, locked())], true).unwrap();
-        assert_eq!(found.waits, "session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"");
-        assert_eq!(found.before, ["115 of app, Query for 40 s", "90 of app, Sleep for 40 s"]);
-        assert_eq!((found.seconds, found.behind), (31, None));
+    fn stall_behind_ddl_reports_the_ddl_session() {
+        let found = stall_after_polls(
+            &[
+                (0, sessions_blocked_by_lock_tables()),
+                (15, sessions_blocked_by_lock_tables()),
+                (31, sessions_blocked_by_lock_tables()),
+            ],
+            true,
+        )
+        .unwrap();
+        assert_eq!(found.blocked_statement, "session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"");
+        assert_eq!(found.lock_holders, ["115 of app, Query for 40 s", "90 of app, Sleep for 40 s"]);
+        assert_eq!((found.stalled_secs, found.running_statement), (31, None));
         // No write of anybody is needed for that.
-        let alone: Vec<Session> = locked().into_iter().filter(|s| !TURN.contains(&s.state.as_str())).collect();
-        assert!(after(&[(0, alone.clone()), (31, alone)], true).is_some());
+        let alone: Vec<ProcesslistSession> = sessions_blocked_by_lock_tables()
+            .into_iter()
+            .filter(|s| !TOTAL_ORDER_WAIT_STATES.contains(&s.state.as_str()))
+            .collect();
+        assert!(stall_after_polls(&[(0, alone.clone()), (31, alone)], true).is_some());
     }
 
+    // Covers: T6
     #[test]
-    fn t6_rows_that_wait_for_a_lock_are_a_stall_once_all_members_wait() {
-        let sessions = [session(2, OWN_THREADS, "Sleep", TABLE_LOCK, "INSERT INTO t")];
-        every([true, false], |makes_all_wait| {
-            let (begun, mut stalls) = (Instant::now(), WriteStalls::default());
-            let on = Server { ddl_under_way: false, makes_all_wait, admin: "vcap" };
-            assert_eq!(stalls.look(&sessions, on, || unreachable!("nothing hangs yet"), begun), None);
-            assert_eq!(stalls.look(&sessions, on, Vec::new, begun + LONG).is_some(), makes_all_wait);
+    fn applier_lock_wait_is_a_stall_only_under_flow_control() {
+        let sessions = [session(2, SYSTEM_USER, "Sleep", METADATA_LOCK_WAIT_STATE, "INSERT INTO t")];
+        check_all_rows([true, false], |flow_control_requested| {
+            let (started_at, mut detector) = (Instant::now(), WriteStallDetector::default());
+            let context = WriteStallContext { ddl_in_progress: false, flow_control_requested, admin_user: "vcap" };
+            assert_eq!(
+                detector.detect_stall(&sessions, context, || unreachable!("nothing hangs yet"), started_at),
+                None
+            );
+            assert_eq!(
+                detector.detect_stall(&sessions, context, Vec::new, started_at + STALL_THRESHOLD).is_some(),
+                flow_control_requested
+            );
         });
     }
 
+    // Covers: T6
     #[test]
-    fn t6_what_is_not_in_the_order_excuses_no_stall() {
-        let beside_applier = || [crossed(), vec![session(7, "app", "Query", "User sleep", "CREATE TABLE a")]].concat();
-        assert_eq!(after(&[(0, beside_applier()), (31, beside_applier())], true).unwrap().behind, None);
+    fn non_replicated_statement_does_not_explain_a_stall() {
+        let beside_applier = || {
+            [sessions_deadlocked_with_upgrade(), vec![session(7, "app", "Query", "User sleep", "CREATE TABLE a")]]
+                .concat()
+        };
+        assert_eq!(
+            stall_after_polls(&[(0, beside_applier()), (31, beside_applier())], true).unwrap().running_statement,
+            None
+        );
         let rows = [
             ("ANALYZE SELECT a", true, false),
             ("ANALYZE UPDATE a", true, false),
@@ -281,18 +329,20 @@ mod tests {
             ("CREATE TABLE a", true, true),
             ("ANALYZE TABLES a", true, true),
         ];
-        every(rows, |(statement, ddl_under_way, excuses)| {
-            let all = || [locked(), vec![session(7, "app", "Query", "User sleep", statement)]].concat();
+        check_all_rows(rows, |(statement, ddl_in_progress, expected)| {
+            let all = || {
+                [sessions_blocked_by_lock_tables(), vec![session(7, "app", "Query", "User sleep", statement)]].concat()
+            };
             assert_eq!(
-                after(&[(0, all()), (31, all())], ddl_under_way).unwrap().behind.is_some(),
-                excuses,
+                stall_after_polls(&[(0, all()), (31, all())], ddl_in_progress).unwrap().running_statement.is_some(),
+                expected,
                 "{statement}"
             );
         });
     }
 
     /// As seen where `mariadb-upgrade` and another member's DROP DATABASE wait for each other.
-    fn crossed() -> Vec<Session> {
+    fn sessions_deadlocked_with_upgrade() -> Vec<ProcesslistSession> {
         let altering = "ALTER TABLE proc MODIFY comment text collate utf8mb3_bin NOT NULL";
         vec![
             session(1208, "vcap", "Query", "Filling schema table", "SELECT ID FROM information_schema.PROCESSLIST"),
@@ -303,45 +353,53 @@ mod tests {
     }
 
     #[test]
-    fn an_applier_that_waits_for_a_client_outside_the_order_is_told_with_that_client_first() {
-        let found = after(&[(0, crossed()), (31, crossed())], true).unwrap();
-        assert_eq!(found.waits, "session 2 (DROP DATABASE) is \"Waiting for table level lock\"");
-        assert_eq!(found.before, ["1078 of vcap, Query for 40 s", "1208 of vcap, Query for 40 s"]);
+    fn applier_blocked_by_local_ddl_reports_that_client_first() {
+        let found = stall_after_polls(
+            &[(0, sessions_deadlocked_with_upgrade()), (31, sessions_deadlocked_with_upgrade())],
+            true,
+        )
+        .unwrap();
+        assert_eq!(found.blocked_statement, "session 2 (DROP DATABASE) is \"Waiting for table level lock\"");
+        assert_eq!(found.lock_holders, ["1078 of vcap, Query for 40 s", "1208 of vcap, Query for 40 s"]);
     }
 
     #[test]
-    fn an_upgrade_makes_way_for_an_applier_that_waits_for_a_lock_in_two_looks() {
-        let with = |user: &str, query: u64, state: &str| Session {
-            query,
+    fn applier_is_blocked_after_lock_wait_in_two_polls() {
+        let with = |user: &str, query_id: u64, state: &str| ProcesslistSession {
+            query_id,
             ..session(2, user, "Sleep", state, "DROP DATABASE IF EXISTS shop")
         };
         let (table, definition) = ("Waiting for table level lock", "Waiting for table metadata lock");
         let rows = [
-            (with(OWN_THREADS, 7, table), with(OWN_THREADS, 7, table), true, "the same"),
-            (with(OWN_THREADS, 7, table), with(OWN_THREADS, 7, definition), true, "another lock"),
-            (with(OWN_THREADS, 7, table), with(OWN_THREADS, 8, table), false, "another statement by now"),
-            (with(OWN_THREADS, 7, "creating table"), with(OWN_THREADS, 7, table), false, "it worked a look before"),
-            (with(OWN_THREADS, 7, table), with(OWN_THREADS, 7, "creating table"), false, "it works"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, table), true, "the same"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, definition), true, "another lock"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 8, table), false, "another statement by now"),
+            (with(SYSTEM_USER, 7, "creating table"), with(SYSTEM_USER, 7, table), false, "it worked a look before"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, "creating table"), false, "it works"),
             (
-                with(OWN_THREADS, 7, "Waiting for certification"),
-                with(OWN_THREADS, 7, "Waiting for certification"),
+                with(SYSTEM_USER, 7, "Waiting for certification"),
+                with(SYSTEM_USER, 7, "Waiting for certification"),
                 false,
                 "its turn",
             ),
             (with("vcap", 7, table), with("vcap", 7, table), false, "no applier"),
         ];
-        every(rows, |(before, now, expected, why)| {
-            assert_eq!(held_up_applier(&[before], &[now]).is_some(), expected, "{why}");
+        check_all_rows(rows, |(before, now, expected, case)| {
+            assert_eq!(find_blocked_applier(&[before], &[now]).is_some(), expected, "{case}");
         });
-        let told = held_up_applier(&crossed(), &crossed()).unwrap();
-        assert_eq!(told, "session 2 (DROP DATABASE) is \"Waiting for table level lock\"");
-        assert_eq!(held_up_applier(&[], &crossed()), None);
+        let description =
+            find_blocked_applier(&sessions_deadlocked_with_upgrade(), &sessions_deadlocked_with_upgrade()).unwrap();
+        assert_eq!(description, "session 2 (DROP DATABASE) is \"Waiting for table level lock\"");
+        assert_eq!(find_blocked_applier(&[], &sessions_deadlocked_with_upgrade()), None);
     }
 
     #[test]
-    fn an_upgrade_comes_further_while_its_client_does() {
-        let alters = |query, state: &str| Session { query, ..session(7, "vcap", "Query", state, "ALTER TABLE proc") };
-        let sleeps = |query| Session { query, ..session(7, "vcap", "Sleep", "", "") };
+    fn upgrade_progresses_while_its_client_is_active() {
+        let alters = |query_id, state: &str| ProcesslistSession {
+            query_id,
+            ..session(7, "vcap", "Query", state, "ALTER TABLE proc")
+        };
+        let sleeps = |query_id| ProcesslistSession { query_id, ..session(7, "vcap", "Sleep", "", "") };
         let (copies, locked) = ("copy to tmp table", "Waiting for table metadata lock");
         let rows = [
             (alters(1, copies), alters(2, copies), true, "another statement"),
@@ -353,22 +411,31 @@ mod tests {
             (session(6, "vcap", "Query", copies, ""), alters(1, copies), false, "one that was not there may be a look"),
             (session(7, "app", "Query", copies, ""), session(7, "app", "Query", copies, ""), false, "somebody else"),
         ];
-        every(rows, |(before, now, expected, why)| {
-            assert_eq!(client_moves(&[before], &[now], "vcap"), expected, "{why}");
+        check_all_rows(rows, |(before, now, expected, case)| {
+            assert_eq!(is_client_progressing(&[before], &[now], "vcap"), expected, "{case}");
         });
     }
 
+    // Covers: T6
     #[test]
-    fn t6_what_does_not_last_or_is_at_work_is_no_stall_of_this_member() {
-        let another = |mut of: Vec<Session>| {
-            of.iter_mut().for_each(|s| s.query += 1);
-            of
+    fn short_waits_and_running_ddl_are_not_stalls() {
+        let another = |mut sessions: Vec<ProcesslistSession>| {
+            sessions.iter_mut().for_each(|s| s.query_id += 1);
+            sessions
         };
         let quiet = vec![session(7, "app", "Query", "Waiting for table metadata lock", "LOCK TABLES shop.t READ")];
         let waits = |state: &str| vec![session(7, "app", "Query", state, "ALTER TABLE shop.t ADD c INT")];
         let rows = [
-            (vec![(0, locked()), (29, locked())], true, "not long enough"),
-            (vec![(0, locked()), (31, another(locked()))], true, "other statements by now"),
+            (
+                vec![(0, sessions_blocked_by_lock_tables()), (29, sessions_blocked_by_lock_tables())],
+                true,
+                "not long enough",
+            ),
+            (
+                vec![(0, sessions_blocked_by_lock_tables()), (31, another(sessions_blocked_by_lock_tables()))],
+                true,
+                "other statements by now",
+            ),
             (vec![(0, quiet.clone()), (60, quiet)], true, "it waits for a lock, and is not in the order"),
             (
                 vec![(0, waits("Waiting for table metadata lock")), (60, waits("Waiting for table metadata lock"))],
@@ -377,14 +444,24 @@ mod tests {
             ),
             (vec![(0, waits("copy to tmp table")), (600, waits("copy to tmp table"))], true, "it is being done"),
         ];
-        every(rows, |(looks, ddl_under_way, why)| {
-            assert_eq!(after(&looks, ddl_under_way), None, "{why}");
+        check_all_rows(rows, |(polls, ddl_in_progress, case)| {
+            assert_eq!(stall_after_polls(&polls, ddl_in_progress), None, "{case}");
         });
-        let copying = |mut of: Vec<Session>| {
-            of.push(session(2, "system user", "Query", "copy to tmp table", "/* x */ alter table shop.v ADD c INT"));
-            of
+        let copying = |mut sessions: Vec<ProcesslistSession>| {
+            sessions.push(session(
+                2,
+                "system user",
+                "Query",
+                "copy to tmp table",
+                "/* x */ alter table shop.v ADD c INT",
+            ));
+            sessions
         };
-        let found = after(&[(0, copying(locked())), (60, copying(locked()))], true).unwrap();
-        assert_eq!(found.behind.as_deref(), Some("session 2 (ALTER TABLE)"), "it ends by itself");
+        let found = stall_after_polls(
+            &[(0, copying(sessions_blocked_by_lock_tables())), (60, copying(sessions_blocked_by_lock_tables()))],
+            true,
+        )
+        .unwrap();
+        assert_eq!(found.running_statement.as_deref(), Some("session 2 (ALTER TABLE)"), "it ends by itself");
     }
 }

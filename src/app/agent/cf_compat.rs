@@ -1,0 +1,365 @@
+//! The routes that clients of Cloud Foundry's galera-agent call, so that an existing bootstrap errand or
+//! proxy of that family can drive our members.
+//!
+//! Their errand knows no order and no history, and picks by seqno alone. What it asks for is done under
+//! one order that all members share, and a bootstrap only where our own rules prove it.
+//!
+//! Nor does it know that it holds members, and it may end half-way: the hold lasts as long as it gives signs of life,
+//! and seconds more. It calls one member after the other, so the one that it waits for renews the holds of all.
+//! Whatever is refused releases all, and what was begun goes on to its end though the client goes away.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::StatusCode;
+use axum::response::{IntoResponse, Response};
+use host::agent_api::client::AgentClient;
+use host::agent_api::commands::run_bootstrap_sequence;
+use host::agent_api::routes::{self, FenceBody, StartBody, UnfenceBody};
+use host::config::MemberConfig;
+use host::control_socket::{ControlReply, ControlRequest};
+use node::coordinator::{notify_hooks_of_result, pre_bootstrap_hook_veto};
+use protocol::maintenance::{ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed};
+use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapProof, FenceCheck, find_proof};
+use protocol::rules::health::monit_status;
+use protocol::types::fence::{CF_COMPAT_OPERATION_ID, CF_COMPAT_OWNER, Fence};
+use protocol::types::member::Member;
+use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use serde_json::json;
+
+use super::server::{AgentState, ObservationSnapshot, describe_supervisor_error};
+
+/// For so long a member stays held after the last sign of life of the client that stopped it.
+const FENCE_LEASE: Duration = Duration::from_secs(45);
+/// Pause between two renewals while a client waits for its answer.
+const FENCE_RENEW_INTERVAL: Duration = Duration::from_secs(10);
+/// How long a stop may take; that family's own agent gives up after two minutes.
+const STOP_TIMEOUT: Duration = Duration::from_secs(300);
+/// How long a start may take, a state transfer included.
+const START_TIMEOUT: Duration = Duration::from_secs(3600);
+/// Pause between two looks.
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// What that family tells an error with.
+fn error_response(reason: impl Into<String>) -> Response {
+    (StatusCode::INTERNAL_SERVER_ERROR, reason.into()).into_response()
+}
+
+pub(super) async fn handle_status(State(agent): State<Arc<AgentState>>) -> Response {
+    let healthy = agent.health().healthy;
+    let Some(wsrep) = agent.latest_snapshot().and_then(|s| s.observation.wsrep.clone()) else {
+        return error_response(agent.health().state.code());
+    };
+    Json(json!({
+        "wsrep_local_state": wsrep.local_state_number(),
+        "wsrep_local_state_comment": wsrep.local_state_comment,
+        // Galera's own way to say "none".
+        "wsrep_local_index": wsrep.local_index.unwrap_or(u64::MAX),
+        "healthy": healthy,
+        "maintenance": agent.is_in_maintenance(),
+    }))
+    .into_response()
+}
+
+pub(super) async fn handle_mysql_status(State(agent): State<Arc<AgentState>>) -> Response {
+    let latest = agent.await_fresh_snapshot().await;
+    renew_own_fence(&agent, latest.as_deref()).await;
+    match latest {
+        Some(snapshot) => monit_status(&snapshot.observation).into_response(),
+        None => error_response("the observation takes too long"),
+    }
+}
+
+pub(super) async fn handle_sequence_number(State(agent): State<Arc<AgentState>>) -> Response {
+    let latest = agent.await_fresh_snapshot().await;
+    renew_own_fence(&agent, latest.as_deref()).await;
+    match latest {
+        None => error_response("the observation takes too long"),
+        Some(s) if s.observation.process.is_some() => {
+            error_response("can't determine sequence number when database is running")
+        }
+        Some(s) => match s.observation.position_status.position() {
+            Some(position) => position.seqno().to_string().into_response(),
+            None => error_response(format!("Invalid sequence number: {}", s.observation.position_status)),
+        },
+    }
+}
+
+pub(super) async fn handle_stop_mysql(State(agent): State<Arc<AgentState>>) -> Response {
+    let task_agent = Arc::clone(&agent);
+    run_while_renewing_fences(&agent, async move {
+        for request in [
+            ControlRequest::Fence(cf_fence()),
+            ControlRequest::Stop { operation_id: CF_COMPAT_OPERATION_ID, only_if_non_primary: false },
+        ] {
+            send_supervisor_request(&task_agent, request).await?;
+        }
+        poll_until(&task_agent, STOP_TIMEOUT, |observation| {
+            let fenced = observation.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Fenced);
+            (observation.process.is_none() && fenced).then_some(Ok(()))
+        })
+        .await?;
+        Ok("stop successful".into())
+    })
+    .await
+}
+
+fn cf_fence() -> Fence {
+    Fence {
+        operation_id: CF_COMPAT_OPERATION_ID,
+        owner: CF_COMPAT_OWNER.into(),
+        is_coordinator: false,
+        reason: "stopped by /stop_mysql; /start_mysql_join starts it".into(),
+        ttl_secs: FENCE_LEASE.as_secs(),
+        bootstrap_consumed: false,
+        start_allowed: false,
+    }
+}
+
+/// Carries it out, whether or not the client stays to hear of it. As long as it does, all that it stopped stay held.
+async fn run_while_renewing_fences(
+    agent: &Arc<AgentState>,
+    work: impl Future<Output = Result<String, String>> + Send + 'static,
+) -> Response {
+    let task_agent = Arc::clone(agent);
+    let mut work = tokio::spawn(async move {
+        let result = work.await;
+        if result.is_err() {
+            with_fenced_members(&task_agent, release_fences).await;
+        }
+        result
+    });
+    loop {
+        match tokio::time::timeout(FENCE_RENEW_INTERVAL, &mut work).await {
+            Ok(Ok(Ok(text))) => return text.into_response(),
+            Ok(Ok(Err(reason))) => return error_response(reason),
+            Ok(Err(e)) => return error_response(e.to_string()),
+            Err(_) => with_fenced_members(agent, renew_fences).await,
+        }
+    }
+}
+
+/// A sign of life of a client that has stopped this member.
+async fn renew_own_fence(agent: &AgentState, latest: Option<&ObservationSnapshot>) {
+    if latest.is_some_and(|s| has_cf_fence(&s.observation)) {
+        // It may have ended or been released since that look: then nothing holds this member anew, and the client is
+        // told so by its next request.
+        let _ = agent.send_to_supervisor(ControlRequest::RenewFence(cf_fence())).await;
+    }
+}
+
+fn has_cf_fence(observation: &Observation) -> bool {
+    observation
+        .supervisor
+        .status()
+        .and_then(|s| s.fence.as_ref())
+        .is_some_and(|fence| fence.operation_id == CF_COMPAT_OPERATION_ID)
+}
+
+/// Does this for all members that such a client holds. Whom it does not reach has a hold that ends by itself.
+async fn with_fenced_members(agent: &AgentState, action: fn(&AgentClient, &[&Member])) {
+    let config = agent.member_config.clone();
+    let all = tokio::task::spawn_blocking(move || {
+        let members: Vec<&Member> = config.cluster.members.iter().collect();
+        let client = AgentClient::from_config(&config);
+        let peers = client.poll_members(&members);
+        let fenced: Vec<&Member> =
+            peers.iter().filter(|v| v.observation().is_some_and(has_cf_fence)).map(|v| &v.member).collect();
+        action(&client, &fenced);
+    });
+    let _ = all.await;
+}
+
+fn renew_fences(client: &AgentClient, fenced: &[&Member]) {
+    let Fence { operation_id, owner, is_coordinator, reason, ttl_secs: lease_secs, .. } = cf_fence();
+    let body = FenceBody { operation_id, owner, is_coordinator, reason, lease_secs, is_renewal: true };
+    for member in fenced {
+        let _ = client.send_command(member, routes::FENCE, &body);
+    }
+}
+
+fn release_fences(client: &AgentClient, fenced: &[&Member]) {
+    for member in fenced {
+        let _ = client.send_command(
+            member,
+            routes::UNFENCE,
+            &UnfenceBody { operation_id: CF_COMPAT_OPERATION_ID, outcome: None },
+        );
+    }
+}
+
+pub(super) async fn handle_start_join(State(agent): State<Arc<AgentState>>) -> Response {
+    let task_agent = Arc::clone(&agent);
+    let work = async move { unfence_and_join(&task_agent, "join cluster successful").await };
+    run_while_renewing_fences(&agent, work).await
+}
+
+pub(super) async fn handle_start_single_node(State(agent): State<Arc<AgentState>>) -> Response {
+    if agent.member_config.cluster.members.len() > 1 {
+        return error_response(
+            "refused: this deployment has several members, and a single node started beside them is a second cluster",
+        );
+    }
+    respond_to_bootstrap(agent, "single node start successful").await
+}
+
+pub(super) async fn handle_start_bootstrap(State(agent): State<Arc<AgentState>>) -> Response {
+    respond_to_bootstrap(agent, "cluster bootstrap successful").await
+}
+
+async fn respond_to_bootstrap(agent: Arc<AgentState>, success: &'static str) -> Response {
+    let task_agent = Arc::clone(&agent);
+    run_while_renewing_fences(&agent, async move { run_bootstrap(&task_agent, success).await }).await
+}
+
+async fn run_bootstrap(agent: &AgentState, success: &str) -> Result<String, String> {
+    let config = agent.member_config.clone();
+    let task = tokio::task::spawn_blocking(move || request_bootstrap_with_proof(&config));
+    let (proof, requested) = task.await.map_err(|e| e.to_string())??;
+    let outcome = match requested {
+        Ok(()) if proof.member() == agent.member_config.instance => await_synced_and_unfence(agent, success).await,
+        Ok(()) => join_while_fenced(agent, success).await,
+        Err(e) => Err(format!("{e:#}")),
+    };
+    notify_hooks_of_result(&agent.member_config, CF_COMPAT_OWNER, &proof, &outcome);
+    outcome
+}
+
+/// Has the member begin that the proof names, which stands where this one does. Among equals their errand picks at
+/// random, and two of them may pick two: the one that is named begins, once, and this member joins it.
+fn request_bootstrap_with_proof(config: &MemberConfig) -> Result<(BootstrapProof, anyhow::Result<()>), String> {
+    let client = AgentClient::from_config(config);
+    if let Some(reason) = pre_bootstrap_hook_veto(config, CF_COMPAT_OWNER, &obtain_bootstrap_proof(config, &client)?.0)
+    {
+        return Err(reason);
+    }
+    // Hooks take their time.
+    let (proof, peers) = obtain_bootstrap_proof(config, &client)?;
+    let fenced = |i: &usize| peers.get(*i).and_then(|v| v.observation()).is_some_and(has_cf_fence);
+    let fenced: Vec<usize> = (0..peers.len()).filter(fenced).collect();
+    let requested = run_bootstrap_sequence(&client, &config.cluster, CF_COMPAT_OPERATION_ID, &proof, &fenced, &peers);
+    Ok((proof, requested))
+}
+
+/// The proof for a bootstrap from where this member stands, and what it rests on.
+fn obtain_bootstrap_proof(
+    config: &MemberConfig,
+    client: &AgentClient,
+) -> Result<(BootstrapProof, Vec<PeerStatus>), String> {
+    let peers = client.poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
+    let evidence = BootstrapEvidence::new(&config.cluster, &peers, FenceCheck::RequireFencedBy(CF_COMPAT_OPERATION_ID));
+    let proof = find_proof(&evidence).map_err(|refusal| format!("refused: {refusal}"))?;
+    let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
+    check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
+        .map_err(|reason| format!("refused: {reason}"))?;
+    let own = peers.iter().find(|v| v.member.name == config.instance);
+    let own = own.and_then(|v| v.observation()).and_then(|o| o.position_status.position());
+    if own.is_none() || own != proof.position() {
+        return Err(format!("refused: {proof}; bootstrap that member"));
+    }
+    Ok((proof, peers))
+}
+
+/// Who is to join is free again: where no member is primary any more, it would wait for one under its hold as long as
+/// the client waits, and whoever could bring the cluster back would wait for that.
+async fn unfence_and_join(agent: &AgentState, success: &str) -> Result<String, String> {
+    let snapshot = agent.await_fresh_snapshot().await.ok_or("the observation takes too long")?;
+    if has_cf_fence(&snapshot.observation) {
+        request_join(agent).await?;
+        send_supervisor_request(agent, ControlRequest::Unfence { operation_id: CF_COMPAT_OPERATION_ID, outcome: None })
+            .await?;
+    }
+    poll_until(agent, START_TIMEOUT, startup_result).await?;
+    Ok(success.into())
+}
+
+/// Beside a member that begins by the same order the fence stays closed until that is done.
+async fn join_while_fenced(agent: &AgentState, success: &str) -> Result<String, String> {
+    request_join(agent).await?;
+    await_synced_and_unfence(agent, success).await
+}
+
+async fn request_join(agent: &AgentState) -> Result<(), String> {
+    let StartBody { operation_id, mode, bootstrap } = StartBody::join(CF_COMPAT_OPERATION_ID);
+    send_supervisor_request(agent, ControlRequest::Start { operation_id, mode, bootstrap }).await
+}
+
+/// Waits until the incarnation that was ordered has come about, and ends the hold.
+async fn await_synced_and_unfence(agent: &AgentState, success: &str) -> Result<String, String> {
+    poll_until(agent, START_TIMEOUT, startup_result).await?;
+    send_supervisor_request(agent, ControlRequest::Unfence { operation_id: CF_COMPAT_OPERATION_ID, outcome: None })
+        .await?;
+    Ok(success.into())
+}
+
+/// Whether a member that was ordered to start is Synced, or never will be.
+fn startup_result(observation: &Observation) -> Option<Result<(), String>> {
+    match (&observation.wsrep, observation.supervisor.status()) {
+        (Some(wsrep), _) if wsrep.is_synced() => Some(Ok(())),
+        (_, None) => Some(Err("job failed during startup".to_owned())),
+        (_, Some(supervisor)) => supervisor.join_refusal.as_ref().map(|reason| Err(format!("refused: {reason}"))),
+    }
+}
+
+async fn send_supervisor_request(agent: &AgentState, request: ControlRequest) -> Result<(), String> {
+    match agent.send_to_supervisor(request).await {
+        Ok(ControlReply::Refused { reason }) => Err(reason),
+        Ok(_) => Ok(()),
+        Err(e) => Err(describe_supervisor_error(&e)),
+    }
+}
+
+/// Looks again and again until the member is as wanted, cannot become so, or time is over.
+async fn poll_until(
+    agent: &AgentState,
+    timeout: Duration,
+    condition: impl Fn(&Observation) -> Option<Result<(), String>>,
+) -> Result<(), String> {
+    let started_at = Instant::now();
+    let mut detail = String::from("nothing was seen");
+    while started_at.elapsed() < timeout {
+        if let Some(snapshot) = agent.await_fresh_snapshot().await {
+            if let Some(result) = condition(&snapshot.observation) {
+                return result;
+            }
+            if let Some(supervisor) = snapshot.observation.supervisor.status() {
+                detail.clone_from(&supervisor.detail);
+            }
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+    Err(format!("timed out after {} s: {detail}", timeout.as_secs()))
+}
+
+#[cfg(test)]
+mod tests {
+    use protocol::fixtures::{down_member, primary_member};
+    use protocol::types::observation::SupervisorPoll;
+
+    use super::*;
+
+    #[test]
+    // D4: the refusal is the answer.
+    // Covers: D4
+    fn join_refusal_is_returned_immediately() {
+        let waits = down_member(0, 9);
+        assert_eq!(startup_result(&waits), None);
+        let refuses = waits.clone().with(|o| {
+            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+                s.join_refusal = Some("AheadOfCluster: 3 transactions".into());
+            }
+        });
+        assert_eq!(startup_result(&refuses), Some(Err("refused: AheadOfCluster: 3 transactions".into())));
+        assert!(matches!(startup_result(&waits.without_supervisor()), Some(Err(_))));
+        assert_eq!(startup_result(&primary_member(0, 9, &[0, 1, 2])), Some(Ok(())));
+    }
+
+    // Covers: D2
+    #[test]
+    fn fence_of_a_vanished_client_expires_quickly() {
+        assert!(FENCE_LEASE >= 3 * FENCE_RENEW_INTERVAL && FENCE_LEASE <= Duration::from_secs(60));
+        assert_eq!(cf_fence().ttl_secs, FENCE_LEASE.as_secs());
+    }
+}

@@ -1,0 +1,79 @@
+//! A member that is out, or held down after a stall, serves where no other one does. Clients have no writer until it
+//! knows that, so it asks the others each second.
+
+use std::collections::BTreeMap;
+use std::sync::mpsc::SyncSender;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use host::agent_api::client::AgentClient;
+use host::agent_api::proxy_drain::fetch_proxy_statuses;
+use host::config::MemberConfig;
+use protocol::rules::health::{HealthPolicy, is_healthy_and_unimpaired};
+use protocol::rules::switchover::any_proxy_draining;
+use protocol::types::observation::Observation;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
+/// So long a member is taken to serve on while its agent does not answer: as long as Galera waits for a member.
+const UNREACHABLE_GRACE_PERIOD: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Clone, Default)]
+pub(super) struct FallbackHealthMonitor(Arc<Mutex<Option<bool>>>);
+
+impl FallbackHealthMonitor {
+    /// Looks until the process ends, and has health judged anew by `nudge` at each change.
+    pub(super) fn spawn(
+        config: MemberConfig,
+        policy: HealthPolicy,
+        is_refusing_clients: impl Fn() -> bool + Send + 'static,
+        wake_observer: SyncSender<()>,
+    ) -> Result<FallbackHealthMonitor> {
+        let monitor = FallbackHealthMonitor::default();
+        let shared = Arc::clone(&monitor.0);
+        std::thread::Builder::new().name("reserve".into()).spawn(move || {
+            let mut last_serving = BTreeMap::new();
+            loop {
+                let peer_serving =
+                    is_refusing_clients().then(|| poll_for_serving_peer(&config, policy, &mut last_serving));
+                if peer_serving.is_none() {
+                    last_serving.clear();
+                }
+                if std::mem::replace(&mut *shared.lock().unwrap_or_else(PoisonError::into_inner), peer_serving)
+                    != peer_serving
+                {
+                    // A nudge that is there already serves as well.
+                    let _ = wake_observer.try_send(());
+                }
+                std::thread::sleep(POLL_INTERVAL);
+            }
+        })?;
+        Ok(monitor)
+    }
+
+    /// Whether another member takes new clients; known only while this one keeps them away, or is alone in its group.
+    pub(super) fn is_another_member_serving(&self, own: &Observation) -> Option<bool> {
+        let alone = own.wsrep.as_ref().is_some_and(|wsrep| wsrep.data_member_count() == 1);
+        if alone { Some(false) } else { *self.0.lock().unwrap_or_else(PoisonError::into_inner) }
+    }
+}
+
+/// One that stands aside does not count: so its clients can come here before it stops. `served` has when each
+/// member last did.
+fn poll_for_serving_peer(
+    config: &MemberConfig,
+    policy: HealthPolicy,
+    last_serving: &mut BTreeMap<u32, Option<Instant>>,
+) -> bool {
+    let (client, Ok((_, others))) = (AgentClient::from_config(config), config.self_and_peers()) else { return false };
+    for peer in client.poll_members_cached(&others) {
+        let is_draining =
+            || fetch_proxy_statuses(&client, &peer.member).is_ok_and(|statuses| any_proxy_draining(&statuses));
+        let last = last_serving.entry(peer.member.index).or_insert_with(|| Some(Instant::now()));
+        *last = match peer.observation() {
+            Some(observation) => (is_healthy_and_unimpaired(observation, policy) && !is_draining()).then(Instant::now),
+            None => last.filter(|at| at.elapsed() < UNREACHABLE_GRACE_PERIOD),
+        };
+    }
+    last_serving.values().any(Option::is_some)
+}

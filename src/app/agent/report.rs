@@ -1,0 +1,126 @@
+//! This member's part of an incident report, streamed: a thread collects, and what is collected waits for the
+//! reader in a short queue, so that the agent stays small whatever the size of the logs.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::Router;
+use axum::body::Body;
+use axum::extract::{RawQuery, State};
+use axum::http::StatusCode;
+use axum::http::header::CONTENT_TYPE;
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use galera::timestamp::Timestamp;
+use host::agent_api::error_messages::AgentErrorMessage;
+use host::agent_api::responses::error_response;
+use host::agent_api::routes;
+use tokio::runtime::Handle;
+use tokio::sync::{Semaphore, mpsc};
+use tokio::time::{Instant, timeout_at};
+
+use super::server::AgentState;
+use report::member::{
+    CollectionStopped, DEFAULT_REPORT_WINDOW, MAX_MEMBER_REPORT_BYTES, MemberReportCollector, ReportChunk, ReportScope,
+};
+
+/// A part that takes longer than this ends where it is.
+const COLLECTION_TIMEOUT: Duration = Duration::from_secs(60);
+/// So many pieces wait for the reader.
+const CHUNK_QUEUE_CAPACITY: usize = 4;
+/// So many reports are collected here at the same time: a leader's own, and a person's.
+static COLLECTION_SLOTS: Semaphore = Semaphore::const_new(2);
+
+/// What can be asked for; times in milliseconds since 1970.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct ReportQuery {
+    from_ms: Option<u64>,
+    to_ms: Option<u64>,
+    max_bytes: Option<u64>,
+}
+
+impl ReportQuery {
+    fn parse(query: &str) -> Result<ReportQuery, String> {
+        let mut params = ReportQuery::default();
+        for pair in query.split('&').filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            let number = value.parse().map_err(|_| format!("{name}: expected a number, found {value:?}"))?;
+            match name {
+                "from" => params.from_ms = Some(number),
+                "to" => params.to_ms = Some(number),
+                "largest" => params.max_bytes = Some(number),
+                _ => return Err(format!("{name}: expected from, to or largest")),
+            }
+        }
+        Ok(params)
+    }
+}
+
+pub(super) fn routes() -> Router<Arc<AgentState>> {
+    Router::new().route(routes::REPORT, get(handle_report))
+}
+
+async fn handle_report(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
+    let params = match ReportQuery::parse(&query.unwrap_or_default()) {
+        Ok(params) => params,
+        Err(reason) => return error_response(StatusCode::BAD_REQUEST, reason),
+    };
+    let Ok(slot) = COLLECTION_SLOTS.try_acquire() else {
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::TooManyReports);
+    };
+    let now = Timestamp::from(std::time::SystemTime::now());
+    let to = params.to_ms.map_or(now, Timestamp);
+    let scope = ReportScope {
+        from: params.from_ms.map_or(to.saturating_sub(DEFAULT_REPORT_WINDOW), Timestamp),
+        to,
+        max_bytes: params.max_bytes.unwrap_or(MAX_MEMBER_REPORT_BYTES).min(MAX_MEMBER_REPORT_BYTES),
+    };
+    let (sender, queue) = mpsc::channel::<Vec<u8>>(CHUNK_QUEUE_CAPACITY);
+    let (runtime, deadline) = (Handle::current(), Instant::now() + COLLECTION_TIMEOUT);
+    let spawned = std::thread::Builder::new().name("report".into()).spawn(move || {
+        let _slot = slot;
+        let observation = agent.latest_snapshot().and_then(|s| serde_json::to_value(&s.observation).ok());
+        let collector = MemberReportCollector {
+            config: &agent.member_config,
+            observation,
+            config_dirs: agent.config_dirs.clone(),
+            scope,
+        };
+        let _ = collector.stream_to(&mut |chunk: ReportChunk| {
+            let mut line = serde_json::to_vec(&chunk).map_err(|_| CollectionStopped)?;
+            line.push(b'\n');
+            // Ends once nobody reads any more, and in time where somebody reads slowly: others wait for the place.
+            // Its clock is the runtime's, so it is made inside.
+            match runtime.block_on(async { timeout_at(deadline, sender.send(line)).await }) {
+                Ok(Ok(())) => Ok(()),
+                _ => Err(CollectionStopped),
+            }
+        });
+    });
+    if let Err(e) = spawned {
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::ThreadSpawnFailed(&e));
+    }
+    let stream = futures_util::stream::unfold(queue, move |mut queue| async move {
+        let chunk = timeout_at(deadline, queue.recv()).await.ok().flatten()?;
+        Some((Ok::<_, Infallible>(chunk), queue))
+    });
+    ([(CONTENT_TYPE, "application/x-ndjson")], Body::from_stream(stream)).into_response()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parses_report_query() {
+        assert_eq!(ReportQuery::parse(""), Ok(ReportQuery::default()));
+        assert_eq!(
+            ReportQuery::parse("from=1&largest=9"),
+            Ok(ReportQuery { from_ms: Some(1), to_ms: None, max_bytes: Some(9) })
+        );
+        for bad in ["from=x", "from", "when=1", "from=-1"] {
+            assert!(ReportQuery::parse(bad).is_err(), "{bad}");
+        }
+    }
+}

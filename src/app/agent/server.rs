@@ -1,0 +1,486 @@
+//! The agent's server: one thread answers HTTP, one takes observations. No request waits for
+//! `mariadbd`: health is answered from the last observation, whose age is checked.
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::mpsc::{RecvTimeoutError, SyncSender, sync_channel};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use axum::extract::rejection::JsonRejection;
+use axum::extract::{DefaultBodyLimit, RawQuery, Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::middleware::{Next, from_fn, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::{get, post};
+use axum::{Json, Router};
+use galera::global_status::GlobalStatus;
+use galera::position::Position;
+use host::agent_api::connection_limits::accept_connections;
+use host::agent_api::credentials::BasicAuthCredentials;
+use host::agent_api::error_messages::AgentErrorMessage;
+use host::agent_api::observer::MemberObserver;
+use host::agent_api::responses::{error_response, json_response, require_auth};
+use host::agent_api::routes::{
+    self, AcceptedResponse, BootstrapIntentBody, DepartedBody, FenceBody, StartBody, StopBody, UnfenceBody,
+    WriteCheckBody, WriteCheckResponse,
+};
+use host::agent_api::tls::HttpsAcceptor;
+use host::config::{AgentConfig, MemberConfig};
+use host::control_socket::{self, ControlReply, ControlRequest};
+use host::{log, seed, sql};
+use protocol::maintenance::ClusterMaintenance;
+use protocol::rules::health::{HealthPolicy, MemberHealth, evaluate_health};
+use protocol::rules::stall_damping::StallDamper;
+use protocol::types::fence::Fence;
+use protocol::types::observation::Observation;
+use serde_json::json;
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::cluster_poller::{self, ClusterPoll, SharedClusterPoll, latest_poll};
+use super::draining::{self, ClientDrainTracker};
+use super::fallback_health::FallbackHealthMonitor;
+use super::maintenance::{self, MaintenanceManager};
+use super::{cf_compat, metrics, relay, report, status_page};
+
+/// An observation is taken at least so often.
+const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
+/// An observation older than this says nothing any more.
+const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(11);
+/// How long a fresh observation may be waited for; below the clients' own limit.
+const FRESH_OBSERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
+/// How long a request may take, reading its body included.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// The largest body, in bytes.
+const MAX_BODY_BYTES: usize = 64 * 1024;
+
+/// An observation, and when it was begun and ended.
+#[derive(Debug)]
+pub(super) struct ObservationSnapshot {
+    started_at: Instant,
+    finished_at: Instant,
+    /// When the position last changed.
+    position_changed_at: Instant,
+    health: MemberHealth,
+    pub(super) observation: Observation,
+    pub(super) global_status: Arc<GlobalStatus>,
+}
+
+impl ObservationSnapshot {
+    /// Since it was begun.
+    pub(super) fn age(&self) -> Duration {
+        self.started_at.elapsed()
+    }
+
+    /// Since the position last changed.
+    pub(super) fn position_age(&self) -> Duration {
+        self.position_changed_at.elapsed()
+    }
+}
+
+/// What the handlers share.
+#[derive(Debug)]
+pub(super) struct AgentState {
+    pub(super) member_config: MemberConfig,
+    pub(super) config_dirs: Vec<PathBuf>,
+    pub(super) maintenance: Arc<MaintenanceManager>,
+    pub(super) client_drain: ClientDrainTracker,
+    credentials: BasicAuthCredentials,
+    wake_observer: SyncSender<()>,
+    snapshot: watch::Receiver<Option<Arc<ObservationSnapshot>>>,
+    cluster_poll: SharedClusterPoll,
+}
+
+/// Serves until the process ends. Reports show what is in `config_dirs` too, masked.
+pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<()> {
+    let acceptor = config.tls.as_ref().map(HttpsAcceptor::from_config).transpose()?;
+    let address = SocketAddr::new(config.listen.address, config.listen.port);
+    // Bound before anything else, so that a port that is taken ends the program at once.
+    let listener = std::net::TcpListener::bind(address).with_context(|| format!("listen on {address}"))?;
+    listener.set_nonblocking(true).context("prepare the listener")?;
+    let agent = AgentState::start(config, member, config_dirs)?;
+    log::info("agent.listening", &[("address", &address), ("tls", &acceptor.is_some())]);
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .max_blocking_threads(16)
+        .build()
+        .context("make a runtime")?;
+    runtime.block_on(async {
+        let listener = TcpListener::from_std(listener).context("prepare the listener")?;
+        // Who asks now waits for the first look. Told that nothing is known, proxies would cut the clients of a member
+        // whose agent was started anew.
+        agent.await_fresh_snapshot().await;
+        accept_connections(listener, acceptor, routes(agent)).await
+    })
+}
+
+fn routes(agent: Arc<AgentState>) -> Router {
+    let open = Router::new()
+        .route(routes::HEALTH, get(handle_health))
+        .route("/galera_status", get(handle_health))
+        .route("/api/v1/status", get(cf_compat::handle_status));
+    let protected = Router::new()
+        .route(routes::OBSERVATION, get(handle_observation))
+        .route(routes::RELAY, get(relay::handle_relay))
+        .route(routes::FENCE, post(handle_fence))
+        .route(routes::BOOTSTRAP_INTENT, post(handle_bootstrap_intent))
+        .route(routes::UNFENCE, post(handle_unfence))
+        .route(routes::START, post(handle_start))
+        .route(routes::STOP, post(handle_stop))
+        .route(routes::DEPARTED, post(handle_departed))
+        .route(routes::WRITE_CHECK, post(handle_write_check))
+        .route(routes::PROXIES, get(draining::handle_list_proxies))
+        .route(routes::DRAIN_CLIENTS, post(draining::handle_drain_clients))
+        .route(routes::CLOSE_SESSIONS, post(draining::handle_close_idle_connections))
+        .route(routes::MAINTENANCE, get(maintenance::handle_get_maintenance).post(maintenance::handle_set_maintenance))
+        .route(routes::MAINTENANCE_OVERRIDE, post(maintenance::handle_maintenance_override))
+        .route("/mysql_status", get(cf_compat::handle_mysql_status))
+        .route("/sequence_number", get(cf_compat::handle_sequence_number))
+        .route(routes::STATUS_PAGE, get(status_page::handle_status_page))
+        .merge(metrics::routes())
+        .layer(from_fn(enforce_request_timeout));
+    // These answer once the work is done, as the clients of that family expect; each has its own bound.
+    let slow = Router::new()
+        .route("/stop_mysql", post(cf_compat::handle_stop_mysql))
+        .route("/start_mysql_bootstrap", post(cf_compat::handle_start_bootstrap))
+        .route("/start_mysql_join", post(cf_compat::handle_start_join))
+        .route("/start_mysql_single_node", post(cf_compat::handle_start_single_node));
+    let guarded = protected
+        .merge(slow)
+        .merge(report::routes())
+        .layer(from_fn_with_state(Arc::clone(&agent), require_credentials));
+    open.layer(from_fn(enforce_request_timeout))
+        .merge(guarded)
+        .fallback(handle_not_found)
+        .layer(DefaultBodyLimit::max(MAX_BODY_BYTES))
+        .with_state(agent)
+}
+
+async fn handle_not_found() -> Response {
+    error_response(StatusCode::NOT_FOUND, AgentErrorMessage::UnknownRoute)
+}
+
+async fn enforce_request_timeout(request: Request, next: Next) -> Response {
+    match timeout(REQUEST_TIMEOUT, next.run(request)).await {
+        Ok(response) => response,
+        Err(_) => error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::RequestTimedOut),
+    }
+}
+
+async fn require_credentials(State(agent): State<Arc<AgentState>>, request: Request, next: Next) -> Response {
+    require_auth(&agent.credentials, request, next).await
+}
+
+impl AgentState {
+    fn start(config: &AgentConfig, member_config: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<Arc<AgentState>> {
+        let observer = MemberObserver::from_config(member_config.clone())?;
+        let maintenance = MaintenanceManager::spawn(&member_config)?;
+        let (wake_observer, wakeups) = sync_channel::<()>(1);
+        let (publish, snapshot) = watch::channel(None);
+        let policy = HealthPolicy {
+            available_when_donor: config.available_when_donor,
+            available_when_read_only: config.available_when_read_only,
+        };
+        let own = snapshot.clone();
+        let recent = move || own.borrow().clone().filter(|s: &Arc<ObservationSnapshot>| s.age() < MAX_OBSERVATION_AGE);
+        let cluster_poll = cluster_poller::spawn_cluster_poller(member_config.clone(), policy, recent.clone())?;
+        let is_refusing_clients =
+            move || recent().is_some_and(|s| s.observation.out_of_rotation || s.observation.stall_damping_active);
+        let fallback =
+            FallbackHealthMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
+        let shared_poll = Arc::clone(&cluster_poll);
+        std::thread::Builder::new().name("observer".into()).spawn(move || {
+            let mut last: Option<MemberHealth> = None;
+            let (mut stall_damping, origin) = (StallDamper::default(), Instant::now());
+            let mut position: (Option<Position>, Instant) = (None, Instant::now());
+            loop {
+                let started_at = Instant::now();
+                let mut observation = observer.observe();
+                let peer_served_at = match fallback.is_another_member_serving(&observation) {
+                    Some(serves) => serves.then_some(started_at),
+                    None => latest_poll(&shared_poll).and_then(|watched| watched.peer_served_at),
+                };
+                let peer_served_at = peer_served_at.map(|at| at.saturating_duration_since(origin));
+                let stalled = evaluate_health(&observation, policy).state.is_write_impaired();
+                observation.stall_damping_active =
+                    stall_damping.should_divert_clients(origin.elapsed(), stalled, peer_served_at);
+                // One that was taken out gets no clients back for a stall.
+                let peer_serves = if stalled && !observation.out_of_rotation {
+                    observation.stall_damping_active
+                } else {
+                    peer_served_at.is_some()
+                };
+                let current = evaluate_health(&observation, policy)
+                    .with_donor_grace(last.as_ref(), policy)
+                    .with_last_member_fallback(peer_serves);
+                if position.0 != observation.position_status.position() {
+                    position = (observation.position_status.position(), started_at);
+                }
+                let (finished_at, global_status) = (Instant::now(), observer.global_status());
+                let snapshot = ObservationSnapshot {
+                    started_at,
+                    finished_at,
+                    position_changed_at: position.1,
+                    health: current.clone(),
+                    observation,
+                    global_status,
+                };
+                if publish.send(Some(Arc::new(snapshot))).is_err() {
+                    return;
+                }
+                // The disk that the log is on may be the one that hangs.
+                log_health_change(&mut last, current);
+                let remaining = OBSERVATION_INTERVAL.saturating_sub(started_at.elapsed());
+                if let Err(RecvTimeoutError::Disconnected) = wakeups.recv_timeout(remaining) {
+                    return;
+                }
+            }
+        })?;
+        let credentials =
+            BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref());
+        let client_drain = ClientDrainTracker::default();
+        Ok(Arc::new(AgentState {
+            member_config,
+            config_dirs,
+            maintenance,
+            client_drain,
+            credentials,
+            wake_observer,
+            snapshot,
+            cluster_poll,
+        }))
+    }
+
+    /// What the last look at the whole cluster found.
+    pub(super) fn latest_cluster_poll(&self) -> Option<Arc<ClusterPoll>> {
+        latest_poll(&self.cluster_poll)
+    }
+
+    /// The last observation, if it still says something.
+    pub(super) fn latest_snapshot(&self) -> Option<Arc<ObservationSnapshot>> {
+        self.snapshot.borrow().clone().filter(|s| s.started_at.elapsed() < MAX_OBSERVATION_AGE)
+    }
+
+    /// An observation that was begun after this call. Where something on the VM hangs and each takes long,
+    /// one that at least ended after it: what hangs is in there.
+    pub(super) async fn await_fresh_snapshot(&self) -> Option<Arc<ObservationSnapshot>> {
+        let requested_at = Instant::now();
+        let mut snapshots = self.snapshot.clone();
+        let wait = async {
+            loop {
+                // A nudge that is there already serves as well.
+                let _ = self.wake_observer.try_send(());
+                if let Ok(result) = timeout(
+                    OBSERVATION_INTERVAL,
+                    snapshots.wait_for(|s| s.as_ref().is_some_and(|s| s.started_at >= requested_at)),
+                )
+                .await
+                {
+                    return result.ok().and_then(|s| s.clone());
+                }
+            }
+        };
+        match timeout(FRESH_OBSERVATION_TIMEOUT, wait).await {
+            Ok(fresh) => fresh,
+            Err(_) => self.latest_snapshot().filter(|s| s.finished_at >= requested_at),
+        }
+    }
+
+    /// Whether all that this member's group had delivered is applied here, after some waiting.
+    async fn await_all_applied(&self) -> bool {
+        let server = self.member_config.mariadb.clone();
+        let waited = tokio::task::spawn_blocking(move || sql::wait_until_applied(&server.socket, &server.admin_user));
+        matches!(timeout(FRESH_OBSERVATION_TIMEOUT / 2, waited).await, Ok(Ok(Ok(()))))
+    }
+
+    pub(super) fn health(&self) -> MemberHealth {
+        self.latest_snapshot().map_or(MemberHealth::UNREACHABLE, |snapshot| snapshot.health.clone())
+    }
+
+    /// Whether this member is in maintenance, as far as it knows.
+    pub(super) fn is_in_maintenance(&self) -> bool {
+        self.latest_snapshot().is_some_and(|s| {
+            ClusterMaintenance::from_observations([&s.observation])
+                .active_for_member(&self.member_config.instance)
+                .is_some()
+        })
+    }
+
+    /// Asks `galera-start`, on a thread that may block.
+    pub(super) async fn send_to_supervisor(&self, request: ControlRequest) -> Result<ControlReply> {
+        let run_dir = self.member_config.paths.run_dir.clone();
+        tokio::task::spawn_blocking(move || control_socket::send_request(&run_dir, &request))
+            .await
+            .context("ask galera-start")?
+    }
+}
+
+/// Logs health when it changes, and only then.
+fn log_health_change(last: &mut Option<MemberHealth>, current: MemberHealth) {
+    let summary = |health: &MemberHealth| (health.state.code(), health.healthy);
+    if last.as_ref().map(summary) != Some(summary(&current)) {
+        log::info(
+            "health.changed",
+            &[("word", &current.state.code()), ("fit", &current.healthy), ("why", &current.state)],
+        );
+        *last = Some(current);
+    }
+}
+
+/// A word for everybody. The sentence names addresses, positions and commands, and is for whoever shows the password.
+async fn handle_health(
+    State(agent): State<Arc<AgentState>>,
+    RawQuery(query): RawQuery,
+    headers: HeaderMap,
+) -> Response {
+    let health = match agent.latest_snapshot().filter(|_| query.as_deref() == Some(routes::QUERY_CURRENT)) {
+        Some(snapshot) => agent.health().for_readers(snapshot.observation.wsrep.as_ref()),
+        None => agent.health(),
+    };
+    // HAProxy's `disable-on-404`.
+    if agent.client_drain.on_health_check(&headers, &agent.credentials, health.healthy) {
+        return (StatusCode::NOT_FOUND, "aside").into_response();
+    }
+    let status = if health.healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+    if !agent.credentials.matches_headers(&headers) {
+        return (status, health.state.code()).into_response();
+    }
+    // The word stays the true one; only a member that does not serve says more than it.
+    let message = if health.healthy || !agent.is_in_maintenance() {
+        health.to_string()
+    } else {
+        AgentErrorMessage::UnhealthyInMaintenance(&health).to_string()
+    };
+    (status, message).into_response()
+}
+
+async fn handle_observation(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
+    let applied = query.as_deref() == Some(routes::QUERY_APPLIED) && agent.await_all_applied().await;
+    let result = if query.as_deref() == Some(routes::QUERY_LATEST) {
+        agent.latest_snapshot()
+    } else {
+        agent.await_fresh_snapshot().await
+    };
+    match result {
+        Some(snapshot) if applied => {
+            json_response(&Observation { applied_all_delivered: true, ..snapshot.observation.clone() })
+        }
+        Some(snapshot) => json_response(&snapshot.observation),
+        None => error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::ObservationTimedOut),
+    }
+}
+
+/// The body, or 400 with what is wrong with it.
+pub(super) type JsonBody<T> = Result<Json<T>, JsonRejection>;
+
+async fn handle_fence(State(agent): State<Arc<AgentState>>, body: JsonBody<FenceBody>) -> Response {
+    forward_to_supervisor(&agent, body, |b| {
+        let fence = Fence {
+            operation_id: b.operation_id,
+            owner: b.owner,
+            is_coordinator: b.is_coordinator,
+            reason: b.reason,
+            ttl_secs: b.lease_secs,
+            bootstrap_consumed: false,
+            start_allowed: false,
+        };
+        if b.is_renewal { ControlRequest::RenewFence(fence) } else { ControlRequest::Fence(fence) }
+    })
+    .await
+}
+
+async fn handle_unfence(State(agent): State<Arc<AgentState>>, body: JsonBody<UnfenceBody>) -> Response {
+    forward_to_supervisor(&agent, body, |b| ControlRequest::Unfence {
+        operation_id: b.operation_id,
+        outcome: b.to_stored_outcome(),
+    })
+    .await
+}
+
+async fn handle_start(State(agent): State<Arc<AgentState>>, body: JsonBody<StartBody>) -> Response {
+    forward_to_supervisor(&agent, body, |b| ControlRequest::Start {
+        operation_id: b.operation_id,
+        mode: b.mode,
+        bootstrap: b.bootstrap,
+    })
+    .await
+}
+
+async fn handle_bootstrap_intent(
+    State(agent): State<Arc<AgentState>>,
+    body: JsonBody<BootstrapIntentBody>,
+) -> Response {
+    forward_to_supervisor(&agent, body, |b| ControlRequest::RecordBootstrapIntent {
+        operation_id: b.operation_id,
+        intent: b.intent,
+    })
+    .await
+}
+
+async fn handle_stop(State(agent): State<Arc<AgentState>>, body: JsonBody<StopBody>) -> Response {
+    forward_to_supervisor(&agent, body, |b| ControlRequest::Stop {
+        operation_id: b.operation_id,
+        only_if_non_primary: b.only_if_non_primary,
+    })
+    .await
+}
+
+async fn handle_departed(State(agent): State<Arc<AgentState>>, body: JsonBody<DepartedBody>) -> Response {
+    forward_to_supervisor(&agent, body, |b| ControlRequest::PeerLeftGracefully { member: b.member }).await
+}
+
+pub(super) async fn forward_to_supervisor<T>(
+    agent: &AgentState,
+    body: JsonBody<T>,
+    request: impl FnOnce(T) -> ControlRequest,
+) -> Response {
+    let body = match body {
+        Ok(Json(body)) => body,
+        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    match agent.send_to_supervisor(request(body)).await {
+        Ok(ControlReply::Done { message }) => (StatusCode::OK, Json(AcceptedResponse { message })).into_response(),
+        Ok(ControlReply::InProgress { message }) => {
+            (StatusCode::ACCEPTED, Json(AcceptedResponse { message })).into_response()
+        }
+        Ok(ControlReply::Refused { reason }) => error_response(StatusCode::CONFLICT, reason),
+        Ok(ControlReply::Status(status)) => Json(json!(status)).into_response(),
+        Err(e) => error_response(StatusCode::SERVICE_UNAVAILABLE, describe_supervisor_error(&e)),
+    }
+}
+
+/// What is said where `galera-start` was asked in vain.
+pub(super) fn describe_supervisor_error(e: &anyhow::Error) -> String {
+    use std::io::ErrorKind::ConnectionRefused;
+    use std::io::ErrorKind::NotFound;
+    match e.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
+        // What one leaves that has ended, or was never started.
+        Some(NotFound | ConnectionRefused) => AgentErrorMessage::SupervisorNotRunning.to_string(),
+        _ => AgentErrorMessage::SupervisorUnresponsive(&e.root_cause()).to_string(),
+    }
+}
+
+async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody<WriteCheckBody>) -> Response {
+    let WriteCheckBody { token, write } = match body {
+        Ok(Json(body)) => body,
+        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    let server = agent.member_config.mariadb.clone();
+    let checked = tokio::task::spawn_blocking(move || {
+        let mut connection = sql::connect(&server.socket, &server.admin_user)?;
+        let token = token.to_string();
+        if write {
+            seed::write_heartbeat_token(&mut connection, &token)?;
+        }
+        seed::read_heartbeat_token(&mut connection).map(|found| found == Some(token))
+    })
+    .await;
+    match checked {
+        Ok(Ok(found)) => Json(WriteCheckResponse { found }).into_response(),
+        Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),
+        Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
+    }
+}

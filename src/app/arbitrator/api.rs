@@ -1,0 +1,83 @@
+//! The voice of an arbitrator: whether it votes, and why not.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use axum::Router;
+use axum::extract::{Request, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::{IntoResponse, Response};
+use axum::routing::get;
+use galera::garbd_log::GarbdComponent;
+use host::agent_api::connection_limits::accept_connections;
+use host::agent_api::credentials::BasicAuthCredentials;
+use host::agent_api::responses::{self, error_response, json_response};
+use host::agent_api::routes::ARBITRATOR;
+use host::agent_api::tls::HttpsAcceptor;
+use protocol::types::arbitrator::ArbitratorStatus;
+use tokio::net::TcpListener;
+
+use super::config::ArbitratorConfig;
+use super::status_message::ArbitratorStatusMessage;
+use super::supervisor::SharedArbitratorStatus;
+
+struct ArbitratorApiState {
+    credentials: BasicAuthCredentials,
+    shared_status: SharedArbitratorStatus,
+}
+
+impl ArbitratorApiState {
+    fn current_status(&self) -> Option<ArbitratorStatus> {
+        self.shared_status.lock().ok().map(|shared_status| shared_status.clone())
+    }
+}
+
+/// Serves until the process ends.
+pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -> Result<()> {
+    let acceptor = config.tls.as_ref().map(HttpsAcceptor::from_config).transpose()?;
+    let address = SocketAddr::new(config.listen.address, config.listen.port);
+    let listener = std::net::TcpListener::bind(address).with_context(|| format!("listen on {address}"))?;
+    listener.set_nonblocking(true).context("prepare the listener")?;
+    let agents = &config.agents;
+    let credentials = BasicAuthCredentials::new(&agents.username, &agents.password, agents.previous_password.as_ref());
+    let state = Arc::new(ArbitratorApiState { credentials, shared_status });
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("make a runtime")?;
+    runtime.block_on(async {
+        let listener = TcpListener::from_std(listener).context("prepare the listener")?;
+        accept_connections(listener, acceptor, routes(state)).await
+    })
+}
+
+fn routes(state: Arc<ArbitratorApiState>) -> Router {
+    let protected = Router::new().route(ARBITRATOR, get(get_status));
+    let protected = protected.layer(from_fn_with_state(Arc::clone(&state), require_auth));
+    Router::new().route("/", get(get_health)).merge(protected).with_state(state)
+}
+
+async fn require_auth(State(state): State<Arc<ArbitratorApiState>>, request: Request, next: Next) -> Response {
+    responses::require_auth(&state.credentials, request, next).await
+}
+
+/// A word for everybody; why it does not vote, for whoever shows the password.
+async fn get_health(State(state): State<Arc<ArbitratorApiState>>, headers: HeaderMap) -> Response {
+    let is_authenticated = state.credentials.matches_headers(&headers);
+    match state.current_status() {
+        Some(status) if status.component.is_some_and(GarbdComponent::is_voting) => {
+            (StatusCode::OK, "voting").into_response()
+        }
+        Some(status) if is_authenticated => {
+            (StatusCode::SERVICE_UNAVAILABLE, format!("not-voting: {}", status.detail)).into_response()
+        }
+        Some(_) => (StatusCode::SERVICE_UNAVAILABLE, "not-voting").into_response(),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "blind").into_response(),
+    }
+}
+
+async fn get_status(State(state): State<Arc<ArbitratorApiState>>) -> Response {
+    match state.current_status() {
+        Some(status) => json_response(&status),
+        None => error_response(StatusCode::SERVICE_UNAVAILABLE, ArbitratorStatusMessage::Unknown),
+    }
+}

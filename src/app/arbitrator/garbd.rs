@@ -1,0 +1,193 @@
+//! Running `garbd`, and what its log tells.
+
+use std::fs::OpenOptions;
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::process::CommandExt;
+use std::path::PathBuf;
+use std::process::{Child, Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use galera::garbd_log::{GarbdComponent, find_fatal_error};
+use galera::log_markers::{is_only_member_with_state, last_shift_has_complete_state};
+use host::files::read_tail;
+use host::mariadbd::wait_for_exit;
+use host::ports::listening_tcp_ports;
+use host::processes::{ProcessHandle, find_garbd};
+use nix::sys::signal::Signal;
+use protocol::rules::arbitrator::GarbdState;
+
+use super::config::ArbitratorConfig;
+
+/// A `garbd` that runs: our child, or one that a supervisor before us left.
+#[derive(Debug)]
+pub struct GarbdProcess {
+    process: ProcessHandle,
+    child: Option<Child>,
+    exit_status: Option<String>,
+    group_name: String,
+    log_path: PathBuf,
+    log_start_offset: u64,
+    component: Option<GarbdComponent>,
+    component_changed_at: Instant,
+}
+
+fn garbd_log_path(config: &ArbitratorConfig) -> PathBuf {
+    config.log_dir.join("garbd.log")
+}
+
+impl GarbdProcess {
+    /// The one that runs already, if any; a supervisor's end never takes its vote away.
+    pub fn adopt_running(config: &ArbitratorConfig) -> Option<GarbdProcess> {
+        let (process, group) = find_garbd(&config.run_dir)?;
+        Some(GarbdProcess::new(process, None, group, garbd_log_path(config), 0))
+    }
+
+    fn new(
+        process: ProcessHandle,
+        child: Option<Child>,
+        group_name: String,
+        log_path: PathBuf,
+        log_start_offset: u64,
+    ) -> GarbdProcess {
+        GarbdProcess {
+            process,
+            child,
+            exit_status: None,
+            group_name,
+            log_path,
+            log_start_offset,
+            component: None,
+            component_changed_at: Instant::now(),
+        }
+    }
+
+    /// Starts one into this group.
+    pub fn start(config: &ArbitratorConfig, group: &str) -> Result<GarbdProcess> {
+        let path = garbd_log_path(config);
+        let log = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
+        let log = log.with_context(|| format!("open {}", path.display()))?;
+        let start_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
+        let members = config.cluster.members.iter().map(|m| format!("{}:{}", m.address, config.garbd.galera_port));
+        let child = Command::new(&config.garbd.program)
+            .arg(format!("--address=gcomm://{}", members.collect::<Vec<_>>().join(",")))
+            .arg(format!("--group={group}"))
+            .arg(format!("--name={}", config.instance))
+            .arg(format!("--options={}", config.garbd.options))
+            .arg(format!("--workdir={}", config.run_dir.display()))
+            .current_dir(&config.run_dir)
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().context("share garbd's log")?)
+            .stderr(log)
+            .process_group(0)
+            .spawn()
+            .with_context(|| format!("start {}", config.garbd.program.display()))?;
+        let pid = i32::try_from(child.id()).context("process number")?;
+        let process =
+            ProcessHandle::from_pid(pid).with_context(|| format!("garbd ended at once; see {}", path.display()))?;
+        Ok(GarbdProcess::new(process, Some(child), group.to_owned(), path, start_offset))
+    }
+
+    /// Whether it still lives. A child that ended is reaped by that.
+    pub fn is_alive(&mut self) -> bool {
+        match &mut self.child {
+            Some(child) => match child.try_wait() {
+                Ok(None) => true,
+                Ok(Some(status)) => {
+                    self.exit_status = Some(status.to_string());
+                    false
+                }
+                Err(e) => {
+                    self.exit_status = Some(format!("unknown status: {e}"));
+                    false
+                }
+            },
+            None => self.process.is_alive(),
+        }
+    }
+
+    /// Its process id.
+    pub fn pid(&self) -> i32 {
+        self.process.pid
+    }
+
+    /// How it is, by its log and its `port`.
+    pub fn poll_status(&mut self, port: u16) -> GarbdState {
+        let log = self.read_log_tail();
+        let logged_component = GarbdComponent::last_in_log(&log);
+        // A log that was rotated away tells nothing; what was known stays.
+        if logged_component.is_some() && logged_component != self.component {
+            (self.component, self.component_changed_at) = (logged_component, Instant::now());
+        }
+        GarbdState {
+            group_name: self.group_name.clone(),
+            component: self.component,
+            component_age_secs: self.component_changed_at.elapsed().as_secs(),
+            peers_are_all_joiners: is_only_member_with_state(&log, 0) == Some(true)
+                && last_shift_has_complete_state(&log) != Some(false),
+            fatal_error: find_fatal_error(&log).map(str::to_owned),
+            is_listening: listening_tcp_ports().contains(&port),
+        }
+    }
+
+    fn read_log_tail(&self) -> String {
+        const MAX_TAIL_BYTES: u64 = 128 * 1024;
+        read_tail(&self.log_path, self.log_start_offset, MAX_TAIL_BYTES).unwrap_or_default()
+    }
+
+    /// How it ended, for a log; the status of an adopted one is not ours to read.
+    pub fn exit_status(&self) -> &str {
+        self.exit_status.as_deref().unwrap_or("unknown")
+    }
+
+    /// Its last words, for a log.
+    pub fn last_log_line(&self) -> String {
+        self.read_log_tail().lines().rev().find(|l| !l.trim().is_empty()).unwrap_or("it said nothing").trim().to_owned()
+    }
+
+    /// Lets it leave the group, so that its vote goes with it; SIGKILL where it does not.
+    pub fn stop_gracefully(mut self, timeout: Duration) -> Result<()> {
+        self.process.send_signal(Signal::SIGTERM)?;
+        let started_at = Instant::now();
+        while self.is_alive() {
+            if started_at.elapsed() > timeout {
+                self.kill()?;
+                bail!("garbd did not end within {} s of SIGTERM, and was killed", timeout.as_secs());
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Ok(())
+    }
+
+    /// Ends it at once, without a word to the group.
+    pub fn kill(mut self) -> Result<()> {
+        self.process.send_signal(Signal::SIGKILL)?;
+        wait_for_exit(self.process, Duration::from_secs(10))?;
+        // Its first thread may be gone before the others; reaped is only the whole.
+        if let Some(child) = &mut self.child {
+            let _ = child.wait();
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+
+    #[test]
+    fn log_shows_when_all_other_members_are_joiners() {
+        let rows =
+            [("2/3", "SYNCED", false), ("1/1", "SYNCED", false), ("1/2", "JOINER", false), ("1/2", "SYNCED", true)];
+        check_all_rows(rows, |(joined, state, expected)| {
+            let log = tempfile::NamedTempFile::new().unwrap();
+            let view = format!("New COMPONENT: primary = yes, my_idx = 0\n members = {joined} (joined/total),\n");
+            std::fs::write(&log, format!("{view}.637  INFO: Shifting PRIMARY -> {state} (TO: 9)\n")).unwrap();
+            let process = ProcessHandle::from_pid(std::process::id().try_into().unwrap()).unwrap();
+            let status = GarbdProcess::new(process, None, "galera".into(), log.path().into(), 0).poll_status(4567);
+            assert_eq!(status.peers_are_all_joiners, expected, "{joined} {state}");
+        });
+    }
+}

@@ -1,0 +1,169 @@
+//! The arbitrator's supervisor: looks, decides by [`crate::cluster::arbitration`], starts and stops `garbd`.
+
+use std::sync::mpsc::{Receiver, RecvTimeoutError};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result};
+use host::agent_api::client::AgentClient;
+use host::log;
+use protocol::rules::arbitrator::{
+    ArbitratorDecision, GarbdState, GarbdStopReason, decide_arbitrator_action, garbd_kill_reason,
+};
+use protocol::supervisor::stopped::backoff::restart_backoff;
+use protocol::types::arbitrator::ArbitratorStatus;
+use protocol::types::member::Member;
+use protocol::types::observation::PeerStatus;
+
+use super::config::ArbitratorConfig;
+use super::garbd::GarbdProcess;
+use super::status_message::ArbitratorStatusMessage;
+
+/// What garbd says is looked at so often.
+const TICK_INTERVAL: Duration = Duration::from_secs(1);
+/// The members' agents are asked so often while it votes, and so often while it does not.
+const POLL_INTERVAL_VOTING: Duration = Duration::from_secs(5);
+const POLL_INTERVAL_NOT_VOTING: Duration = Duration::from_secs(2);
+/// So long it must have lived for its deaths to be forgotten.
+const STABLE_UPTIME: Duration = Duration::from_secs(60);
+
+/// What is told to whoever asks.
+pub type SharedArbitratorStatus = Arc<Mutex<ArbitratorStatus>>;
+
+/// The supervisor of an arbitrator.
+pub struct ArbitratorSupervisor {
+    config: ArbitratorConfig,
+    garbd: Option<(GarbdProcess, Instant)>,
+    peers: Vec<PeerStatus>,
+    last_polled_at: Option<Instant>,
+    consecutive_crashes: u32,
+    backoff_until: Instant,
+    last_logged_message: String,
+    shared_status: SharedArbitratorStatus,
+}
+
+/// Runs until `stop` says so; then garbd leaves the group. What goes on is in `told`.
+pub fn supervise_garbd(
+    config: ArbitratorConfig,
+    shared_status: SharedArbitratorStatus,
+    stop: &Receiver<()>,
+) -> Result<()> {
+    let garbd = GarbdProcess::adopt_running(&config).map(|garbd| (garbd, Instant::now()));
+    if let Some((garbd, _)) = &garbd {
+        log::info("garbd.adopted", &[("pid", &garbd.pid())]);
+    }
+    let backoff_until = Instant::now();
+    let mut supervisor = ArbitratorSupervisor {
+        config,
+        garbd,
+        peers: Vec::new(),
+        last_polled_at: None,
+        consecutive_crashes: 0,
+        backoff_until,
+        last_logged_message: String::new(),
+        shared_status,
+    };
+    loop {
+        // A round that fails is told, and the next one is tried: the vote may be needed any moment.
+        if let Err(e) = supervisor.tick() {
+            supervisor.publish_status("arbitrator.failed", &format!("{e:#}"), None);
+        }
+        match stop.recv_timeout(TICK_INTERVAL) {
+            Err(RecvTimeoutError::Timeout) => {}
+            Ok(()) | Err(RecvTimeoutError::Disconnected) => return supervisor.leave_group(None),
+        }
+    }
+}
+
+impl ArbitratorSupervisor {
+    fn tick(&mut self) -> Result<()> {
+        self.reap_exited_garbd();
+        self.poll_members_if_due();
+        let running = self.garbd.as_mut().map(|(garbd, _)| garbd.poll_status(self.config.garbd.galera_port));
+        let decision = decide_arbitrator_action(&self.config.cluster, &self.peers, running.as_ref());
+        match &decision {
+            ArbitratorDecision::Join { group_name, .. } if Instant::now() >= self.backoff_until => {
+                let garbd = GarbdProcess::start(&self.config, group_name)?;
+                log::info("garbd.started", &[("pid", &garbd.pid()), ("group", group_name)]);
+                self.garbd = Some((garbd, Instant::now()));
+            }
+            ArbitratorDecision::Join { .. } => {
+                let backoff_delay = restart_backoff(self.consecutive_crashes);
+                let reason =
+                    ArbitratorStatusMessage::BackingOff(backoff_delay, self.consecutive_crashes, &decision).to_string();
+                self.publish_status("arbitrator.decided", &reason, None);
+                return Ok(());
+            }
+            ArbitratorDecision::Stop(reason) => {
+                // One that is not let in must not shake the group again and again.
+                self.increase_backoff();
+                self.leave_group(Some(reason))?;
+            }
+            ArbitratorDecision::StayStopped(_) | ArbitratorDecision::KeepRunning(_) => {}
+        }
+        let running = self.garbd.as_mut().map(|(garbd, _)| garbd.poll_status(self.config.garbd.galera_port));
+        self.publish_status("arbitrator.decided", &decision.to_string(), running);
+        Ok(())
+    }
+
+    /// A garbd that ended by itself is started again as a new one would be, more and more rarely.
+    fn reap_exited_garbd(&mut self) {
+        let Some((garbd, started_at)) = &mut self.garbd else { return };
+        if garbd.is_alive() {
+            if started_at.elapsed() > STABLE_UPTIME {
+                self.consecutive_crashes = 0;
+            }
+            return;
+        }
+        log::warn("garbd.ended", &[("status", &garbd.exit_status()), ("said", &garbd.last_log_line())]);
+        self.garbd = None;
+        self.increase_backoff();
+    }
+
+    /// It ended, or was ended, without having stayed: the more often, the longer until the next.
+    fn increase_backoff(&mut self) {
+        self.consecutive_crashes += 1;
+        self.backoff_until = Instant::now() + restart_backoff(self.consecutive_crashes);
+    }
+
+    fn poll_members_if_due(&mut self) {
+        let interval = if self.garbd.is_some() { POLL_INTERVAL_VOTING } else { POLL_INTERVAL_NOT_VOTING };
+        if self.last_polled_at.is_none_or(|polled_at| polled_at.elapsed() >= interval) {
+            let members: Vec<&Member> = self.config.cluster.members.iter().collect();
+            let port = self.config.garbd.galera_port;
+            self.peers = AgentClient::new(&self.config.agents, self.config.agent_timeout, port).poll_members(&members);
+            self.last_polled_at = Some(Instant::now());
+        }
+    }
+
+    /// For this reason, or because it is told to stop.
+    fn leave_group(&mut self, reason: Option<&GarbdStopReason>) -> Result<()> {
+        let Some((mut garbd, _)) = self.garbd.take() else { return Ok(()) };
+        log::info(
+            "garbd.stopping",
+            &[("why", &reason.map_or(ArbitratorStatusMessage::Stopped.to_string(), GarbdStopReason::to_string))],
+        );
+        // What was seen was seen with its vote; the next decision looks again.
+        self.last_polled_at = None;
+        match garbd_kill_reason(&garbd.poll_status(self.config.garbd.galera_port), reason) {
+            None => garbd.stop_gracefully(self.config.stop_timeout).context("let garbd leave"),
+            Some(reason) => {
+                log::info("garbd.killed", &[("why", &reason)]);
+                garbd.kill().context("end garbd")
+            }
+        }
+    }
+
+    /// Tells it, and logs it when it changes.
+    fn publish_status(&mut self, event: &str, message: &str, running: Option<GarbdState>) {
+        if self.last_logged_message != message {
+            log::info(event, &[("what", &message)]);
+            message.clone_into(&mut self.last_logged_message);
+        }
+        if let Ok(mut shared_status) = self.shared_status.lock() {
+            message.clone_into(&mut shared_status.detail);
+            shared_status.component = running.as_ref().and_then(|r| r.component);
+            shared_status.group_name = running.map(|r| r.group_name);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! `galera-agent`: eyes and hands of this VM's member over HTTP(S). Run by monit; see `--help`.
+
+use std::path::Path;
+use std::process::ExitCode;
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Parser;
+use host::cli::{self, DaemonArgs};
+use host::config::standalone::{self, CtlConfig};
+use host::config::{self, AgentConfig, MemberConfig};
+use host::daemon::Daemon;
+use host::log;
+use host::prepare::{self, RequiredPaths};
+use protocol::exit::ProgramExit;
+
+use crate::agent::server;
+
+/// How long a stop may take; the agent has nothing to finish.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Tells over HTTP(S) how this VM's member is, and passes orders on to galera-start.
+///
+/// It never touches data, and its end or restart never touches mariadbd.
+///
+/// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration, nothing was changed.
+#[derive(Parser)]
+#[command(version)]
+struct Args {
+    #[command(flatten)]
+    daemon: DaemonArgs,
+}
+
+pub fn main() -> ExitCode {
+    cli::run_daemon_main("galera-agent", |arguments: &Args| &arguments.daemon, run)
+}
+
+fn run(arguments: &Args) -> Result<ProgramExit> {
+    let config: AgentConfig = config::load(&arguments.daemon.config)?;
+    if arguments.daemon.check_config {
+        return Ok(ProgramExit::Done);
+    }
+    let daemon = Daemon::new("galera-agent", &config.run_dir, &config.log_dir).with_single_malloc_arena();
+    if arguments.daemon.stop {
+        // The lock, which says whom to stop, lies in a folder of that user's.
+        prepare::drop_privileges(&config.user)?;
+        daemon.stop(STOP_TIMEOUT)?;
+        return Ok(ProgramExit::Done);
+    }
+    // Where somebody else looks after mariadbd, directories are theirs too.
+    let ctl_config = standalone::load_ctl_config(&config.member)?;
+    let is_supervised = matches!(ctl_config, CtlConfig::Member(_));
+    let member: MemberConfig = ctl_config.into_member_config()?;
+    log::set_instance(&member.instance);
+    Daemon::reset_priority_and_session();
+    let configuration: [&Path; 2] = [&arguments.daemon.config, &config.member];
+    let agent_paths = RequiredPaths {
+        directories: vec![&config.run_dir, &config.log_dir],
+        private_files: &config.private_files,
+        root_owned_config_files: configuration.to_vec(),
+    };
+    // The agent reads the same private files as the supervisor, and may be first after a reboot.
+    let member_paths = if is_supervised {
+        prepare::member_required_paths(&member, &configuration)?
+    } else {
+        RequiredPaths {
+            directories: vec![&member.paths.state_dir],
+            private_files: &member.paths.private_files,
+            root_owned_config_files: configuration.to_vec(),
+        }
+    };
+    prepare::prepare_and_drop_privileges(&config.user, &[agent_paths, member_paths])?;
+    if arguments.daemon.detach {
+        daemon.spawn_detached()?;
+        return Ok(ProgramExit::Done);
+    }
+    // Only a job has a folder of its own: another file may lie in /etc itself.
+    let config_dirs =
+        arguments.daemon.config.parent().filter(|_| is_supervised).map(Path::to_path_buf).into_iter().collect();
+    daemon.run_exclusively("agent", || server::serve(&config, member, config_dirs).map(|()| ProgramExit::Done))
+}

@@ -1,0 +1,34 @@
+//! `mariadb-galera manuals FOLDER`: run by packages/mariadb-galera/packaging. Made of what `--help` is made of, so they
+//! cannot differ.
+
+use std::path::{Path, PathBuf};
+use std::process::ExitCode;
+
+use anyhow::{Context, Result};
+use clap::{CommandFactory, Parser};
+use host::cli;
+use host::manuals::write_manuals;
+use protocol::exit::ProgramExit;
+
+use super::{bootstrap, ctl};
+
+#[derive(Parser)]
+enum Args {
+    /// Write man pages and shell completions of the programs that people type
+    Manuals {
+        /// Laid out as /usr/share is
+        folder: PathBuf,
+    },
+}
+
+pub fn main() -> ExitCode {
+    cli::run_main(env!("CARGO_PKG_NAME"), |Args::Manuals { folder }| {
+        write_all_manuals(&folder).with_context(|| format!("write {}", folder.display()))
+    })
+}
+
+fn write_all_manuals(share: &Path) -> Result<ProgramExit> {
+    write_manuals(share, "galera-bootstrap", bootstrap::Args::command())?;
+    write_manuals(share, "galera-ctl", ctl::Args::command())?;
+    Ok(ProgramExit::Done)
+}

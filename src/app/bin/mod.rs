@@ -1,0 +1,11 @@
+pub mod agent;
+pub mod arbitrator;
+pub mod bootstrap;
+pub mod ctl;
+pub mod drain;
+pub mod hook;
+pub mod manuals;
+pub mod proxy;
+pub mod smoke;
+pub mod start;
+pub mod stream;

@@ -1,0 +1,140 @@
+//! `galera-ctl events`: what this member did and met, from its journals.
+
+use std::fs::File;
+use std::io::{BufRead, BufReader, Seek, SeekFrom, Write, stdout};
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::Args;
+use diagnostics::timeline::journal::parse_journal_line;
+use galera::timestamp::Timestamp;
+use host::config::MemberConfig;
+use protocol::exit::ProgramExit;
+use protocol::text::wrap_after_prefix;
+
+/// How often it is looked whether something was added.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// What is wanted.
+#[derive(Debug, Clone, Args)]
+pub struct EventsArgs {
+    /// Go on, and print what comes, until interrupted
+    #[arg(long)]
+    follow: bool,
+    /// From when, in UTC, or for how long back: 2026-11-21T08:30 or 2h
+    #[arg(long, value_name = "TIME", value_parser = parse_since)]
+    since: Option<Timestamp>,
+    /// The lines as they are kept, one JSON object each
+    #[arg(long)]
+    json: bool,
+}
+
+fn parse_since(text: &str) -> Result<Timestamp, String> {
+    let ago = humantime::parse_duration(text).ok();
+    let timestamp = ago
+        .map(|ago| Timestamp::from(std::time::SystemTime::now()).saturating_sub(ago))
+        .or_else(|| Timestamp::parse(text));
+    timestamp.ok_or_else(|| "expected a time in UTC such as 2026-11-21T08:30, or a duration such as 2h".into())
+}
+
+/// A journal that is read on.
+struct JournalTail {
+    path: PathBuf,
+    offset: u64,
+}
+
+impl EventsArgs {
+    /// Prints them.
+    pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
+        let names = ["journal.jsonl.1", "journal.jsonl", "diagnosis.jsonl.1", "diagnosis.jsonl"];
+        let mut journals: Vec<JournalTail> =
+            names.map(|name| JournalTail { path: config.paths.state_dir.join(name), offset: 0 }).into();
+        self.print_new_events(&mut journals)?;
+        // What was set aside does not grow.
+        journals.retain(|j| j.path.extension().is_some_and(|e| e == "jsonl"));
+        if !self.follow {
+            return Ok(ProgramExit::Done);
+        }
+        loop {
+            std::thread::sleep(POLL_INTERVAL);
+            self.print_new_events(&mut journals)?;
+        }
+    }
+
+    fn print_new_events(&self, journals: &mut [JournalTail]) -> Result<()> {
+        let mut events: Vec<(Timestamp, String)> = Vec::new();
+        for journal in journals {
+            let lines = journal.read_new_lines().with_context(|| format!("read {}", journal.path.display()))?;
+            for line in lines {
+                let Some(event) = parse_journal_line(&line).filter(|e| self.since.is_none_or(|since| e.at >= since))
+                else {
+                    continue;
+                };
+                let rendered = if self.json {
+                    line
+                } else {
+                    let text: String = event.text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
+                    wrap_after_prefix(&format!("{}  {:9}  ", event.at, event.kind.label()), &text)
+                };
+                events.push((event.at, rendered));
+            }
+        }
+        events.sort_by_key(|(at, _)| *at);
+        let mut out = stdout().lock();
+        for (_, line) in events {
+            // Whoever reads may have gone away.
+            if writeln!(out, "{line}").is_err() {
+                std::process::exit(0);
+            }
+        }
+        let _ = out.flush();
+        Ok(())
+    }
+}
+
+impl JournalTail {
+    /// The whole lines that were added since the last look. One that was set aside meanwhile begins anew.
+    fn read_new_lines(&mut self) -> std::io::Result<Vec<String>> {
+        let mut file = match File::open(&self.path) {
+            Ok(file) => file,
+            Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(Vec::new()),
+            Err(e) => return Err(e),
+        };
+        if file.metadata()?.len() < self.offset {
+            self.offset = 0;
+        }
+        file.seek(SeekFrom::Start(self.offset))?;
+        let mut reader = BufReader::new(file);
+        let mut lines = Vec::new();
+        loop {
+            let mut line = Vec::new();
+            let read = reader.read_until(b'\n', &mut line)?;
+            if line.pop() != Some(b'\n') {
+                return Ok(lines);
+            }
+            self.offset += u64::try_from(read).unwrap_or_default();
+            lines.push(String::from_utf8_lossy(&line).into_owned());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Covers: S21
+    #[test]
+    fn only_complete_new_lines_are_read() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("journal.jsonl");
+        let mut journal = JournalTail { path: path.clone(), offset: 0 };
+        assert!(journal.read_new_lines().unwrap().is_empty());
+        std::fs::write(&path, "one\ntw").unwrap();
+        assert_eq!(journal.read_new_lines().unwrap(), ["one"]);
+        std::fs::write(&path, "one\ntwo\n").unwrap();
+        assert_eq!(journal.read_new_lines().unwrap(), ["two"]);
+        std::fs::write(&path, "new\n").unwrap();
+        assert_eq!(journal.read_new_lines().unwrap(), ["new"], "it was set aside meanwhile");
+    }
+}

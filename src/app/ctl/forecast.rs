@@ -1,0 +1,38 @@
+//! `forecast`: look at all members once, and tell what each failure would do.
+
+use std::io::{Write, stdout};
+
+use anyhow::{Context, Result};
+use clap::Args;
+use diagnostics::forecast::forecast_failures;
+use diagnostics::forecast::render::{render_forecast_json, render_forecast_page};
+use host::agent_api::client::AgentClient;
+use host::config::standalone::ClusterClientConfig;
+use protocol::exit::ProgramExit;
+use protocol::text::wrap_indented;
+use protocol::types::member::Member;
+
+/// How to tell.
+#[derive(Debug, Clone, Args)]
+pub struct ForecastArgs {
+    /// For programs: one JSON document with each single case, as docs/forecast.md describes it
+    #[arg(long)]
+    json: bool,
+}
+
+impl ForecastArgs {
+    /// Looks and tells. Some failure stops any cluster, so a bad forecast is no failure of this command.
+    pub fn run(&self, config: &ClusterClientConfig) -> Result<ProgramExit> {
+        let members: Vec<&Member> = config.cluster.members.iter().collect();
+        let peers = AgentClient::new(&config.agents, config.agent_timeout, config.galera_port)
+            .poll_members_with_relay(&members);
+        let result = forecast_failures(&config.cluster, &peers);
+        let text = match &result {
+            _ if self.json => format!("{:#}", render_forecast_json(&config.cluster.name, &result)),
+            Ok(result) => render_forecast_page(&config.cluster.name, result),
+            Err(refusal) => wrap_indented("", &refusal.to_string()),
+        };
+        writeln!(stdout(), "{text}").context("write to stdout")?;
+        Ok(if result.is_ok() { ProgramExit::Done } else { ProgramExit::Refused })
+    }
+}

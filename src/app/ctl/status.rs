@@ -1,0 +1,166 @@
+//! `status` and `diagnose`: look at all members, twice where once is not enough, and tell.
+
+use std::io::{IsTerminal, Write, stdout};
+use std::time::{Duration, Instant, SystemTime};
+
+use anyhow::{Context, Result};
+use clap::Args;
+use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose, mark_flow_control_pauses};
+use diagnostics::status_page::{ColorMode, StatusDocument, StatusPage, summary};
+use host::agent_api::client::AgentClient;
+use host::config::standalone::ClusterClientConfig;
+use protocol::exit::ProgramExit;
+use protocol::text::sanitize_for_terminal;
+use protocol::types::member::Member;
+use protocol::types::observation::PeerStatus;
+
+/// Two looks lie so far apart: longer than `evs.suspect_timeout`, and than an agent's round.
+const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);
+
+/// How to look, and how to tell.
+#[derive(Debug, Clone, Args)]
+pub struct StatusArgs {
+    /// For programs: one JSON document, as docs/diagnose.schema.json describes it
+    #[arg(long)]
+    json: bool,
+    /// Look again every so many seconds, until interrupted
+    #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "5", require_equals = true,
+        value_parser = parse_watch_interval)]
+    watch: Option<u64>,
+    /// One look only, also where a second one would be needed to be sure
+    #[arg(long)]
+    once: bool,
+}
+
+fn parse_watch_interval(text: &str) -> Result<u64, String> {
+    text.parse().ok().filter(|seconds| (1..=3600).contains(seconds)).ok_or_else(|| "expected 1 to 3600 seconds".into())
+}
+
+/// How much is told.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StatusVerbosity {
+    /// A table, and the verdict in short.
+    Summary,
+    /// Everything.
+    Full,
+}
+
+struct DiagnosedPoll {
+    polled_at: SystemTime,
+    started_at: Instant,
+    peers: Vec<PeerStatus>,
+    diagnosis: Diagnosis,
+}
+
+/// Looks and tells. The exit code is the class of what was found.
+pub fn run_status(config: &ClusterClientConfig, args: &StatusArgs, verbosity: StatusVerbosity) -> Result<ProgramExit> {
+    let client = AgentClient::new(&config.agents, config.agent_timeout, config.galera_port);
+    let mut poll = poll_and_diagnose(config, &client);
+    // A table is for a first glance; what takes a second look says so. But that all is well is never said by chance.
+    let may_confirm = verbosity == StatusVerbosity::Full || poll.diagnosis.code == ClusterCode::Healthy;
+    if may_confirm && !args.once && args.watch.is_none() && poll.diagnosis.needs_second_poll {
+        std::thread::sleep(CONFIRMATION_DELAY.saturating_sub(poll.started_at.elapsed()));
+        poll = poll_and_confirm(config, &client, &poll);
+    }
+    print_status(config, args, verbosity, &poll)?;
+    let Some(interval_secs) = args.watch else { return Ok(ProgramExit::ChildStatus(poll.diagnosis.class.exit_code())) };
+    loop {
+        std::thread::sleep(Duration::from_secs(interval_secs).saturating_sub(poll.started_at.elapsed()));
+        poll = poll_and_confirm(config, &client, &poll);
+        print_status(config, args, verbosity, &poll)?;
+    }
+}
+
+fn poll_and_diagnose(config: &ClusterClientConfig, client: &AgentClient) -> DiagnosedPoll {
+    let members: Vec<&Member> = config.cluster.members.iter().collect();
+    let (polled_at, started_at) = (SystemTime::now(), Instant::now());
+    let peers = client.poll_members_with_relay(&members);
+    let diagnosis = diagnose(&config.cluster, &peers);
+    DiagnosedPoll { polled_at, started_at, peers, diagnosis }
+}
+
+fn poll_and_confirm(config: &ClusterClientConfig, client: &AgentClient, previous: &DiagnosedPoll) -> DiagnosedPoll {
+    let current = poll_and_diagnose(config, client);
+    let elapsed = current.started_at.duration_since(previous.started_at);
+    if elapsed + Duration::from_millis(100) < CONFIRMATION_DELAY {
+        return current;
+    }
+    let second =
+        diagnose(&config.cluster, &mark_flow_control_pauses(&previous.peers, &current.peers, elapsed.as_secs()));
+    let diagnosis =
+        confirm_diagnosis((&previous.diagnosis, &previous.peers), second, &current.peers, elapsed.as_secs());
+    DiagnosedPoll { diagnosis, ..current }
+}
+
+fn print_status(
+    config: &ClusterClientConfig,
+    args: &StatusArgs,
+    verbosity: StatusVerbosity,
+    poll: &DiagnosedPoll,
+) -> Result<()> {
+    let DiagnosedPoll { polled_at, peers, diagnosis, .. } = poll;
+    let page = StatusPage {
+        cluster: &config.cluster.name,
+        observer: &config.local_name,
+        observed_at: *polled_at,
+        diagnosis: diagnosis,
+        peers,
+    };
+    let terminal = stdout().is_terminal();
+    let rows = rustix::termios::tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_row));
+    let text = if args.json {
+        match args.watch {
+            // One line a look, so that a reader knows where one ends.
+            Some(_) => serde_json::to_string(&StatusDocument::from_page(&page)),
+            None => serde_json::to_string_pretty(&StatusDocument::from_page(&page)),
+        }
+        .context("write JSON")?
+    } else if verbosity == StatusVerbosity::Summary {
+        summary::render_status_summary(peers, diagnosis, (terminal && rows > 0).then_some(rows))
+    } else {
+        page.render(if terminal { color_mode_from_env() } else { ColorMode::Plain })
+    };
+    let text = sanitize_for_terminal(&text);
+    let shown = match args.watch {
+        // In place: home, each line cleared to its end, and what is left below cleared.
+        Some(_) if terminal && !args.json => {
+            format!("\x1b[H{}\x1b[K\n\x1b[J", truncate_to_terminal(&text, rows).replace('\n', "\x1b[K\n"))
+        }
+        Some(_) if !args.json => format!("{text}\n\n"),
+        _ => format!("{text}\n"),
+    };
+    let mut out = stdout().lock();
+    out.write_all(shown.as_bytes()).and_then(|()| out.flush()).context("write to stdout")
+}
+
+/// What fits on a terminal of so many rows: more would scroll, and what matters most is at the top.
+fn truncate_to_terminal(text: &str, rows: usize) -> String {
+    // The cursor's row stays free.
+    let (available_rows, total_rows) = (rows.saturating_sub(1), text.lines().count());
+    if available_rows < 2 || total_rows <= available_rows {
+        return text.to_owned();
+    }
+    let shown: Vec<&str> = text.lines().take(available_rows - 1).collect();
+    format!("{}\n{}", shown.join("\n"), summary::truncation_notice(total_rows + 1 - available_rows))
+}
+
+fn color_mode_from_env() -> ColorMode {
+    let set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+    let dumb = std::env::var_os("TERM").is_some_and(|term| term == "dumb");
+    if set("NO_COLOR") || dumb { ColorMode::Plain } else { ColorMode::Ansi }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::truncate_to_terminal;
+
+    #[test]
+    fn watched_page_is_truncated_to_the_terminal() {
+        let page = (1..=30).map(|n| n.to_string()).collect::<Vec<_>>().join("\n");
+        for (rows, last) in [(24, "(8 lines more: look without --watch)"), (31, "30"), (0, "30"), (2, "30")] {
+            let shown = truncate_to_terminal(&page, rows);
+            assert!(shown.starts_with("1\n2") && shown.lines().last() == Some(last), "{rows}: {shown}");
+            assert!(rows < 3 || shown.lines().count() < rows, "{rows}: {shown}");
+        }
+    }
+}

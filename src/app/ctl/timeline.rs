@@ -1,0 +1,145 @@
+//! `galera-ctl timeline FOLDER`: a timeline from logs alone, wherever they came from. It needs no cluster, no
+//! configuration, and no rights but to read the folder.
+
+use std::fs;
+use std::io::Read;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result, bail};
+use clap::Args;
+use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
+use flate2::read::MultiGzDecoder;
+use host::files::{read_tail, write_atomically};
+use node::operation_error::OperationError;
+use protocol::exit::ProgramExit;
+
+use super::TimeWindowArgs;
+
+/// More of one file is not read, in bytes; the end counts, and of a packed file the beginning.
+const MAX_FILE_BYTES: u64 = 256 * 1024 * 1024;
+/// How deep folders are looked into: a bundle has one for each member.
+const MAX_DIR_DEPTH: usize = 3;
+
+/// What is wanted.
+#[derive(Debug, Clone, Args)]
+pub struct TimelineArgs {
+    /// A folder of error logs and journals, or one log; folders in it are members
+    #[arg(value_name = "FOLDER")]
+    folder: PathBuf,
+    /// Write the page with the picture here
+    #[arg(long, value_name = "FILE")]
+    html: Option<PathBuf>,
+    #[command(flatten)]
+    window: TimeWindowArgs,
+}
+
+impl TimelineArgs {
+    /// Prints the timeline, and writes the page.
+    pub fn run(&self) -> Result<ProgramExit> {
+        let mut sources = Vec::new();
+        let is_folder = fs::metadata(&self.folder).with_context(|| format!("read {}", self.folder.display()))?.is_dir();
+        let root = if is_folder { self.folder.as_path() } else { self.folder.parent().unwrap_or(Path::new(".")) };
+        if is_folder {
+            collect_sources(&self.folder, root, MAX_DIR_DEPTH, &mut sources)?;
+        } else {
+            sources.extend(load_source(&self.folder, root)?);
+        }
+        let (from, to) = self.window.explicit_bounds();
+        let timeline = Timeline::from_sources(&sources, TimelineContext { from, to, ..TimelineContext::default() });
+        if timeline.is_empty() {
+            bail!("{}", OperationError::NoTimelineEvents(&self.folder));
+        }
+        host::say!("{}", timeline.render_text().trim_end());
+        if let Some(path) = &self.html {
+            if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
+                bail!("{}", OperationError::NotARegularFile(path));
+            }
+            write_atomically(path, timeline.render_html().as_bytes(), 0o644)?;
+        }
+        Ok(ProgramExit::Done)
+    }
+}
+
+fn collect_sources(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<LogSource>) -> Result<()> {
+    let entries = fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))?;
+    // By root, in a folder that may be another user's: no link is followed.
+    let no_link = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| !kind.is_symlink());
+    let mut paths: Vec<PathBuf> = entries.flatten().filter(no_link).map(|e| e.path()).collect();
+    paths.sort();
+    for path in paths {
+        if path.is_dir() && depth > 1 {
+            collect_sources(&path, root, depth - 1, sources)?;
+        } else if path.is_file() {
+            sources.extend(load_source(&path, root)?);
+        }
+    }
+    Ok(())
+}
+
+/// A file that may tell something, by its name.
+fn load_source(path: &Path, root: &Path) -> Result<Option<LogSource>> {
+    let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
+    let plain = name.strip_suffix(".gz").unwrap_or(&name);
+    // `x.log.3` is what was rotated away.
+    let plain = plain.trim_end_matches(|c: char| c.is_ascii_digit()).trim_end_matches('.');
+    let journal = plain.ends_with(".jsonl");
+    // Our own logs say in other words what the journals say.
+    let is_own_log = ["galera-start", "galera-agent", "drain", "timeline", "report", "missing", "matrix"]
+        .iter()
+        .any(|prefix| plain.starts_with(prefix));
+    let log = !is_own_log && [".log", ".err", ".txt"].iter().any(|ending| plain.ends_with(ending));
+    if !journal && !log {
+        return Ok(None);
+    }
+    let text = read_log_file(path, name.ends_with(".gz")).with_context(|| format!("read {}", path.display()))?;
+    let file = path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
+    let folder = path.parent().filter(|parent| *parent != root).and_then(Path::file_name);
+    let stem = plain.split('.').next().unwrap_or(plain);
+    let member = folder.map_or_else(|| stem.to_owned(), |folder| folder.to_string_lossy().into_owned());
+    let kind = if journal { LogSourceKind::Journal } else { LogSourceKind::ErrorLog };
+    Ok(Some(LogSource { member, file, kind, text }))
+}
+
+fn read_log_file(path: &Path, gzipped: bool) -> std::io::Result<String> {
+    if !gzipped {
+        return read_tail(path, 0, MAX_FILE_BYTES);
+    }
+    let mut bytes = Vec::new();
+    MultiGzDecoder::new(fs::File::open(path)?).take(MAX_FILE_BYTES).read_to_end(&mut bytes)?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn members_come_from_directory_or_file_names_and_symlinks_are_skipped() {
+        let dir = tempfile::tempdir().unwrap();
+        fs::create_dir(dir.path().join("mysql-1")).unwrap();
+        for name in [
+            "a.err.log",
+            "b.log.1",
+            "mysql-1/journal.jsonl",
+            "mysql-1/mariadb.err.log",
+            "mysql-1/galera-start.log",
+            "x.png",
+        ] {
+            fs::write(dir.path().join(name), "x").unwrap();
+        }
+        std::os::unix::fs::symlink("a.err.log", dir.path().join("link.log")).unwrap();
+        std::os::unix::fs::symlink("mysql-1", dir.path().join("linked")).unwrap();
+        let mut sources = Vec::new();
+        collect_sources(dir.path(), dir.path(), MAX_DIR_DEPTH, &mut sources).unwrap();
+        let found: Vec<(&str, &str)> = sources.iter().map(|s| (s.member.as_str(), s.file.as_str())).collect();
+        assert_eq!(
+            found,
+            [
+                ("a", "a.err.log"),
+                ("b", "b.log.1"),
+                ("mysql-1", "mysql-1/journal.jsonl"),
+                ("mysql-1", "mysql-1/mariadb.err.log")
+            ]
+        );
+    }
+}

@@ -1,0 +1,60 @@
+//! `upgrade-check`: what stands in the way of MariaDB 11.8. It changes nothing.
+
+use anyhow::Result;
+use host::agent_api::client::AgentClient;
+use host::config::{MariaDbConfig, MemberConfig};
+use host::sql::{self, LossyText};
+use host::{log, say, upgrade};
+use mysql::prelude::Queryable;
+use protocol::exit::ProgramExit;
+use protocol::format::format_names;
+use protocol::rules::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
+use protocol::text::{wrap_after_prefix, wrap_indented};
+use protocol::types::schema::TableSample;
+
+const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
+    WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
+
+/// Asks all members, and the server of this VM.
+pub fn run_upgrade_check(config: &MemberConfig) -> Result<ProgramExit> {
+    let peers = AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
+    let server = query_server_facts(&config.mariadb)
+        .map_err(|e| log::warn("server.not_asked", &[("why", &sql::to_readable_error(e))]))
+        .ok();
+    let blockers = find_upgrade_blockers(&peers, &upgrade::read_my_cnf(config)?, server.as_ref());
+    say!("{}", render_upgrade_check(&blockers, &members_to_upgrade(&peers)));
+    Ok(if blockers.is_empty() { ProgramExit::Done } else { ProgramExit::Refused })
+}
+
+fn query_server_facts(server: &MariaDbConfig) -> mysql::Result<UpgradeServerInfo> {
+    let mut connection = sql::connect(&server.socket, &server.admin_user)?;
+    Ok(UpgradeServerInfo {
+        innodb_fast_shutdown: connection.query_first("SELECT @@innodb_fast_shutdown")?.unwrap_or_default(),
+        accounts: sql::query_name_value_pairs(
+            &mut connection,
+            "SELECT CONCAT(User, '@', Host), plugin FROM mysql.user",
+        )?,
+        system_versioned_tables: TableSample::from_names(
+            connection.query_map(VERSIONED_TABLES_QUERY, |LossyText(name)| name)?,
+        ),
+    })
+}
+
+/// All that `upgrade-check` says.
+pub fn render_upgrade_check(obstacles: &[UpgradeBlocker], pending_members: &[String]) -> String {
+    match (obstacles, pending_members) {
+        ([], []) => "All members run MariaDB 11.8.".to_owned(),
+        ([], _) => wrap_indented(
+            "",
+            &format!(
+                "Ready for MariaDB 11.8: {}. Take a backup first. Data that 11.8 has opened never goes back to 10.11.",
+                format_names(pending_members)
+            ),
+        ),
+        _ => {
+            let lines: Vec<String> =
+                obstacles.iter().map(|obstacle| wrap_after_prefix("  - ", &format!("{obstacle}."))).collect();
+            format!("Not ready for MariaDB 11.8:\n{}", lines.join("\n"))
+        }
+    }
+}

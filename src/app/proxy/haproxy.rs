@@ -1,0 +1,83 @@
+//! HAProxy itself: its process, and its socket for administrators.
+//!
+//! It runs in its master-worker mode: the master keeps its process number over a reload, and its workers end
+//! with it.
+
+use std::fs::{File, OpenOptions};
+use std::io::{Read, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::process::{Command, Stdio};
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail};
+use host::processes::{ProcessHandle, find_root_process};
+use host::unix_connect::connect_with_timeout;
+
+use super::config::ProxyConfig;
+use super::writer::{HaproxySnapshot, parse_snapshot};
+
+/// One question over the socket.
+const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The master that runs with this configuration, whoever started it.
+pub fn find_master_process(config: &ProxyConfig) -> Option<ProcessHandle> {
+    find_root_process("haproxy", &config.haproxy_config)
+}
+
+/// Has HAProxy read its configuration, and says what is wrong with it.
+pub fn validate_config(config: &ProxyConfig) -> Result<()> {
+    let output = Command::new(&config.program)
+        .args(["-c", "-f"])
+        .arg(&config.haproxy_config)
+        .stdin(Stdio::null())
+        .output()
+        .with_context(|| format!("run {}", config.program.display()))?;
+    if output.status.success() {
+        return Ok(());
+    }
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    let reason = stderr.lines().find(|l| l.contains("[ALERT]")).unwrap_or("it said nothing");
+    bail!("HAProxy refuses {}: {reason}", config.haproxy_config.display())
+}
+
+/// Starts the master. What it says about members and clients goes to `haproxy.log`, and what it complains about
+/// itself to `haproxy.err.log`, where it also repeats the former.
+pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
+    let child = Command::new(&config.program)
+        .args(["-W", "-db", "-f"])
+        .arg(&config.haproxy_config)
+        .current_dir("/")
+        .stdin(Stdio::null())
+        .stdout(open_log_file(config, "haproxy.log")?)
+        .stderr(open_log_file(config, "haproxy.err.log")?)
+        .spawn()
+        .with_context(|| format!("start {}", config.program.display()))?;
+    i32::try_from(child.id())
+        .ok()
+        .and_then(ProcessHandle::from_pid)
+        .context("HAProxy ended at once; see haproxy.err.log")
+}
+
+fn open_log_file(config: &ProxyConfig, name: &str) -> Result<File> {
+    let path = config.log_dir.join(name);
+    let file = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
+    file.with_context(|| format!("open log {}", path.display()))
+}
+
+/// Asks or tells the worker that serves.
+pub fn send_command(config: &ProxyConfig, command: &str) -> Result<String> {
+    let exchange = || -> std::io::Result<String> {
+        let mut stream = connect_with_timeout(&config.run_dir.join("haproxy.sock"), ADMIN_SOCKET_TIMEOUT)?;
+        stream.write_all(format!("{command}\n").as_bytes())?;
+        let mut response = String::new();
+        // It answers one line of commands, and closes.
+        stream.read_to_string(&mut response)?;
+        Ok(response)
+    };
+    exchange().with_context(|| format!("tell HAProxy to {command}"))
+}
+
+/// Who the writer is, and who has how many clients.
+pub fn fetch_snapshot(config: &ProxyConfig) -> Result<HaproxySnapshot> {
+    Ok(parse_snapshot(&send_command(config, "show table mariadb")?, &send_command(config, "show stat")?))
+}

@@ -1,0 +1,153 @@
+//! From which addresses the port of the proxies is answered. HAProxy asks nobody there for a password and takes
+//! anybody's word for who the writer is; so it lets the other proxies in, and nobody else. Where they are named, their
+//! addresses change with each VM that BOSH recreates, and are looked up again and again.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use host::dns::resolve_blocking;
+use host::files::{read_if_exists, write_atomically};
+use host::log;
+use host::log_reason::LogReason;
+
+use super::config::{PeerProxy, ProxyConfig};
+use super::haproxy;
+
+/// Names are looked up so often.
+const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
+/// For so long each may be looked up; the answer of a slow name server is there at the next look.
+const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The addresses of the other proxies, by name.
+#[derive(Debug, Default)]
+pub struct PeerAcl {
+    resolved_addresses: BTreeMap<String, IpAddr>,
+    /// What HAProxy lets in.
+    applied_addresses: Vec<IpAddr>,
+    last_resolved_at: Option<Instant>,
+    /// For how many looks in a row each proxy has not been connected.
+    disconnected_polls: BTreeMap<String, u32>,
+}
+
+impl PeerAcl {
+    /// Looks up the others, and writes the file that HAProxy reads when it starts or reloads.
+    pub fn resolve_and_write(config: &ProxyConfig) -> Result<PeerAcl> {
+        let mut acl = PeerAcl::default();
+        acl.resolve_peers(&config.other_proxies);
+        acl.applied_addresses = acl.sorted_addresses();
+        write_acl_file(config, &acl.applied_addresses)?;
+        Ok(acl)
+    }
+
+    /// What the HAProxy lets in that is adopted.
+    pub fn load_from_file(config: &ProxyConfig) -> PeerAcl {
+        let list = read_if_exists(&config.peer_acl_path()).ok().flatten().unwrap_or_default();
+        PeerAcl { applied_addresses: list.lines().filter_map(|line| line.parse().ok()).collect(), ..PeerAcl::default() }
+    }
+
+    /// Looks again from time to time, and tells HAProxy what has changed. What fails is done again at the next look.
+    pub fn refresh_if_due(&mut self, config: &ProxyConfig) {
+        if self.last_resolved_at.is_some_and(|at| at.elapsed() < RESOLVE_INTERVAL) {
+            return;
+        }
+        self.resolve_peers(&config.other_proxies);
+        self.log_peer_connectivity(config);
+        let mut addresses = self.sorted_addresses();
+        if config.other_proxies.iter().any(|peer| !self.resolved_addresses.contains_key(&peer.address)) {
+            // Whoever is not known by name now may be one of those.
+            addresses.extend(&self.applied_addresses);
+            addresses.sort();
+            addresses.dedup();
+        }
+        if addresses == self.applied_addresses {
+            return;
+        }
+        match apply_acl(config, &addresses) {
+            Ok(()) => {
+                log::info("proxy.others", &[("addresses", &format!("{addresses:?}"))]);
+                self.applied_addresses = addresses;
+            }
+            Err(e) => log::warn("proxy.others_not_told", &[("why", &format!("{e:#}"))]),
+        }
+    }
+
+    /// One that is turned away, or cannot be reached, decides for itself who the writer is: that is told once it lasts.
+    fn log_peer_connectivity(&mut self, config: &ProxyConfig) {
+        const DISCONNECTED_POLL_THRESHOLD: u32 = 3;
+        let Ok(peers) = haproxy::send_command(config, "show peers") else { return };
+        for (proxy, connected) in parse_peer_connections(&peers) {
+            let polls = self.disconnected_polls.entry(proxy.to_owned()).or_default();
+            match (connected, *polls) {
+                (true, DISCONNECTED_POLL_THRESHOLD..) => log::info("proxy.together", &[("proxy", &proxy)]),
+                (false, polls) if polls + 1 == DISCONNECTED_POLL_THRESHOLD => {
+                    log::warn("proxy.apart", &[("proxy", &proxy), ("why", &LogReason::ProxyPeerDown)])
+                }
+                _ => {}
+            }
+            *polls = if connected { 0 } else { polls.saturating_add(1) };
+        }
+    }
+
+    /// A proxy whose name is not known now stays where it was.
+    fn resolve_peers(&mut self, peers: &[PeerProxy]) {
+        self.last_resolved_at = Some(Instant::now());
+        for peer in peers {
+            if let Ok(found) = resolve_blocking(&peer.address, 0, RESOLVE_TIMEOUT) {
+                self.resolved_addresses.insert(peer.address.clone(), found.ip());
+            }
+        }
+    }
+
+    fn sorted_addresses(&self) -> Vec<IpAddr> {
+        let mut all: Vec<IpAddr> = self.resolved_addresses.values().copied().collect();
+        all.sort();
+        all.dedup();
+        all
+    }
+}
+
+/// On disk for the next reload, and then all at once in the worker that serves.
+fn apply_acl(config: &ProxyConfig, addresses: &[IpAddr]) -> Result<()> {
+    write_acl_file(config, addresses)?;
+    let list = config.peer_acl_path();
+    let list = list.display();
+    let prepared = haproxy::send_command(config, &format!("prepare acl {list}"))?;
+    let version = prepared.rsplit(':').next().and_then(|n| n.trim().parse::<u32>().ok());
+    let version = version.with_context(|| format!("HAProxy answers {:?}", prepared.trim()))?;
+    let additions = addresses.iter().map(|address| format!("add acl @{version} {list} {address}"));
+    for command in additions.chain([format!("commit acl @{version} {list}")]) {
+        let response = haproxy::send_command(config, &command)?;
+        ensure!(response.trim().is_empty(), "HAProxy answers {:?} to {command}", response.trim());
+    }
+    Ok(())
+}
+
+fn write_acl_file(config: &ProxyConfig, addresses: &[IpAddr]) -> Result<()> {
+    let lines: String = addresses.iter().map(|a| format!("{a}\n")).collect();
+    write_atomically(&config.peer_acl_path(), lines.as_bytes(), 0o640).context("write who may tell of the writer")
+}
+
+/// The other proxies by HAProxy's `show peers`, and whether each is connected, by whoever began.
+fn parse_peer_connections(peers: &str) -> impl Iterator<Item = (&str, bool)> {
+    peers.lines().filter_map(|line| {
+        let (name, rest) = line.split_once("id=")?.1.split_once("(remote,")?;
+        Some((name, rest.contains("last_status=ESTA")))
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn peer_connections_are_parsed_from_show_peers() {
+        let peers = "0x1: [30/Nov/2026:15:06:10] id=proxies disabled=0 flags=0x11 resync_timeout=2s task_calls=1\n\
+                     \x20 0x2: id=proxy-1(remote,active) addr=10.0.0.9:9210 last_status=CONN last_hdshk=2s\n\
+                     \x20 0x3: id=proxy-2(remote,active) addr=10.0.0.8:9210 last_status=ESTA last_hdshk=2s\n\
+                     \x20 0x4: id=proxy-0(local,inactive) addr=unix:0 last_status=NONE last_hdshk=<NEVER>\n";
+        assert_eq!(parse_peer_connections(peers).collect::<Vec<_>>(), [("proxy-1", false), ("proxy-2", true)]);
+        assert_eq!(parse_peer_connections("Unknown command").count(), 0);
+    }
+}

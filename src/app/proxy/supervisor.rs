@@ -1,0 +1,232 @@
+//! What `galera-proxy` does while HAProxy runs.
+
+use std::fs;
+use std::sync::mpsc::{RecvTimeoutError, channel};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use futures_util::future::join_all;
+use host::agent_api::tls::install_crypto_provider;
+use host::cert_reload::CertificateWatcher;
+use host::files::{read_if_exists, write_atomically};
+use host::log_reason::LogReason;
+use host::processes::ProcessHandle;
+use host::{log, signals};
+use nix::sys::signal::Signal;
+use protocol::exit::ProgramExit;
+
+use super::config::{PeerProxy, ProxyConfig};
+use super::peer_acl::PeerAcl;
+use super::writer::{self, HaproxySnapshot};
+use super::{haproxy, lifecycle};
+
+/// HAProxy is looked at so often.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// How long another proxy may take to tell its writer.
+const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long HAProxy may take to end after SIGTERM; it has nothing to finish.
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Starts HAProxy, or adopts one that runs, and stays with it until it ends or this process is told to.
+pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
+    let (stop_sender, stop_receiver) = channel();
+    signals::on_termination_signal(move || stop_sender.send(()).is_ok())?;
+    // By a reload: HAProxy 2.6.12 and 3.0.11 die of a second `commit ssl ca-file` over the socket. A reload cuts the
+    // clients that stay for long, so one that is adopted is taken to have what is there.
+    let reload_config = config.clone();
+    CertificateWatcher::new(config.tls_files.clone(), false)
+        .spawn(move || lifecycle::reload(&reload_config).map(drop))?;
+    let (master, peer_acl) = match haproxy::find_master_process(config) {
+        Some(master) => {
+            log::info("proxy.adopted", &[("pid", &master.pid)]);
+            (master, PeerAcl::load_from_file(config))
+        }
+        None => {
+            let admitted = PeerAcl::resolve_and_write(config)?;
+            (start_with_initial_writer(config)?, admitted)
+        }
+    };
+    let mut monitor = HaproxyMonitor {
+        config,
+        peer_acl,
+        saved_writer: load_writer(config),
+        misrouted_history: Default::default(),
+        pending_writer: None,
+        saturated_frontends: Vec::new(),
+        is_unreachable: false,
+    };
+    loop {
+        match stop_receiver.recv_timeout(POLL_INTERVAL) {
+            Err(RecvTimeoutError::Timeout) => {}
+            _ => return stop_haproxy(master),
+        }
+        if !master.is_alive() {
+            log::warn("proxy.haproxy_ended", &[("pid", &master.pid), ("see", &"haproxy.err.log")]);
+            return Ok(ProgramExit::Failed);
+        }
+        monitor.poll();
+    }
+}
+
+fn start_with_initial_writer(config: &ProxyConfig) -> Result<ProcessHandle> {
+    let peer_writers = query_peer_writers(&config.other_proxies, config.health_port)?;
+    let is_member = |n| config.members.iter().any(|m| m.server_id == n);
+    let writer = writer::choose_initial_writer(&peer_writers, load_writer(config), is_member);
+    save_writer(config, writer)?;
+    let name = writer.map_or("the first that is fit", |w| config.member_name(w));
+    log::info("proxy.starting", &[("writer", &name), ("told_by_others", &peer_writers.len())]);
+    haproxy::start_master(config)
+}
+
+/// Stops HAProxy, bounded.
+pub fn stop_haproxy(master: ProcessHandle) -> Result<ProgramExit> {
+    log::info("proxy.stopping", &[("pid", &master.pid)]);
+    master.send_signal(Signal::SIGTERM)?;
+    if !wait_for_exit(master, STOP_TIMEOUT) {
+        log::warn("proxy.killed", &[("pid", &master.pid), ("after_seconds", &STOP_TIMEOUT.as_secs())]);
+        // Its workers end with it.
+        master.send_signal(Signal::SIGKILL)?;
+        if !wait_for_exit(master, STOP_TIMEOUT) {
+            bail!("HAProxy (process {}) does not end, even after SIGKILL", master.pid);
+        }
+    }
+    Ok(ProgramExit::Done)
+}
+
+/// Waits until a process is gone; false if it is not, in time.
+pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
+    let started_at = Instant::now();
+    while process.is_alive() {
+        if started_at.elapsed() > timeout {
+            return false;
+        }
+        std::thread::sleep(Duration::from_millis(50));
+    }
+    true
+}
+
+/// The writer as the file has it.
+pub fn load_writer(config: &ProxyConfig) -> Option<u32> {
+    read_if_exists(&config.writer_map_path()).ok().flatten().and_then(|text| writer::parse_writer_map(&text))
+}
+
+/// Writes the file that HAProxy reads when it starts or reloads.
+pub fn save_writer(config: &ProxyConfig, writer: Option<u32>) -> Result<()> {
+    fs::create_dir_all(&config.data_dir).with_context(|| format!("make {}", config.data_dir.display()))?;
+    write_atomically(&config.writer_map_path(), writer::render_writer_map(writer).as_bytes(), 0o640)
+}
+
+/// What changes from one look to the next.
+struct HaproxyMonitor<'a> {
+    config: &'a ProxyConfig,
+    peer_acl: PeerAcl,
+    saved_writer: Option<u32>,
+    /// In the last two looks.
+    misrouted_history: [Vec<String>; 2],
+    pending_writer: Option<u32>,
+    saturated_frontends: Vec<String>,
+    is_unreachable: bool,
+}
+
+impl HaproxyMonitor<'_> {
+    fn poll(&mut self) {
+        self.peer_acl.refresh_if_due(self.config);
+        match haproxy::fetch_snapshot(self.config) {
+            Ok(snapshot) => {
+                self.is_unreachable = false;
+                self.record_writer_change(&snapshot);
+                self.switch_writer_if_confirmed(snapshot.switchover_target(self.saved_writer));
+                self.close_misrouted_sessions(snapshot.misrouted_servers());
+                self.log_saturation_changes(snapshot.saturated_frontends);
+            }
+            // While it starts or reloads there is no socket. It serves all the same.
+            Err(e) if !self.is_unreachable => {
+                log::warn("proxy.unseen", &[("why", &format!("{e:#}"))]);
+                self.is_unreachable = true;
+            }
+            Err(_) => {}
+        }
+    }
+
+    fn record_writer_change(&mut self, snapshot: &HaproxySnapshot) {
+        let Some(writer) = snapshot.writer_id.filter(|w| Some(*w) != self.saved_writer) else {
+            return;
+        };
+        let from = self.saved_writer.map_or("nobody", |w| self.config.member_name(w));
+        log::info("proxy.writer", &[("from", &from), ("to", &self.config.member_name(writer))]);
+        match save_writer(self.config, Some(writer)) {
+            Ok(()) => self.saved_writer = Some(writer),
+            Err(e) => log::error("proxy.writer_not_remembered", &[("why", &format!("{e:#}"))]),
+        }
+    }
+
+    /// HAProxy itself says nothing where clients wait for a connection, and they only see that nobody answers.
+    fn log_saturation_changes(&mut self, saturated: Vec<String>) {
+        for frontend in saturated.iter().filter(|frontend| !self.saturated_frontends.contains(frontend)) {
+            log::warn("proxy.full", &[("frontend", frontend), ("why", &LogReason::MaxConnectionsReached)]);
+        }
+        for frontend in self.saturated_frontends.iter().filter(|frontend| !saturated.contains(frontend)) {
+            log::info("proxy.full_no_more", &[("frontend", frontend)]);
+        }
+        self.saturated_frontends = saturated;
+    }
+
+    /// At the second look: new clients pause until the table changes, so that running transactions end first.
+    fn switch_writer_if_confirmed(&mut self, candidate: Option<u32>) {
+        if let Some(next) = candidate.filter(|_| candidate == self.pending_writer)
+            && let Err(e) =
+                haproxy::send_command(self.config, &format!("set table mariadb key 1 data.server_id {next}"))
+        {
+            log::error("proxy.writer_not_moved", &[("why", &format!("{e:#}"))]);
+        }
+        self.pending_writer = candidate;
+    }
+
+    /// Only who was misplaced in three looks: the table is written a moment after a client is connected, and another
+    /// proxy may learn one check sooner that a member stands aside.
+    fn close_misrouted_sessions(&mut self, misrouted: Vec<String>) {
+        for server in misrouted.iter().filter(|s| self.misrouted_history.iter().all(|before| before.contains(s))) {
+            log::warn("proxy.cut", &[("server", server), ("why", &LogReason::WriterChanged)]);
+            if let Err(e) = haproxy::send_command(self.config, &format!("shutdown sessions server {server}")) {
+                log::error("proxy.cut_failed", &[("server", server), ("why", &format!("{e:#}"))]);
+            }
+        }
+        let [_, last] = std::mem::take(&mut self.misrouted_history);
+        self.misrouted_history = [last, misrouted];
+    }
+}
+
+/// The writers of the other proxies that answer in time.
+fn query_peer_writers(peers: &[PeerProxy], port: u16) -> Result<Vec<u32>> {
+    install_crypto_provider();
+    let client = reqwest::Client::builder().timeout(PEER_QUERY_TIMEOUT).no_proxy().tls_certs_only([]).build()?;
+    let query = |peer: &PeerProxy| {
+        let host = if peer.address.contains(':') { format!("[{}]", peer.address) } else { peer.address.clone() };
+        let request = client.get(format!("http://{host}:{port}/writer"));
+        async move { request.send().await.ok()?.text().await.ok()?.trim().parse().ok().filter(|n| *n != 0) }
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("make a runtime")?;
+    Ok(runtime.block_on(join_all(peers.iter().map(query))).into_iter().flatten().collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::TcpListener;
+
+    use super::*;
+
+    #[test]
+    fn peer_proxies_are_queried_for_their_writer() {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let port = listener.local_addr().unwrap().port();
+        std::thread::spawn(move || {
+            let (mut stream, _) = listener.accept().unwrap();
+            let _ = stream.read(&mut [0; 1024]);
+            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n3");
+        });
+        let peer = |address: &str| PeerProxy { name: "proxy/1".into(), address: address.into() };
+        // Nobody listens at the second address.
+        assert_eq!(query_peer_writers(&[peer("127.0.0.1"), peer("127.0.0.2")], port).unwrap(), [3]);
+    }
+}

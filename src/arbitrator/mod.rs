@@ -1,7 +1,0 @@
-//! The arbitrator: a vote without data. `galera-arbitrator` looks at the members, decides by
-//! [`crate::cluster::arbitration`], and runs `garbd` or ends it.
-
-pub mod config;
-mod garbd;
-pub mod supervising;
-pub mod voice;

@@ -1,0 +1,130 @@
+//! Ships this member's binary log: continues the line of the newest backup.
+
+use anyhow::{Context, Result};
+use galera::binlog::CommitId;
+use host::seed;
+use mysql::Conn;
+use protocol::backup::binlog_chain::{BinlogSegment, ChainBreak, ChainPosition, chain_end};
+use protocol::backup::manifest::StoredBackup;
+use protocol::backup::status::BinlogArchiveState;
+
+use crate::context::BackupContext;
+use crate::local_binlog::{BinlogRange, LocalBinlog};
+use crate::repository::segment_key;
+
+/// A segment ends with the first commit beyond so many bytes.
+const SEGMENT_BYTES: u64 = 64 << 20;
+
+/// The end of a line, and where that is in this member's log.
+pub(crate) struct ArchiveCursor {
+    chain: String,
+    last_commit: CommitId,
+    local_range: Option<BinlogRange>,
+}
+
+/// What follows the last segment that could be made.
+#[derive(PartialEq, Eq)]
+enum SegmentRemainder {
+    Nothing,
+    More,
+    /// Transactions without a mark, with which no segment can end.
+    WithoutSeqno,
+    ChainBroken(ChainBreak),
+}
+
+/// Ships all that there is. `known` is what the round before left, so that the store need not be asked.
+pub(crate) fn archive_pending_binlogs(
+    context: &BackupContext,
+    backups: &[StoredBackup],
+    saved_cursor: &mut Option<ArchiveCursor>,
+) -> Result<BinlogArchiveState> {
+    let before = saved_cursor.take();
+    let mut server = context.connect_to_server()?;
+    let mut log = require_local_binlog(&mut server)?;
+    let Some(StoredBackup { manifest, .. }) = backups.last() else { return Ok(BinlogArchiveState::NoBackup) };
+    let missing = Ok(BinlogArchiveState::BinlogGap { backup: manifest.name.clone() });
+    let Some(point) = &manifest.chain_position else { return missing };
+    let mut cursor = match before.filter(|cursor| cursor.chain == point.chain) {
+        Some(cursor) => cursor,
+        None => {
+            let last_commit = chain_end(&point.chain, backups, &context.repository.list_segments(Some(&point.chain))?)
+                .unwrap_or(point.last_commit);
+            log = require_local_binlog(&mut server)?;
+            ArchiveCursor { chain: point.chain.clone(), last_commit, local_range: None }
+        }
+    };
+    let mut marked = false;
+    loop {
+        match archive_next_segment(context, &log, point, &mut cursor)? {
+            SegmentRemainder::ChainBroken(ChainBreak::Gap) => return missing,
+            SegmentRemainder::ChainBroken(ChainBreak::LocalSchemaChange) => {
+                return Ok(BinlogArchiveState::LocalSchemaChange { backup: manifest.name.clone() });
+            }
+            SegmentRemainder::More => {}
+            SegmentRemainder::WithoutSeqno if !marked => {
+                seed::commit_marker_transaction(&mut server).context("commit a mark")?;
+                (log, marked) = (require_local_binlog(&mut server)?, true);
+            }
+            SegmentRemainder::Nothing | SegmentRemainder::WithoutSeqno => break,
+        }
+    }
+    *saved_cursor = Some(cursor);
+    Ok(BinlogArchiveState::Archiving)
+}
+
+fn require_local_binlog(server: &mut Conn) -> Result<LocalBinlog> {
+    LocalBinlog::from_server(server)?
+        .context("the server writes no binary log as binlog.enabled and binlog.gtid_mode of job mariadb set it up")
+}
+
+fn archive_next_segment(
+    context: &BackupContext,
+    log: &LocalBinlog,
+    newest: &ChainPosition,
+    cursor: &mut ArchiveCursor,
+) -> Result<SegmentRemainder> {
+    let Some(from) = log.find_commit(cursor.last_commit, cursor.local_range.as_ref()) else {
+        return Ok(SegmentRemainder::ChainBroken(ChainBreak::Gap));
+    };
+    let (mut ranges, mut unmarked) = (Vec::<BinlogRange>::new(), Vec::new());
+    let (mut last, mut bytes, mut remainder) = ((cursor.last_commit, from.clone()), 0, SegmentRemainder::Nothing);
+    let chain_break = log.scan_until_break(&from, |entry, range| {
+        if range == from {
+            return true;
+        }
+        bytes += range.bytes.end - range.bytes.start;
+        unmarked.push(range.clone());
+        let Some(mark) = entry.commit_id() else {
+            remainder = SegmentRemainder::WithoutSeqno;
+            return true;
+        };
+        // The newest backup is of another branch: what is shipped from here on could not be applied to it.
+        if last.0.seqno < newest.last_commit.seqno
+            && newest.last_commit.seqno <= mark.seqno
+            && mark != newest.last_commit
+        {
+            remainder = SegmentRemainder::ChainBroken(ChainBreak::Gap);
+            return false;
+        }
+        for next in unmarked.drain(..) {
+            match ranges.last_mut().filter(|entry| entry.file == next.file && entry.bytes.end == next.bytes.start) {
+                Some(adjoining) => adjoining.bytes.end = next.bytes.end,
+                None => ranges.push(next),
+            }
+        }
+        (last, remainder) =
+            ((mark, range), if bytes < SEGMENT_BYTES { SegmentRemainder::Nothing } else { SegmentRemainder::More });
+        remainder == SegmentRemainder::Nothing
+    });
+    if !ranges.is_empty() {
+        let segment = BinlogSegment {
+            chain: cursor.chain.clone(),
+            after: cursor.last_commit,
+            last: last.0,
+            encrypted: context.repository.keys.is_encryption_enabled(),
+        };
+        context.repository.write_object(&segment_key(&segment), bytes, |writer| log.copy_ranges(&ranges, writer))?;
+    }
+    (cursor.last_commit, cursor.local_range) = (last.0, Some(last.1));
+    Ok(chain_break.map_or(remainder, SegmentRemainder::ChainBroken))
+}

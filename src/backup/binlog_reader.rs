@@ -1,0 +1,74 @@
+//! Reads a binary log event by event. However large one is, little of it is in memory.
+
+use std::io::{self, BufReader, Read, Write};
+
+use anyhow::{Context, Result, ensure};
+use galera::binlog::{BINLOG_MAGIC, BinlogEventHeader, BinlogEventRole, EVENT_HEADER_BYTES, TransactionAssembler};
+
+/// So many bytes of an event tell what it is.
+const EVENT_PREFIX_BYTES: u64 = 4096;
+
+pub(crate) struct BinlogReader<R> {
+    reader: BufReader<R>,
+    parser: TransactionAssembler,
+    event_prefix: Vec<u8>,
+    /// Where the next event begins.
+    pub offset: u64,
+}
+
+impl<R: Read> BinlogReader<R> {
+    /// Of a log that is read from this offset on, where a transaction begins.
+    pub fn at_offset(reader: R, offset: u64) -> BinlogReader<R> {
+        BinlogReader {
+            reader: BufReader::with_capacity(1 << 16, reader),
+            parser: TransactionAssembler::default(),
+            event_prefix: Vec::new(),
+            offset,
+        }
+    }
+
+    /// Of a whole log.
+    pub fn from_start(mut reader: R) -> Result<BinlogReader<R>> {
+        let mut magic = [0; BINLOG_MAGIC.len()];
+        reader.read_exact(&mut magic)?;
+        ensure!(magic == BINLOG_MAGIC, "that is no binary log");
+        Ok(BinlogReader::at_offset(reader, BINLOG_MAGIC.len() as u64))
+    }
+
+    /// The next one; none at the end, which a crash may have left within an event.
+    pub fn next_event(&mut self) -> Result<Option<BinlogEventRole>> {
+        self.copy_next_event_if(&mut io::sink(), |_| false)
+    }
+
+    /// The same, and it is written on where it is `wanted`.
+    pub fn copy_next_event_if(
+        &mut self,
+        writer: &mut dyn Write,
+        should_copy: impl FnOnce(&BinlogEventRole) -> bool,
+    ) -> Result<Option<BinlogEventRole>> {
+        let offset = self.offset;
+        let unreadable = || format!("the binary log is encrypted, garbled or tells of an incident at byte {offset}");
+        self.event_prefix.clear();
+        if !self.read_into_prefix(EVENT_HEADER_BYTES as u64)? {
+            return Ok(None);
+        }
+        let header = BinlogEventHeader::parse(&self.event_prefix).with_context(unreadable)?;
+        if !self.read_into_prefix(header.body_bytes.min(EVENT_PREFIX_BYTES))? {
+            return Ok(None);
+        }
+        let event = self
+            .parser
+            .push_event(header, self.event_prefix.get(EVENT_HEADER_BYTES..).unwrap_or_default())
+            .with_context(unreadable)?;
+        let writer: &mut dyn Write = if should_copy(&event) { writer } else { &mut io::sink() };
+        writer.write_all(&self.event_prefix)?;
+        let remaining = header.body_bytes.saturating_sub(EVENT_PREFIX_BYTES);
+        let complete = remaining == 0 || io::copy(&mut (&mut self.reader).take(remaining), writer)? == remaining;
+        self.offset += EVENT_HEADER_BYTES as u64 + header.body_bytes;
+        Ok(complete.then_some(event))
+    }
+
+    fn read_into_prefix(&mut self, bytes: u64) -> io::Result<bool> {
+        Ok((&mut self.reader).take(bytes).read_to_end(&mut self.event_prefix)? as u64 == bytes)
+    }
+}

@@ -1,0 +1,180 @@
+//! What monit runs on each member: it keeps the schedules, ships logs, and tells the agent how all that goes.
+//!
+//! Each of these has a thread, since the store may hang, and so may the server.
+
+mod scheduler;
+
+use std::path::Path;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::thread::sleep;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use host::agent_api::client::AgentClient;
+use host::{backup_status, clock, log};
+use protocol::backup::manifest::StoredBackup;
+use protocol::backup::status::{BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
+use protocol::coordinator::is_synced;
+use protocol::exit::ProgramExit;
+use protocol::types::observation::PeerStatus;
+
+use crate::binlog_archive;
+use crate::context::BackupContext;
+use crate::rules::assignment::should_archive_binlogs;
+
+/// So many backups are told of, and the newest proven one.
+const MAX_REPORTED_BACKUPS: usize = 5;
+
+struct BackupDaemon<'a> {
+    context: &'a BackupContext,
+    started_at: Instant,
+    state: Mutex<BackupDaemonState>,
+}
+
+#[derive(Default)]
+struct BackupDaemonState {
+    /// As the store was last seen.
+    backups: Option<Vec<StoredBackup>>,
+    /// Of this VM's server.
+    server_version: Option<String>,
+    /// Why it was not seen since.
+    list_failure: Option<BackupTaskFailure>,
+    is_writer: bool,
+    archive_state: BinlogArchiveState,
+    /// All that was committed until then is shipped.
+    archived_until: Option<Instant>,
+    /// What a schedule began and failed at, and until when it is not tried again.
+    backoff_until: Vec<(BackupTask, Instant)>,
+}
+
+/// Runs until it is killed. `config` is for the runs that it starts, which end with it.
+pub fn run_daemon(context: &BackupContext, config: &Path) -> Result<ProgramExit> {
+    let archive_state =
+        if context.config.archive_binlogs { BinlogArchiveState::Standby } else { BinlogArchiveState::Off };
+    let daemon = BackupDaemon {
+        context,
+        started_at: Instant::now(),
+        state: Mutex::new(BackupDaemonState { archive_state, ..BackupDaemonState::default() }),
+    };
+    std::thread::scope(|threads| {
+        threads.spawn(|| daemon.run_schedule_loop(config));
+        if context.config.archive_binlogs {
+            threads.spawn(|| daemon.run_archive_loop());
+        }
+        let mut last_write_ok = true;
+        loop {
+            let written = backup_status::write_backup_status(&context.member.paths.run_dir, &daemon.build_status());
+            if let (Err(e), true) = (&written, last_write_ok) {
+                log::warn("backup.untold", &[("why", &format!("{e:#}"))]);
+            }
+            last_write_ok = written.is_ok();
+            sleep(backup_status::STATUS_WRITE_INTERVAL);
+        }
+    })
+}
+
+impl BackupDaemon<'_> {
+    fn lock_state(&self) -> MutexGuard<'_, BackupDaemonState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn poll_members(&self) -> Vec<PeerStatus> {
+        AgentClient::from_config(&self.context.member)
+            .poll_members_cached(&self.context.member.cluster.members.iter().collect::<Vec<_>>())
+    }
+
+    fn run_archive_loop(&self) {
+        let (local_name, mut cursor) = (&self.context.member.instance, None);
+        loop {
+            let (started_at, peers, backups) = (Instant::now(), self.poll_members(), self.lock_state().backups.clone());
+            let before = self.lock_state().archive_state.clone();
+            // Others ship past that change. This member must not go on from there, with rows of its new tables.
+            let altered =
+                backups.iter().flatten().last().is_some_and(|newest| before.has_schema_change_since(&newest.manifest));
+            let result = match backups.filter(|_| should_archive_binlogs(&peers, local_name)) {
+                _ if altered => Ok(before),
+                Some(backups) => binlog_archive::archive_pending_binlogs(self.context, &backups, &mut cursor),
+                None => {
+                    cursor = None;
+                    Ok(BinlogArchiveState::Standby)
+                }
+            };
+            let new_state = result.unwrap_or_else(|e| BinlogArchiveState::Failed { reason: format!("{e:#}") });
+            let mut state = self.lock_state();
+            // A donor may have applied nothing for hours.
+            if new_state == BinlogArchiveState::Archiving
+                && peers.iter().any(|peer| peer.member.name == *local_name && is_synced(peer))
+            {
+                state.archived_until = Some(started_at);
+            }
+            if std::mem::discriminant(&new_state) != std::mem::discriminant(&state.archive_state) {
+                log::info("backup.shipping", &[("state", &new_state)]);
+            }
+            state.archive_state = new_state;
+            drop(state);
+            sleep(self.context.config.interval);
+        }
+    }
+
+    fn tasks_in_backoff(&self) -> Vec<BackupTask> {
+        let mut state = self.lock_state();
+        state.backoff_until.retain(|(_, until)| Instant::now() < *until);
+        state.backoff_until.iter().map(|(task, _)| *task).collect()
+    }
+
+    fn build_status(&self) -> MemberBackupStatus {
+        let (config, now, mut backing_off) = (&self.context.config, clock::now(), self.tasks_in_backoff());
+        // Before and after: a run that begins or ends in between was not killed.
+        let (before, failures) = (
+            self.context.running_task(),
+            [BackupTask::Take, BackupTask::Verify].map(|task| self.context.last_failure(task)),
+        );
+        let running_task = self.context.running_task().or(before);
+        let state = self.lock_state();
+        let backups = state.backups.as_deref().unwrap_or_default();
+        let is_unresolved = |entry: &BackupTaskFailure| {
+            !(entry.reason.is_empty() && running_task.is_some()) && entry.is_unresolved(backups)
+        };
+        let [take, verify] = failures.map(|failure| failure.filter(is_unresolved));
+        let verify =
+            verify.or_else(|| BackupTaskFailure::from_corrupt_newest_backup(backups, &self.context.member.instance));
+        let failures = [state.list_failure.clone(), take, verify].into_iter().flatten().collect();
+        if state.list_failure.is_some() {
+            backing_off = vec![BackupTask::Take, BackupTask::Verify];
+        }
+        let usable = |entry: &StoredBackup| {
+            !entry.is_corrupt()
+                && state.server_version.as_ref().is_none_or(|now| entry.manifest.matches_server_series(now))
+        };
+        let newest_verified = backups.iter().rposition(|entry| entry.verified_restore_secs().is_some());
+        let is_reported = |(index, entry): &(usize, &StoredBackup)| {
+            usable(entry) && (index + MAX_REPORTED_BACKUPS >= backups.len() || newest_verified == Some(*index))
+        };
+        let summarize = |(_, entry): (usize, &StoredBackup)| BackupSummary {
+            name: entry.manifest.name.clone(),
+            position: entry.manifest.position,
+            age_secs: now.millis_since(entry.manifest.finished_at) / 1000,
+            verified: entry.verified_restore_secs().is_some(),
+            has_chain_position: entry.manifest.chain_position.is_some(),
+        };
+        // Its round hangs, or it lags: another member is to ship.
+        let late =
+            state.archived_until.is_none_or(|when| when.elapsed() > 3 * config.interval + Duration::from_secs(3));
+        MemberBackupStatus {
+            running_task,
+            tasks_in_backoff: backing_off,
+            is_writer: state.is_writer,
+            backups: backups.iter().enumerate().filter(is_reported).map(summarize).collect(),
+            failures,
+            archive_state: if state.archive_state == BinlogArchiveState::Archiving && late {
+                BinlogArchiveState::Standby
+            } else {
+                state.archive_state.clone()
+            },
+            archive_age_secs: state.archived_until.map(|when| when.elapsed().as_secs()),
+            uptime_secs: self.started_at.elapsed().as_secs(),
+            verified_within_secs: config.verified_within.as_secs(),
+            archived_within_secs: config.archived_within.as_secs(),
+        }
+    }
+}

@@ -1,0 +1,156 @@
+//! This member's binary log, read from its files.
+
+use std::fs::File;
+use std::io::{self, Read, Seek, SeekFrom, Write};
+use std::ops::Range;
+use std::path::PathBuf;
+
+use anyhow::{Context, Result, ensure};
+use galera::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, CommitId, LOCAL_GTID_DOMAIN_ID};
+use host::log;
+use mysql::Conn;
+use mysql::prelude::Queryable;
+use protocol::backup::binlog_chain::{ChainBreak, ContinuityChecker};
+
+use crate::binlog_reader::BinlogReader;
+
+/// Some bytes of one of its files.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct BinlogRange {
+    pub file: String,
+    pub bytes: Range<u64>,
+}
+
+/// The files as they were at one moment, with their lengths.
+pub(crate) struct LocalBinlog {
+    dir: PathBuf,
+    files: Vec<(String, u64)>,
+}
+
+impl LocalBinlog {
+    /// None where the server writes none, or none that tells the cluster's transactions from its own.
+    pub fn from_server(server: &mut Conn) -> Result<Option<LocalBinlog>> {
+        let base: Option<String> = server.query_first(format!(
+            "SELECT @@log_bin_basename FROM DUAL WHERE @@log_bin AND @@log_slave_updates AND @@wsrep_gtid_mode \
+             AND @@global.gtid_domain_id = {LOCAL_GTID_DOMAIN_ID} AND @@binlog_checksum = 'CRC32' AND NOT @@encrypt_binlog"
+        ))?;
+        let Some(base) = base else { return Ok(None) };
+        Ok(Some(LocalBinlog { dir: PathBuf::from(base).with_file_name(""), files: server.query("SHOW BINARY LOGS")? }))
+    }
+
+    /// Where the next transaction will be written.
+    pub fn end_position(&self) -> Option<BinlogRange> {
+        self.files.last().map(|(file, length)| BinlogRange { file: file.clone(), bytes: *length..*length })
+    }
+
+    /// The same log, as it was when it ended here.
+    pub fn truncated_at(mut self, file: &str, length: u64) -> Option<LocalBinlog> {
+        self.files.truncate(self.files.iter().position(|(name, _)| name == file)?);
+        self.files.push((file.to_owned(), length));
+        Some(self)
+    }
+
+    fn open_range(&self, file: &str, bytes: &Range<u64>) -> Result<io::Take<File>> {
+        let mut opened = File::open(self.dir.join(file)).with_context(|| format!("open {file}"))?;
+        opened.seek(SeekFrom::Start(bytes.start))?;
+        Ok(opened.take(bytes.end.saturating_sub(bytes.start)))
+    }
+
+    /// Shows each transaction of these bytes, while `on` says so; whether it did to the end.
+    fn scan_range(
+        &self,
+        file: &str,
+        bytes: Range<u64>,
+        visit: &mut dyn FnMut(BinlogTransaction, BinlogRange) -> bool,
+    ) -> Result<bool> {
+        let mut events = BinlogReader::at_offset(self.open_range(file, &bytes)?, bytes.start);
+        let (mut transaction_start, mut before) = (bytes.start, bytes.start);
+        while let Some(event) = events.next_event().with_context(|| format!("read {file}"))? {
+            if event == BinlogEventRole::TransactionStart {
+                transaction_start = before;
+            }
+            before = events.offset;
+            if let BinlogEventRole::TransactionEnd(transaction) | BinlogEventRole::LocalDdl(transaction) = event
+                && !visit(transaction, BinlogRange { file: file.to_owned(), bytes: transaction_start..events.offset })
+            {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Shows each transaction from there on, and whether it is the first of a file, while `on` says so.
+    pub fn for_each_transaction(
+        &self,
+        from: &BinlogRange,
+        mut visit: impl FnMut(BinlogTransaction, BinlogRange, bool) -> bool,
+    ) -> Result<()> {
+        for (file, length) in self.files.iter().skip_while(|(file, _)| *file != from.file) {
+            let start = if *file == from.file { from.bytes.start } else { BINLOG_MAGIC.len() as u64 };
+            let mut first = true;
+            if !self.scan_range(file, start..*length, &mut |transaction, range| {
+                visit(transaction, range, std::mem::take(&mut first))
+            })? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// The same from a transaction on, until a break, which it returns.
+    pub fn scan_until_break(
+        &self,
+        from: &BinlogRange,
+        mut visit: impl FnMut(BinlogTransaction, BinlogRange) -> bool,
+    ) -> Option<ChainBreak> {
+        let (mut continuity, mut chain_break) = (ContinuityChecker::default(), Some(ChainBreak::Gap));
+        let read = self.for_each_transaction(from, |transaction, range, first| {
+            chain_break = continuity.check_next(&transaction, first);
+            chain_break.is_none() && visit(transaction, range)
+        });
+        read.inspect_err(log_read_error).map_or(Some(ChainBreak::Gap), |()| chain_break)
+    }
+
+    /// Where it has this commit. `known` is where it was found before; an SST may have come between.
+    pub fn find_commit(&self, mark: CommitId, hint: Option<&BinlogRange>) -> Option<BinlogRange> {
+        let search = |file: &str, bytes| {
+            let (mut found, mut has_earlier) = (None, false);
+            let mut visit = |transaction: BinlogTransaction, range| {
+                found = (transaction.commit_id() == Some(mark)).then_some(range);
+                has_earlier |= transaction.seqno.is_some_and(|seqno| seqno <= mark.seqno);
+                transaction.seqno < Some(mark.seqno)
+            };
+            self.scan_range(file, bytes, &mut visit).map(|_| (found, has_earlier))
+        };
+        if let Some(Ok((Some(found), _))) = hint.map(|transaction| search(&transaction.file, transaction.bytes.clone()))
+        {
+            return Some(found);
+        }
+        for (file, length) in self.files.iter().rev() {
+            if let (found, true) = search(file, BINLOG_MAGIC.len() as u64..*length).inspect_err(log_read_error).ok()? {
+                return found;
+            }
+        }
+        None
+    }
+
+    /// Writes a binary log that has these stretches.
+    pub fn copy_ranges(&self, ranges: &[BinlogRange], writer: &mut dyn Write) -> Result<()> {
+        writer.write_all(&BINLOG_MAGIC)?;
+        let mut before = None;
+        for BinlogRange { file, bytes } in ranges {
+            if before.replace(file) != Some(file) {
+                let first = BinlogReader::from_start(self.open_range(file, &(0..bytes.start))?)?
+                    .copy_next_event_if(writer, |_| true)?;
+                ensure!(first == Some(BinlogEventRole::FormatDescription), "{file} does not begin with its format");
+            }
+            let copied = io::copy(&mut self.open_range(file, bytes)?, writer)?;
+            ensure!(copied == bytes.end - bytes.start, "{file} has become shorter");
+        }
+        Ok(())
+    }
+}
+
+fn log_read_error(error: &anyhow::Error) {
+    log::warn("backup.log_unreadable", &[("why", &format!("{error:#}"))]);
+}

@@ -1,0 +1,179 @@
+//! Makes a data directory of a backup, and believes nothing of it that was not found out on the way.
+
+use std::fs;
+use std::io::{Read, Write};
+use std::os::unix::fs::DirBuilderExt;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+
+use anyhow::{Context, Result, bail, ensure};
+use galera::mariabackup_log::{MariabackupSummary, parse_summary};
+use host::datadir::RESTORE_DIR_SUFFIX;
+use host::mariadbd::{self, ProgressCounter, wait_with_stall_timeout};
+use host::observe::free_disk_bytes;
+use protocol::backup::manifest::BackupManifest;
+use protocol::backup::restore_rules::required_disk_bytes;
+
+use crate::context::BackupContext;
+use crate::repository::{CHUNK_BYTES, CorruptBackupError, backup_data_key};
+use crate::scratch_server;
+use crate::stall_watchdog::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
+
+/// The options that the server had which this data is from.
+const BACKUP_CNF_FILE: &str = "backup-my.cnf";
+/// Those of them that the data needs. Others could load a plugin, or name a folder of the member's.
+const ALLOWED_OPTION_PREFIXES: [&str; 4] =
+    ["innodb_page_size=", "innodb_data_file_path=", "innodb_undo_tablespaces=", "innodb_log_file_size="];
+/// What `mariadb-backup` leaves beside the data, and nobody needs any more.
+const LEFTOVER_FILE_PREFIXES: [&str; 5] =
+    ["xtrabackup_", "mariadb_backup_", "donor_galera_info", "mysql-bin.", BACKUP_CNF_FILE];
+
+/// What ends the name of unpacked data that is being removed.
+const REMOVING_EXTENSION: &str = "removing";
+
+/// A data directory beside the member's. It is removed unless it was moved away.
+pub(crate) struct PreparedDatadir {
+    pub path: PathBuf,
+    /// What a server needs to be told to run on it.
+    pub server_options: Vec<String>,
+}
+
+impl Drop for PreparedDatadir {
+    fn drop(&mut self) {
+        let _ = remove_dir_atomically(&self.path);
+    }
+}
+
+fn staging_dir(context: &BackupContext) -> PathBuf {
+    context.member.mariadb.data_dir.with_extension(RESTORE_DIR_SUFFIX)
+}
+
+/// Whether something lies there.
+pub(crate) fn has_leftovers(context: &BackupContext) -> bool {
+    staging_dir(context).exists() || staging_dir(context).with_extension(REMOVING_EXTENSION).exists()
+}
+
+/// Removes what a run left that was killed. Only who has the lock may.
+pub(crate) fn remove_leftovers(context: &BackupContext) -> Result<()> {
+    scratch_server::kill_orphaned_scratch_server(context);
+    remove_dir_atomically(&staging_dir(context)).context("remove what an earlier run has unpacked")
+}
+
+/// Under another name: a supervisor that takes it at this moment gets all of it, or nothing.
+fn remove_dir_atomically(dir: &Path) -> std::io::Result<()> {
+    let renamed = dir.with_extension(REMOVING_EXTENSION);
+    if renamed.exists() {
+        fs::remove_dir_all(&renamed)?;
+    }
+    if dir.exists() { fs::rename(dir, &renamed).and_then(|()| fs::remove_dir_all(&renamed)) } else { Ok(()) }
+}
+
+/// Unpacks a backup, and applies the redo log that was copied with it.
+pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) -> Result<PreparedDatadir> {
+    ensure_server_compatible(context, backup)?;
+    remove_leftovers(context)?;
+    let (free, needed) =
+        (free_disk_bytes(&context.member.paths.state_dir).unwrap_or(u64::MAX), required_disk_bytes(backup.data_bytes));
+    ensure!(free > needed, "this member's disk has {} MiB free, and the data takes {} MiB", free >> 20, needed >> 20);
+    let mut data = PreparedDatadir { path: staging_dir(context), server_options: Vec::new() };
+    fs::DirBuilder::new().mode(0o750).create(&data.path).with_context(|| format!("make {}", data.path.display()))?;
+    extract_mbstream(context, backup, &data.path)?;
+    let options =
+        fs::read_to_string(data.path.join(BACKUP_CNF_FILE)).with_context(|| format!("read {BACKUP_CNF_FILE}"))?;
+    let needed = |line: &&str| ALLOWED_OPTION_PREFIXES.iter().any(|name| line.starts_with(name)) && !line.contains('/');
+    let options: Vec<&str> = options.lines().filter(needed).collect();
+    // mariadb-backup reads this file, whatever it is told.
+    fs::write(data.path.join(BACKUP_CNF_FILE), format!("[mysqld]\n{}\n", options.join("\n")))?;
+    data.server_options.extend(options.iter().map(|line| format!("--{line}")));
+    data.server_options.push(format!("--lower-case-table-names={}", backup.lower_case_table_names));
+    run_mariabackup_prepare(context, backup, &data.path)?;
+    Ok(data)
+}
+
+/// Whether the programs of this VM can restore it.
+pub(crate) fn ensure_server_compatible(context: &BackupContext, backup: &BackupManifest) -> Result<()> {
+    let version = installed_server_version(context)?;
+    ensure!(
+        backup.matches_server_series(&version),
+        "MariaDB {version} cannot restore a backup of {}",
+        backup.server_version
+    );
+    Ok(())
+}
+
+/// As `SELECT VERSION()` begins.
+pub(crate) fn installed_server_version(context: &BackupContext) -> Result<String> {
+    let output = mariadbd::read_server_version(&context.member, context.member.timeouts.wsrep_recover_stall)?;
+    let version = output.split_whitespace().find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
+    Ok(version.context("mariadbd tells no version")?.to_owned())
+}
+
+fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destination: &Path) -> Result<()> {
+    let stall_timeout = context.member.timeouts.wsrep_recover_stall;
+    let mut unpacker = KillOnDropChild::spawn(
+        context.mariadb_tool_command("mbstream").args(["-x", "-C"]).arg(destination).stdin(Stdio::piped()),
+    )?;
+    let mut stream = unpacker.0.stdin.take().context("its input")?;
+    enlarge_pipe_buffer(&stream);
+    context.repository.read_object(&backup_data_key(backup), Some(&backup.sha256), move |reader| {
+        loop {
+            let mut chunk = Vec::with_capacity(CHUNK_BYTES);
+            if reader.take(CHUNK_BYTES as u64).read_to_end(&mut chunk)? == 0 {
+                return Ok(());
+            }
+            ensure_disk_reserve(destination)?;
+            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("give it to mbstream");
+            stream = run_with_stall_timeout("mbstream", stall_timeout, || 0, write_chunk)?;
+        }
+    })?;
+    let status = wait_with_stall_timeout(&mut unpacker.0, "mbstream", stall_timeout, &ProgressCounter::default())?;
+    ensure!(status.success(), "mbstream ended with {status}");
+    Ok(())
+}
+
+fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, data: &Path) -> Result<()> {
+    let (log, log_path) = context.create_tool_log("mariadb-backup-prepare")?;
+    let mut child = KillOnDropChild::spawn(
+        context
+            .mariadb_tool_command("mariadb-backup")
+            .arg(format!("--defaults-file={}", data.join(BACKUP_CNF_FILE).display()))
+            .arg("--prepare")
+            .arg(format!("--target-dir={}", data.display()))
+            .stdout(log.try_clone().context("share a log")?)
+            .stderr(log),
+    )?;
+    let found = wait_for_mariabackup(context, &mut child, &log_path)?.position;
+    if !found.is_some_and(|position| backup.accepts_recovered_position(position)) {
+        let found = found.map_or("no position".into(), |position| position.to_string());
+        bail!(CorruptBackupError(format!("its data stands at {found}, and it was taken at {}", backup.position)));
+    }
+    for entry in fs::read_dir(data).with_context(|| format!("read {}", data.display()))? {
+        let entry = entry?;
+        if entry.file_type()?.is_file()
+            && LEFTOVER_FILE_PREFIXES.iter().any(|name| entry.file_name().to_string_lossy().starts_with(name))
+        {
+            fs::remove_file(entry.path()).with_context(|| format!("remove {}", entry.path().display()))?;
+        }
+    }
+    Ok(())
+}
+
+/// Waits for `mariadb-backup`, and reads what it `said`.
+pub(crate) fn wait_for_mariabackup(
+    context: &BackupContext,
+    child: &mut KillOnDropChild,
+    log_path: &Path,
+) -> Result<MariabackupSummary> {
+    let stall_timeout = context.member.timeouts.wsrep_recover_stall;
+    let status = wait_with_stall_timeout(&mut child.0, "mariadb-backup", stall_timeout, &ProgressCounter::default())?;
+    let tool_log = parse_summary(&String::from_utf8_lossy(
+        &fs::read(log_path).with_context(|| format!("read {}", log_path.display()))?,
+    ));
+    let reason = tool_log.last_error.as_deref().unwrap_or("it names no error");
+    ensure!(
+        status.success() && tool_log.completed,
+        "mariadb-backup ended with {status}: {reason}; see {}",
+        log_path.display()
+    );
+    Ok(tool_log)
+}

@@ -1,0 +1,118 @@
+//! Applies shipped logs to unpacked data: a scratch server reads them as its relay log.
+//!
+//! Not by `mariadb-binlog | mariadb`. That client splits a statement at text which the server took for a comment, so
+//! whoever may create a table could have it run anything as the administrator. And it ends at a `DROP` of two tables of
+//! which one was not there.
+
+use std::fs::{self, File};
+use std::io::{BufWriter, Seek, Write};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use galera::binlog::{BINLOG_MAGIC, BinlogEventRole, Gtid};
+use host::sql::quote_literal;
+use mysql::prelude::Queryable;
+use mysql::{Conn, Row};
+
+use crate::binlog_reader::BinlogReader;
+use crate::context::BackupContext;
+use crate::prepare::PreparedDatadir;
+use crate::repository::segment_key;
+use crate::restore_point::RestorePoint;
+use crate::scratch_server::ScratchServer;
+use crate::stall_watchdog::ensure_disk_reserve;
+
+/// So many bytes of logs lie on the disk at a time, and one segment more.
+const RELAY_BATCH_BYTES: u64 = 512 << 20;
+/// A folder in the data directory. No database has one of such a name.
+const RELAY_DIR: &str = "#relay";
+const RELAY_LOG_FILE: &str = "relay.000001";
+
+/// Any transaction that fails ends it. No server runs on the data before, and none after.
+pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, point: &RestorePoint) -> Result<()> {
+    let (wanted, mut transactions_read) = (point.replay.skipped..point.replay.skipped + point.replay.applied, 0);
+    let should_copy = |event: &BinlogEventRole, transactions_read| match event {
+        BinlogEventRole::TransactionStart | BinlogEventRole::TransactionBody | BinlogEventRole::TransactionEnd(_) => {
+            wanted.contains(&transactions_read)
+        }
+        other => *other == BinlogEventRole::FormatDescription,
+    };
+    let (dir, mut segments, mut applied) = (data.path.join(RELAY_DIR), point.segments.iter().peekable(), None);
+    while segments.peek().is_some() {
+        fs::create_dir(&dir).with_context(|| format!("make {}", dir.display()))?;
+        let (mut writer, mut last) = (BufWriter::new(File::create(dir.join(RELAY_LOG_FILE))?), None);
+        writer.write_all(&BINLOG_MAGIC)?;
+        while writer.stream_position()? < RELAY_BATCH_BYTES
+            && let Some(segment) = segments.next()
+        {
+            ensure_disk_reserve(&dir)?;
+            context.repository.read_object(&segment_key(segment), None, |reader| {
+                let mut events = BinlogReader::from_start(reader)?;
+                while let Some(event) =
+                    events.copy_next_event_if(&mut writer, |event| should_copy(event, transactions_read))?
+                {
+                    if let BinlogEventRole::TransactionEnd(transaction) = event {
+                        last = wanted.contains(&transactions_read).then_some(transaction.gtid).or(last);
+                        transactions_read += 1;
+                    }
+                }
+                Ok(())
+            })?;
+        }
+        writer.flush()?;
+        last.map(|last| apply_relay_log(context, data, &dir, last)).transpose()?;
+        applied = last.or(applied);
+        fs::remove_dir_all(&dir).with_context(|| format!("remove {}", dir.display()))?;
+    }
+    ensure!(
+        applied == point.replay.last_applied.as_ref().map(|transaction| transaction.gtid),
+        "the logs have changed since they were read"
+    );
+    Ok(())
+}
+
+fn apply_relay_log(context: &BackupContext, data: &PreparedDatadir, dir: &Path, last: Gtid) -> Result<()> {
+    let at = dir.display();
+    fs::write(dir.join("relay.index"), format!("{at}/{RELAY_LOG_FILE}\n"))?;
+    let options = [
+        &format!("--relay-log={at}/relay"),
+        &format!("--relay-log-info-file={at}/relay.info"),
+        &format!("--master-info-file={at}/master.info"),
+        // It would pass over events of its own number.
+        "--server-id=4294967295",
+    ];
+    let mut server = ScratchServer::start_with_options(context, data, &options)?;
+    server.with_connection(move |server| run_sql_thread_until(server, last))?;
+    server.stop()
+}
+
+fn run_sql_thread_until(server: &mut Conn, last: Gtid) -> Result<()> {
+    let read_slave_pos =
+        |server: &mut Conn| server.query_first::<String, _>("SELECT @@gtid_slave_pos").map(Option::unwrap_or_default);
+    let before = read_slave_pos(server)?;
+    // Only the thread that applies is started: nobody is connected to.
+    let log = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", quote_literal(RELAY_LOG_FILE), BINLOG_MAGIC.len());
+    server.query_drop(format!("CHANGE MASTER TO MASTER_HOST = 'nobody.invalid', MASTER_USE_GTID = no, {log}"))?;
+    server.query_drop("START SLAVE SQL_THREAD")?;
+    loop {
+        let status: Row = server.query_first("SHOW SLAVE STATUS")?.context("the server applies nothing")?;
+        let field = |name: &str| status.get_opt::<String, _>(name).and_then(Result::ok).unwrap_or_default();
+        // By its number: its text may have a client's data.
+        let (error, applied_gtids) = (field("Last_SQL_Errno"), read_slave_pos(server)?);
+        ensure!(
+            field("Slave_SQL_Running") == "Yes",
+            "the logs cannot be applied after GTID '{applied_gtids}': MariaDB's error {error}"
+        );
+        if field("Slave_SQL_Running_State").contains("has read all relay log") {
+            ensure!(
+                applied_gtids.split(',').any(|gtid| gtid == last.to_string()),
+                "the logs end with {last}, and '{applied_gtids}' was applied"
+            );
+            break;
+        }
+        std::thread::sleep(Duration::from_millis(100));
+    }
+    let cleanup = ["STOP SLAVE", "RESET SLAVE ALL", &format!("SET GLOBAL gtid_slave_pos = {}", quote_literal(&before))];
+    Ok(cleanup.into_iter().try_for_each(|statement| server.query_drop(statement))?)
+}

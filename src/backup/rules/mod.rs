@@ -1,0 +1,4 @@
+pub mod assignment;
+pub mod recovery_target;
+#[cfg(test)]
+pub mod tests;

@@ -1,0 +1,595 @@
+mod state_uuids;
+
+use std::time::Duration;
+
+use diagnostics::diagnosis::diagnose;
+use galera::binlog::{BinlogTransaction, CommitId, Gtid};
+use galera::position::Position;
+use galera::table_test::check_all_rows;
+use galera::timestamp::Timestamp;
+use galera::uuid::Uuid;
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+use proptest::prelude::*;
+use protocol::backup::binlog_chain::{
+    BinlogSegment, ChainPosition, ContinuityChecker, chain_end, is_segment_expired, segments_to_replay,
+};
+use protocol::backup::manifest::{
+    BackupManifest, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
+};
+use protocol::backup::restore_rules::{
+    self, DiscardedData, RestoreConsent, check_restore, data_discarded_by_restore, plan_restore_epoch,
+};
+use protocol::backup::status::{BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
+use protocol::fixtures::*;
+use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use protocol::types::position_status::UnknownPositionReason;
+
+use super::assignment::{
+    NoBackupSource, ScheduleState, due_tasks, is_restore_running, select_backup_source, select_verifier,
+    should_archive_binlogs,
+};
+use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
+
+/// In all these, a transaction's number is its GTID, its seqno and its second.
+fn time(n: u64) -> Timestamp {
+    Timestamp(n * 1000)
+}
+
+fn gtid(sequence: u64) -> Gtid {
+    Gtid { domain_id: 0, server_id: 1, sequence }
+}
+
+fn mark(seqno: u64) -> CommitId {
+    CommitId { seqno, time: time(seqno) }
+}
+
+fn commit(n: u64) -> BinlogTransaction {
+    BinlogTransaction { gtid: gtid(n), time: time(n), seqno: Some(n), summary: String::new() }
+}
+
+fn ddl(n: u64) -> BinlogTransaction {
+    BinlogTransaction { seqno: None, ..commit(n) }
+}
+
+fn chain_position(n: u64, transactions_after_commit: u64) -> ChainPosition {
+    ChainPosition {
+        chain: "line".into(),
+        last_commit: mark(n),
+        transactions_after_commit,
+        last_gtid: gtid(n + transactions_after_commit),
+        time: time(n + transactions_after_commit),
+    }
+}
+
+pub(crate) fn segment((after, last): (u64, u64)) -> BinlogSegment {
+    BinlogSegment { chain: "line".into(), after: mark(after), last: mark(last), encrypted: false }
+}
+
+pub(crate) fn manifest(n: u64) -> BackupManifest {
+    BackupManifest {
+        name: n.to_string(),
+        sequence_number: n,
+        cluster: "galera".into(),
+        taken_from: "mysql/2".into(),
+        finished_at: time(n),
+        position: position_at(n),
+        min_innodb_seqno: n,
+        epoch_id: Some(Uuid::from_u128(1)),
+        chain_position: Some(chain_position(n, 0)),
+        server_version: "10.11.19-MariaDB".into(),
+        tool_version: "1".into(),
+        lower_case_table_names: 0,
+        databases: vec!["shop".into()],
+        table_checksums: Vec::new(),
+        recipients: Vec::new(),
+        data_bytes: 100,
+        stored_bytes: 10,
+        sha256: String::new(),
+    }
+}
+
+fn foreign_position() -> Position {
+    Position::new(Uuid::from_u128(5), 1).unwrap()
+}
+
+/// `1 2* 3! 4h`: plain, proven, damaged, of another history.
+pub(crate) fn stored_backups(all: &str) -> Vec<StoredBackup> {
+    let parse_token = |token: &str| {
+        let backup = manifest(token.trim_end_matches(['*', '!', 'h']).parse().unwrap());
+        let proven = token.contains('*').then_some(VerificationResult::Passed { tables: 1, restore_secs: 1 });
+        let found = proven.or(token.contains('!').then(|| VerificationResult::Corrupt { reason: "torn".into() }));
+        let verification = found.map(|result| VerificationRecord {
+            verified_at: backup.finished_at,
+            member: "mysql/2".into(),
+            result,
+        });
+        let position = if token.contains('h') { foreign_position() } else { backup.position };
+        StoredBackup { manifest: BackupManifest { position, ..backup }, verification }
+    };
+    all.split_whitespace().map(parse_token).collect()
+}
+
+#[test]
+fn recovered_position_must_lie_between_last_commit_and_backup_position() {
+    let rows = [
+        (position_at(9), true, "where it was taken"),
+        (position_at(7), true, "two values of a sequence were drawn after the last commit"),
+        (position_at(6), false, "it lacks a commit"),
+        (position_at(10), false, "it has more than it says"),
+        (Position::new(Uuid::from_u128(5), 9).unwrap(), false, "another history"),
+    ];
+    let taken = BackupManifest { min_innodb_seqno: 7, ..manifest(9) };
+    check_all_rows(rows, |(found, expected, case)| {
+        assert_eq!(taken.accepts_recovered_position(found), expected, "{case}")
+    });
+}
+
+fn synced(n: u32) -> Observation {
+    with_backup_status(n, |_| ())
+}
+
+fn with_backup_status(n: u32, change: impl FnOnce(&mut MemberBackupStatus)) -> Observation {
+    let mut status =
+        MemberBackupStatus { verified_within_secs: 100, archived_within_secs: 100, ..MemberBackupStatus::default() };
+    change(&mut status);
+    primary_member(n, 9, &[0, 1, 2]).with(|observation| {
+        (observation.host.backup_status, observation.host.free_bytes) = (Some(status.into()), Some(1 << 40))
+    })
+}
+
+fn cluster_with_third(third: Observation) -> Vec<PeerStatus> {
+    [synced(0), synced(1), third].map(reachable).into()
+}
+
+fn all_members(each: impl Fn(u32) -> Observation) -> Vec<PeerStatus> {
+    (0..3).map(each).map(reachable).collect()
+}
+
+#[test]
+fn retention_expires_only_replaceable_backups() {
+    assert_eq!(
+        [BackupTask::Take, BackupTask::Restore].map(|task| is_restore_running(&cluster_with_third(
+            with_backup_status(2, |item| item.running_task = Some(task))
+        ))),
+        [false, true]
+    );
+    let rows = [
+        ("1 2 3", 2, 0, "1", "by count"),
+        ("1 2 3", 1, 9, "1", "by age too"),
+        ("1* 2 3", 1, 0, "2", "never the newest that is proven"),
+        ("1* 2* 3", 1, 0, "1", "an older proof may go"),
+        ("1 2! 3!", 1, 0, "", "damaged ones replace nothing"),
+        ("1! 2", 1, 0, "1", "and go like others"),
+        ("1 2* 3 4h* 5h*", 1, 0, "1 4", "an empty cluster pushes out no last backup of the real one"),
+    ];
+    check_all_rows(rows, |(all, keep, seconds, gone, case)| {
+        let all = stored_backups(all);
+        let found = expired_backups(&all, keep, Duration::from_secs(seconds), time(10));
+        assert_eq!(found.iter().map(|item| &*item.manifest.name).collect::<Vec<_>>().join(" "), gone, "{case}");
+    });
+}
+
+#[test]
+fn replay_follows_the_longest_gapless_segment_path() {
+    let forked = BinlogSegment { after: CommitId { seqno: 7, time: time(70) }, ..segment((7, 12)) };
+    let rows = [
+        (vec![segment((7, 9)), segment((5, 7)), segment((1, 5))], vec![(5, 7), (7, 9)], "in their order"),
+        (vec![segment((3, 7)), segment((7, 9))], vec![(3, 7), (7, 9)], "the backup lies within one"),
+        (vec![segment((5, 8)), segment((5, 7)), segment((7, 9))], vec![(5, 7), (7, 9)], "two shipped at once"),
+        (vec![segment((5, 7)), segment((8, 9))], vec![(5, 7)], "one is gone"),
+        (vec![segment((5, 7)), forked], vec![(5, 7)], "the same seqno of another branch"),
+        (
+            vec![BinlogSegment { after: CommitId { seqno: 5, time: time(1) }, ..segment((5, 7)) }],
+            vec![],
+            "at the backup too",
+        ),
+        (vec![BinlogSegment { chain: "other".into(), ..segment((5, 7)) }], vec![], "another line"),
+        (vec![segment((5, 7)), segment((7, 7)), segment((7, 6))], vec![(5, 7)], "names that lead back"),
+        ([(5, 7), (7, 6), (6, 9)].map(segment).into(), vec![(5, 7)], "are no bridge"),
+    ];
+    check_all_rows(rows, |(stored, expected, case)| {
+        let found: Vec<_> = segments_to_replay(&chain_position(5, 0), &stored)
+            .iter()
+            .map(|item| (item.after.seqno, item.last.seqno))
+            .collect();
+        assert_eq!(found, expected, "{case}");
+    });
+    assert_eq!(chain_end("line", &stored_backups("5 9"), &[]), Some(mark(5)), "a later backup leaves no gap behind it");
+    assert_eq!(chain_end("line", &stored_backups("5 9"), &[segment((5, 7))]), Some(mark(7)));
+}
+
+#[test]
+fn segments_expire_when_no_backup_needs_them() {
+    let rows = [
+        (segment((3, 5)), true, "the oldest backup has all of it"),
+        (segment((3, 6)), false, "that lacks its last commit"),
+        (segment((6, 9)), false, "a restore may end between two backups"),
+        (BinlogSegment { chain: "other".into(), ..segment((9, 12)) }, true, "no backup of its line is left"),
+    ];
+    check_all_rows(rows, |(segment, expired, case)| {
+        assert_eq!(is_segment_expired(&stored_backups("5 9"), &segment), expired, "{case}")
+    });
+}
+
+#[test]
+fn gaps_in_the_local_binlog_are_detected() {
+    let rows = [
+        (commit(7), true, true, "it goes on in the next file"),
+        (commit(8), false, true, "a DDL failed"),
+        (commit(8), true, false, "an SST, or a time without the log"),
+        (BinlogTransaction { seqno: Some(5), ..commit(7) }, true, false, "applied again after a crash"),
+    ];
+    check_all_rows(rows, |(next, first_of_file, admitted, case)| {
+        let mut continuity = ContinuityChecker::default();
+        assert!(continuity.check_next(&commit(5), true).or(continuity.check_next(&ddl(6), false)).is_none());
+        assert_eq!(continuity.check_next(&next, first_of_file).is_none(), admitted, "{case}");
+    });
+}
+
+#[test]
+fn replay_stops_exactly_at_the_target_or_is_refused() {
+    let log = || vec![commit(4), commit(5), ddl(6), ddl(7), commit(8), commit(9)];
+    let late = |item: BinlogTransaction| BinlogTransaction { time: time(50), ..item };
+    let (in_backup, beyond) =
+        (TargetUnreachable::BeforeBackup(gtid(6), time(6)), TargetUnreachable::BeyondArchive(gtid(9), time(9)));
+    let rows = [
+        (RecoveryTarget::EndOfLogs, log(), false, Ok((3, 3))),
+        (RecoveryTarget::EndOfLogs, log(), true, Err(TargetUnreachable::ArchiveGap(gtid(9), time(9)))),
+        (RecoveryTarget::Backup, log(), false, Ok((0, 0))),
+        (RecoveryTarget::Gtid(gtid(6)), log(), false, Ok((0, 0))),
+        (RecoveryTarget::Gtid(gtid(8)), log(), true, Ok((3, 2))),
+        (RecoveryTarget::Gtid(gtid(9)), log(), false, Ok((3, 3))),
+        (RecoveryTarget::Gtid(gtid(10)), log(), false, Err(beyond.clone())),
+        (RecoveryTarget::BeforeGtid(gtid(6)), log(), false, Err(in_backup.clone())),
+        (RecoveryTarget::BeforeGtid(gtid(7)), log(), false, Ok((3, 0))),
+        (RecoveryTarget::Time(time(5)), log(), false, Err(in_backup)),
+        (RecoveryTarget::Time(time(6)), log(), false, Ok((3, 0))),
+        (RecoveryTarget::Time(time(8)), log(), false, Ok((3, 2))),
+        (RecoveryTarget::Time(time(9)), log(), false, Err(beyond)),
+        (RecoveryTarget::Time(time(9)), vec![commit(5), ddl(6), late(commit(7)), commit(8)], false, Ok((2, 0))),
+        (RecoveryTarget::EndOfLogs, vec![late(commit(5))], false, Err(TargetUnreachable::DivergedChain)),
+        (RecoveryTarget::EndOfLogs, vec![commit(5), commit(6)], false, Err(TargetUnreachable::DivergedChain)),
+        (RecoveryTarget::EndOfLogs, vec![commit(5), ddl(7)], false, Err(TargetUnreachable::DivergedChain)),
+    ];
+    let backup = BackupManifest { chain_position: Some(chain_position(5, 1)), ..manifest(6) };
+    check_all_rows(rows, |(target, log, more, expected)| {
+        let found = target.replay_start(&backup).and_then(|point| {
+            let Some(point) = point else { return Ok((0, 0)) };
+            let mut planner = ReplayPlanner::new(point, mark(3), target);
+            log.iter().try_for_each(|item| planner.push_transaction(item).map(drop))?;
+            planner.finish(more).map(|item| (item.skipped, item.applied))
+        });
+        assert_eq!(found, expected, "{target:?} {log:?}");
+    });
+    assert_eq!(RecoveryTarget::Time(time(7)).best_backup(&stored_backups("1 3 5! 9")).unwrap().manifest.name, "3");
+}
+
+proptest! {
+    /// Members go on from any end that was ever stored, and retention removes what it may.
+    #[test]
+    fn each_transaction_is_applied_once_with_concurrent_archivers(steps: Vec<(prop::sample::Index, u8)>, from in 0..200_u64) {
+        let (mut ends, mut stored) = (vec![0], Vec::new());
+        for (end, length) in steps {
+            let (after, length) = (*end.get(&ends), 1 + u64::from(length));
+            ends.push(after + length);
+            stored.push(segment((after, after + length)));
+        }
+        stored.retain(|item| !is_segment_expired(&stored_backups(&from.to_string()), item));
+        let point = chain_position(from, 0);
+        let path = segments_to_replay(&point, &stored);
+        let mut planner = ReplayPlanner::new(&point, path.first().map_or(point.last_commit, |item| item.after), RecoveryTarget::EndOfLogs);
+        let read = path.iter().flat_map(|item| item.after.seqno + 1..=item.last.seqno);
+        let applied = read.filter(|n| planner.push_transaction(&commit(*n)).unwrap());
+        prop_assert!(applied.eq(from + 1..=*ends.iter().max().unwrap()));
+    }
+}
+
+#[test]
+fn trailing_ddl_in_a_backup_is_not_replayed() {
+    let point = chain_position(5, 3);
+    let mut planner = ReplayPlanner::new(&point, mark(5), RecoveryTarget::EndOfLogs);
+    assert_eq!([6, 7, 8, 9].map(|n| planner.push_transaction(&ddl(n))), [false, false, false, true].map(Ok));
+}
+
+#[test]
+fn backup_source_is_the_last_healthy_idle_member() {
+    let full = |n| synced(n).with(|observation| observation.host.tmpdir_write_error = Some("/tmp: full".into()));
+    let names = (0..3).map(|n| member(n).name).collect();
+    let rows = [
+        (all_members(synced), Ok("mysql/2"), "the last"),
+        (
+            cluster_with_third(synced(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor)),
+            Ok("mysql/2"),
+            "at its end",
+        ),
+        (
+            cluster_with_third(
+                synced(2).with(|observation| observation.process.as_mut().unwrap().has_sst_script = true),
+            ),
+            Ok("mysql/1"),
+            "an SST",
+        ),
+        (cluster_with_third(full(2)), Ok("mysql/1"), "its disk is full"),
+        (
+            cluster_with_third(synced(2).with(|observation| observation.host.backup_status = None)),
+            Ok("mysql/1"),
+            "its job does not run",
+        ),
+        (
+            cluster_with_third(with_backup_status(2, |item| item.tasks_in_backoff = vec![BackupTask::Take])),
+            Ok("mysql/1"),
+            "it has just failed",
+        ),
+        (
+            all_members(|n| with_backup_status(n, |item| item.running_task = (n == 0).then_some(BackupTask::Take))),
+            Ok("mysql/0"),
+            "another is at it",
+        ),
+        (all_members(full), Err(NoBackupSource::NoHealthyMember(names)), "all disks are full"),
+        (all_members(|n| down_member(n, 9)), Err(NoBackupSource::NoPrimary), "nobody is primary"),
+        (
+            cluster_with_third(synced(2).with(|observation| observation.missing_tables = vec!["a/t".into()])),
+            Ok("mysql/1"),
+            "it lacks a table",
+        ),
+        (
+            cluster_with_third(with_backup_status(2, |item| item.is_writer = true)),
+            Ok("mysql/1"),
+            "the last one is the writer",
+        ),
+    ];
+    check_all_rows(rows, |(peers, expected, case)| assert_eq!(select_backup_source(&peers), expected, "{case}"));
+}
+
+#[test]
+fn verifier_needs_space_and_archiver_needs_quorum() {
+    let short = |observation: Observation| observation.with(|observation| observation.host.free_bytes = Some(110));
+    let archiver = || with_backup_status(2, |item| item.archive_state = BinlogArchiveState::Archiving);
+    let rows = [
+        (cluster_with_third(archiver()), "mysql/2", [false, false, true]),
+        (cluster_with_third(short(synced(2))), "mysql/1", [true, true, true]),
+        (
+            cluster_with_third(short(with_backup_status(2, |item| item.running_task = Some(BackupTask::Verify)))),
+            "mysql/2",
+            [true, true, true],
+        ),
+        (all_members(|n| short(synced(n))), "mysql/2", [true, true, true]),
+        (
+            cluster_with_third(
+                archiver().with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized),
+            ),
+            "mysql/2",
+            [true, true, false],
+        ),
+    ];
+    check_all_rows(rows, |(peers, verifies, ship)| {
+        assert_eq!(
+            (select_verifier(&peers, 100), [0, 1, 2].map(|n| should_archive_binlogs(&peers, &member(n).name))),
+            (Some(verifies), ship)
+        );
+    });
+}
+
+#[test]
+fn due_tasks_follow_schedule_and_chain_state() {
+    use protocol::backup::status::BackupTask::Take;
+    use protocol::backup::status::BackupTask::Verify;
+    let never = ScheduleState {
+        now: time(9),
+        last_backup_slot: None,
+        last_verify_slot: None,
+        archive_binlogs: false,
+        server_version: Some("10.11.20"),
+    };
+    let (both, logs) = (
+        ScheduleState { last_backup_slot: Some(time(5)), last_verify_slot: Some(time(5)), ..never },
+        ScheduleState { archive_binlogs: true, ..never },
+    );
+    let altered =
+        with_backup_status(2, |item| item.archive_state = BinlogArchiveState::LocalSchemaChange { backup: "4".into() });
+    let beside = |first, last| [with_backup_status(0, |item| item.archive_state = first), last].map(reachable).to_vec();
+    let lacks =
+        |n| with_backup_status(n, |item| item.archive_state = BinlogArchiveState::BinlogGap { backup: "4".into() });
+    let rows = [
+        (never, "", all_members(synced), vec![], "nothing is asked for"),
+        (both, "", all_members(synced), vec![Take], "the first"),
+        (both, "4*", all_members(synced), vec![Take, Verify], "their time has come"),
+        (both, "4* 5", all_members(synced), vec![Verify], "any member has taken it"),
+        (both, "5* 6", all_members(synced), vec![], "and verified"),
+        (both, "6!", all_members(synced), vec![Take], "a damaged one is replaced"),
+        (both, "6! 7", all_members(synced), vec![Verify], "by one that is proven"),
+        (both, "6! 7!", all_members(synced), vec![], "once"),
+        (both, "600*", all_members(synced), vec![], "clocks are apart"),
+        (both, "86409*", all_members(synced), vec![], "by a day at most"),
+        (both, "90000*", all_members(synced), vec![Take, Verify], "one was days ahead"),
+        (both, "6h*", all_members(synced), vec![Take], "after a restore"),
+        (
+            ScheduleState { server_version: Some("11.8.3"), ..both },
+            "6*",
+            all_members(synced),
+            vec![Take],
+            "after an upgrade",
+        ),
+        (both, "4", all_members(|n| down_member(n, 9)), vec![], "in an outage"),
+        (
+            both,
+            "4",
+            cluster_with_third(with_backup_status(2, |item| item.tasks_in_backoff = vec![Take, Verify])),
+            vec![],
+            "another member is to",
+        ),
+        (logs, "", all_members(synced), vec![Take], "logs need one"),
+        (logs, "4", all_members(lacks), vec![Take], "nobody can go on"),
+        (logs, "4", beside(BinlogArchiveState::Standby, lacks(2)), vec![], "somebody may"),
+        (logs, "4", beside(BinlogArchiveState::NoBackup, lacks(2)), vec![Take], "each has a directory of its own"),
+        (logs, "4", beside(BinlogArchiveState::Archiving, altered), vec![Take], "RSU"),
+        (logs, "4 5", all_members(lacks), vec![], "they have not seen the newest yet"),
+    ];
+    check_all_rows(rows, |(schedule, stored, peers, tasks, case)| {
+        assert_eq!(due_tasks(&schedule, &stored_backups(stored), &peers, "mysql/2"), tasks, "{case}")
+    });
+}
+
+#[test]
+fn restore_is_refused_without_consent_members_or_space() {
+    use protocol::backup::restore_rules::RestoreRefused::*;
+    let (nothing, stop) =
+        (RestoreConsent::default, || RestoreConsent { stop_cluster: true, ..RestoreConsent::default() });
+    let without = |name: &str| RestoreConsent { accept_missing: vec![name.into()], ..stop() };
+    let gone =
+        |n| (0..3).map(|i| if i == n { unreachable_peer(i) } else { reachable(down_member(i, 9)) }).collect::<Vec<_>>();
+    let rows = [
+        (all_members(|n| down_member(n, 9)), nothing(), Ok(())),
+        (all_members(synced), nothing(), Err(ClusterServing((0..3).map(|n| member(n).name).collect()))),
+        (all_members(synced), RestoreConsent { only_state_uuid: Some(STATE_UUID), ..stop() }, Ok(())),
+        (
+            all_members(synced),
+            RestoreConsent { only_state_uuid: Some(Uuid::NIL), ..stop() },
+            Err(StateUuidChanged(STATE_UUID)),
+        ),
+        (
+            vec![
+                reachable(down_member(0, 9)),
+                reachable(down_member(1, 9)),
+                reachable(synced(2).with_phase(SupervisorPhase::Serving).with(|observation| observation.wsrep = None)),
+            ],
+            nothing(),
+            Err(ClusterServing(vec!["mysql/2".into()])),
+        ),
+        (gone(2), stop(), Err(MembersUnreachable(vec!["mysql/2".into()]))),
+        (gone(2), without("mysql/2"), Ok(())),
+        (cluster_with_third(down_member_in_cluster(4, 2, 9)), stop(), Err(MembersRemoved(vec!["mysql/3".into()]))),
+        (cluster_with_third(down_member_in_cluster(4, 2, 9)), without("mysql/3"), Ok(())),
+        (gone(0), without("mysql/0"), Err(MembersUnreachable(vec!["mysql/0".into()]))),
+        (
+            cluster_with_third(synced(2).without_supervisor()),
+            without("mysql/2"),
+            Err(MemberMayBeRunning("mysql/2".into())),
+        ),
+        (
+            cluster_with_third(synced(2).with(|observation| observation.host.free_bytes = Some(110))),
+            stop(),
+            Err(InsufficientSpace("mysql/2".into(), 110, 110)),
+        ),
+    ];
+    check_all_rows(rows, |(peers, consent, expected)| {
+        assert_eq!(check_restore(&peers, "mysql/0", &consent, 100), expected)
+    });
+    assert_eq!(restore_rules::primary_members(&cluster_with_third(down_member(2, 9))), ["mysql/0", "mysql/1"]);
+    assert!(matches!(
+        check_restore(&all_members(|n| synced(n).in_maintenance()), "mysql/0", &stop(), 0),
+        Err(Maintenance(_))
+    ));
+}
+
+#[test]
+fn restore_reports_the_data_it_discards() {
+    let rows = [
+        (reachable(down_member(0, 9)), None, DiscardedData::SeqnoRange(6, 9)),
+        (reachable(down_member(0, 9)), Some(7), DiscardedData::SeqnoRange(8, 9)),
+        (reachable(down_member(0, 7)), Some(7), DiscardedData::Nothing),
+        (
+            reachable(down_member(0, 9).with_member_state(state_with_epochs(&[(1, 0), (2, 3)]))),
+            Some(7),
+            DiscardedData::SeqnoRange(4, 9),
+        ),
+        (reachable(down_member(0, 1).with_state_uuid(5)), None, DiscardedData::All(foreign_position())),
+        (
+            reachable(down_member(0, 9).with_unknown_position(UnknownPositionReason::NoPosition)),
+            None,
+            DiscardedData::Unknown,
+        ),
+        (reachable(empty_member(0)), None, DiscardedData::Nothing),
+        (unreachable_peer(0), None, DiscardedData::Unknown),
+    ];
+    check_all_rows(rows, |(peer, replayed, expected)| {
+        assert_eq!(data_discarded_by_restore(&peer, &manifest(5), replayed), expected)
+    });
+    let (epochs, next) = plan_restore_epoch(
+        &[empty_member(0), down_member(1, 8), down_member(2, 9)].map(reachable),
+        "mysql/0",
+        OPERATION_ID,
+        foreign_position(),
+    );
+    assert_eq!(
+        (epochs, next.discarded_positions),
+        (down_member(1, 8).member_state.epoch_history.clone(), vec![position_at(8), position_at(9)])
+    );
+    let forked =
+        all_members(|n| down_member(n, 9).with_member_state(state_with_epochs(&[(1, 0), (2 + u128::from(n), 7)])));
+    assert_eq!(
+        plan_restore_epoch(&forked, "mysql/1", OPERATION_ID, foreign_position()).0,
+        epoch_history(&[(1, 0), (3, 7)]),
+        "of branches, its own"
+    );
+}
+
+#[test]
+fn backup_status_raises_the_matching_warnings() {
+    use diagnostics::diagnosis::WarningCode::BackupFailing;
+    use diagnostics::diagnosis::WarningCode::BackupOfUnknownData;
+    use diagnostics::diagnosis::WarningCode::BinlogArchivingBehind;
+    use diagnostics::diagnosis::WarningCode::NoVerifiedBackup;
+    let good = || BackupSummary {
+        name: "5".into(),
+        position: position_at(5),
+        age_secs: 100,
+        verified: true,
+        has_chain_position: true,
+    };
+    let fine = || MemberBackupStatus {
+        backups: vec![good()],
+        verified_within_secs: 100,
+        archived_within_secs: 100,
+        uptime_secs: 101,
+        ..MemberBackupStatus::default()
+    };
+    let failure = |task| BackupTaskFailure { task, failed_at: time(5), reason: "full".into() };
+    let rows = [
+        (fine(), vec![]),
+        (
+            MemberBackupStatus { backups: vec![BackupSummary { verified: false, ..good() }], ..fine() },
+            vec![NoVerifiedBackup],
+        ),
+        (
+            MemberBackupStatus { backups: vec![BackupSummary { age_secs: 101, ..good() }], ..fine() },
+            vec![NoVerifiedBackup],
+        ),
+        (
+            MemberBackupStatus { backups: vec![BackupSummary { position: foreign_position(), ..good() }], ..fine() },
+            vec![BackupOfUnknownData, NoVerifiedBackup],
+        ),
+        (
+            MemberBackupStatus { backups: vec![BackupSummary { position: position_at(999), ..good() }], ..fine() },
+            vec![BackupOfUnknownData],
+        ),
+        (MemberBackupStatus { failures: vec![failure(BackupTask::Take)], ..fine() }, vec![BackupFailing]),
+        (
+            MemberBackupStatus { archive_state: BinlogArchiveState::Standby, archive_age_secs: Some(100), ..fine() },
+            vec![],
+        ),
+        (MemberBackupStatus { archive_state: BinlogArchiveState::Standby, ..fine() }, vec![BinlogArchivingBehind]),
+    ];
+    check_all_rows(rows, |(status, codes)| {
+        let found =
+            diagnose(&cluster_of_size(3), &cluster_with_third(with_backup_status(2, |item| *item = status.clone())));
+        assert_eq!(found.warnings.iter().map(|item| item.code()).collect::<Vec<_>>(), codes, "{status:?}");
+    });
+    let rows = [
+        (BackupTask::Take, "5", true),
+        (BackupTask::Take, "6", false),
+        (BackupTask::Verify, "6 7!", true),
+        (BackupTask::Verify, "6*", false),
+    ];
+    check_all_rows(rows, |(task, stored, unresolved)| {
+        assert_eq!(failure(task).is_unresolved(&stored_backups(stored)), unresolved, "{task:?} {stored}")
+    });
+    assert_eq!(
+        ["mysql/1", "mysql/2"].map(|local_name| BackupTaskFailure::from_corrupt_newest_backup(
+            &stored_backups("1* 2!"),
+            local_name
+        )
+        .is_some()),
+        [false, true]
+    );
+}

@@ -1,0 +1,176 @@
+//! Work on a stream that is given up once nothing moves: a network file system may hang, a disk, or a lock of the
+//! server.
+
+use std::io::{self, Read, Write};
+use std::path::Path;
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{RecvTimeoutError, sync_channel};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use host::processes;
+use sha2::{Digest, Sha256};
+
+/// Does this on a thread, for as long as `moved` grows. What hangs is left behind on its thread.
+pub(crate) fn run_with_stall_timeout<T: Send + 'static>(
+    description: &str,
+    stall_timeout: Duration,
+    mut progress: impl FnMut() -> u64,
+    work: impl FnOnce() -> Result<T> + Send + 'static,
+) -> Result<T> {
+    const POLL_INTERVAL: Duration = Duration::from_millis(100);
+    let (send, done) = sync_channel(1);
+    std::thread::Builder::new().name("stream".into()).spawn(move || send.send(work()).is_ok())?;
+    let (mut last, mut last_progress_at) = (progress(), Instant::now());
+    loop {
+        match done.recv_timeout(POLL_INTERVAL) {
+            Ok(result) => return result,
+            Err(RecvTimeoutError::Disconnected) => bail!("{description} broke off"),
+            Err(RecvTimeoutError::Timeout) => {}
+        }
+        let current = progress();
+        if current != last {
+            (last, last_progress_at) = (current, Instant::now());
+        } else if last_progress_at.elapsed() >= stall_timeout {
+            bail!("{description}: nothing has moved for {} s", stall_timeout.as_secs());
+        }
+    }
+}
+
+/// Fails once the member's disk is nearly full: a backup must not be what stops the server.
+pub(crate) fn ensure_disk_reserve(dir: &Path) -> Result<()> {
+    /// Bytes; or a twentieth of the disk, if that is less.
+    const RESERVE_BYTES: u64 = 2 << 30;
+    let disk = nix::sys::statvfs::statvfs(dir).with_context(|| format!("look at {}", dir.display()))?;
+    let (free, total) = (disk.blocks_available() * disk.fragment_size(), disk.blocks() * disk.fragment_size());
+    ensure!(
+        free > RESERVE_BYTES.min(total / 20),
+        io::Error::new(io::ErrorKind::StorageFull, "the member's own disk is nearly full")
+    );
+    Ok(())
+}
+
+/// So that both ends of a pipe work at the same time. It works without that too.
+pub(crate) fn enlarge_pipe_buffer(pipe: impl std::os::fd::AsFd) {
+    let _ = nix::fcntl::fcntl(pipe, nix::fcntl::FcntlArg::F_SETPIPE_SZ(1 << 20));
+}
+
+/// A program that the kernel ends with this thread, however that ends. What it is called with follows.
+///
+/// It has no terminal: that may be root's, and the program reads files that its user can change.
+pub(crate) fn command_killed_with_parent(program: &Path) -> Command {
+    let mut command = Command::new("setsid");
+    command.args(["setpriv", "--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
+    command
+}
+
+/// A program that ends once nobody waits for it any more.
+pub(crate) struct KillOnDropChild(pub(super) Child);
+
+impl KillOnDropChild {
+    pub(crate) fn spawn(command: &mut Command) -> Result<KillOnDropChild> {
+        command.spawn().map(KillOnDropChild).context("start setsid")
+    }
+
+    /// Grows while it reads or writes.
+    pub(crate) fn io_progress(&self) -> u64 {
+        i32::try_from(self.0.id()).map_or(0, processes::total_io_bytes)
+    }
+}
+
+impl Drop for KillOnDropChild {
+    fn drop(&mut self) {
+        // Where it has ended, nothing is sent.
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+/// What passes through: how much, and the SHA-256 of all of it.
+#[derive(Debug)]
+pub(crate) struct HashingStream<S> {
+    stream: S,
+    bytes: u64,
+    hasher: Sha256,
+    /// What follows an error is not what comes next, and its end is not the end.
+    first_error: Option<String>,
+}
+
+impl<S> HashingStream<S> {
+    pub(crate) fn new(stream: S) -> HashingStream<S> {
+        HashingStream { stream, bytes: 0, hasher: Sha256::new(), first_error: None }
+    }
+
+    fn unless_failed(&mut self, call: impl FnOnce(&mut S) -> io::Result<usize>) -> io::Result<usize> {
+        if let Some(reason) = &self.first_error {
+            return Err(io::Error::other(reason.clone()));
+        }
+        call(&mut self.stream).inspect_err(|e| self.first_error = Some(e.to_string()))
+    }
+
+    /// The stream, with its length in bytes and its SHA-256.
+    pub(crate) fn finish(self) -> (S, u64, String) {
+        let sha256 = self.hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
+        (self.stream, self.bytes, sha256)
+    }
+
+    fn record_bytes(&mut self, bytes: &[u8]) {
+        self.hasher.update(bytes);
+        self.bytes += bytes.len() as u64;
+    }
+}
+
+impl<S: Write> Write for HashingStream<S> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let written = self.unless_failed(|stream| stream.write(bytes))?;
+        self.record_bytes(bytes.get(..written).unwrap_or_default());
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.stream.flush()
+    }
+}
+
+impl<S: Read> Read for HashingStream<S> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let read = self.unless_failed(|stream| stream.read(buffer))?;
+        self.record_bytes(buffer.get(..read).unwrap_or_default());
+        Ok(read)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stalled_work_is_aborted_and_progressing_work_is_not() {
+        let stall_timeout = Duration::from_millis(300);
+        let sleep = |time: u64| {
+            move || {
+                std::thread::sleep(Duration::from_millis(time));
+                Ok(())
+            }
+        };
+        let mut polls = 0;
+        let grows = || {
+            polls += 1;
+            polls
+        };
+        run_with_stall_timeout("a copy", stall_timeout, grows, sleep(900)).unwrap();
+        let hangs = run_with_stall_timeout("a copy", stall_timeout, || 0, sleep(60_000));
+        assert_eq!(hangs.unwrap_err().to_string(), "a copy: nothing has moved for 0 s");
+    }
+
+    #[test]
+    fn reader_and_writer_compute_the_same_hash() {
+        let mut written = HashingStream::new(Vec::new());
+        written.write_all(b"abc").unwrap();
+        let (stored, bytes, sha256) = written.finish();
+        assert_eq!((bytes, sha256.as_str()), (3, "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"));
+        let mut read = HashingStream::new(&*stored);
+        io::copy(&mut read, &mut io::sink()).unwrap();
+        assert_eq!(read.finish().2, sha256);
+    }
+}

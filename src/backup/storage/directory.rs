@@ -1,0 +1,177 @@
+//! A mounted disk or share. A call to NFS may hang for ever, so each is made on a thread that can be left behind.
+
+use std::fmt;
+use std::fs::{self, File, OpenOptions};
+use std::io::{self, ErrorKind, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use host::prepare::ensure_disk_mounted;
+use host::random::random_uuid;
+
+use super::{ObjectStorage, ObjectUpload};
+use crate::stall_watchdog::{ensure_disk_reserve, run_with_stall_timeout};
+
+#[derive(Debug, Clone)]
+pub struct DirectoryStorage {
+    pub root: PathBuf,
+    /// What must be mounted.
+    pub mount_point: Option<PathBuf>,
+    /// A folder of the member's. If this is on the same disk, room is left there.
+    pub member_dir: PathBuf,
+    pub timeout: Duration,
+}
+
+impl DirectoryStorage {
+    fn run_with_timeout<T: Send + 'static>(&self, call: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+        run_with_stall_timeout("the directory", self.timeout, || 0, call)
+    }
+
+    fn with_path<T: Send + 'static>(
+        &self,
+        key: &str,
+        call: impl FnOnce(&Path) -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (mount_point, path) = (self.mount_point.clone(), self.root.join(key));
+        self.run_with_timeout(move || {
+            mount_point.as_deref().map_or(Ok(()), ensure_disk_mounted).and_then(|()| call(&path))
+        })
+    }
+}
+
+impl fmt::Display for DirectoryStorage {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.root.display().fmt(f)
+    }
+}
+
+impl ObjectStorage for DirectoryStorage {
+    fn list(&self, dir: &str) -> Result<Vec<String>> {
+        let key = dir.to_owned();
+        self.with_path(dir, move |path| Ok(list_files_recursively(path, &key)?))
+    }
+
+    fn open(&self, key: &str) -> Result<Box<dyn Read + Send>> {
+        let file = Arc::new(self.with_path(key, |path| Ok(File::open(path)?))?);
+        Ok(Box::new(FileDownload { directory: self.clone(), file }))
+    }
+
+    fn create(&self, key: &str, _: u64) -> Result<Box<dyn ObjectUpload>> {
+        let (partial_key, member_dir) = (format!("{key}.{}.partial", random_uuid()?), self.member_dir.clone());
+        let (file, shares_disk) = self.with_path(&partial_key, move |path| {
+            fs::DirBuilder::new().recursive(true).mode(0o750).create(path.parent().context("no folder")?)?;
+            // It has all that the database has.
+            let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+            let shares_disk = file.metadata()?.dev() == fs::metadata(member_dir)?.dev();
+            Ok((Arc::new(file), shares_disk))
+        })?;
+        Ok(Box::new(FileUpload {
+            directory: self.clone(),
+            file,
+            shares_disk,
+            partial_key,
+            key: key.to_owned(),
+            unsynced_bytes: 0,
+        }))
+    }
+
+    fn remove(&self, key: &str) -> Result<()> {
+        self.with_path(key, |path| match fs::remove_file(path) {
+            Err(e) if e.kind() == ErrorKind::NotFound => Ok(()),
+            Err(e) => Err(e.into()),
+            Ok(()) => {
+                // Only an empty one goes.
+                let _ = path.parent().map(fs::remove_dir);
+                Ok(())
+            }
+        })
+    }
+}
+
+fn list_files_recursively(dir: &Path, key: &str) -> io::Result<Vec<String>> {
+    let entries = match fs::read_dir(dir) {
+        Err(e) if e.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
+        other => other?,
+    };
+    let mut found = Vec::new();
+    for entry in entries {
+        let entry = entry?;
+        let key = format!("{key}/{}", entry.file_name().to_string_lossy());
+        found.extend(if entry.file_type()?.is_dir() {
+            list_files_recursively(&entry.path(), &key)?
+        } else {
+            vec![key]
+        });
+    }
+    Ok(found)
+}
+
+struct FileDownload {
+    directory: DirectoryStorage,
+    file: Arc<File>,
+}
+
+impl Read for FileDownload {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let (mut file, mut bytes) = (Arc::clone(&self.file), vec![0; buffer.len()]);
+        let read = self.directory.run_with_timeout(move || {
+            let length = file.read(&mut bytes)?;
+            bytes.truncate(length);
+            Ok(bytes)
+        });
+        read.map_err(io::Error::other)?.as_slice().read(buffer)
+    }
+}
+
+struct FileUpload {
+    directory: DirectoryStorage,
+    file: Arc<File>,
+    shares_disk: bool,
+    partial_key: String,
+    key: String,
+    unsynced_bytes: usize,
+}
+
+impl Write for FileUpload {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        /// Bytes. One sync of all at the end would take longer than any step may.
+        const SYNC_INTERVAL_BYTES: usize = 128 << 20;
+        if self.shares_disk {
+            ensure_disk_reserve(&self.directory.member_dir).map_err(io::Error::other)?;
+        }
+        let should_sync = self.unsynced_bytes >= SYNC_INTERVAL_BYTES;
+        self.unsynced_bytes = if should_sync { 0 } else { self.unsynced_bytes + bytes.len() };
+        let (mut file, owned) = (Arc::clone(&self.file), bytes.to_vec());
+        let written =
+            move || Ok(file.write_all(&owned).and_then(|()| if should_sync { file.sync_data() } else { Ok(()) })?);
+        self.directory.run_with_timeout(written).map(|()| bytes.len()).map_err(io::Error::other)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+impl ObjectUpload for FileUpload {
+    fn finish(self: Box<Self>) -> Result<()> {
+        let (file, partial) = (Arc::clone(&self.file), self.directory.root.join(&self.partial_key));
+        let depth = self.key.split('/').count();
+        self.directory.with_path(&self.key, move |path| {
+            file.sync_all()?;
+            fs::rename(partial, path)?;
+            // Its folders may be new too.
+            Ok(path.ancestors().skip(1).take(depth).try_for_each(|dir| File::open(dir)?.sync_all())?)
+        })
+    }
+}
+
+impl Drop for FileUpload {
+    fn drop(&mut self) {
+        // Finished, it is not there any more. Where its disk hangs, another run removes it.
+        self.directory.timeout = Duration::from_secs(5);
+        let _ = self.directory.remove(&self.partial_key);
+    }
+}

@@ -1,0 +1,111 @@
+//! Proves a backup: restores it beside the member's data, checks every table, and applies the logs that follow it.
+
+use std::time::Instant;
+
+use anyhow::{Context, Result, bail};
+use host::sql::LossyText;
+use host::{clock, say};
+use mysql::Conn;
+use mysql::prelude::Queryable;
+use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use protocol::backup::status::BackupTask;
+use protocol::exit::ProgramExit;
+
+use crate::checksums::checksum_table;
+use crate::context::BackupContext;
+use crate::output::BackupMessage;
+use crate::prepare::prepare_datadir;
+use crate::replay::replay_binlogs;
+use crate::repository::CorruptBackupError;
+use crate::restore_point::{RestorePoint, select_backup};
+use crate::rules::assignment::select_verifier;
+use crate::rules::recovery_target::RecoveryTarget;
+use crate::scratch_server::ScratchServer;
+
+/// Verifies the newest if it is this member that is to. An errand runs on all instances.
+pub fn verify_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
+    let bytes = context.repository.inventory()?.backups.last().map_or(0, |newest| newest.manifest.data_bytes);
+    match select_verifier(&context.poll_members(), bytes).filter(|chosen| *chosen != context.member.instance) {
+        Some(other) => {
+            say!("{}", BackupMessage::AssignedToOtherMember(other, BackupTask::Verify));
+            Ok(ProgramExit::Done)
+        }
+        None => verify_backup_locally(context, None),
+    }
+}
+
+/// Restores the backup of this name, or the newest, and keeps with it what was found.
+pub fn verify_backup_locally(context: &BackupContext, name: Option<&str>) -> Result<ProgramExit> {
+    // Also one that is damaged: the errand must not pass by trying an older one.
+    let newest = context.repository.inventory()?.backups.pop().map(|newest| newest.manifest.name);
+    let stored = select_backup(&context.repository, name.or(newest.as_deref()), RecoveryTarget::Backup)?;
+    context.run_and_record_failure(BackupTask::Verify, || {
+        say!("{}", BackupMessage::VerificationStarted(&context.member.instance, &stored.manifest.name));
+        let result = restore_and_check(context, &stored);
+        if let Some(CorruptBackupError(reason)) = result.as_ref().err().and_then(anyhow::Error::downcast_ref) {
+            record_verification(context, &stored.manifest, VerificationResult::Corrupt { reason: reason.clone() })?;
+        }
+        result
+    })
+}
+
+fn record_verification(context: &BackupContext, backup: &BackupManifest, result: VerificationResult) -> Result<()> {
+    context.repository.record_verification(
+        &backup.name,
+        &VerificationRecord { verified_at: clock::now(), member: context.member.instance.clone(), result },
+    )
+}
+
+fn restore_and_check(context: &BackupContext, stored: &StoredBackup) -> Result<()> {
+    let (started_at, backup) = (Instant::now(), stored.manifest.clone());
+    let data = prepare_datadir(context, &backup)?;
+    let mut server = ScratchServer::start(context, &data)?;
+    let restore_secs = started_at.elapsed().as_secs() + 1;
+    let tables = server.with_connection(move |server| check_tables(server, &backup))?;
+    record_verification(context, &stored.manifest, VerificationResult::Passed { tables, restore_secs })?;
+    say!("{}", BackupMessage::BackupVerified(&stored.manifest, tables, restore_secs));
+    if stored.manifest.chain_position.is_some() {
+        context.record_failure(BackupTask::Verify, String::new())?;
+        let point = RestorePoint::resolve(&context.repository, stored.clone(), RecoveryTarget::EndOfLogs, |_| ())?;
+        server.stop()?;
+        replay_binlogs(context, &data, &point)?;
+        say!("{}", BackupMessage::BinlogsReplayed(&point.replay));
+    }
+    Ok(())
+}
+
+/// Has the server read each table with all of its indexes, as `mariadb-check` does. Returns how many there are.
+fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
+    // In hex, since not each name is UTF-8.
+    let tables: Vec<String> = server
+        .query(
+            "SELECT HEX(CONCAT('CHECK TABLE `', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), \
+             '`')) FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+             AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema')",
+        )
+        .context("list the tables")?;
+    let mut problems = Vec::new();
+    for check in &tables {
+        let statement = format!("EXECUTE IMMEDIATE _utf8mb4 X'{check}'");
+        let rows: Vec<(LossyText, String, String, LossyText)> = server.query(statement).context("check a table")?;
+        let errors = rows.into_iter().filter(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error"));
+        problems.extend(errors.map(|(LossyText(table), _, _, LossyText(text))| format!("{table}: {text}")));
+    }
+    // Another version may sum in another way.
+    let same_version = server
+        .query_first::<String, _>("SELECT VERSION()")?
+        .is_some_and(|version| version.split('-').next() == backup.server_version.split('-').next());
+    for expected in &backup.table_checksums {
+        let actual = checksum_table(server, &expected.database, &expected.table)?;
+        if !actual.is_some_and(|actual| {
+            actual.rows == expected.rows && (actual.checksum == expected.checksum || !same_version)
+        }) {
+            problems.push(format!("{}.{} has other rows than the member had", expected.database, expected.table));
+        }
+    }
+    if !problems.is_empty() {
+        problems.truncate(5);
+        bail!(CorruptBackupError(format!("{} has tables that are not whole: {}", backup.name, problems.join("; "))));
+    }
+    Ok(tables.len())
+}

@@ -1,0 +1,87 @@
+//! How well the cluster is protected, for pages that are about something else.
+
+use galera::timestamp::format_duration_ms;
+use protocol::backup::protection::ClusterBackupStatus;
+use protocol::backup::status::{BackupSummary, BinlogArchiveState};
+use protocol::shell_commands::BACKUP_COMMAND;
+use protocol::types::observation::PeerStatus;
+
+use crate::diagnosis::ClusterCode::{
+    self, DivergentHistories, MinorityOnly, NoPrimaryReachable, NoRecoverablePosition,
+};
+
+pub(crate) fn format_age(seconds: u64) -> String {
+    format_duration_ms(seconds.max(1).saturating_mul(1000))
+}
+
+fn cluster_backup_status(peers: &[PeerStatus]) -> Option<ClusterBackupStatus<'_>> {
+    ClusterBackupStatus::from_observations(peers.iter().filter_map(PeerStatus::observation))
+}
+
+fn describe_backup(status: &ClusterBackupStatus, backup: &BackupSummary) -> String {
+    let other = if status.has_foreign_state_uuid(backup) { ", of another history" } else { "" };
+    format!("{} ({} old, seqno {}{other})", backup.name, format_age(backup.age_secs), backup.position.seqno())
+}
+
+fn best_backup_message(status: &ClusterBackupStatus) -> String {
+    match status.best_restore_candidate().map(|(_, backup)| backup) {
+        Some(backup) if status.has_foreign_state_uuid(backup) => {
+            format!("No backup has the cluster's present data. The store has {}.", describe_backup(status, backup))
+        }
+        Some(backup) if backup.verified => format!("The newest proven backup is {}.", describe_backup(status, backup)),
+        Some(backup) => {
+            format!("No backup of the cluster's data is proven. The newest is {}.", describe_backup(status, backup))
+        }
+        None => "No member sees a backup.".into(),
+    }
+}
+
+fn restore_hint(status: &ClusterBackupStatus) -> Option<String> {
+    let (member, backup) = status.best_restore_candidate()?;
+    // To its end it has the mistake for which a person restored.
+    if status.has_foreign_state_uuid(backup) {
+        return Some(format!("Choose with care before you restore. The list, on {member}: `{BACKUP_COMMAND} list`"));
+    }
+    let logs = if backup.has_chain_position
+        && status.members.iter().any(|(_, backup)| backup.archive_state != BinlogArchiveState::Off)
+    {
+        " --to-end"
+    } else {
+        ""
+    };
+    Some(format!(
+        "Restore it only if no member's data is of use. The plan, on {member}: `{BACKUP_COMMAND} restore {}{logs}`",
+        backup.name
+    ))
+}
+
+/// The newest proven backup and the reach of the logs; where data may be lost, the way back too. Nothing where no
+/// job `backup` runs.
+pub fn render_backup_summary(peers: &[PeerStatus], code: ClusterCode) -> Option<String> {
+    let status = cluster_backup_status(peers)?;
+    let archive_age_secs = status
+        .archive_age_secs()
+        .filter(|_| status.best_restore_candidate().is_some_and(|(_, backup)| !status.has_foreign_state_uuid(backup)));
+    let logs = archive_age_secs.map(|seconds| format!("Logs were shipped {} ago.", format_age(seconds)));
+    let hint = restore_hint(&status)
+        .filter(|_| matches!(code, NoRecoverablePosition | DivergentHistories | MinorityOnly | NoPrimaryReachable));
+    Some([Some(best_backup_message(&status)), logs, hint].into_iter().flatten().collect::<Vec<_>>().join(" "))
+}
+
+/// The same, and the newest backups, a line each.
+pub fn render_backup_section(peers: &[PeerStatus], code: ClusterCode) -> Vec<String> {
+    let Some(status) = cluster_backup_status(peers) else { return Vec::new() };
+    let mut backups: Vec<&BackupSummary> = status.members.iter().flat_map(|(_, backup)| &backup.backups).collect();
+    backups.sort_by(|a, b| b.name.cmp(&a.name));
+    backups.dedup_by_key(|backup| &backup.name);
+    let row = |backup: &BackupSummary| {
+        format!("- {}: {}", describe_backup(&status, backup), if backup.verified { "proven" } else { "not proven" })
+    };
+    render_backup_summary(peers, code).into_iter().chain(backups.into_iter().map(row)).collect()
+}
+
+/// For a person who is about to give data up (G14).
+pub fn backup_summary_before_abandon(peers: &[PeerStatus]) -> String {
+    render_backup_summary(peers, DivergentHistories)
+        .unwrap_or_else(|| "No backup is known: job backup runs on no member.".into())
+}

@@ -1,0 +1,98 @@
+//! Two looks are more than one: what was only late is back by then, what only paused
+//! goes on, and what moved in between is evidence of its own (S10, S15).
+
+use std::sync::Arc;
+
+use protocol::types::observation::{PeerStatus, PollResult};
+
+use super::Diagnosis;
+use super::codes::{ClusterCode, DiagnosisConfidence};
+use super::evidence::{ClusterEvidence, MemberEvidence};
+
+/// Paused for so many hundredths of the time, replication stands still, whatever one moment shows.
+const STALLED_PAUSE_PERCENT: u64 = 80;
+
+/// The second look as it is to be judged. Flow control lets a few writes through between two pauses, and a look may
+/// fall there.
+pub fn mark_flow_control_pauses(before: &[PeerStatus], now: &[PeerStatus], interval_secs: u64) -> Vec<PeerStatus> {
+    let is_mostly_paused = |evidence: &ClusterEvidence| matches!(evidence, ClusterEvidence::ReplicationProgress { paused_percent, .. } if *paused_percent >= STALLED_PAUSE_PERCENT);
+    let mut peers = now.to_vec();
+    if replication_progress(before, now, interval_secs).iter().any(is_mostly_paused) {
+        for peer in &mut peers {
+            if let PollResult::Ok(observation) = &mut peer.poll_result {
+                Arc::make_mut(observation).wsrep.iter_mut().for_each(|wsrep| wsrep.flow_control_active = true);
+            }
+        }
+    }
+    peers
+}
+
+/// The verdict of the second look, with what the first one adds to it. `seconds` lie between them.
+pub fn confirm_diagnosis(
+    first: (&Diagnosis, &[PeerStatus]),
+    second: Diagnosis,
+    peers: &[PeerStatus],
+    interval_secs: u64,
+) -> Diagnosis {
+    let mut diagnosis = second;
+    let (before, before_peers) = first;
+    if before.code == diagnosis.code {
+        diagnosis.evidence.push(ClusterEvidence::ConfirmedBySecondPoll(interval_secs));
+        // Only that it was a moment spoke against it.
+        if diagnosis.code == ClusterCode::PrimaryWritesStalled {
+            diagnosis.confidence = DiagnosisConfidence::Certain;
+        }
+    } else {
+        diagnosis.evidence.push(ClusterEvidence::PreviousFinding(interval_secs, before.finding.clone()));
+        if diagnosis.confidence == DiagnosisConfidence::Certain {
+            diagnosis.confidence = DiagnosisConfidence::Unconfirmed;
+        }
+    }
+    for now in &mut diagnosis.members {
+        if let Some(previous) = before.members.iter().find(|m| m.name == now.name && m.code != now.code) {
+            now.evidence.push(MemberEvidence::PreviousFinding(interval_secs, Box::new(previous.finding.clone())));
+        }
+    }
+    diagnosis.evidence.extend(replication_progress(before_peers, peers, interval_secs));
+    diagnosis.needs_second_poll = false;
+    diagnosis
+}
+
+/// What moved between the looks in the primary component, and for how much of the time replication was paused.
+fn replication_progress(before: &[PeerStatus], now: &[PeerStatus], interval_secs: u64) -> Vec<ClusterEvidence> {
+    let pairs = before.iter().zip(now).filter_map(|(b, n)| Some((&n.member.name, b.observation()?, n.observation()?)));
+    let evidence = pairs.filter_map(|(name, before, now)| {
+        let (old, new) = (before.wsrep.as_ref()?, now.wsrep.as_ref().filter(|w| w.is_primary())?);
+        let transactions = new.last_committed?.checked_sub(old.last_committed?)?;
+        let paused = new.flow_control_paused_ns?.checked_sub(old.flow_control_paused_ns?)?;
+        let paused_percent = paused / (interval_secs.max(1) * 10_000_000);
+        Some(ClusterEvidence::ReplicationProgress { member: name.clone(), transactions, interval_secs, paused_percent })
+    });
+    evidence.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::wsrep::WsrepStatus;
+    use protocol::fixtures::*;
+
+    use super::*;
+    use crate::diagnosis::diagnose;
+
+    // Covers: S10
+    #[test]
+    fn poll_between_flow_control_pauses_is_not_healthy() {
+        let poll = |queue: u64, ms: u64| {
+            let set =
+                |w: &mut WsrepStatus| (w.local_recv_queue, w.flow_control_paused_ns) = (queue, Some(ms * 1_000_000));
+            [0, 1, 2].map(|n| reachable(primary_member(n, 9, &[0, 1, 2]).with_wsrep(set)))
+        };
+        assert_eq!(
+            [9, 10].map(|queue| diagnose(&cluster_of_size(3), &poll(queue, 0)).needs_second_poll),
+            [false, true]
+        );
+        let codes = [3900, 4000]
+            .map(|ms| diagnose(&cluster_of_size(3), &mark_flow_control_pauses(&poll(0, 0), &poll(10, ms), 5)).code);
+        assert_eq!(codes, [ClusterCode::Healthy, ClusterCode::PrimaryWritesStalled]);
+    }
+}

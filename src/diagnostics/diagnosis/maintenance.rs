@@ -1,0 +1,99 @@
+//! Maintenance beside the diagnosis: it never changes what is wrong, only what happens by itself.
+
+use protocol::maintenance::{
+    ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed, check_start_allowed,
+    peers_without_maintenance, unfinished_operations,
+};
+use protocol::rules::force_advice::ForceAdvice;
+use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
+use protocol::types::observation::Observation;
+
+use super::advice::{AutomaticAction, AutomationBlocker, OperatorAdvice, OperatorStep};
+use super::codes::{ClusterCode, MemberCode};
+use super::context::ClusterSnapshot;
+use super::warning::ClusterWarning;
+use super::{diagnose, is_member_healthy};
+
+fn cluster_maintenance(snapshot: &ClusterSnapshot) -> ClusterMaintenance {
+    ClusterMaintenance::from_observations(snapshot.observations.iter().copied())
+}
+
+/// The advice of the code, and that nothing of it happens by itself, where that is so.
+pub(super) fn adjust_advice_for_maintenance(
+    snapshot: &ClusterSnapshot,
+    code: ClusterCode,
+    advice: OperatorAdvice,
+) -> OperatorAdvice {
+    let maintenance = cluster_maintenance(snapshot);
+    let is_blocked =
+        check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance).is_err();
+    if !is_blocked || code == ClusterCode::Healthy {
+        return advice;
+    }
+    let without_maintenance = diagnose(snapshot.cluster, &peers_without_maintenance(snapshot.peers));
+    let advice = if without_maintenance.code == code { without_maintenance.advice } else { advice };
+    let steps = [
+        vec![OperatorStep::EndMaintenance(maintenance.active_scopes())],
+        override_steps(snapshot, &maintenance),
+        advice.steps,
+    ]
+    .concat();
+    let last_resort = advice.last_resort.map(ForceAdvice::with_maintenance);
+    OperatorAdvice {
+        automatic_action: AutomaticAction::Nothing,
+        blocked_by: Some(AutomationBlocker::Maintenance),
+        steps,
+        last_resort,
+        ..advice
+    }
+}
+
+/// What a person does without ending it: beside a primary component members are let start, and nothing is bootstrapped.
+fn override_steps(snapshot: &ClusterSnapshot, maintenance: &ClusterMaintenance) -> Vec<OperatorStep> {
+    if snapshot.has_no_primary() {
+        return vec![OperatorStep::BootstrapDuringMaintenance];
+    }
+    // A start helps nobody whose data keeps it out.
+    let is_refusal = |code| matches!(code, MemberCode::AheadOfCluster | MemberCode::StateUuidMismatch);
+    let is_join_refused =
+        |o: &Observation| snapshot.member_diagnoses.iter().any(|m| m.name == o.member.name && is_refusal(m.code));
+    let blocked = snapshot.member_names_where(|o| {
+        o.process.is_none() && !is_join_refused(o) && check_start_allowed(o, maintenance).is_err()
+    });
+    if blocked.is_empty() { Vec::new() } else { vec![OperatorStep::OverrideMaintenance(blocked)] }
+}
+
+pub(super) fn maintenance_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let maintenance = cluster_maintenance(snapshot);
+    // By the latest of the members' clocks.
+    let now = snapshot.observations.iter().map(|o| o.maintenance.read_at_unix_secs).max().unwrap_or_default();
+    let mut warnings = Vec::new();
+    for record in maintenance.records().iter().filter(|n| n.is_on()) {
+        warnings.push(ClusterWarning::Maintenance(record.clone()));
+        warnings.extend(record.is_expired(now).then(|| ClusterWarning::MaintenanceExpired(record.clone(), now)));
+    }
+    warnings.extend(maintenance.records().iter().filter_map(|record| check_record_consistency(snapshot, record)));
+    let unreadable = maintenance.read_errors().iter().cloned();
+    warnings.extend(unreadable.map(|(name, reason)| ClusterWarning::MaintenanceInconsistentUnreadable(name, reason)));
+    let is_healthy = |name: &str| is_member_healthy(&snapshot.member_diagnoses, name);
+    warnings
+        .extend(unfinished_operations(snapshot.peers, is_healthy).into_iter().map(ClusterWarning::UnfinishedOperation));
+    warnings
+}
+
+/// Members hear of each other within seconds; what stays so is worth a look.
+fn check_record_consistency(snapshot: &ClusterSnapshot, newest: &MaintenanceRecord) -> Option<ClusterWarning> {
+    let is_on = |o: &Observation, scope: &MaintenanceScope| {
+        o.maintenance.records.for_scope(scope).is_some_and(MaintenanceRecord::is_on)
+    };
+    let readable = snapshot.member_names_where(|o| o.maintenance.read_error.is_none());
+    let disagreeing = snapshot
+        .member_names_where(|o| o.maintenance.read_error.is_none() && is_on(o, &newest.scope) != newest.is_on());
+    (!disagreeing.is_empty()).then(|| ClusterWarning::MaintenanceInconsistent {
+        scope: newest.scope.clone(),
+        is_on: newest.is_on(),
+        agreeing_count: readable.len() - disagreeing.len(),
+        reachable_count: snapshot.observations.len(),
+        disagreeing,
+    })
+}

@@ -1,0 +1,405 @@
+//! How one member is. First match wins; a member that is out of a primary component is judged against it.
+
+use galera::log_markers::{LogMarker, LogMarkerKind, last_component};
+use galera::uuid::Uuid;
+use galera::wsrep::{WsrepLocalState, WsrepStatus};
+use protocol::rules::join::{JoinRefused, check_join};
+use protocol::types::datadir::FileState;
+use protocol::types::observation::{
+    Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPoll, TransferStall,
+};
+use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+
+use super::codes::MemberCode;
+use super::context::{
+    ClusterSnapshot, ServerState, datadir_fault, ephemeral_disk_fault, find_log_line, gcomm_uuid,
+    non_primary_component_size, server_state, slow_disk_write_ms,
+};
+use super::evidence::MemberEvidence;
+use super::member_finding::{EvictionOutcome, MemberFinding, MemberSupervision};
+use super::{MemberDiagnosis, duration};
+
+/// A member that was late so often is not only late now.
+const FLAPPING_DELAY_COUNT: u32 = 5;
+
+pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> MemberDiagnosis {
+    let finding = peer
+        .observation()
+        .map_or_else(|| classify_unreachable(snapshot, peer), |observation| classify_reachable(snapshot, observation));
+    let relayed_by = peer.observation().and(peer.relayed_by.clone());
+    let code = match finding.code() {
+        // What a member said to another one, and not to us: our network is at fault.
+        MemberCode::MemberOk if relayed_by.is_some() => MemberCode::ObserverPartitioned,
+        code => code,
+    };
+    let evidence = match peer.observation() {
+        Some(_) if code == MemberCode::MemberOk => Vec::new(),
+        Some(observation) => reachable_member_evidence(snapshot, observation),
+        None => unreachable_member_evidence(snapshot, peer),
+    };
+    let age_secs =
+        peer.observation().filter(|_| duration::has_known_start_time(code)).and_then(duration::member_state_age_secs);
+    MemberDiagnosis { name: peer.member.name.clone(), code, finding, relayed_by, age_secs, evidence }
+}
+
+/// Facts and the error log's words; the peers' word is part of every member's diagnosis (S5).
+fn reachable_member_evidence(snapshot: &ClusterSnapshot, observation: &Observation) -> Vec<MemberEvidence> {
+    let mut evidence = vec![MemberEvidence::Position(observation.position_status.clone())];
+    evidence.extend(observation.supervisor.status().map(|s| MemberEvidence::SupervisorDetail(s.detail.clone())));
+    evidence.extend(observation.crashes.last_exit.clone().map(MemberEvidence::LastExit));
+    let ordinary = |e: &&LogMarker| matches!(e.kind, LogMarkerKind::ServerStarted | LogMarkerKind::PrimaryComponent);
+    let notable = observation.log_findings.iter().filter(|e| !ordinary(e));
+    evidence.extend(notable.map(|e| MemberEvidence::ErrorLogLine(e.last_line.clone(), e.count)));
+    evidence.extend(reachability_evidence(snapshot, &observation.member.name));
+    evidence
+}
+
+fn unreachable_member_evidence(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> Vec<MemberEvidence> {
+    let mut evidence: Vec<MemberEvidence> =
+        peer.unreachable_reason().map(MemberEvidence::Unreachable).into_iter().collect();
+    evidence.extend(peer.galera_port.map(MemberEvidence::GaleraPortProbe));
+    evidence.extend(reachability_evidence(snapshot, &peer.member.name));
+    evidence.extend(snapshot.is_in_primary_component(peer).then_some(MemberEvidence::InPrimaryComponent));
+    evidence
+}
+
+fn reachability_evidence(snapshot: &ClusterSnapshot, name: &str) -> Vec<MemberEvidence> {
+    let (reachable_from, unreachable_from) = snapshot.reachability_from_peers(name);
+    let reachable_from = (!reachable_from.is_empty()).then_some(MemberEvidence::ReachableFrom(reachable_from));
+    reachable_from
+        .into_iter()
+        .chain((!unreachable_from.is_empty()).then_some(MemberEvidence::UnreachableFrom(unreachable_from)))
+        .collect()
+}
+
+/// A member that is not reachable: is it the member, its agent, or only us (S1, S5, S7, S8)?
+fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> MemberFinding {
+    let (reachable_from, unreachable_from) = snapshot.reachability_from_peers(&peer.member.name);
+    let port_open = peer.galera_port == Some(PortProbe::Open);
+    match &peer.poll_result {
+        PollResult::WrongInstance(_) => MemberFinding::IdentityMismatch(peer.unreachable_reason().unwrap_or_default()),
+        PollResult::InvalidResponse(_) => MemberFinding::AgentUnreachableBadResponse,
+        _ if snapshot.is_in_primary_component(peer) => {
+            MemberFinding::AgentUnreachableServerUp { in_primary_component: true }
+        }
+        _ if port_open => MemberFinding::AgentUnreachableServerUp { in_primary_component: false },
+        PollResult::ConnectionRefused => MemberFinding::AgentUnreachableJobsStopped,
+        _ if !reachable_from.is_empty() => MemberFinding::ObserverPartitioned(reachable_from),
+        _ if unreachable_from.is_empty() => MemberFinding::AgentUnreachableNoPeerToAsk,
+        _ => MemberFinding::MemberLost(unreachable_from),
+    }
+}
+
+fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
+    let supervisor = observation.supervisor.status();
+    if let Some(fault) = datadir_fault(observation).or_else(|| ephemeral_disk_fault(observation)) {
+        return MemberFinding::DiskFull(fault);
+    }
+    if supervisor.is_some_and(|s| s.phase == SupervisorPhase::Stopping) {
+        return MemberFinding::Leaving;
+    }
+    match server_state(observation) {
+        ServerState::Inconsistent => MemberFinding::Inconsistent {
+            succeeded_alone: observation.has_write_that_failed_on_peers(),
+            unsupervised: supervisor.is_none(),
+        },
+        ServerState::WsrepDisabled => MemberFinding::WsrepDisabled,
+        ServerState::Primary => observation.wsrep.as_ref().map_or_else(
+            || classify_down(snapshot, observation),
+            |wsrep| classify_primary(snapshot, observation, wsrep),
+        ),
+        ServerState::NonPrimary if snapshot.has_no_primary() => MemberFinding::NonPrimary,
+        // Galera calls it so until what it has missed is applied; it is in its component all the same.
+        ServerState::NonPrimary
+            if observation.wsrep.as_ref().is_some_and(|w| w.local_state == WsrepLocalState::Joining) =>
+        {
+            classify_state_transfer(snapshot, observation)
+        }
+        ServerState::NonPrimary => MemberFinding::MinorityPartitioned,
+        ServerState::Disconnected => {
+            check_isolation_cause(snapshot, observation).unwrap_or(MemberFinding::Disconnected)
+        }
+        ServerState::NoWsrepStatus => classify_sql_failure(observation),
+        ServerState::ReceivingState if find_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() => {
+            MemberFinding::SstStuckFailed { needs_restart: false }
+        }
+        ServerState::ReceivingState => classify_state_transfer(snapshot, observation),
+        ServerState::StuckAtStartup => {
+            check_isolation_cause(snapshot, observation).unwrap_or_else(|| MemberFinding::StuckAtStartup {
+                component_size: non_primary_component_size(observation),
+                has_stale_view: has_stale_saved_view(snapshot, observation),
+            })
+        }
+        ServerState::RecoveringPosition if observation.is_position_recovery_stuck() => {
+            MemberFinding::UnknownPositionRecoveryFailing(observation.position_status.clone())
+        }
+        ServerState::RecoveringPosition => MemberFinding::StartingPositionRecovery,
+        ServerState::Starting if find_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() => {
+            MemberFinding::SstStuckFailed { needs_restart: true }
+        }
+        ServerState::Starting => check_join_failure(observation)
+            .unwrap_or(MemberFinding::StartingSqlNotOpen { is_joining: snapshot.primary_component().is_some() }),
+        ServerState::Down => classify_down(snapshot, observation),
+    }
+}
+
+/// A transfer may take as long as it takes; what tells is whether anything arrives.
+fn classify_state_transfer(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
+    /// The disk is asked to write what has arrived from time to time only.
+    const MIN_REPORTED_STALL_SECS: u64 = 10;
+    let child = observation.supervisor.status().and_then(|s| s.child.as_ref());
+    let transfer_stall = child.and_then(|child| child.joiner_stall);
+    let stall = transfer_stall.filter(|s| s.stalled_secs >= MIN_REPORTED_STALL_SECS);
+    let is_sst = transfer_stall.and_then(|s| s.is_sst);
+    if observation.wsrep.is_some() || is_sst == Some(false) {
+        let own = observation.wsrep.as_ref().and_then(|w| w.last_committed);
+        return MemberFinding::JoiningIst {
+            member_and_cluster_seqno: own.zip(snapshot.primary_component().map(|p| p.max_seqno)),
+            stall,
+        };
+    }
+    match stall {
+        // Half of the time that it is given, so that this is seen before it is over.
+        Some(stall) if 2 * stall.stalled_secs >= stall.timeout_secs => MemberFinding::SstStuckNoProgress(stall),
+        stall => MemberFinding::SstReceiving {
+            is_sst,
+            stalled_secs: stall.map(|s| s.stalled_secs),
+            progress: child.and_then(|child| child.sst_progress),
+        },
+    }
+}
+
+/// SQL takes connections and tells nothing: it lives, whatever else it is (S9).
+fn classify_sql_failure(observation: &Observation) -> MemberFinding {
+    match &observation.sql {
+        SqlProbe::TooManyConnections => MemberFinding::TooManyConnections { is_serving: false },
+        SqlProbe::TimedOut => MemberFinding::SqlHung,
+        SqlProbe::AccessDenied => MemberFinding::AccessDenied,
+        SqlProbe::Failed { reason } => MemberFinding::SqlFailingError(reason.clone()),
+        SqlProbe::Open { .. } | SqlProbe::Closed { .. } => MemberFinding::SqlFailingNoWsrepStatus,
+    }
+}
+
+/// Why a member that runs is in no component, where something tells.
+fn check_isolation_cause(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<MemberFinding> {
+    let uuid = gcomm_uuid(observation);
+    let listed = |list: &str| {
+        list.split(',').filter_map(|u| u.trim().parse::<Uuid>().ok()).any(|u| uuid.is_some_and(|m| m.is_same_member(u)))
+    };
+    let evicted = snapshot.primary_members().any(|(_, wsrep)| listed(&wsrep.evs_evict_list));
+    if evicted || find_log_line(observation, LogMarkerKind::Evicted).is_some() {
+        let supervised = observation.supervisor.status().is_some();
+        return Some(MemberFinding::Evicted(if supervised {
+            EvictionOutcome::RestartedBySupervisor
+        } else {
+            EvictionOutcome::NeedsManualRestart
+        }));
+    }
+    // A handshake that failed once is no reason where the group was found after all.
+    if non_primary_component_size(observation).is_some_and(|size| size > 1) {
+        return None;
+    }
+    check_handshake_failure(observation)
+}
+
+/// Why a member that has found no component in its last life will find none. Galera ends a join after 30 s
+/// (`pc.wait_prim_timeout`), so such a member is always just starting, and never old enough to count as wedged.
+fn check_join_failure(observation: &Observation) -> Option<MemberFinding> {
+    // Only the end of the log is read: of a long life, that has no component either.
+    (find_log_line(observation, LogMarkerKind::ServerStarted).is_some()
+        && last_component(&observation.log_findings).is_none())
+    .then(|| check_handshake_failure(observation).or_else(|| check_crash_loop(observation)))?
+}
+
+fn check_crash_loop(observation: &Observation) -> Option<MemberFinding> {
+    observation.crashes.is_crash_loop().then(|| MemberFinding::MemberCrashLoop {
+        consecutive_crashes: observation.crashes.consecutive,
+        last_exit: observation.crashes.last_exit.clone(),
+    })
+}
+
+fn check_handshake_failure(observation: &Observation) -> Option<MemberFinding> {
+    if find_log_line(observation, LogMarkerKind::ClusterNameMismatch).is_some() {
+        return Some(MemberFinding::ClusterNameMismatch);
+    }
+    let tls = find_log_line(observation, LogMarkerKind::TlsFailed)
+        .or_else(|| find_log_line(observation, LogMarkerKind::HandshakeFailed))?;
+    Some(MemberFinding::TlsFailure(tls.to_owned()))
+}
+
+/// Whether another member saved a newer view.
+pub(super) fn has_stale_saved_view(snapshot: &ClusterSnapshot, observation: &Observation) -> bool {
+    let seq = |o: &Observation| o.disk.saved_view.content().map(|v| v.seq);
+    let newest = snapshot.observations.iter().filter_map(|o| seq(o)).max();
+    newest.is_some() && seq(observation).is_some() && seq(observation) < newest
+}
+
+fn classify_primary(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
+    match wsrep.local_state {
+        WsrepLocalState::Joining => MemberFinding::JoiningStateRequested,
+        WsrepLocalState::Joined => MemberFinding::JoiningCatchingUp,
+        // A donor is desynced too, and the variable tells who did it.
+        WsrepLocalState::Donor if wsrep.desync => MemberFinding::ManuallyDesynced,
+        WsrepLocalState::Donor => donor_stall(observation)
+            .map_or_else(|| classify_donor(snapshot, observation, wsrep), MemberFinding::DonorStuck),
+        WsrepLocalState::Initialized | WsrepLocalState::Inconsistent => {
+            MemberFinding::SqlFailingUnexpectedState(wsrep.local_state_comment.clone())
+        }
+        WsrepLocalState::Synced if wsrep.reject_queries => MemberFinding::RejectingQueries,
+        WsrepLocalState::Synced if !wsrep.ready => MemberFinding::SqlFailingNotReady,
+        WsrepLocalState::Synced => classify_synced(snapshot, observation, wsrep),
+    }
+}
+
+/// What keeps a member that Galera calls well from being it.
+fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
+    if let Some(stall) = &observation.write_stall {
+        MemberFinding::WritesStalled(stall.clone())
+    } else if observation.sql == SqlProbe::TooManyConnections {
+        MemberFinding::TooManyConnections { is_serving: true }
+    } else if observation.sql == SqlProbe::AccessDenied {
+        MemberFinding::AccessDenied
+    } else if !observation.missing_tables.is_empty() {
+        MemberFinding::TableMissing(observation.missing_tables.clone())
+    } else if wsrep.read_only {
+        MemberFinding::ReadOnly
+    } else if is_causing_flow_control(snapshot, wsrep) {
+        MemberFinding::CausingFlowControl {
+            recv_queue: wsrep.local_recv_queue,
+            disk_write_ms: slow_disk_write_ms(observation),
+        }
+    } else {
+        flapping_delay_count(snapshot, observation).map_or(MemberFinding::MemberOk, MemberFinding::Flapping)
+    }
+}
+
+/// A transfer out of this member that has stood still for half of the time that it is given.
+fn donor_stall(observation: &Observation) -> Option<TransferStall> {
+    let stall = observation.supervisor.status()?.child.as_ref()?.donor_stall?;
+    (2 * stall.stalled_secs >= stall.timeout_secs).then_some(stall)
+}
+
+/// MariaDB desyncs a member too while a session holds `FLUSH TABLES WITH READ LOCK`: it then applies nothing, and
+/// holds nobody up (S9).
+fn classify_donor(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
+    let script = observation.process.as_ref().is_some_and(|p| p.has_sst_script);
+    let is_joiner = |o: &&Observation| {
+        let state = o.wsrep.as_ref().map(|w| w.local_state);
+        matches!(server_state(o), ServerState::ReceivingState | ServerState::Starting)
+            || state == Some(WsrepLocalState::Joining)
+    };
+    if script || snapshot.observations.iter().any(is_joiner) || !snapshot.is_every_member_reachable() {
+        MemberFinding::Donor
+    } else {
+        MemberFinding::DonorReadLocked { recv_queue: wsrep.local_recv_queue }
+    }
+}
+
+/// Whether this member asks for flow control; where replication stands still and nobody admits to it,
+/// the longest queue tells. One look only: whether it is so most of the time takes two.
+fn is_causing_flow_control(snapshot: &ClusterSnapshot, wsrep: &WsrepStatus) -> bool {
+    let all: Vec<&WsrepStatus> = snapshot.primary_members().map(|(_, w)| w).collect();
+    let none_requested = !all.iter().any(|w| w.flow_control_requested);
+    let paused = all.iter().any(|w| w.flow_control_active);
+    let longest = wsrep.local_recv_queue > 0 && !all.iter().any(|w| w.local_recv_queue > wsrep.local_recv_queue);
+    wsrep.flow_control_requested || (paused && none_requested && longest)
+}
+
+/// How often the others found this member late, if often.
+fn flapping_delay_count(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<u32> {
+    let uuid = gcomm_uuid(observation)?;
+    let entries = snapshot.primary_members().flat_map(|(_, w)| w.evs_delayed.split(','));
+    let counts = entries.filter_map(|entry| {
+        let (member_uuid, rest) = entry.trim().split_once(':')?;
+        let times: u32 = rest.rsplit(':').next()?.parse().ok()?;
+        member_uuid.parse::<Uuid>().is_ok_and(|u| u.is_same_member(uuid)).then_some(times)
+    });
+    counts.max().filter(|times| *times >= FLAPPING_DELAY_COUNT)
+}
+
+fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
+    let supervisor = observation.supervisor.status();
+    if let Some(fence) = supervisor.and_then(|s| s.fence.as_ref()) {
+        return MemberFinding::Fenced(fence.clone());
+    }
+    // Its log alone is no verdict: whoever looks at the data reads that too.
+    if matches!(
+        observation.position_status,
+        PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, .. }
+    ) && !observation.is_datadir_uninspected()
+    {
+        return MemberFinding::Inconsistent {
+            succeeded_alone: observation.has_write_that_failed_on_peers(),
+            unsupervised: false,
+        };
+    }
+    let refusal = snapshot
+        .primary_component()
+        .and_then(|primary| check_join(&observation.position_status, &observation.member_state, primary).err());
+    // Nobody has looked yet: that is no verdict about the data.
+    let is_pending = |refused: &JoinRefused| {
+        matches!(refused, JoinRefused::OwnPositionUnknown(_)) && is_position_recovery_pending(observation)
+    };
+    if let Some(refused) = refusal.filter(|refused| !is_pending(refused)) {
+        return match (&refused, find_log_line(observation, LogMarkerKind::ReversingHistory)) {
+            (JoinRefused::OwnPositionUnknown(_), Some(line)) => MemberFinding::AheadOfCluster(line.to_owned()),
+            _ => MemberFinding::JoinRefused(refused),
+        };
+    }
+    // The log of a member that somebody stopped may be of before the repair.
+    if let Some(finding) = check_join_failure(observation)
+        .filter(|_| observation.crashes.consecutive > 0)
+        .or_else(|| check_crash_loop(observation))
+    {
+        return finding;
+    }
+    match &observation.position_status {
+        PositionStatus::Unknown { reason: UnknownPositionReason::NotRecoveredYet, .. } => {}
+        PositionStatus::Unknown { .. } if observation.is_datadir_uninspected() => {}
+        PositionStatus::Unknown {
+            reason: UnknownPositionReason::SstInterrupted | UnknownPositionReason::DatadirEmptied,
+            ..
+        } if snapshot.primary_component().is_some() => {}
+        PositionStatus::Unknown { detail, .. } => return MemberFinding::UnknownPosition(detail.clone()),
+        PositionStatus::Empty => return MemberFinding::NoData,
+        PositionStatus::Known { .. } => {}
+    }
+    if find_log_line(observation, LogMarkerKind::Evicted).is_some() {
+        return MemberFinding::Evicted(EvictionOutcome::Exited);
+    }
+    if let FileState::Corrupt(reason) = &observation.disk.saved_view {
+        return MemberFinding::GvwstateUnreadable(reason.clone());
+    }
+    check_stale(snapshot, observation).unwrap_or_else(|| {
+        MemberFinding::MemberDown(match &observation.supervisor {
+            SupervisorPoll::Present(supervisor) => MemberSupervision::Supervised(supervisor.detail.clone()),
+            SupervisorPoll::Absent { reason } => MemberSupervision::Unsupervised(reason.clone()),
+        })
+    })
+}
+
+/// Whether nothing can be said of its data yet. With a torn memory the look at it will not tell more, once somebody
+/// looks.
+pub(super) fn is_position_recovery_pending(observation: &Observation) -> bool {
+    let not_recovered = matches!(
+        observation.position_status,
+        PositionStatus::Unknown { reason: UnknownPositionReason::NotRecoveredYet, .. }
+    );
+    observation.is_datadir_uninspected() || (not_recovered && observation.member_state.read_error.is_none())
+}
+
+/// Whether the member is behind in a way that matters: IST does not reach back to it, or others are ahead
+/// while nobody is primary.
+fn check_stale(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<MemberFinding> {
+    let position = observation.position_status.position().filter(|_| !snapshot.has_diverged)?;
+    if snapshot.primary_component().is_some() {
+        let oldest = snapshot.primary_members().filter_map(|(_, w)| w.local_cached_downto).min()?;
+        return (position.seqno() + 1 < oldest).then_some(MemberFinding::StaleMemberNeedsSst(oldest));
+    }
+    let others = snapshot.observations.iter().filter_map(|o| o.position_status.position());
+    let highest_seqno = others.filter(|p| p.state_uuid() == position.state_uuid()).map(|p| p.seqno()).max()?;
+    match highest_seqno.saturating_sub(position.seqno()) {
+        0 => has_stale_saved_view(snapshot, observation).then_some(MemberFinding::StaleMemberOlderView),
+        behind => Some(MemberFinding::StaleMemberBehind(behind)),
+    }
+}

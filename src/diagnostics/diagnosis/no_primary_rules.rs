@@ -1,0 +1,394 @@
+//! How a cluster is in which nobody who is seen is primary.
+//!
+//! What may be bootstrapped is asked of [`super::super::recovery`], as the members and the errand ask it, so
+//! that this never advises what they would refuse.
+
+use galera::gvwstate::SavedView;
+use galera::position::ComparablePositions;
+use protocol::backup::restore_rules::find_interrupted_restore;
+use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
+use protocol::rules::bootstrap::{self, BootstrapEvidence, BootstrapRefused, FenceCheck, find_proof};
+use protocol::rules::force_advice::advise_forced_bootstrap;
+use protocol::rules::startup::operator_required_reason;
+use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+use protocol::types::position_status::{PositionSource, PositionStatus};
+
+use super::advice::{
+    self, AutomaticAction, AutomationBlocker, AwaitedEvent, OperatorAdvice, OperatorStep, ProhibitedAction,
+};
+use super::cluster_finding::{ClusterFinding, ClusterShutdownKind};
+use super::cluster_rules::{RuleMatch, all_servers_match};
+use super::codes::ClusterCode;
+use super::context::{ClusterSnapshot, ServerState, non_primary_component_size, server_state};
+use super::evidence::ClusterEvidence;
+use super::member_rules::{has_stale_saved_view, is_position_recovery_pending};
+
+/// The others, as this member would see them.
+fn other_peers<'a>(snapshot: &'a ClusterSnapshot, own_name: &'a str) -> Vec<PeerStatus> {
+    snapshot.peers.iter().filter(|v| v.member.name != own_name).cloned().collect()
+}
+
+/// What the members do by themselves, and what a person can do where they do not.
+pub(super) fn recovery_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
+    let defaults = advice::default_advice(ClusterCode::AllDownCrashed);
+    match plan_bootstrap(snapshot.cluster, snapshot.peers) {
+        BootstrapPlan::Wait(progress) => OperatorAdvice {
+            automatic_action: AutomaticAction::RecoveryInProgress(progress),
+            steps: vec![OperatorStep::DiagnoseAgain],
+            ..defaults
+        },
+        BootstrapPlan::Bootstrap(proof) => {
+            // It is that member's own configuration that counts, for it is the one to act.
+            let candidate = snapshot.observations.iter().find(|o| o.member.name == proof.member());
+            let auto = candidate.and_then(|o| o.member.auto_recovery).unwrap_or(AutoRecovery::Provable);
+            match operator_required_reason(auto, snapshot.peers, &proof) {
+                None => OperatorAdvice {
+                    steps: vec![OperatorStep::WaitFor(AwaitedEvent::Bootstrap), OperatorStep::RunBootstrapErrand(None)],
+                    automatic_action: AutomaticAction::Bootstrap(proof),
+                    ..defaults
+                },
+                Some(reason) => OperatorAdvice {
+                    steps: vec![OperatorStep::RunBootstrapErrand(Some(proof.member().to_owned()))],
+                    blocked_by: Some(AutomationBlocker::OperatorDecides(reason)),
+                    ..defaults
+                },
+            }
+        }
+        BootstrapPlan::Refuse(refusal) => {
+            let first = match &refusal {
+                BootstrapRefused::NoSupervisor(names) => OperatorStep::StartJobs(names.clone()),
+                _ => OperatorStep::RemoveBlocker,
+            };
+            refusal_advice(snapshot, OperatorAdvice { steps: vec![first], ..defaults }, refusal)
+        }
+        BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => {
+            OperatorAdvice { steps: vec![OperatorStep::DiagnoseAgain], ..defaults }
+        }
+    }
+}
+
+/// Nothing more is done by itself, and why; and what a person may decide all the same.
+fn refusal_advice(snapshot: &ClusterSnapshot, defaults: OperatorAdvice, refusal: BootstrapRefused) -> OperatorAdvice {
+    let last_resort = advise_forced_bootstrap(snapshot.cluster, snapshot.peers, &refusal);
+    OperatorAdvice { last_resort, blocked_by: Some(AutomationBlocker::BootstrapRefused(refusal)), ..defaults }
+}
+
+/// What the code asks for, and what the members do all the same, or what a person may decide.
+fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: RuleMatch) -> RuleMatch {
+    let defaults = advice::default_advice(matched.finding.code());
+    matched.with_advice(match plan_bootstrap(snapshot.cluster, snapshot.peers) {
+        BootstrapPlan::Wait(progress) => {
+            OperatorAdvice { automatic_action: AutomaticAction::RecoveryInProgress(progress), ..defaults }
+        }
+        BootstrapPlan::Bootstrap(_) => {
+            OperatorAdvice { prohibition: defaults.prohibition, ..recovery_advice(snapshot) }
+        }
+        BootstrapPlan::Refuse(refusal) => refusal_advice(snapshot, defaults, refusal),
+        BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => defaults,
+    })
+}
+
+/// G1, Q17: only where the rule that lets the designated member begin says so.
+pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    snapshot.has_no_primary().then_some(())?;
+    let designated = snapshot.peers.iter().find(|v| v.member.bootstrap);
+    let with_designated = designated.and_then(|peer| {
+        let proof =
+            bootstrap::prove_first_deploy(&peer.member, peer.observation()?, &other_peers(snapshot, &peer.member.name))
+                .ok()?;
+        Some(RuleMatch::new(ClusterFinding::FirstDeploy(Some(proof.member().to_owned())), snapshot.position_evidence()))
+    });
+    let without_designated = || {
+        let empty = snapshot.is_every_member_reachable()
+            && snapshot.observations.iter().all(|o| o.position_status == PositionStatus::Empty && o.process.is_none());
+        (empty && designated.is_none()).then(|| {
+            let defaults = advice::default_advice(ClusterCode::FirstDeploy);
+            let advice = OperatorAdvice {
+                steps: vec![OperatorStep::DesignateBootstrapInstance],
+                automatic_action: AutomaticAction::Nothing,
+                ..defaults
+            };
+            RuleMatch::new(ClusterFinding::FirstDeploy(None), snapshot.position_evidence()).with_advice(advice)
+        })
+    };
+    with_designated.or_else(without_designated)
+}
+
+/// Members that live without quorum, while those who are not seen may have one. Counted in the newest
+/// primary view that anybody saved; a member that only waits, down, is no minority but an old witness (G10).
+pub(super) fn check_minority_only(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    snapshot.has_no_primary().then_some(())?;
+    let expected = snapshot.expected_member_count();
+    // A component of all members has nobody outside it, whoever of their agents is seen.
+    let is_partitioned = |o: &Observation| {
+        let complete =
+            non_primary_component_size(o).is_some_and(|size| usize::try_from(size).is_ok_and(|size| size >= expected));
+        matches!(server_state(o), ServerState::NonPrimary | ServerState::StuckAtStartup) && !complete
+    };
+    let non_primary = snapshot.member_names_where(is_partitioned);
+    let (missing_count, last_view_size) = count_missing_from_last_view(snapshot);
+    (!non_primary.is_empty() && !snapshot.is_every_member_reachable() && 2 * missing_count >= last_view_size).then(
+        || {
+            let links = snapshot.broken_links().into_iter().map(ClusterEvidence::LinkDown).collect();
+            let evidence = [snapshot.unreachable_evidence(), snapshot.position_evidence(), links].concat();
+            with_recovery_advice(
+                snapshot,
+                RuleMatch::new(ClusterFinding::MinorityOnly { non_primary, missing_count, last_view_size }, evidence),
+            )
+        },
+    )
+}
+
+/// How many members of the last primary view that anybody knows are not seen, and how many it has.
+fn count_missing_from_last_view(snapshot: &ClusterSnapshot) -> (usize, usize) {
+    let saved_views = || snapshot.observations.iter().filter_map(|o| o.disk.saved_view.content());
+    match saved_views().max_by_key(|v| v.seq) {
+        Some(newest) => {
+            let is_reachable = |uuid| saved_views().any(|v: &SavedView| v.my_uuid.is_same_member(uuid));
+            (newest.members.iter().filter(|uuid| !is_reachable(**uuid)).count(), newest.members.len())
+        }
+        None => (
+            snapshot.expected_member_count() - snapshot.observations.len().min(snapshot.expected_member_count()),
+            snapshot.expected_member_count(),
+        ),
+    }
+}
+
+/// G10, G11: whoever is not seen may be primary, or ahead.
+pub(super) fn check_no_primary_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (snapshot.has_no_primary() && !snapshot.is_every_member_reachable()).then(|| {
+        let sees_all = |o: &&&Observation| {
+            non_primary_component_size(o)
+                .is_some_and(|size| usize::try_from(size).is_ok_and(|s| s == snapshot.expected_member_count()))
+        };
+        let finding = ClusterFinding::NoPrimaryReachable {
+            reachable_count: snapshot.observations.len(),
+            member_count: snapshot.expected_member_count(),
+            unreachable: snapshot.unreachable_names(),
+            connected_to_all: snapshot.observations.iter().find(sees_all).map(|o| o.member.name.clone()),
+        };
+        with_recovery_advice(
+            snapshot,
+            RuleMatch::new(finding, [snapshot.unreachable_evidence(), snapshot.position_evidence()].concat()),
+        )
+    })
+}
+
+/// G12: positions of different histories, or of one history that parted, are never compared.
+pub(super) fn check_divergent_histories(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (snapshot.has_no_primary() && snapshot.is_every_member_reachable()).then_some(())?;
+    let positions =
+        snapshot.observations.iter().filter_map(|o| Some((o.member.name.as_str(), o.position_status.position()?)));
+    let uuids_differ = matches!(ComparablePositions::try_from_entries(positions), Err(Some(_)));
+    let forked = match find_proof(&BootstrapEvidence::new(snapshot.cluster, snapshot.peers, FenceCheck::AssumeFenced)) {
+        Err(BootstrapRefused::Diverged(divergence)) => Some(divergence),
+        _ => None,
+    };
+    let last = snapshot.member_names_where(|o| is_safe_at_highest_seqno(snapshot, o));
+    let finding = match forked {
+        _ if uuids_differ => ClusterFinding::DivergentHistoriesStateUuids,
+        Some(divergence) => ClusterFinding::DivergentHistoriesForked(divergence),
+        None if last.len() > 1 => ClusterFinding::DivergentHistoriesSafeToBootstrap(last),
+        None => return None,
+    };
+    let matched = RuleMatch::new(finding, snapshot.position_evidence());
+    Some(match find_interrupted_restore(&snapshot.observations) {
+        Some(restore) => {
+            let steps = vec![OperatorStep::FinishRestore(restore.clone()), OperatorStep::UndoRestore(restore)];
+            matched.with_advice(OperatorAdvice { steps, ..advice::default_advice(ClusterCode::DivergentHistories) })
+        }
+        None => with_recovery_advice(snapshot, matched),
+    })
+}
+
+/// Whether it says that it left last, and nobody is ahead of it.
+fn is_safe_at_highest_seqno(snapshot: &ClusterSnapshot, observation: &Observation) -> bool {
+    let positions = snapshot.observations.iter().filter_map(|o| o.position_status.position());
+    let highest_seqno = positions.map(|p| p.seqno()).max();
+    let safe = observation.disk.grastate.content().is_some_and(|g| g.has_valid_safe_to_bootstrap());
+    safe && observation.process.is_none() && observation.position_status.position().map(|p| p.seqno()) == highest_seqno
+}
+
+/// All live, and Galera counts fewer in a component than there are.
+pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    let alive = snapshot.has_no_primary()
+        && all_servers_match(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::StuckAtStartup));
+    let sizes: Vec<Option<u32>> = snapshot.observations.iter().map(|o| non_primary_component_size(o)).collect();
+    let fewer =
+        sizes.iter().flatten().any(|size| usize::try_from(*size).is_ok_and(|s| s < snapshot.expected_member_count()));
+    let links = snapshot.broken_links();
+    let size_unknown = sizes.iter().any(Option::is_none) && !links.is_empty();
+    (alive && (fewer || size_unknown)).then(|| {
+        let to_evidence = |(o, size): (&&Observation, &Option<u32>)| {
+            Some(ClusterEvidence::NonPrimaryComponentSize(o.member.name.clone(), (*size)?))
+        };
+        let counted = snapshot.observations.iter().zip(&sizes).filter_map(to_evidence);
+        let finding = ClusterFinding::AllNonPrimaryPartitioned {
+            member_count: snapshot.expected_member_count(),
+            has_links_down: !links.is_empty(),
+        };
+        RuleMatch::new(finding, counted.chain(links.into_iter().map(ClusterEvidence::LinkDown)).collect())
+    })
+}
+
+pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (snapshot.has_no_primary() && snapshot.is_every_member_reachable()).then_some(())?;
+    let unknown = snapshot.member_names_where(|o| {
+        matches!(o.position_status, PositionStatus::Unknown { .. }) && !is_position_recovery_pending(o)
+    });
+    // A bound may be enough to prove who is newest.
+    let proven = matches!(plan_bootstrap(snapshot.cluster, snapshot.peers), BootstrapPlan::Bootstrap(_));
+    (!unknown.is_empty() && !proven).then(|| {
+        with_recovery_advice(
+            snapshot,
+            RuleMatch::new(ClusterFinding::NoRecoverablePosition(unknown), snapshot.position_evidence()),
+        )
+    })
+}
+
+/// Whether all are down, and what of their stops: clean, crashed.
+fn clean_and_crashed_flags(snapshot: &ClusterSnapshot) -> Option<(bool, bool)> {
+    (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::Down)).then_some(())?;
+    let clean = |o: &&Observation| {
+        matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. })
+    };
+    let with_data = || snapshot.observations.iter().copied().filter(|o| o.position_status != PositionStatus::Empty);
+    Some((with_data().any(|o| clean(&o)), with_data().any(|o| !clean(&o))))
+}
+
+fn all_down_match(snapshot: &ClusterSnapshot, shutdown_kind: ClusterShutdownKind) -> RuleMatch {
+    RuleMatch::new(
+        ClusterFinding::AllDown { member_count: snapshot.expected_member_count(), shutdown_kind },
+        snapshot.position_evidence(),
+    )
+    .with_advice(recovery_advice(snapshot))
+}
+
+pub(super) fn check_all_down_clean(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (clean_and_crashed_flags(snapshot)? == (true, false)).then(|| all_down_match(snapshot, ClusterShutdownKind::Clean))
+}
+
+pub(super) fn check_all_down_crashed(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (clean_and_crashed_flags(snapshot)? == (false, true))
+        .then(|| all_down_match(snapshot, ClusterShutdownKind::Crashed))
+}
+
+pub(super) fn check_all_down_mixed(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    let (clean, crashed) = clean_and_crashed_flags(snapshot)?;
+    Some(all_down_match(
+        snapshot,
+        if clean || crashed { ClusterShutdownKind::Mixed } else { ClusterShutdownKind::NoData },
+    ))
+}
+
+pub(super) fn check_all_non_primary_connected(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::NonPrimary)).then(|| {
+        let matched = RuleMatch::new(
+            ClusterFinding::AllNonPrimaryConnected { member_count: snapshot.expected_member_count() },
+            snapshot.position_evidence(),
+        );
+        matched.with_advice(prepend_wait_step(AwaitedEvent::ComponentMerge, recovery_advice(snapshot)))
+    })
+}
+
+/// The same, where what is awaited does not come about.
+fn prepend_wait_step(awaited: AwaitedEvent, base: OperatorAdvice) -> OperatorAdvice {
+    let rest =
+        base.steps.into_iter().filter(|step| !matches!(step, OperatorStep::WaitFor(_) | OperatorStep::DiagnoseAgain));
+    OperatorAdvice { steps: std::iter::once(OperatorStep::WaitFor(awaited)).chain(rest).collect(), ..base }
+}
+
+/// K1: two days of this, once.
+pub(super) fn check_all_stuck_at_startup(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::StuckAtStartup)).then(|| {
+        let finding = ClusterFinding::AllStuckAtStartup { member_count: snapshot.expected_member_count() };
+        RuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
+    })
+}
+
+fn stuck_startup_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
+    let log_evidence = |o: &&Observation| {
+        let name = o.member.name.clone();
+        o.log_findings
+            .iter()
+            .map(move |e| ClusterEvidence::ErrorLogLine(name.clone(), e.last_line.clone()))
+            .collect::<Vec<_>>()
+    };
+    snapshot.position_evidence().into_iter().chain(snapshot.observations.iter().flat_map(log_evidence)).collect()
+}
+
+/// What `galera-start` does about it by itself, and the cheapest way out where a person must do it.
+fn stuck_startup_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
+    let supervised = snapshot.observations.iter().all(|o| o.supervisor.status().is_some());
+    let base = OperatorAdvice { prohibition: ProhibitedAction::ManualBootstrapOrSigterm, ..recovery_advice(snapshot) };
+    match (supervised, members_blocking_pc_recovery(snapshot)) {
+        (true, _) => {
+            let automatic_action = AutomaticAction::AbortStartupThen(Box::new(base.automatic_action.clone()));
+            prepend_wait_step(AwaitedEvent::StartupAbort, OperatorAdvice { automatic_action, ..base })
+        }
+        (false, Some(stale)) => {
+            OperatorAdvice { steps: [vec![OperatorStep::StopStaleMembers(stale)], base.steps].concat(), ..base }
+        }
+        (false, None) => base,
+    }
+}
+
+/// The members without which the others are exactly those of the view that they saved, and would be
+/// primary at once.
+fn members_blocking_pc_recovery(snapshot: &ClusterSnapshot) -> Option<Vec<String>> {
+    let stale = |o: &Observation| has_stale_saved_view(snapshot, o);
+    let rest: Vec<&SavedView> = snapshot
+        .observations
+        .iter()
+        .filter(|o| !stale(o))
+        .map(|o| o.disk.saved_view.content())
+        .collect::<Option<_>>()?;
+    let (newest, waiting) =
+        (rest.first()?, snapshot.observations.iter().all(|o| server_state(o) == ServerState::StuckAtStartup));
+    let exactly = newest.members.len() == rest.len() && rest.iter().all(|saved| saved.is_same_view(newest));
+    let names = snapshot.member_names_where(stale);
+    (waiting && exactly && !names.is_empty()).then_some(names)
+}
+
+pub(super) fn check_survivor_non_primary(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    let expected = snapshot.has_no_primary()
+        && all_servers_match(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::Down));
+    let survivors = snapshot.member_names_where(|o| server_state(o) == ServerState::NonPrimary);
+    (expected && !survivors.is_empty()).then(|| {
+        let down = snapshot.member_names_where(|o| server_state(o) == ServerState::Down);
+        RuleMatch::new(ClusterFinding::SurvivorNonPrimary { survivors, down }, snapshot.position_evidence())
+            .with_advice(recovery_advice(snapshot))
+    })
+}
+
+pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    let known = |l| {
+        matches!(
+            l,
+            ServerState::StuckAtStartup
+                | ServerState::NonPrimary
+                | ServerState::Down
+                | ServerState::Starting
+                | ServerState::Disconnected
+        )
+    };
+    let stuck = snapshot
+        .member_names_where(|o| matches!(server_state(o), ServerState::StuckAtStartup | ServerState::Disconnected));
+    (snapshot.has_no_primary() && all_servers_match(snapshot, known) && !stuck.is_empty()).then(|| {
+        RuleMatch::new(ClusterFinding::NonPrimaryMixed(stuck), stuck_startup_evidence(snapshot))
+            .with_advice(stuck_startup_advice(snapshot))
+    })
+}
+
+/// A server that ends tells nothing any more; who brings the cluster back is found out once it has ended.
+pub(super) fn check_members_stopping(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+    let is_stopping = |o: &Observation| o.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Stopping);
+    let stopping = snapshot.member_names_where(is_stopping);
+    (snapshot.has_no_primary() && snapshot.is_every_member_reachable() && !stopping.is_empty()).then(|| {
+        with_recovery_advice(
+            snapshot,
+            RuleMatch::new(ClusterFinding::RecoveryInProgressStopping(stopping), snapshot.position_evidence()),
+        )
+    })
+}

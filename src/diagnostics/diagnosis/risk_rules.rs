@@ -1,0 +1,98 @@
+//! What does no harm today, and hurts at the next failure.
+
+use protocol::types::observation::Observation;
+use protocol::types::schema::{TableSample, UnsupportedTables};
+
+use super::context::{ClusterSnapshot, ephemeral_disk_fault};
+use super::warning::ClusterWarning;
+use super::warning_rules::LOW_DISK_BYTES;
+
+/// Seconds. Members are not looked at in the same moment: an observation may be 11 s old, and take seconds to come.
+const MAX_CLOCK_SKEW_SECS: u64 = 30;
+/// Bytes. The kernel moves some pages that nobody uses to swap also where memory is plenty.
+const SWAP_WARNING_BYTES: u64 = 256 << 20;
+
+pub(super) fn risk_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let non_empty = |names: Vec<String>| Some(names).filter(|names| !names.is_empty());
+    // One that takes no write any more is that member's finding.
+    let is_nearly_full = |o: &Observation| {
+        ephemeral_disk_fault(o).is_none() && o.host.ephemeral_free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
+    };
+    let mut warnings = vec![
+        non_empty(snapshot.member_names_where(|o| o.capacity.flushes_log_at_commit == Some(false)))
+            .map(ClusterWarning::CommitsNotSynced),
+        non_empty(snapshot.member_names_where(is_nearly_full)).map(ClusterWarning::EphemeralDiskNearlyFull),
+        non_empty(snapshot.member_names_where(|o| o.journal_stats.oom_kills_last_day > 0))
+            .map(ClusterWarning::OutOfMemory),
+        check_swap(snapshot),
+        non_empty(snapshot.member_names_where(|o| o.out_of_rotation)).map(ClusterWarning::MemberOutOfService),
+    ];
+    if snapshot.expected_member_count() > 1 {
+        warnings.extend([
+            largest_table_list(snapshot, |unreplicated| &unreplicated.not_innodb).map(ClusterWarning::TablesNotInnoDb),
+            largest_table_list(snapshot, |unreplicated| &unreplicated.without_pk)
+                .map(ClusterWarning::TablesWithoutPrimaryKey),
+            check_quorum_in_one_az(snapshot),
+            check_ist_window(snapshot).or_else(|| check_ist_window_against_downtime(snapshot)),
+            check_clock_skew(snapshot),
+        ]);
+    }
+    warnings.into_iter().flatten().collect()
+}
+
+/// By the member that has most of them.
+fn largest_table_list(
+    snapshot: &ClusterSnapshot,
+    select: fn(&UnsupportedTables) -> &TableSample,
+) -> Option<TableSample> {
+    let all = snapshot.observations.iter().filter_map(|o| Some(select(&o.schema.as_ref()?.unsupported_tables)));
+    all.max_by_key(|tables| tables.count).filter(|tables| tables.count > 0).cloned()
+}
+
+/// Two votes cannot be spread better, and that all members are in one zone is told by another warning.
+fn check_quorum_in_one_az(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
+    let total_votes = snapshot.cluster.names_with_az().count();
+    let (zone, in_zone) = snapshot
+        .cluster
+        .members_by_az()
+        .into_iter()
+        .find(|(_, in_zone)| total_votes > 2 && 2 * in_zone.len() >= total_votes)?;
+    let all_members = snapshot.cluster.members.iter().all(|m| in_zone.contains(&m.name));
+    (!all_members).then_some(ClusterWarning::QuorumInOneAz { zone, votes: in_zone.len(), total_votes })
+}
+
+/// Only where a whole gcache was really written within half an hour: a burst of seconds is not projected.
+fn check_ist_window(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
+    let measured = snapshot.observations.iter().filter_map(|o| o.capacity.write_rate.zip(o.capacity.gcache_bytes));
+    let overrun = measured.filter(|(written, gcache)| written.bytes > *gcache);
+    overrun
+        .filter_map(|(written, gcache)| written.secs_to_fill_gcache(gcache))
+        .min()
+        .map(ClusterWarning::IstWindowShort)
+}
+
+fn check_ist_window_against_downtime(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
+    let downtime_secs = snapshot.observations.iter().filter_map(|o| o.journal_stats.longest_peer_absence_secs).max()?;
+    let steady = |o: &&Observation| {
+        o.capacity.write_rate.filter(|written| written.has_full_window())?.secs_to_fill_gcache(o.capacity.gcache_bytes?)
+    };
+    let window_secs = snapshot.observations.iter().filter_map(steady).min()?;
+    (window_secs < downtime_secs).then_some(ClusterWarning::IstWindowShortForDowntime { window_secs, downtime_secs })
+}
+
+fn check_swap(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
+    let all = snapshot.observations.iter().filter_map(|o| Some((o.member.name.clone(), o.host.swapped_bytes?)));
+    let swapping: Vec<(String, u64)> = all.filter(|(_, bytes)| *bytes >= SWAP_WARNING_BYTES).collect();
+    (!swapping.is_empty()).then_some(ClusterWarning::ServerInSwap(swapping))
+}
+
+fn check_clock_skew(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
+    let all = || snapshot.observations.iter().filter_map(|o| Some((o.host.clock_unix_secs?, &o.member.name)));
+    let ((first, behind), (last, ahead)) = all().min().zip(all().max())?;
+    let skew_secs = last - first;
+    (skew_secs >= MAX_CLOCK_SKEW_SECS).then(|| ClusterWarning::ClockSkew {
+        ahead: ahead.clone(),
+        behind: behind.clone(),
+        skew_secs,
+    })
+}

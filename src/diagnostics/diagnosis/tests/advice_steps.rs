@@ -1,0 +1,117 @@
+//! What a person is asked to do, as values.
+
+use protocol::types::maintenance::MaintenanceScope;
+
+use super::findings::{diagnose_peers, member_names, two_down_and};
+use super::*;
+use crate::diagnosis::advice::{AutomaticAction, AutomationBlocker, ProhibitedAction};
+
+#[test]
+fn each_step_appears_once_and_names_the_affected_members() {
+    let alone = || primary_member(0, 9, &[0]);
+    let unsupervised = || down_member(2, 9).without_supervisor();
+    let code = MemberFinding::MemberDown(MemberSupervision::Supervised(String::new())).code();
+    let fix_step =
+        |indexes: &[u32], unsupervised| OperatorStep::FixMembers { names: member_names(indexes), code, unsupervised };
+    let rows = [
+        (
+            all_reachable([alone(), down_member(1, 9), down_member(2, 9)]),
+            vec![fix_step(&[1, 2], false)],
+            "the same of both",
+        ),
+        (
+            all_reachable([alone(), down_member(1, 9), unsupervised()]),
+            vec![fix_step(&[1], false), fix_step(&[2], true)],
+            "only one must be started",
+        ),
+        (
+            all_reachable([alone().in_unrecorded_component(), down_member(1, 9), down_member(2, 9)]),
+            vec![OperatorStep::StartJobs(member_names(&[0]))],
+            "both wait for its record",
+        ),
+        (
+            two_down_and(unsupervised()),
+            vec![OperatorStep::StartJobs(member_names(&[2]))],
+            "the errand would refuse without it",
+        ),
+    ];
+    check_all_rows(rows, |(peers, steps, description)| {
+        assert_eq!(diagnose_peers(&peers).advice.steps, steps, "{description}")
+    });
+}
+
+#[test]
+fn donor_is_not_advised_to_rejoin() {
+    let serves = |n| primary_member(n, 9, &[0, 1, 2]);
+    let advice = diagnose_peers(&all_reachable([
+        serves(0),
+        serves(1),
+        serves(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor),
+    ]))
+    .advice;
+    assert_eq!(advice.automatic_action, AutomaticAction::DefaultForCode(PrimaryNoUsableMember));
+    assert_eq!(
+        advice.steps,
+        [OperatorStep::FixMembers { names: member_names(&[2]), code: MemberCode::Donor, unsupervised: false }]
+    );
+}
+
+#[test]
+fn errand_is_advised_only_if_it_is_sufficient() {
+    let advised = |code| advice::default_advice(code).steps == [OperatorStep::RunBootstrapErrand(None)];
+    assert_eq!([AllDownCrashed, SplitBrain, NoPrimaryReachable].map(advised), [true, false, false]);
+}
+
+#[test]
+fn fix_commands_target_the_affected_member() {
+    check_all_rows([MemberCode::AheadOfCluster, MemberCode::TableMissing, MemberCode::MemberCrashLoop], |code| {
+        let commands =
+            OperatorStep::FixMembers { names: member_names(&[2]), code, unsupervised: false }.shell_commands();
+        assert!(!commands.is_empty() && commands.iter().all(|c| c.member.as_deref() == Some("mysql/2")), "{code:?}");
+    });
+}
+
+// Covers: G10
+#[test]
+fn proof_keeps_prohibition_while_a_member_is_unreachable() {
+    let advice = diagnose_peers(&[
+        reachable(down_member(0, 9).safe_to_bootstrap()),
+        reachable(down_member(1, 8).stopped_cleanly()),
+        unreachable_peer(2),
+    ])
+    .advice;
+    assert!(matches!(advice.automatic_action, AutomaticAction::Bootstrap(_)), "{advice:?}");
+    assert_eq!(advice.prohibition, ProhibitedAction::DefaultForCode(NoPrimaryReachable));
+}
+
+// Covers: H1
+#[test]
+fn steps_after_ending_maintenance_equal_those_without_maintenance() {
+    let saved = |n| down_member(n, 9).with_saved_view(saved_view(n, 5, &[0, 1, 2]));
+    check_all_rows([[0, 1, 2].map(|n| down_member(n, 9)), [0, 1, 2].map(saved)], |observations| {
+        let without = diagnose_peers(&all_reachable(observations.clone())).advice;
+        let with = diagnose_peers(&all_reachable(observations.map(Observation::in_maintenance))).advice;
+        let ending = vec![
+            OperatorStep::EndMaintenance(vec![MaintenanceScope::Cluster]),
+            OperatorStep::BootstrapDuringMaintenance,
+        ];
+        assert_eq!(with.steps, [ending, without.steps].concat());
+        assert_eq!(with.blocked_by, Some(AutomationBlocker::Maintenance));
+    });
+}
+
+#[test]
+fn automatic_action_is_reported_for_any_code() {
+    let lost_quorum = diagnose_peers(&[
+        reachable(non_primary_member(0, 9, 2)),
+        reachable(non_primary_member(1, 9, 2).with_view_age(1)),
+        unreachable_peer(2),
+    ]);
+    assert!(matches!(lost_quorum.advice.automatic_action, AutomaticAction::RecoveryInProgress(_)), "{lost_quorum:?}");
+    let denies = running(2, 9).with(|o| (o.wsrep, o.sql) = (None, SqlProbe::AccessDenied)).without_supervisor();
+    let unknown = diagnose_peers(&two_down_and(denies));
+    assert!(
+        matches!((unknown.code, &unknown.advice.blocked_by), (Unknown, Some(AutomationBlocker::BootstrapRefused(_)))),
+        "{unknown:?}"
+    );
+}

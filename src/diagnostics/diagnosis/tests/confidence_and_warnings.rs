@@ -1,0 +1,456 @@
+//! How sure a diagnosis is, what it warns of, and how it travels.
+
+use galera::grastate::Grastate;
+use galera::log_markers::scan_last_run;
+use galera::timestamp::Timestamp;
+use protocol::state::MemberStateFields;
+use protocol::types::datadir::FileState;
+use protocol::types::epoch::{Epoch, EpochHistory};
+use protocol::types::observation::{CertificateExpiry, PositionRegression, SupervisorPoll};
+use protocol::types::position_status::{PositionSource, PositionStatus};
+use protocol::types::schema::SchemaSummary;
+
+use super::*;
+
+// Covers: S15, S23
+#[test]
+fn confidence_depends_on_reachable_members() {
+    use crate::diagnosis::codes::DiagnosisConfidence::Certain;
+    use crate::diagnosis::codes::DiagnosisConfidence::Unconfirmed;
+    let busy = primary_of_three(1).with_wsrep(|w| (w.flow_control_active, w.flow_control_requested) = (true, true));
+    let rows = [
+        (two_primaries_and(unreachable_peer(2)), Certain, "two say so"),
+        (vec![reachable(primary_of_three(0)), unreachable_peer(1), unreachable_peer(2)], Unconfirmed, "one says so"),
+        (all_reachable([primary_of_three(0), busy, primary_of_three(2)]), Unconfirmed, "one moment"),
+        (
+            vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
+            DiagnosisConfidence::Unknown,
+            "whoever is not seen may know better",
+        ),
+        (
+            vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
+            DiagnosisConfidence::Unknown,
+            "nobody is seen",
+        ),
+        (all_reachable([down_member(0, 9), down_member(1, 9), down_member(2, 9)]), Certain, "all are seen"),
+    ];
+    check_all_rows(rows, |(peers, expected, description)| {
+        assert_eq!(diagnose(&cluster_of_size(3), &peers).confidence, expected, "{description}");
+    });
+}
+
+#[test]
+// R5: a bound may prove who is newest, and a page promises no recovery that members leave to the errand.
+// Covers: R5
+fn errand_is_advised_when_auto_recovery_is_errand() {
+    let errand = |o: Observation| reachable(o.with(|o| o.member.auto_recovery = Some(AutoRecovery::Errand)));
+    let diagnosis = diagnose(
+        &cluster_of_size(3),
+        &[errand(down_member(0, 9).with_upper_bound_only()), errand(down_member(1, 9)), errand(down_member(2, 9))],
+    );
+    assert_eq!(diagnosis.code, ClusterCode::AllDownCrashed, "{diagnosis}");
+    assert!(
+        diagnosis.advice.steps == [OperatorStep::RunBootstrapErrand(Some("mysql/1".into()))]
+            && diagnosis.advice.automatic_action_text() == "nothing",
+        "{diagnosis}"
+    );
+}
+
+// Covers: S12, S19, Q10, Q13
+#[test]
+fn each_condition_raises_its_warning() {
+    let codes = |cluster: &ClusterTopology, peers: &[PeerStatus]| -> Vec<WarningCode> {
+        diagnose(cluster, peers).warnings.iter().map(ClusterWarning::code).collect()
+    };
+    let full = |n| primary_of_three(n).with(|o| o.host.free_bytes = Some(0));
+    let zeroed = down_member(0, 9).with(|o| {
+        o.disk.grastate =
+            FileState::Present(Grastate { version: "2.1".into(), uuid: Uuid::NIL, seqno: -1, safe_to_bootstrap: true });
+    });
+    let old = down_member(2, 3).with(|o| {
+        o.position_status = PositionStatus::Known { position: position_at(3), source: PositionSource::CleanShutdown }
+    });
+    let caches = |n| primary_of_two(n).with_wsrep(|w| w.local_cached_downto = Some(7));
+    let schema = |n: u32| {
+        Some(SchemaSummary { fingerprint: n.to_string(), first_seqno: 1, last_seqno: 9, ..SchemaSummary::default() })
+    };
+    let own_tables = |n| Observation { schema: schema(n), ..primary_of_three(n) };
+    let crashed = |times| primary_of_three(1).with(|o| o.crashes.last_hour_count = times);
+    let ignored = |n, at: &str| {
+        let line = format!(
+            "2026-11-21 {at} 43 [Warning] WSREP: Ignoring error 'Temporary file write failure' on query. Default database: ''. Query: 'ALTER TABLE shop.t ADD INDEX ib (b)', Error_code: 1878"
+        );
+        primary_of_three(n).with(|o| o.log_findings = scan_last_run(&line))
+    };
+    let since = |clock: &str, o: Observation| {
+        let started_at = Timestamp::parse(&format!("2026-11-21 {clock}")).unwrap();
+        let now = Timestamp::parse("2026-11-21 12:00:00").unwrap();
+        o.with(|o| {
+            (o.observed_at, o.process_uptime_secs) = (now.to_rfc3339(), Some(now.millis_since(started_at) / 1000))
+        })
+    };
+    let regressed = primary_of_three(1).with(|o| {
+        if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+            supervisor.position_regression =
+                Some(PositionRegression { previous: position_at(64), current: position_at(9) });
+        }
+    });
+    let healthy = || all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]);
+    let with = |n: usize, peer: PeerStatus| {
+        let mut v = healthy();
+        v[n] = peer;
+        v
+    };
+    let expiring = |days_left| Some(CertificateExpiry { property: "tls.server.certificate".into(), days_left });
+    let rows = [
+        (healthy(), None, "nothing"),
+        (
+            all_reachable([0, 1, 2].map(|n| {
+                primary_of_three(n).with_wsrep(|w| (w.cluster_size, w.incoming_addresses) = (4, "a,b,c,".into()))
+            })),
+            Some(WarningCode::UnexpectedMember),
+            "intruder: garbd of somebody else has a vote",
+        ),
+        (two_primaries_and(unreachable_peer(2)), Some(WarningCode::QuorumAtRisk), "q13: two are left"),
+        (all_reachable([primary_member(0, 9, &[0])]), Some(WarningCode::SingleNode), "one member"),
+        (
+            all_reachable([0, 1].map(|n| primary_of_two(n).with_expected_members(2))),
+            Some(WarningCode::EvenSizedCluster),
+            "q13: two members",
+        ),
+        (
+            all_reachable([full(0), full(1), primary_of_three(2)]),
+            Some(WarningCode::SeveralDisksFull),
+            "s19: shared storage",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with(|o| o.host.free_bytes = Some(100 << 20)))),
+            Some(WarningCode::DiskNearlyFull),
+            "low",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with(|o| o.host.next_expiring_certificate = expiring(30)))),
+            None,
+            "a certificate with a month left",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with(|o| o.host.next_expiring_certificate = expiring(29)))),
+            Some(WarningCode::CertificateExpiring),
+            "and less than that",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with(|o| o.host.write_latency_ms = Some(999)))),
+            None,
+            "a disk that is busy",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with(|o| o.host.write_latency_ms = Some(1000)))),
+            Some(WarningCode::SlowDisk),
+            "s2: under load all wait for it",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with_peer_probes(&[1], PortProbe::NoResponse))),
+            Some(WarningCode::PeerLinksDown),
+            "s4: well, and not reached",
+        ),
+        (
+            all_reachable([
+                primary_of_three(0).with_peer_probes(&[1], PortProbe::Refused),
+                primary_of_three(1),
+                primary_of_three(2),
+            ]),
+            Some(WarningCode::PeerLinksDown),
+            "s4: it listens, and something refuses in its name",
+        ),
+        (
+            all_reachable([
+                primary_of_three(0).with_peer_probes(&[2], PortProbe::Refused),
+                primary_of_three(1),
+                primary_of_three(2).with_wsrep_state(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent),
+            ]),
+            None,
+            "one that left the group closes its port: no cut",
+        ),
+        (
+            with(
+                0,
+                reachable(primary_of_three(0).with_wsrep(|w| w.quorum_override_options = vec!["pc.ignore_sb".into()])),
+            ),
+            Some(WarningCode::PcIgnoreSbSet),
+            "a trap",
+        ),
+        (
+            with(
+                0,
+                reachable(
+                    primary_of_three(0).with_wsrep(|w| w.quorum_override_options = vec!["pc.ignore_quorum".into()]),
+                ),
+            ),
+            Some(WarningCode::PcIgnoreQuorumSet),
+            "a trap",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with(|o| o.member.version = "1".into()))),
+            Some(WarningCode::MixedVersions),
+            "an update",
+        ),
+        (
+            with(
+                0,
+                reachable(primary_of_three(0).with(|o| {
+                    o.member.expected_members.pop();
+                })),
+            ),
+            Some(WarningCode::MembershipConfigMismatch),
+            "s6: a deploy",
+        ),
+        (
+            with(0, reachable(primary_of_three(0).with_wsrep(|w| w.evs_evict_list = STATE_UUID.to_string()))),
+            Some(WarningCode::EvictedMembers),
+            "evicted",
+        ),
+        (
+            with(
+                0,
+                reachable(
+                    primary_of_three(0).with(|o| o.supervisor = SupervisorPoll::Absent { reason: String::new() }),
+                ),
+            ),
+            Some(WarningCode::SupervisorNotRunning),
+            "alone",
+        ),
+        (
+            all_reachable([zeroed, down_member(1, 9), down_member(2, 9)]),
+            Some(WarningCode::SafeToBootstrapSuspicious),
+            "zero UUID, safe = 1",
+        ),
+        (
+            all_reachable([down_member(0, 8).safe_to_bootstrap(), down_member(1, 9), down_member(2, 9)]),
+            Some(WarningCode::SafeToBootstrapSuspicious),
+            "safe, and behind",
+        ),
+        (all_reachable([0, 1, 2].map(own_tables)), Some(WarningCode::SchemaMismatch), "t13: whatever the logs say"),
+        (with(1, reachable(crashed(2))), None, "t12: twice is no habit"),
+        (with(1, reachable(crashed(3))), Some(WarningCode::RepeatedCrashes), "t12: and came back each time"),
+        (
+            all_reachable([
+                since("11:00", primary_of_three(0)),
+                since("11:00", ignored(1, "11:59:00")),
+                since("11:00", primary_of_three(2)),
+            ]),
+            Some(WarningCode::DdlErrorIgnored),
+            "t13: its schema may differ, and nobody votes",
+        ),
+        (
+            all_reachable([0, 1, 2].map(|n| since("11:00", ignored(n, &format!("11:59:0{n}"))))),
+            None,
+            "t13: it failed at all of them alike: somebody's mistake",
+        ),
+        (
+            all_reachable([
+                since("11:59:30", primary_of_three(0)),
+                since("11:00", ignored(1, "11:59:00")),
+                since("11:59:30", primary_of_three(2)),
+            ]),
+            None,
+            "t13: nobody is left who could tell how it ended elsewhere",
+        ),
+        (with(1, reachable(regressed)), Some(WarningCode::PositionRegressed), "t9: its disk lost the last 55"),
+        (
+            with(1, reachable(primary_of_three(1).with(|o| o.quarantined_dirs = vec!["/store/data.kept-1".into()]))),
+            Some(WarningCode::DataQuarantined),
+            "t9: somebody should look into it",
+        ),
+        (
+            with(1, reachable(primary_of_three(1).with(|o| o.member_state.record_sst_fsync_failure()))),
+            Some(WarningCode::SstNotSynced),
+            "the disk failed to take a full copy",
+        ),
+        (
+            with(1, reachable(primary_of_three(1).with_member_state(state_with_epochs(&[(7, 0)])))),
+            Some(WarningCode::EpochHistoryMismatch),
+            "another past",
+        ),
+        (
+            with(1, reachable(primary_of_three(1).with_member_state(state_with_epochs(&[(1, 0), (2, 5)])))),
+            None,
+            "the others learn of it soon",
+        ),
+        (all_reachable([caches(0), caches(1), old]), Some(WarningCode::GcacheTooSmallForIst), "away for too long"),
+    ];
+    check_all_rows(rows, |(peers, expected, description)| {
+        let actual = codes(&cluster_of_size(u32::try_from(peers.len()).unwrap()), &peers);
+        assert_eq!(actual.first().copied().filter(|_| expected.is_none()), None, "{description}: {actual:?}");
+        assert!(expected.is_none_or(|e| actual.contains(&e)), "{description}: {actual:?}");
+    });
+    let zones = |zones: [&str; 3]| {
+        let mut cluster = cluster_of_size(3);
+        for (member, zone) in cluster.members.iter_mut().zip(zones) {
+            member.az = Some(zone.into());
+        }
+        let peers = [reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)];
+        let peers: Vec<PeerStatus> =
+            peers.into_iter().zip(&cluster.members).map(|(v, m)| PeerStatus { member: m.clone(), ..v }).collect();
+        codes(&cluster, &peers)
+    };
+    assert_eq!(
+        zones(["z1", "z2", "z2"]),
+        [WarningCode::AzUnreachable, WarningCode::QuorumInOneAz],
+        "s12: a zone is gone"
+    );
+    assert_eq!(zones(["z1", "z2", "z3"]), [], "no common cause");
+    assert!(zones(["z1", "z1", "z1"]).contains(&WarningCode::MembersInOneAz));
+}
+
+#[test]
+fn diagnosis_serializes_codes_by_name() {
+    let diagnosis = diagnose(&cluster_of_size(3), &two_primaries_and(unreachable_peer(2)));
+    let json = serde_json::to_value(&diagnosis).unwrap();
+    assert_eq!((&json["code"], &json["members"][2]["code"]), (&"Degraded".into(), &"AgentUnreachable".into()));
+    assert_eq!(json["advice"]["commands"], serde_json::json!([]), "what a program may run stands apart");
+    assert!(diagnosis.to_string().lines().all(|l| l.chars().count() <= 80), "{diagnosis}");
+}
+
+#[test]
+fn every_code_is_in_the_runbook() {
+    let runbook = include_str!("../../../../docs/runbook.md");
+    let variants = include_str!("../codes.rs").lines().filter_map(|line| line.strip_prefix("    ")?.strip_suffix(','));
+    let codes: Vec<&str> = variants.filter(|v| v.chars().all(char::is_alphanumeric)).collect();
+    assert!(codes.len() > 70, "{codes:?}");
+    let confidence_levels = ["Certain", "OneWitness"];
+    let missing: Vec<&&str> =
+        codes.iter().filter(|code| !confidence_levels.contains(*code) && !runbook.contains(**code)).collect();
+    assert!(missing.is_empty(), "{missing:?}");
+}
+
+fn state_excluding_mysql_2() -> MemberState {
+    let first = epoch_history(&[(1, 0)]).latest().cloned().unwrap();
+    let epoch = Epoch { excluded: vec!["mysql/2: all".to_owned().into()], ..first };
+    MemberStateFields {
+        own_epoch_id: Some(epoch.id),
+        epoch_history: EpochHistory::default().with_epoch(epoch),
+        ..MemberStateFields::default()
+    }
+    .into()
+}
+
+#[test]
+// R5
+// Covers: R5
+fn advice_names_members_that_do_not_rejoin_automatically() {
+    let ahead = down_member(2, 12).with(|o| o.member_state.mark_diverged(Some(position_at(9))));
+    let rows = [
+        (
+            all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), down_member(2, 9)]),
+            "Automatic: members join once they run",
+            "all do",
+        ),
+        (
+            all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), ahead.clone()]),
+            "Automatic: mysql/2 stays as it is until an operator acts; mysql/1 joins once",
+            "one waits for a person",
+        ),
+        (
+            vec![
+                reachable(primary_member(0, 9, &[0]).with_member_state(state_excluding_mysql_2())),
+                reachable(down_member(1, 9)),
+                unreachable_peer(2),
+            ],
+            "Automatic: members join once they run and reach the others; what was left out when mysql/0 was bootstrapped joins only if the cluster lacks nothing of it (mysql/2: all)",
+            "one that is not seen was left out by a person",
+        ),
+        (
+            two_primaries_and(reachable(ahead)),
+            "Automatic: mysql/2 stays as it is until an operator acts. First",
+            "nobody joins",
+        ),
+        (
+            all_reachable([primary_member(0, 9, &[0]), down_member(1, 9).fenced(), down_member(2, 9)]),
+            "If it has died, the holds end within 60 s",
+            "a hold has an end",
+        ),
+    ];
+    check_all_rows(rows, |(peers, expected, description)| {
+        let advice = diagnose(&cluster_of_size(3), &peers).advice.to_string();
+        assert!(advice.contains(expected), "{description}: {advice}");
+    });
+}
+
+#[test]
+fn inconsistent_member_that_alone_succeeded_is_distinguished() {
+    let vote = |vote_result: &str| {
+        let line = format!(
+            "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote {vote_result} on {STATE_UUID}:2692 is inconsistent with group. Leaving cluster."
+        );
+        primary_of_three(2)
+            .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Inconsistent)
+            .with(|o| o.log_findings = scan_last_run(&line))
+    };
+    for (vote_result, succeeded_alone) in [("0 (success)", true), ("fe9060369ebaa011", false)] {
+        let diagnosis = diagnose(&cluster_of_size(3), &two_primaries_and(reachable(vote(vote_result))));
+        let member = diagnosis.members.iter().find(|m| m.name == "mysql/2").unwrap();
+        assert_eq!(member.code, MemberCode::Inconsistent);
+        assert_eq!(
+            member.message().contains("It carried out what the others failed at"),
+            succeeded_alone,
+            "{}",
+            member.message()
+        );
+    }
+}
+
+#[test]
+fn quarantine_warning_includes_the_reason() {
+    let quarantined = primary_of_three(1)
+        .with(|o| o.quarantined_dirs = vec!["/store/data.abandoned-1".into(), "/store/data.kept-2".into()]);
+    let diagnosis =
+        diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), quarantined, primary_of_three(2)]));
+    let expected = "an operator gave it up: /store/data.abandoned-1; it was not known that the cluster has all of it: /store/data.kept-2";
+    assert!(diagnosis.warnings.iter().any(|w| w.to_string().contains(expected)), "{:?}", diagnosis.warnings);
+}
+
+#[test]
+// D9
+// Covers: D9
+fn healthy_with_mismatched_views_needs_second_poll() {
+    let healthy =
+        diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]));
+    assert_eq!((healthy.confidence, healthy.needs_second_poll), (DiagnosisConfidence::Certain, false));
+    let later = |change: fn(&mut WsrepStatus)| {
+        all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2).with_wsrep(change)])
+    };
+    for peers in [
+        later(|w| w.cluster_conf_id = Some(9)),
+        later(|w| w.incoming_addresses = "10.0.0.0:3306,10.0.0.1:3306,10.0.0.9:3306".into()),
+    ] {
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
+        assert_eq!(diagnosis.code, Healthy, "{diagnosis}");
+        assert_eq!(
+            (diagnosis.confidence, diagnosis.needs_second_poll),
+            (DiagnosisConfidence::Unconfirmed, true),
+            "{diagnosis}"
+        );
+    }
+    let mut swapped = primary_of_three(2);
+    swapped.wsrep.as_mut().unwrap().incoming_addresses = "10.0.0.2:3306,10.0.0.0:3306,10.0.0.1:3306".into();
+    assert!(
+        !diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), swapped]))
+            .needs_second_poll,
+        "the order says nothing"
+    );
+    // Measured: who receives a full copy while the view changes lists the members of the view before.
+    for peers in [
+        all_reachable([
+            primary_of_three(0),
+            primary_of_three(1),
+            primary_of_three(2).with_wsrep(|w| w.incoming_addresses = "10.0.0.0:3306,10.0.0.1:3306".into()),
+        ]),
+        all_reachable([
+            primary_of_three(0).with_wsrep(|w| w.incoming_addresses = "10.0.0.1:3306".into()),
+            primary_of_three(1),
+            primary_of_three(2),
+        ]),
+    ] {
+        assert!(!diagnose(&cluster_of_size(3), &peers).needs_second_poll, "a list of another size is of another view");
+    }
+}

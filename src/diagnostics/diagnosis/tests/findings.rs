@@ -1,0 +1,375 @@
+//! Situations that look alike, and what tells their findings apart.
+
+use galera::log_markers::scan_last_run;
+use protocol::types::fence::CF_COMPAT_OPERATION_ID;
+use protocol::types::member::Member;
+use protocol::types::observation::{PeerPortProbes, StartMode, SupervisedServer, SupervisorPoll};
+
+use super::*;
+use crate::diagnosis::advice::AutomaticAction;
+use crate::diagnosis::cluster_finding::{LikelyCause, WriteStallCause};
+use crate::diagnosis::confirm::confirm_diagnosis;
+use crate::diagnosis::member_finding::DiskFault;
+
+pub(super) fn member_names(indexes: &[u32]) -> Vec<String> {
+    indexes.iter().map(|n| member(*n).name).collect()
+}
+
+pub(super) fn with_member_config(mut peers: Vec<PeerStatus>, change: impl Fn(&mut Member)) -> Vec<PeerStatus> {
+    peers.iter_mut().for_each(|peer| change(&mut peer.member));
+    peers
+}
+
+pub(super) fn in_one_zone(peers: Vec<PeerStatus>) -> Vec<PeerStatus> {
+    with_member_config(peers, |m| m.az = Some("z1".into()))
+}
+
+/// The diagnosis of a cluster of just these members.
+pub(super) fn diagnose_peers(peers: &[PeerStatus]) -> Diagnosis {
+    diagnose(
+        &ClusterTopology { members: peers.iter().map(|v| v.member.clone()).collect(), ..cluster_of_size(0) },
+        peers,
+    )
+}
+
+fn assert_cluster_findings<const N: usize>(rows: [(Vec<PeerStatus>, ClusterFinding, &str); N]) {
+    check_all_rows(rows, |(peers, expected, description)| {
+        assert_eq!(diagnose_peers(&peers).finding, expected, "{description}")
+    });
+}
+
+fn assert_third_member_findings<const N: usize>(rows: [(Vec<PeerStatus>, MemberFinding, &str); N]) {
+    check_all_rows(rows, |(peers, expected, description)| {
+        assert_eq!(diagnose_peers(&peers).members[2].finding, expected, "{description}")
+    });
+}
+
+pub(super) fn two_down_and(third: Observation) -> Vec<PeerStatus> {
+    all_reachable([down_member(0, 9), down_member(1, 9), third])
+}
+
+// Covers: S11
+#[test]
+fn az_outage_is_suspected_only_with_several_unreachable_members() {
+    let no_agent = |member_count, likely_cause| ClusterFinding::NoAgentReachable { member_count, likely_cause };
+    assert_cluster_findings([
+        (in_one_zone(vec![unreachable_peer(0), unreachable_peer(1)]), no_agent(2, LikelyCause::AzOutage), "two"),
+        (in_one_zone(vec![unreachable_peer(0)]), no_agent(1, LikelyCause::Unknown), "one"),
+    ]);
+}
+
+#[test]
+// A person who is told that something is under way waits.
+fn only_progressing_recovery_is_reported_as_in_progress() {
+    use crate::diagnosis::cluster_finding::ClusterFinding::BootstrapInProgress;
+    use crate::diagnosis::cluster_finding::ClusterFinding::RecoveryInProgressFenced;
+    use crate::diagnosis::cluster_finding::ClusterFinding::RecoveryInProgressStarting;
+    use crate::diagnosis::cluster_finding::ClusterFinding::Unknown;
+    let bootstrapped = |o: Observation, seconds| {
+        two_down_and(o.with(|o| {
+            (o.process.as_mut().unwrap().has_new_cluster_flag, o.process_uptime_secs) = (true, Some(seconds))
+        }))
+    };
+    let started = |mode| {
+        two_down_and(running(2, 9).with(|o| {
+            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+                supervisor.child = Some(SupervisedServer::new(9, mode, 1));
+            }
+        }))
+    };
+    let joined = primary_member(2, 9, &[2]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined);
+    let fenced = |order| two_down_and(down_member(2, 9).fenced().with(|o| o.set_fence_operation_id(order)));
+    assert_cluster_findings([
+        (bootstrapped(joined, 5), BootstrapInProgress("mysql/2".into()), "primary, and not Synced yet"),
+        (bootstrapped(running(2, 9), 599), BootstrapInProgress("mysql/2".into()), "InnoDB may recover so long"),
+        (bootstrapped(running(2, 9), 600), Unknown, "and no longer"),
+        (fenced(OPERATION_ID), RecoveryInProgressFenced { by_cf_client: false }, "an order of ours"),
+        (
+            fenced(CF_COMPAT_OPERATION_ID),
+            RecoveryInProgressFenced { by_cf_client: true },
+            "one by the compatible routes",
+        ),
+        (started(StartMode::PcRecovery), RecoveryInProgressStarting(member_names(&[2])), "it restores its view"),
+        (started(StartMode::Join), Unknown, "there is nothing to join, and its group port is closed"),
+        (
+            two_down_and(down_member(2, 9).with_phase(SupervisorPhase::RecoveringPosition)),
+            RecoveryInProgressStarting(member_names(&[2])),
+            "it looks for its position",
+        ),
+        (
+            two_down_and(down_member(2, 9).with_recovery_failures(1)),
+            RecoveryInProgressStarting(member_names(&[2])),
+            "it looks again in a moment",
+        ),
+    ]);
+}
+
+// Covers: S2
+#[test]
+fn finding_names_the_faulty_member_of_a_primary_component() {
+    use crate::diagnosis::cluster_finding::ClusterFinding::PrimaryWritesStalled;
+    let paused = |third| {
+        all_reachable([primary_of_three(0).with_wsrep(|w| w.flow_control_active = true), primary_of_three(1), third])
+    };
+    let throttling = primary_of_three(2).with_wsrep(|w| w.flow_control_requested = true);
+    let missing_table =
+        primary_member(0, 9, &[0]).with_expected_members(1).with(|o| o.missing_tables = vec!["shop/t".into()]);
+    let degraded = |primary_size, member_count, n| ClusterFinding::Degraded {
+        primary_size,
+        member_count,
+        counts_stopped_member: false,
+        unhealthy: member_names(&[n]),
+    };
+    assert_cluster_findings([
+        (
+            paused(throttling),
+            PrimaryWritesStalled(WriteStallCause::FlowControl(member_names(&[2]))),
+            "one asks for the pause",
+        ),
+        (paused(down_member(2, 9)), PrimaryWritesStalled(WriteStallCause::Unknown), "nobody who runs admits to it"),
+        (all_reachable([missing_table]), degraded(1, 1, 0), "the only member is not the last one left"),
+        (two_primaries_and(relayed_peer(down_member(2, 9), 0)), degraded(2, 3, 2), "down, whoever passes that on"),
+    ]);
+}
+
+// Covers: G1
+#[test]
+fn missing_bootstrap_instance_is_reported_only_if_all_are_empty_and_stopped() {
+    let rows = [
+        (reachable(empty_member(2)), true, "all are"),
+        (reachable(down_member(2, 9)), false, "one has data"),
+        (reachable(empty_member(2).with(|o| o.process = running(2, 0).process)), false, "one runs"),
+        (unreachable_peer(2), false, "one is not seen"),
+    ];
+    check_all_rows(rows, |(third, expected, description)| {
+        let diagnosis = diagnose_peers(&with_member_config(
+            vec![reachable(empty_member(0)), reachable(empty_member(1)), third],
+            |m| m.bootstrap = false,
+        ));
+        assert_eq!(diagnosis.finding == ClusterFinding::FirstDeploy(None), expected, "{description}");
+        let advises_designation = diagnosis.advice.steps == [OperatorStep::DesignateBootstrapInstance]
+            && diagnosis.advice.automatic_action == AutomaticAction::Nothing;
+        assert_eq!(advises_designation, expected, "{description}");
+    });
+}
+
+// Covers: K1, G12
+#[test]
+fn causes_of_missing_primary_are_distinguished() {
+    use crate::diagnosis::cluster_finding::ClusterFinding::AllNonPrimaryPartitioned;
+    use crate::diagnosis::cluster_finding::ClusterFinding::AllStuckAtStartup;
+    use crate::diagnosis::cluster_finding::ClusterFinding::DivergentHistoriesSafeToBootstrap;
+    use crate::diagnosis::cluster_finding::ClusterFinding::Unknown;
+    let last = |n, seqno| down_member(n, seqno).safe_to_bootstrap().without_supervisor();
+    let waiting =
+        |third| all_reachable([member_waiting_for_primary(0, 9, 3), member_waiting_for_primary(1, 9, 3), third]);
+    let no_log = || member_waiting_for_primary(2, 9, 3).with(|o| o.log_findings.clear());
+    assert_cluster_findings([
+        (
+            all_reachable([last(0, 8), last(1, 9), last(2, 9)]),
+            DivergentHistoriesSafeToBootstrap(member_names(&[1, 2])),
+            "told before any job is started",
+        ),
+        (
+            waiting(cut_off_from(no_log(), &[0])),
+            AllNonPrimaryPartitioned { member_count: 3, has_links_down: true },
+            "only a link tells",
+        ),
+        (waiting(no_log()), AllStuckAtStartup { member_count: 3 }, "nothing tells of a cut"),
+        (
+            waiting(cut_off_from(member_waiting_for_primary(2, 9, 3), &[0])),
+            AllStuckAtStartup { member_count: 3 },
+            "Galera gets around the cut",
+        ),
+        (waiting(running(2, 9).with(|o| o.sql = SqlProbe::TimedOut)), Unknown, "one that hangs may be primary"),
+    ]);
+}
+
+// Covers: S5, S8
+#[test]
+fn member_that_answers_in_any_way_is_not_lost() {
+    use crate::diagnosis::member_finding::MemberFinding::AgentUnreachableBadResponse;
+    use crate::diagnosis::member_finding::MemberFinding::AgentUnreachableServerUp;
+    use crate::diagnosis::member_finding::MemberFinding::ObserverPartitioned;
+    let listens = PeerStatus { galera_port: Some(PortProbe::Open), ..unreachable_peer(2) };
+    let agent_only = PeerPortProbes { name: "mysql/2".into(), agent: PortProbe::Open, galera: PortProbe::Refused };
+    let witness = reachable(primary_of_two(0).with(|o| o.peer_ports.push(agent_only)));
+    let by_name =
+        |n| reachable(primary_of_three(n).with_wsrep(|w| w.incoming_addresses = "a:3306,b:3306,c:3306".into()));
+    assert_third_member_findings([
+        (two_primaries_and(unauthorized_agent(2)), AgentUnreachableBadResponse, "its agent turns us away"),
+        (
+            two_primaries_and(listens),
+            AgentUnreachableServerUp { in_primary_component: false },
+            "its group port answers",
+        ),
+        (
+            vec![witness, reachable(primary_of_two(1)), unreachable_peer(2)],
+            ObserverPartitioned(member_names(&[0])),
+            "a peer reaches one of its ports",
+        ),
+        (
+            vec![reachable(primary_member(0, 9, &[0, 2])), unreachable_peer(1), unreachable_peer(2)],
+            AgentUnreachableServerUp { in_primary_component: true },
+            "Galera lists it",
+        ),
+        (
+            vec![by_name(0), by_name(1), unreachable_peer(2)],
+            AgentUnreachableServerUp { in_primary_component: true },
+            "nobody else can be the third",
+        ),
+    ]);
+}
+
+// Covers: S9
+#[test]
+fn donor_is_read_locked_only_if_no_joiner_can_exist() {
+    use crate::diagnosis::member_finding::MemberFinding::Donor;
+    use crate::diagnosis::member_finding::MemberFinding::DonorReadLocked;
+    let donor = || primary_of_three(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
+    let sends = donor().with(|o| o.process.as_mut().unwrap().has_sst_script = true);
+    let joiner = primary_of_three(1).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining);
+    assert_third_member_findings([
+        (
+            all_reachable([primary_of_three(0), primary_of_three(1), donor()]),
+            DonorReadLocked { recv_queue: 0 },
+            "all others are Synced",
+        ),
+        (all_reachable([primary_of_three(0), primary_of_three(1), sends]), Donor, "its script runs"),
+        (all_reachable([primary_of_three(0), joiner, donor()]), Donor, "one joins"),
+        (vec![reachable(primary_of_three(0)), unreachable_peer(1), reachable(donor())], Donor, "one is not seen"),
+    ]);
+}
+
+#[test]
+fn startup_failure_causes_are_distinguished() {
+    use crate::diagnosis::member_finding::MemberFinding::DiskFull;
+    use crate::diagnosis::member_finding::MemberFinding::MemberDown;
+    use crate::diagnosis::member_finding::MemberFinding::StartingPositionRecovery;
+    use crate::diagnosis::member_finding::MemberFinding::StuckAtStartup;
+    use crate::diagnosis::member_finding::MemberFinding::TlsFailure;
+    use crate::diagnosis::member_finding::MemberFinding::UnknownPositionRecoveryFailing;
+    const FAILED: &str = "WSREP: Handshake failed: certificate verify failed";
+    let handshake_failed = |group| {
+        two_down_and(member_waiting_for_primary(2, 9, group).with(|o| o.log_findings.extend(scan_last_run(FAILED))))
+    };
+    let recovering =
+        |times| running(2, 9).with_recovery_failures(times).with(|o| o.process.as_mut().unwrap().is_offline_run = true);
+    let torn = down_member(2, 9)
+        .with_unknown_position(UnknownPositionReason::NoPosition)
+        .without_supervisor()
+        .with(|o| o.member_state.read_error = Some("torn".into()));
+    let free = |bytes| two_down_and(down_member(2, 9).with(|o| o.host.free_bytes = Some(bytes)));
+    assert_third_member_findings([
+        (handshake_failed(1), TlsFailure(FAILED.into()), "it is alone since"),
+        (
+            handshake_failed(2),
+            StuckAtStartup { component_size: Some(2), has_stale_view: false },
+            "it found a peer after all",
+        ),
+        (two_down_and(recovering(1)), StartingPositionRecovery, "it tries again"),
+        (two_down_and(recovering(9)), UnknownPositionRecoveryFailing(recovering(9).position_status), "and again"),
+        (
+            two_down_and(torn),
+            MemberDown(MemberSupervision::Unsupervised("not there".into())),
+            "no verdict before somebody looked",
+        ),
+        (free((32 << 20) - 1), DiskFull(DiskFault::DatadirFull((32 << 20) - 1)), "as good as nothing is free"),
+        (free(32 << 20), MemberDown(MemberSupervision::Supervised("waits".into())), "just enough is"),
+    ]);
+}
+
+#[test]
+fn joiner_that_finds_no_component_is_reported_as_failing() {
+    use crate::diagnosis::member_finding::MemberFinding::MemberCrashLoop;
+    use crate::diagnosis::member_finding::MemberFinding::MemberDown;
+    use crate::diagnosis::member_finding::MemberFinding::StartingSqlNotOpen;
+    use crate::diagnosis::member_finding::MemberFinding::TlsFailure;
+    const STARTED: &str = "[Note] Starting MariaDB 10.11.19 as process 7";
+    const REFUSED: &str = "[Warning] WSREP: read_handler(): tlsv1 alert unknown ca";
+    const JOINED: &str = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
+    let with_log = |member: Observation, crashes, log: &[&str]| {
+        two_primaries_and(reachable(
+            member.with(|o| (o.crashes.consecutive, o.log_findings) = (crashes, scan_last_run(&log.join("\n")))),
+        ))
+        .to_vec()
+    };
+    let starts = || running(2, 9).with(|o| o.process_uptime_secs = Some(5));
+    assert_third_member_findings([
+        (with_log(starts(), 0, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "its certificate is refused"),
+        (with_log(starts(), 3, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "at each start"),
+        (with_log(down_member(2, 9), 1, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "and between two"),
+        (
+            with_log(down_member(2, 9), 0, &[STARTED, REFUSED]),
+            MemberDown(MemberSupervision::Supervised("waits".into())),
+            "it was stopped since",
+        ),
+        (
+            with_log(down_member(2, 9), 1, &[REFUSED]),
+            MemberDown(MemberSupervision::Supervised("waits".into())),
+            "it served for long, and crashed",
+        ),
+        (
+            with_log(starts(), 3, &[STARTED, REFUSED, JOINED]),
+            StartingSqlNotOpen { is_joining: true },
+            "another peer let it in",
+        ),
+        (with_log(starts(), 2, &[STARTED]), StartingSqlNotOpen { is_joining: true }, "two deaths may be an accident"),
+        (
+            with_log(starts(), 3, &[STARTED]),
+            MemberCrashLoop { consecutive_crashes: 3, last_exit: None },
+            "it has no TLS, and its peers have",
+        ),
+    ]);
+}
+
+#[test]
+fn evidence_names_unhealthy_and_unreachable_members() {
+    let unhealthy = diagnose_peers(&two_primaries_and(reachable(down_member(2, 9))));
+    assert_eq!(unhealthy.evidence, [ClusterEvidence::UnhealthyMember(Box::new(unhealthy.members[2].clone()))]);
+    let unreachable =
+        diagnose_peers(&[reachable(primary_of_three(0)), reachable(primary_of_three(1)), unreachable_peer(2)]);
+    assert_eq!(
+        unreachable.evidence,
+        [ClusterEvidence::UnreachableMember("mysql/2".into(), unreachable_peer(2).unreachable_reason().unwrap())]
+    );
+}
+
+#[test]
+fn view_age_is_reported_only_for_findings_that_began_with_the_view() {
+    let rows = [
+        ([primary_of_two(0), primary_of_two(1), down_member(2, 9)], Some(40), "one fell out of it"),
+        ([primary_of_three(0), primary_of_three(1), down_member(2, 9)], None, "Galera has not noticed yet"),
+        (
+            [primary_of_three(0), primary_of_three(1), primary_of_three(2).with_wsrep(|w| w.read_only = true)],
+            None,
+            "a variable was set at some time",
+        ),
+    ];
+    check_all_rows(rows, |(observations, age_secs, description)| {
+        assert_eq!(
+            diagnose_peers(&all_reachable(observations.map(|o| o.with_view_age(40)))).age_secs,
+            age_secs,
+            "{description}"
+        );
+    });
+}
+
+// Covers: S10
+#[test]
+fn second_poll_reports_previous_finding_only_if_it_changed() {
+    let (before, now) = (
+        two_primaries_and(unauthorized_agent(2)),
+        all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]),
+    );
+    let diagnosis = confirm_diagnosis((&diagnose_peers(&before), &before), diagnose_peers(&now), &now, 5);
+    let member_evidence: Vec<_> = diagnosis.members.into_iter().map(|m| m.evidence).collect();
+    assert_eq!(
+        member_evidence,
+        [
+            vec![],
+            vec![],
+            vec![MemberEvidence::PreviousFinding(5, Box::new(MemberFinding::AgentUnreachableBadResponse))]
+        ]
+    );
+}

@@ -1,0 +1,100 @@
+//! What an operator reads, word for word: a page for each code of a cluster, a part of one for each code of a member,
+//! in `spec/golden/pages`. `GOLDEN=write cargo test diagnosis -- --test-threads 1` writes them anew after a change of
+//! words; read what has changed as somebody who was woken.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+
+use protocol::supervisor::status::ServerActivity;
+use protocol::types::datadir::FileState;
+use protocol::types::observation::{StartMode, SupervisorPoll};
+use protocol::types::position_status::PositionStatus;
+
+use super::*;
+
+/// The page of a case.
+pub(super) fn render_page(peers: &[PeerStatus]) -> String {
+    let peers = with_realistic_details(peers);
+    assert_fits_terminal(&diagnose(&cluster_of_size(u32::try_from(peers.len()).unwrap()), &peers), &peers)
+}
+
+/// A case says only what its rule reads. A page shows the rest too, which must fit to it.
+pub(super) fn with_realistic_details(peers: &[PeerStatus]) -> Vec<PeerStatus> {
+    let mut peers = peers.to_vec();
+    for peer in &mut peers {
+        let PollResult::Ok(o) = &mut peer.poll_result else { continue };
+        let o = Arc::make_mut(o);
+        o.peer_ports.retain(|ports| ports.name != peer.member.name);
+        let open = !matches!(o.sql, SqlProbe::Closed { .. });
+        if open {
+            (o.listening_ports.galera, o.listening_ports.sql) = (true, true);
+        }
+        if let (Some(None), FileState::Present(saved)) =
+            (o.wsrep.as_ref().map(|w| w.cluster_state_uuid), &mut o.disk.grastate)
+        {
+            saved.uuid = Uuid::NIL;
+            o.position_status =
+                PositionStatus::unknown(UnknownPositionReason::NoPosition, "its server reports no history");
+        }
+        let SupervisorPoll::Present(supervisor) = &mut o.supervisor else { continue };
+        if open && supervisor.phase == SupervisorPhase::Starting {
+            (supervisor.phase, supervisor.view_age_secs) = (SupervisorPhase::Serving, Some(60));
+        }
+        let running = match &o.wsrep {
+            Some(w) if w.local_state == WsrepLocalState::Inconsistent => ServerActivity::Inconsistent,
+            Some(w) if w.local_state == WsrepLocalState::Joining => ServerActivity::Joining(None),
+            Some(w) if !w.is_primary() => ServerActivity::NonPrimary(w.local_state_comment.clone(), None),
+            Some(w) if w.local_state == WsrepLocalState::Synced => ServerActivity::Synced(w.cluster_size),
+            Some(w) => ServerActivity::PrimaryNotSynced(w.local_state_comment.clone()),
+            None if open => ServerActivity::Unresponsive,
+            None => ServerActivity::Starting(StartMode::Join),
+        };
+        match supervisor.phase {
+            SupervisorPhase::Starting | SupervisorPhase::Serving => supervisor.detail = running.to_string(),
+            SupervisorPhase::Stopping => supervisor.detail = "stopping mariadbd: drain".into(),
+            _ => {}
+        }
+    }
+    peers
+}
+
+fn golden_path(code: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../spec/golden/pages").join(format!("{code}.txt"))
+}
+
+/// The first case of a code is the one whose text is kept; of the others this says nothing.
+pub(super) fn assert_matches_golden(code: &str, case: &str, text: &str) {
+    let (path, text) = (golden_path(code), format!("{case}\n\n{}\n", text.trim_end()));
+    let golden = std::fs::read_to_string(&path).ok();
+    if golden.as_ref().is_some_and(|golden| golden.lines().next() != Some(case)) {
+        return;
+    }
+    if std::env::var_os("GOLDEN").is_some() {
+        std::fs::write(path, text).unwrap();
+    } else if let Some(golden) = golden {
+        assert_eq!(text, golden, "{code}");
+    }
+}
+
+#[test]
+fn every_code_has_a_golden_file() {
+    let codes = include_str!("../codes.rs");
+    let variants_of = |name: &str| {
+        let variants = codes.split_once(&format!("pub enum {name} {{")).unwrap().1.split_once("\n}").unwrap().0;
+        variants
+            .lines()
+            .filter_map(|line| line.trim().strip_suffix(','))
+            .filter(|v| v.chars().all(char::is_alphanumeric))
+    };
+    let cluster = variants_of("ClusterCode").map(|code| format!("cluster-{code}"));
+    let member = variants_of("MemberCode").map(|code| format!("member-{code}"));
+    let missing: Vec<String> = cluster.chain(member).filter(|code| !golden_path(code).exists()).collect();
+    assert!(missing.is_empty(), "no case of a table shows {missing:?}");
+    // What no case has any more is compared with nothing.
+    let tables = [include_str!("mod.rs"), include_str!("members.rs"), include_str!("status_screen.rs")].concat();
+    for golden in std::fs::read_dir(golden_path("any").parent().unwrap()).unwrap().map(|entry| entry.unwrap().path()) {
+        let text = std::fs::read_to_string(&golden).unwrap();
+        let case = text.lines().next().unwrap_or_default();
+        assert!(tables.contains(&format!("\"{case}\"")), "{}: no table has the case {case:?}", golden.display());
+    }
+}

@@ -1,0 +1,183 @@
+//! Maintenance beside the diagnosis, and never in its place.
+
+use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
+
+use super::*;
+
+fn maintenance_warning_messages(peers: &[PeerStatus]) -> Vec<(WarningCode, String)> {
+    let maintenance_codes = [
+        WarningCode::Maintenance,
+        WarningCode::MaintenanceExpired,
+        WarningCode::MaintenanceInconsistent,
+        WarningCode::UnfinishedOperation,
+    ];
+    let diagnosis = diagnose(&cluster_of_size(3), peers);
+    diagnosis
+        .warnings
+        .iter()
+        .filter(|w| maintenance_codes.contains(&w.code()))
+        .map(|w| (w.code(), w.to_string()))
+        .collect()
+}
+
+// Covers: H1, H5, H19
+#[test]
+fn maintenance_is_a_warning_and_does_not_change_the_code() {
+    use crate::diagnosis::codes::WarningCode::*;
+    let on = || maintenance_on_record(MaintenanceScope::Cluster, 1);
+    let for_member_2 = || maintenance_on_record(MaintenanceScope::Member("mysql/2".into()), 1);
+    let undone = |what: &str| {
+        vec![protocol::types::maintenance::UnfinishedOperation { member: "mysql/2".into(), description: what.into() }]
+    };
+    let forced = || MaintenanceRecord { unfinished: undone("it joins"), ..on() };
+    let out = |n| primary_of_two(n).with_maintenance_records(&[forced()]);
+    let everywhere = |n| primary_of_three(n).with_maintenance_records(&[on()]);
+    let late = |n: u32| everywhere(n).with(|o| o.maintenance.read_at_unix_secs = 8200);
+    let unreadable = primary_of_three(1).with(|o| o.maintenance.read_error = Some("torn".into()));
+    let rows = [
+        (all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]), Healthy, vec![], "never set"),
+        (
+            all_reachable([0, 1, 2].map(everywhere)),
+            Healthy,
+            vec![(Maintenance, "of the whole cluster is on, by alice: a new switch")],
+            "all is well",
+        ),
+        (
+            all_reachable([0, 1, 2].map(|n| primary_of_three(n).with_maintenance_records(&[for_member_2()]))),
+            Healthy,
+            vec![(Maintenance, "maintenance of mysql/2 is on")],
+            "h2: one member",
+        ),
+        (
+            all_reachable([0, 1, 2].map(|n| down_member(n, 9).in_maintenance())),
+            AllDownCrashed,
+            vec![(Maintenance, "is on")],
+            "the true code stays",
+        ),
+        (
+            all_reachable([0, 1, 2].map(late)),
+            Healthy,
+            vec![(Maintenance, "is on"), (MaintenanceExpired, "should be over (it is 1970-01-01T02:16:40Z)")],
+            "its time is over",
+        ),
+        (
+            all_reachable([everywhere(0), everywhere(1), primary_of_three(2)]),
+            Healthy,
+            vec![
+                (Maintenance, "is on"),
+                (MaintenanceInconsistent, "(2 of 3 reachable members say so), and mysql/2 still says off"),
+            ],
+            "one was away when it was switched on",
+        ),
+        (
+            all_reachable([
+                everywhere(0),
+                primary_of_three(1).with_maintenance_records(&[maintenance_off_record(MaintenanceScope::Cluster, 2)]),
+                primary_of_three(2),
+            ]),
+            Healthy,
+            vec![(
+                MaintenanceInconsistent,
+                "is off by the newest notice (2 of 3 reachable members say so), and mysql/0 still says on",
+            )],
+            "one was away when it was switched off",
+        ),
+        (
+            all_reachable([primary_of_three(0), unreadable, primary_of_three(2)]),
+            Healthy,
+            vec![(
+                MaintenanceInconsistent,
+                "what mysql/1 knows of maintenance cannot be read, which counts as on: torn",
+            )],
+            "fails closed",
+        ),
+        (
+            vec![reachable(out(0)), reachable(out(1)), reachable(down_member(2, 9))],
+            Degraded,
+            vec![
+                (Maintenance, "is on"),
+                (MaintenanceInconsistent, "mysql/2 still says off"),
+                (UnfinishedOperation, "mysql/2: not well since maintenance began, when it was so: it joins"),
+            ],
+            "m6: forced on in the middle, and the member is not well",
+        ),
+        (
+            all_reachable([0, 1, 2].map(|n| primary_of_three(n).with_maintenance_records(&[forced()]))),
+            Healthy,
+            vec![(Maintenance, "is on")],
+            "it is well again",
+        ),
+        (
+            vec![
+                reachable(out(0)),
+                reachable(out(1)),
+                reachable(down_member(2, 9).with_maintenance_records(&[forced()]).fenced()),
+            ],
+            RecoveryInProgress,
+            vec![(Maintenance, "is on"), (UnfinishedOperation, "mysql/2: held by bootstrap errand on mysql/0")],
+            "what it is at now",
+        ),
+    ];
+    check_all_rows(rows, |(peers, code, expected, description)| {
+        assert_eq!(code, diagnose(&cluster_of_size(3), &peers).code, "{description}");
+        let actual = maintenance_warning_messages(&peers);
+        let fits = |((a, message), (b, fragment)): (&(WarningCode, String), &(WarningCode, &str))| {
+            a == b && message.contains(fragment)
+        };
+        assert!(actual.len() == expected.len() && actual.iter().zip(&expected).all(fits), "{description}: {actual:?}");
+    });
+}
+
+// Covers: H1
+#[test]
+fn advice_in_maintenance_has_no_automatic_action() {
+    let known = |n| down_member(n, 9).with_member_state(state_with_epochs(&[(1, 0)]));
+    let without = diagnose(&cluster_of_size(3), &all_reachable([0, 1, 2].map(known)));
+    let with = diagnose(&cluster_of_size(3), &all_reachable([0, 1, 2].map(|n| known(n).in_maintenance())));
+    assert!(
+        with.advice.automatic_action_text() == "nothing" && with.advice.steps.ends_with(&without.advice.steps),
+        "{}",
+        with.advice
+    );
+}
+
+// Covers: H1
+#[test]
+fn advice_in_maintenance_names_commands_that_work_during_it() {
+    let on = |scope: MaintenanceScope| maintenance_on_record(scope, 1);
+    let member = || MaintenanceScope::Member("mysql/2".into());
+    let with_primary = |scope: MaintenanceScope| {
+        let running = |n| primary_of_two(n).with_maintenance_records(&[on(scope.clone())]);
+        vec![
+            reachable(running(0)),
+            reachable(running(1)),
+            reachable(down_member(2, 9).with_maintenance_records(&[on(scope.clone())])),
+        ]
+    };
+    let unreadable = |n| primary_of_two(n).with(|o| o.maintenance.read_error = Some("torn".into()));
+    let run = |what: &str| format!("/var/vcap/jobs/maintenance/bin/run {what}");
+    let bootstrap_command = "/var/vcap/jobs/bootstrap/bin/run --node INSTANCE --during-maintenance".to_owned();
+    let rows = [
+        (
+            with_primary(MaintenanceScope::Cluster),
+            vec![run("off"), run("start --member mysql/2")],
+            "beside a primary component it is let start",
+        ),
+        (with_primary(member()), vec![run("off --member mysql/2"), run("start --member mysql/2")], "of one member"),
+        (
+            vec![reachable(unreadable(0)), reachable(primary_of_two(1)), reachable(down_member(2, 9))],
+            vec![run("off"), run("start --member mysql/2")],
+            "unreadable",
+        ),
+        (
+            all_reachable([0, 1, 2].map(|n| down_member(n, 9).in_maintenance())),
+            vec![run("off"), bootstrap_command],
+            "nobody is primary",
+        ),
+    ];
+    check_all_rows(rows, |(peers, named, description)| {
+        let steps = diagnose(&cluster_of_size(3), &peers).advice.steps;
+        let ours = steps.iter().take(2).flat_map(OperatorStep::shell_commands);
+        assert_eq!(ours.map(|command| command.command_line).collect::<Vec<_>>(), named, "{description}: {steps:?}");
+    });
+}

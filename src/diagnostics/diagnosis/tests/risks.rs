@@ -1,0 +1,130 @@
+//! What hurts at the next failure, each beside its healthy neighbour.
+
+use protocol::types::capacity::WriteRate;
+use protocol::types::member::Arbitrator;
+use protocol::types::schema::{SchemaSummary, TableSample, UnsupportedTables};
+
+use super::*;
+
+#[test]
+fn risk_warnings_start_at_their_thresholds() {
+    let syncs = |yes| primary_of_three(2).with(|o| o.capacity.flushes_log_at_commit = Some(yes));
+    let free = |bytes| primary_of_three(2).with(|o| o.host.ephemeral_free_bytes = Some(bytes));
+    let clock = |now| primary_of_three(2).with(|o| o.host.clock_unix_secs = Some(now));
+    let wrote = |bytes, window_secs| {
+        primary_of_three(2).with(|o| {
+            (o.capacity.gcache_bytes, o.capacity.write_rate) = (Some(100), Some(WriteRate { bytes, window_secs }))
+        })
+    };
+    let with_downtime =
+        |absence, counted| wrote(50, counted).with(|o| o.journal_stats.longest_peer_absence_secs = Some(absence));
+    let swapped = |bytes| primary_of_three(2).with(|o| o.host.swapped_bytes = Some(bytes));
+    let crashed = |hour, day| {
+        primary_of_three(2).with(|o| (o.crashes.last_hour_count, o.journal_stats.crashes_last_day) = (hour, day))
+    };
+    let with_tables = |without_pk: u32, not_innodb: u32| {
+        let tables = |count| TableSample::from_names((0..count).rev().map(|n| format!("x/t{n}")).collect());
+        let unreplicated = UnsupportedTables { without_pk: tables(without_pk), not_innodb: tables(not_innodb) };
+        primary_of_three(2)
+            .with(|o| o.schema = Some(SchemaSummary { unsupported_tables: unreplicated, ..SchemaSummary::default() }))
+    };
+    let rows = [
+        (syncs(true), None),
+        (syncs(false), Some("CommitsNotSynced: innodb_flush_log_at_trx_commit is not 1 at mysql/2.")),
+        (free(512 << 20), None),
+        (free((512 << 20) - 1), Some("EphemeralDiskNearlyFull: less than 512 MiB free for logs or temporary files")),
+        (
+            primary_of_three(2).with(|o| o.out_of_rotation = true),
+            Some("MemberOut: taken out of service for clients: mysql/2."),
+        ),
+        (clock(1029), None),
+        (clock(1030), Some("ClocksApart: the clock of mysql/2 is about 30 s ahead of that of mysql/0.")),
+        (clock(400), Some("ClocksApart: the clock of mysql/0 is about 10 min ahead of that of mysql/2.")),
+        (wrote(100, 5), None),
+        (wrote(300, 1800), Some("IstWindowShort: the gcache holds the writes of about 10 min.")),
+        (with_downtime(3600, 1800), None),
+        (with_downtime(7200, 1499), None),
+        (with_downtime(7200, 1500), Some("IstWindowShort: the gcache holds the writes of about 50 min.")),
+        (
+            with_downtime(7200, 1800),
+            Some("IstWindowShort: the gcache holds the writes of about 60 min. A member was away for 2 h"),
+        ),
+        (swapped((256 << 20) - 1), None),
+        (swapped(256 << 20), Some("ServerInSwap: mariadbd is partly in swap: 256 MiB at mysql/2.")),
+        (
+            primary_of_three(2).with(|o| o.journal_stats.oom_kills_last_day = 1),
+            Some("OutOfMemory: mysql/2: memory ran out"),
+        ),
+        (crashed(2, 2), None),
+        (crashed(1, 3), Some("DiesAgainAndAgain: mysql/2: mariadbd died 3 times within the last 24 h.")),
+        (crashed(3, 4), Some("DiesAgainAndAgain: mysql/2: mariadbd died 3 times within 0 s")),
+        (with_tables(0, 0), None),
+        (with_tables(5, 0), Some("TablesWithoutPrimaryKey: no primary key: x.t0, x.t1, x.t2 and 2 more.")),
+        (with_tables(0, 1), Some("TablesNotInnoDb: not InnoDB: x.t0.")),
+    ];
+    check_all_rows(rows, |(third, prefix)| {
+        let diagnosis = diagnose(
+            &cluster_of_size(3),
+            &all_reachable([
+                primary_of_three(0).with(|o| o.host.clock_unix_secs = Some(1000)),
+                primary_of_three(1),
+                third,
+            ]),
+        );
+        let messages: Vec<String> = diagnosis.warnings.iter().map(|w| format!("{}: {w}", w.code())).collect();
+        assert_eq!(
+            (diagnosis.code, messages.len()),
+            (ClusterCode::Healthy, prefix.iter().len()),
+            "{prefix:?}: {messages:?}"
+        );
+        assert!(messages.iter().zip(prefix).all(|(messages, prefix)| messages.starts_with(prefix)), "{messages:?}");
+    });
+    let alone = Observation { schema: with_tables(1, 1).schema, ..primary_member(0, 9, &[0]).with_expected_members(1) };
+    assert_eq!(
+        diagnose(&cluster_of_size(1), &all_reachable([alone])).warnings,
+        [ClusterWarning::SingleNode],
+        "nothing is replicated"
+    );
+}
+
+// Covers: Q13
+#[test]
+fn even_size_warning_counts_members_and_arbitrators() {
+    let rows = [(3, 0, None), (4, 0, Some(4)), (2, 1, None), (3, 1, Some(4)), (2, 2, Some(4)), (4, 1, None)];
+    check_all_rows(rows, |(members, arbitrators, votes)| {
+        let arbitrator = Arbitrator { name: "x/0".into(), id: "x".into(), az: None, address: "x".into() };
+        let cluster = ClusterTopology { arbitrators: vec![arbitrator; arbitrators], ..cluster_of_size(members) };
+        let peers: Vec<PeerStatus> = (0..members).map(unreachable_peer).collect();
+        let warning =
+            diagnose(&cluster, &peers).warnings.into_iter().find(|w| w.code() == WarningCode::EvenSizedCluster);
+        assert_eq!(warning, votes.map(ClusterWarning::EvenSizedCluster), "{members} and {arbitrators}");
+    });
+}
+
+#[test]
+fn az_with_half_of_the_votes_raises_warning() {
+    let rows = [
+        ("abc", "", None, "one each"),
+        ("aba", "", Some((2, 3)), "most"),
+        ("abca", "", Some((2, 4)), "the other half is no quorum"),
+        ("abcab", "", None, "less than half"),
+        ("ab", "c", None, "the arbitrator has a zone of its own"),
+        ("ab", "a", Some((2, 3)), "it has not"),
+        ("ab", "", None, "EvenSizedCluster says it"),
+        ("aaa", "", None, "MembersInOneAz says it"),
+    ];
+    check_all_rows(rows, |(members, arbitrators, votes, description)| {
+        let mut cluster = cluster_of_size(members.len() as u32);
+        cluster.members.iter_mut().zip(members.chars()).for_each(|(m, zone)| m.az = Some(zone.into()));
+        let in_zone =
+            |az: char| Arbitrator { name: "x/0".into(), id: "x".into(), az: Some(az.into()), address: "x".into() };
+        cluster.arbitrators = arbitrators.chars().map(in_zone).collect();
+        let peers: Vec<PeerStatus> = cluster.members.iter().map(|m| unreachable_peer(m.index)).collect();
+        let warning = diagnose(&cluster, &peers).warnings.into_iter().find(|w| w.code() == WarningCode::QuorumInOneAz);
+        assert_eq!(
+            warning,
+            votes.map(|(votes, total_votes)| ClusterWarning::QuorumInOneAz { zone: "a".into(), votes, total_votes }),
+            "{description}"
+        );
+    });
+}

@@ -1,0 +1,114 @@
+//! Exactly what is warned of: a warning without a cause teaches people to read none.
+
+use galera::garbd_log::GarbdComponent;
+use protocol::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
+use protocol::types::member::Arbitrator;
+use protocol::types::observation::CertificateExpiry;
+
+use super::findings::{diagnose_peers, in_one_zone, member_names};
+use super::*;
+use crate::diagnosis::evidence::BrokenPeerLink;
+use crate::diagnosis::warning::AbsentArbitrator;
+
+// Covers: S4, S12, S19
+#[test]
+fn warnings_start_at_thresholds_and_name_affected_members() {
+    let third = |o| all_reachable([primary_of_three(0), primary_of_three(1), o]);
+    let free = |bytes| third(primary_of_three(2).with(|o| o.host.free_bytes = Some(bytes)));
+    let soon = CertificateExpiry { property: "tls.server.certificate".into(), days_left: 3 };
+    let expiring = third(primary_of_three(2).with(|o| o.host.next_expiring_certificate = Some(soon.clone())));
+    let refuses = |age| {
+        all_reachable([
+            primary_of_three(0).with_peer_probes(&[2], PortProbe::Refused),
+            primary_of_three(1),
+            primary_of_three(2).with(|o| o.process_uptime_secs = Some(age)),
+        ])
+    };
+    let cut = BrokenPeerLink { from: "mysql/0".into(), to: "mysql/2".into() };
+    let one_unreachable =
+        in_one_zone(vec![reachable(primary_of_three(0)), reachable(primary_of_three(1)), unreachable_peer(2)]);
+    let rows = [
+        (free(0), vec![], "one full disk is that member's finding"),
+        (free((512 << 20) - 1), vec![ClusterWarning::DiskNearlyFull(member_names(&[2]))], "too little"),
+        (free(512 << 20), vec![], "just enough"),
+        (expiring, vec![ClusterWarning::CertificateExpiring(soon, member_names(&[2]))], "only who has it"),
+        (refuses(14), vec![], "the peer may have knocked before it listened"),
+        (refuses(15), vec![ClusterWarning::PeerLinksDown(vec![cut])], "not any more"),
+        (
+            in_one_zone(all_reachable([primary_member(0, 9, &[0]).with_expected_members(1)])),
+            vec![ClusterWarning::SingleNode],
+            "one cannot be spread",
+        ),
+        (
+            one_unreachable,
+            vec![ClusterWarning::MembersInOneAz("z1".into())],
+            "one that is not seen tells nothing of its zone",
+        ),
+    ];
+    check_all_rows(rows, |(peers, warnings, description)| {
+        assert_eq!(diagnose_peers(&peers).warnings, warnings, "{description}")
+    });
+}
+
+// Covers: Q13
+#[test]
+fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
+    let name = || "arbitrator/0".to_owned();
+    let arbitrators = vec![Arbitrator { name: name(), id: "a".into(), az: None, address: "10.0.0.9".into() }];
+    let cluster = ClusterTopology { arbitrators, ..cluster_of_size(2) };
+    let reporting = |component| ArbitratorPoll {
+        name: name(),
+        status: Some(ArbitratorStatus {
+            name: name(),
+            id: "a".into(),
+            component,
+            group_name: None,
+            detail: "why".into(),
+        }),
+        unreachable_reason: None,
+    };
+    let unreachable = || ArbitratorPoll { name: name(), status: None, unreachable_reason: Some("why".into()) };
+    let with_arbitrator = |o: Observation, status| o.with(|o| o.arbitrators = vec![status]);
+    let counts = |o: Observation| {
+        o.with_wsrep(|w| {
+            w.cluster_size += 1;
+            w.incoming_addresses.push(',');
+        })
+    };
+    let votes = reporting(Some(GarbdComponent { is_primary: true, voter_count: 3 }));
+    let missed = |is_reachable| {
+        vec![
+            ClusterWarning::QuorumAtRisk,
+            ClusterWarning::ArbitratorAbsent(vec![AbsentArbitrator {
+                name: name(),
+                is_reachable,
+                reason: "why".into(),
+            }]),
+        ]
+    };
+    let rows = [
+        (
+            [with_arbitrator(primary_of_two(0), unreachable()), with_arbitrator(primary_of_two(1), votes)].map(counts),
+            vec![],
+            "one sees it vote",
+        ),
+        (
+            [counts(primary_member(0, 9, &[0])), down_member(1, 9)],
+            vec![ClusterWarning::QuorumAtRisk],
+            "it and one member are left",
+        ),
+        (
+            [with_arbitrator(primary_of_two(0), unreachable()), with_arbitrator(primary_of_two(1), reporting(None))],
+            missed(true),
+            "it says itself why not",
+        ),
+        ([with_arbitrator(primary_of_two(0), unreachable()), primary_of_two(1)], missed(false), "nobody reaches it"),
+    ];
+    check_all_rows(rows, |(observations, warnings, description)| {
+        assert_eq!(
+            diagnose(&cluster, &all_reachable(observations.map(|o| o.with_expected_members(2)))).warnings,
+            warnings,
+            "{description}"
+        );
+    });
+}

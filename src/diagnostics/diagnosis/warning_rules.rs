@@ -1,0 +1,278 @@
+//! What should be known besides the diagnosis: the structure of the cluster, and dangers that are none yet.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use galera::log_markers::LogMarkerKind;
+use galera::position::ComparablePositions;
+use galera::timestamp::Timestamp;
+use protocol::backup::protection::ClusterBackupStatus;
+use protocol::rules::schema_comparison;
+use protocol::types::arbitrator::ArbitratorPoll;
+use protocol::types::datadir::{ABANDONED_PREFIX, FileState, QUARANTINE_PREFIX};
+use protocol::types::epoch::merge_epoch_histories;
+use protocol::types::observation::{Observation, PeerStatus};
+
+use super::cluster_rules::find_config_mismatches;
+use super::codes::{ClusterCode, MemberCode};
+use super::context::{ClusterSnapshot, datadir_fault, find_log_line, slow_disk_write_ms};
+use super::warning::{AbsentArbitrator, ClusterWarning};
+use super::{maintenance, risk_rules};
+
+pub(super) fn collect_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<ClusterWarning> {
+    [
+        topology_warnings(snapshot),
+        vm_warnings(snapshot),
+        server_warnings(snapshot),
+        network_warnings(snapshot, diagnosis),
+        galera_warnings(snapshot),
+        backup_warnings(snapshot),
+        maintenance::maintenance_warnings(snapshot),
+        risk_rules::risk_warnings(snapshot),
+    ]
+    .concat()
+}
+
+fn topology_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let mut warnings = Vec::new();
+    let members = snapshot.expected_member_count();
+    let expected_size = members + snapshot.cluster.arbitrators.len();
+    if members == 1 {
+        warnings.push(ClusterWarning::SingleNode);
+    } else if expected_size.is_multiple_of(2) {
+        warnings.push(ClusterWarning::EvenSizedCluster(expected_size));
+    }
+    if snapshot.primary_component().is_some_and(|p| p.data_member_count + p.arbitrator_count == 2) {
+        warnings.push(ClusterWarning::QuorumAtRisk);
+    }
+    let absent: Vec<AbsentArbitrator> =
+        snapshot.cluster.arbitrators.iter().filter_map(|a| check_arbitrator_absent(snapshot, &a.name)).collect();
+    warnings.extend((!absent.is_empty()).then_some(ClusterWarning::ArbitratorAbsent(absent)));
+    let group = snapshot
+        .observations
+        .iter()
+        .filter_map(|o| o.wsrep.as_ref())
+        .filter(|w| w.is_primary())
+        .map(|w| w.cluster_size);
+    if let Some(cluster_size) = group.min().filter(|size| usize::try_from(*size).is_ok_and(|size| size > expected_size))
+    {
+        warnings.push(ClusterWarning::UnexpectedMember { cluster_size, expected_size });
+    }
+    let zones: BTreeSet<Option<&str>> = snapshot.cluster.members.iter().map(|m| m.az.as_deref()).collect();
+    if let (true, 1, Some(Some(zone))) = (members > 1, zones.len(), zones.first()) {
+        warnings.push(ClusterWarning::MembersInOneAz((*zone).to_owned()));
+    }
+    let mismatches = find_config_mismatches(snapshot);
+    if !snapshot.has_no_primary() && !mismatches.is_empty() {
+        warnings.push(ClusterWarning::MembershipConfigMismatch(mismatches));
+    }
+    warnings
+}
+
+fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    /// So many days before its end a certificate is warned of: the time for a change in three deployments.
+    const CERTIFICATE_WARNING_DAYS: i64 = 30;
+    let mut warnings = Vec::new();
+    let mut warn_about = |names: Vec<String>, warning: fn(Vec<String>) -> ClusterWarning| {
+        warnings.extend((!names.is_empty()).then(|| warning(names)));
+    };
+    let full = snapshot.member_names_where(|o| datadir_fault(o).is_some());
+    warn_about(if full.len() > 1 { full } else { Vec::new() }, ClusterWarning::SeveralDisksFull);
+    warn_about(
+        snapshot.member_names_where(|o| {
+            datadir_fault(o).is_none() && o.host.free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
+        }),
+        ClusterWarning::DiskNearlyFull,
+    );
+    warn_about(
+        snapshot.member_names_where(|o| o.process.is_some() && o.supervisor.status().is_none()),
+        ClusterWarning::SupervisorNotRunning,
+    );
+    let slow = snapshot.observations.iter().filter(|o| datadir_fault(o).is_none());
+    let slow: Vec<(String, u64)> = slow.filter_map(|o| Some((o.member.name.clone(), slow_disk_write_ms(o)?))).collect();
+    warnings.extend((!slow.is_empty()).then_some(ClusterWarning::SlowDisk(slow)));
+    let expiring = |o: &&Observation| {
+        o.host.next_expiring_certificate.clone().filter(|certificate| certificate.days_left < CERTIFICATE_WARNING_DAYS)
+    };
+    if let Some(first) =
+        snapshot.observations.iter().filter_map(expiring).min_by_key(|certificate| certificate.days_left)
+    {
+        let holders = snapshot.member_names_where(|o| o.host.next_expiring_certificate.as_ref() == Some(&first));
+        warnings.push(ClusterWarning::CertificateExpiring(first, holders));
+    }
+    let release_versions: BTreeSet<&str> = snapshot.observations.iter().map(|o| o.member.version.as_str()).collect();
+    let galera_versions: BTreeSet<&str> =
+        snapshot.observations.iter().filter_map(|o| o.wsrep.as_ref()).map(|w| w.provider_version.as_str()).collect();
+    for (is_galera_version, versions) in [(false, release_versions), (true, galera_versions)] {
+        if versions.len() > 1 {
+            let versions = versions.into_iter().map(str::to_owned).collect();
+            warnings.push(ClusterWarning::MixedVersions { is_galera_version, versions });
+        }
+    }
+    warnings
+}
+
+/// What the servers' past and their logs tell.
+fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    /// Once is a mishap.
+    const REPEATED_CRASH_COUNT: u32 = 3;
+    let mut warnings = Vec::new();
+    let name = |o: &Observation| o.member.name.clone();
+    let crashing = snapshot.observations.iter().filter(|o| o.crashes.last_hour_count >= REPEATED_CRASH_COUNT);
+    warnings.extend(crashing.map(|o| ClusterWarning::RepeatedCrashesLastHour(name(o), o.crashes.clone())));
+    let daily = snapshot.observations.iter().filter(|o| {
+        o.crashes.last_hour_count < REPEATED_CRASH_COUNT
+            && o.journal_stats.crashes_last_day >= REPEATED_CRASH_COUNT as usize
+    });
+    warnings.extend(daily.map(|o| ClusterWarning::RepeatedCrashesLastDay(name(o), o.journal_stats.crashes_last_day)));
+    let differs =
+        snapshot.observations.iter().filter_map(|o| Some((o, find_log_line(o, LogMarkerKind::DdlErrorIgnored)?)));
+    let elsewhere =
+        differs.filter(|(_, line)| snapshot.observations.iter().any(|other| may_have_applied_ddl(other, line)));
+    warnings.extend(elsewhere.map(|(o, line)| ClusterWarning::DdlErrorIgnored(name(o), line.to_owned())));
+    warnings.extend(
+        Some(schema_comparison::find_schema_mismatches(&snapshot.observations))
+            .filter(|groups| !groups.is_empty())
+            .map(ClusterWarning::SchemaMismatch),
+    );
+    let regression =
+        snapshot.observations.iter().filter_map(|o| Some((o, o.supervisor.status()?.position_regression?)));
+    warnings.extend(regression.map(|(o, regression)| ClusterWarning::PositionRegressed(name(o), regression)));
+    for member in snapshot.observations.iter().filter(|o| !o.quarantined_dirs.is_empty()) {
+        let paths_with_suffix = |suffix: &str| {
+            let has_suffix = |path: &&String| path.contains(&format!(".{suffix}"));
+            member.quarantined_dirs.iter().filter(has_suffix).cloned().collect()
+        };
+        warnings.push(ClusterWarning::DataQuarantined {
+            member: name(member),
+            abandoned: paths_with_suffix(ABANDONED_PREFIX),
+            quarantined: paths_with_suffix(QUARANTINE_PREFIX),
+        });
+    }
+    // While the sync of this boot goes on, nothing is wrong.
+    let unsynced = snapshot.member_names_where(|o| {
+        o.process.is_some() && o.member_state.sst_data_may_be_torn(o.member.boot_id.parse().ok())
+    });
+    warnings.extend((!unsynced.is_empty()).then_some(ClusterWarning::SstNotSynced(unsynced)));
+    warnings
+}
+
+/// Whether a member lived when another one wrote this line about a DDL that failed there, and did not fail in the same
+/// way.
+fn may_have_applied_ddl(observation: &Observation, line: &str) -> bool {
+    let failure = |line: &str| line.split_once("Ignoring error").map(|(_, error)| error.to_owned());
+    let same = find_log_line(observation, LogMarkerKind::DdlErrorIgnored).and_then(failure) == failure(line);
+    let started_at = Timestamp::parse(&observation.observed_at)
+        .zip(observation.process_uptime_secs)
+        .map(|(at, age)| at.saturating_sub(Duration::from_secs(age)));
+    let logged_at = Timestamp::parse_log_prefix(line).map(|(logged_at, _)| logged_at);
+    !same && started_at.zip(logged_at).is_some_and(|(started_at, logged_at)| started_at <= logged_at)
+}
+
+/// Why an expected arbitrator does not vote. Any member that sees it vote is enough.
+fn check_arbitrator_absent(snapshot: &ClusterSnapshot, name: &str) -> Option<AbsentArbitrator> {
+    let statuses = || snapshot.observations.iter().flat_map(|o| o.arbitrators.iter().filter(|w| w.name == name));
+    if statuses().any(ArbitratorPoll::is_voting) {
+        return None;
+    }
+    let absence = |is_reachable: bool, reason: &str| AbsentArbitrator {
+        name: name.to_owned(),
+        is_reachable,
+        reason: reason.to_owned(),
+    };
+    let reported = statuses().find_map(|w| Some(absence(true, &w.status.as_ref()?.detail)));
+    reported.or_else(|| statuses().find_map(|w| Some(absence(false, w.unreachable_reason.as_ref()?))))
+}
+
+/// Below this many bytes a disk is nearly full.
+pub(super) const LOW_DISK_BYTES: u64 = 512 * 1024 * 1024;
+
+fn network_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<ClusterWarning> {
+    let mut warnings = Vec::new();
+    let unreachable_zones: BTreeSet<Option<String>> =
+        snapshot.unreachable.iter().map(|v| v.member.az.clone()).collect();
+    if let (true, 1, Some(Some(zone))) = (
+        snapshot.unreachable.len() > 1 && !snapshot.observations.is_empty(),
+        unreachable_zones.len(),
+        unreachable_zones.first(),
+    ) {
+        warnings.push(ClusterWarning::AzUnreachable(zone.clone()));
+    }
+    let relayed = |v: &PeerStatus| Some((v.member.name.clone(), v.relayed_by.clone()?));
+    let relayed: Vec<(String, String)> = snapshot.peers.iter().filter_map(relayed).collect();
+    warnings.extend((!relayed.is_empty()).then_some(ClusterWarning::ObserverPartitioned(relayed)));
+    let links = snapshot.broken_links();
+    // Where that is the diagnosis, it is its evidence.
+    if !links.is_empty() && diagnosis != ClusterCode::AllNonPrimaryPartitioned {
+        warnings.push(ClusterWarning::PeerLinksDown(links));
+    }
+    warnings
+}
+
+fn galera_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let mut warnings = Vec::new();
+    let ignores = |option: &str| {
+        snapshot.member_names_where(|o| {
+            o.wsrep.as_ref().is_some_and(|w| w.quorum_override_options.iter().any(|ignored| ignored == option))
+        })
+    };
+    let (ignore_sb, ignore_quorum) = (ignores("pc.ignore_sb"), ignores("pc.ignore_quorum"));
+    warnings.extend((!ignore_sb.is_empty()).then_some(ClusterWarning::PcIgnoreSbSet(ignore_sb)));
+    warnings.extend((!ignore_quorum.is_empty()).then_some(ClusterWarning::PcIgnoreQuorumSet(ignore_quorum)));
+    if snapshot.primary_members().any(|(_, w)| !w.evs_evict_list.is_empty()) {
+        warnings.push(ClusterWarning::EvictedMembers);
+    }
+    let serving = || snapshot.primary_members().filter(|(_, wsrep)| wsrep.is_synced()).map(|(o, _)| o);
+    warnings.extend(serving().find_map(|first| {
+        let other = serving().find(|other| {
+            merge_epoch_histories([&first.member_state.epoch_history, &other.member_state.epoch_history]).is_err()
+        })?;
+        Some(ClusterWarning::EpochHistoryMismatch(first.member.name.clone(), other.member.name.clone()))
+    }));
+    let stale = snapshot.member_names_with_code(|code| code == MemberCode::StaleMember);
+    if snapshot.primary_component().is_some() && !stale.is_empty() {
+        warnings.push(ClusterWarning::GcacheTooSmallForIst(stale));
+    }
+    warnings.extend(
+        snapshot
+            .member_names_where(|o| is_safe_to_bootstrap_suspicious(snapshot, o))
+            .into_iter()
+            .map(ClusterWarning::SafeToBootstrapSuspicious),
+    );
+    warnings
+}
+
+/// Nothing where job `backup` is not used: another program may take them.
+fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
+    let Some(status) = ClusterBackupStatus::from_observations(snapshot.observations.iter().copied()) else {
+        return Vec::new();
+    };
+    let statuses = || status.members.iter().map(|(name, entry)| ((*name).to_owned(), *entry));
+    let failures: Vec<_> =
+        statuses().filter_map(|(name, entry)| Some((name, entry.failures.first()?.clone()))).collect();
+    let archiving = statuses().map(|(name, entry)| (name, entry.archive_state.clone())).collect();
+    let unknown = snapshot.primary_component().and_then(|primary| status.backup_of_unknown_cluster(&primary.epochs));
+    let ahead =
+        || status.backup_ahead_of_cluster().map(|entry| ClusterWarning::BackupOfUnknownDataAhead(entry.name.clone()));
+    let warnings = [
+        unknown.map(|entry| ClusterWarning::BackupOfUnknownData(entry.name.clone())).or_else(ahead),
+        (!status.has_recent_verified_backup())
+            .then(|| ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs())),
+        (!failures.is_empty()).then_some(ClusterWarning::BackupFailing(failures)),
+        status.overdue_archive_secs().map(|seconds| ClusterWarning::BinlogArchivingBehind(seconds, archiving)),
+    ];
+    warnings.into_iter().flatten().collect()
+}
+
+/// A flag on the nil history is what Galera leaves behind; one with a position below another's means that
+/// the cluster went on elsewhere.
+fn is_safe_to_bootstrap_suspicious(snapshot: &ClusterSnapshot, observation: &Observation) -> bool {
+    let FileState::Present(grastate) = &observation.disk.grastate else { return false };
+    let positions =
+        snapshot.observations.iter().filter_map(|o| Some((o.member.name.as_str(), o.position_status.position()?)));
+    let ahead = match (ComparablePositions::try_from_entries(positions), observation.position_status.position()) {
+        (Ok(history), Some(own)) => history.max_seqno() > own.seqno(),
+        _ => false,
+    };
+    grastate.safe_to_bootstrap && observation.process.is_none() && (!grastate.has_valid_safe_to_bootstrap() || ahead)
+}

@@ -1,0 +1,110 @@
+//! What the agents would report after a failure, once Galera and the supervisors have noticed it. What members
+//! remember, their saved views, maintenance and their configuration stay as they are today.
+
+use galera::position::Position;
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+use protocol::rules::bootstrap::plan::STABLE_VIEW_SECS;
+use protocol::state::MemberState;
+use protocol::types::datadir::{DatadirState, FileState};
+use protocol::types::maintenance::{LocalMaintenance, MaintenanceGateStatus};
+use protocol::types::observation::{Observation, PeerStatus, PollResult, SqlProbe, SupervisorPhase, SupervisorPoll};
+use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
+
+use super::baseline::ForecastBaseline;
+use super::scenario::FailureScenario;
+
+/// All members, as those see them that reach `reached`. Whoever was off, and is reached, has just been started.
+pub(super) fn simulate_peers(
+    baseline: &ForecastBaseline,
+    failure: &FailureScenario,
+    reachable: &[String],
+) -> Vec<PeerStatus> {
+    let primary = failure.partitions.iter().find(|partition| baseline.keeps_quorum(partition));
+    let peer = |peer: &PeerStatus| {
+        let name = &peer.member.name;
+        if !reachable.contains(name) {
+            return PeerStatus::from_poll_result(&peer.member, PollResult::NoResponse(String::new()));
+        }
+        let Some(mut o) = peer.observation().cloned() else { return peer.clone() };
+        let has_quorum = primary.is_some_and(|partition| partition.contains(name));
+        if let Some(wsrep) = o.wsrep.as_mut().filter(|_| baseline.voters.contains(name)) {
+            // The view without the others takes a seqno.
+            let seqno = baseline.position.seqno().saturating_add(u64::from(has_quorum));
+            // One that is a donor today has ended that by then.
+            (wsrep.last_committed, wsrep.local_state) = (Some(seqno), WsrepLocalState::Synced);
+            o.position_status = PositionStatus::Known { position: baseline.position, source: PositionSource::LiveSql };
+        }
+        if !has_quorum {
+            simulate_quorum_loss(&mut o);
+        }
+        if failure.powered_off.contains(name) {
+            simulate_restart(&mut o);
+        }
+        if failure.lost_disks.contains(name) {
+            simulate_disk_loss(&mut o);
+        }
+        PeerStatus::from_observation(&peer.member, o)
+    };
+    baseline.peers.iter().map(peer).collect()
+}
+
+/// The same, where those that were off have one more commit: it was on its way when the others lost the quorum.
+pub(super) fn with_in_flight_commit(
+    failure: &FailureScenario,
+    baseline: &ForecastBaseline,
+    peers: &[PeerStatus],
+) -> Vec<PeerStatus> {
+    let ahead = |peer: &PeerStatus| {
+        let name = &peer.member.name;
+        let mut o = peer
+            .observation()
+            .filter(|_| failure.powered_off.contains(name) && baseline.voters.contains(name))?
+            .clone();
+        let PositionStatus::Known { position, .. } = &mut o.position_status else { return None };
+        *position = Position::new(position.state_uuid(), position.seqno().saturating_add(1))?;
+        Some(PeerStatus::from_observation(&peer.member, o))
+    };
+    peers.iter().map(|peer| ahead(peer).unwrap_or_else(|| peer.clone())).collect()
+}
+
+/// Galera keeps its saved view: it writes primary ones only.
+fn simulate_quorum_loss(o: &mut Observation) {
+    o.arbitrators.iter_mut().for_each(|arbitrator| arbitrator.status = None);
+    let Some(wsrep) = o.wsrep.as_mut().filter(|w| w.is_primary()) else { return };
+    (wsrep.cluster_status, wsrep.local_state, wsrep.ready) =
+        (WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized, false);
+    if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+        (supervisor.phase, supervisor.view_age_secs, supervisor.fence) =
+            (SupervisorPhase::Serving, Some(STABLE_VIEW_SECS), None);
+    }
+}
+
+/// A supervisor that does not run today does not run then: monit remembers what it is not to watch.
+fn simulate_restart(o: &mut Observation) {
+    if let (Some(_), PositionStatus::Known { source, .. }) = (o.process.take(), &mut o.position_status) {
+        *source = PositionSource::WsrepRecover;
+    }
+    if let Some(at) = o.position_status.position().filter(|_| o.member_state.sst_data_may_be_torn(None)) {
+        let detail = UnknownPositionDetail::SstNotSynced(Ok(at)).to_string();
+        o.position_status =
+            PositionStatus::Unknown { reason: UnknownPositionReason::SstNotSynced, detail, upper_bound: Some(at) };
+    }
+    (o.wsrep, o.sql) = (None, SqlProbe::Closed { reason: String::new() });
+    if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+        (supervisor.phase, supervisor.maintenance_gate) = (SupervisorPhase::Waiting, MaintenanceGateStatus::default());
+        (supervisor.child, supervisor.fence, supervisor.view_age_secs) = (None, None, None);
+    }
+}
+
+fn simulate_disk_loss(o: &mut Observation) {
+    (o.position_status, o.member_state, o.maintenance) =
+        (PositionStatus::Empty, MemberState::default(), LocalMaintenance::default());
+    o.disk = DatadirState {
+        read_error: None,
+        initialized: true,
+        has_user_databases: false,
+        grastate: FileState::Absent,
+        saved_view: FileState::Absent,
+        gcache_state_uuid: None,
+    };
+}

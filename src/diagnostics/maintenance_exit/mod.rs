@@ -1,0 +1,211 @@
+//! How maintenance ends: what would happen by itself then, and whether that is nothing (H9).
+
+#[cfg(test)]
+pub mod tests;
+
+use std::fmt;
+
+use protocol::maintenance::{ClusterMaintenance, peers_with_records};
+use protocol::rules::bootstrap::BootstrapProof;
+use protocol::rules::startup::{
+    NewerPrimaryMembers, NonPrimaryDecision, StartDecision, decide_start, decide_without_primary,
+};
+use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::maintenance::{MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting};
+use protocol::types::member::{ClusterTopology, Member};
+use protocol::types::observation::{Observation, PeerStatus};
+
+use crate::diagnosis::{
+    ClusterCode, ClusterFinding, Diagnosis, MemberCode, MemberDiagnosis, diagnose, is_member_healthy,
+};
+
+/// What a member would do by itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DeferredMemberAction {
+    /// The member.
+    pub member: String,
+    /// What.
+    pub action: DeferredAction,
+}
+
+impl fmt::Display for DeferredMemberAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} would {}", self.member, self.action)
+    }
+}
+
+/// What a member would do by itself.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DeferredAction {
+    /// Start, in this way.
+    Start(StartDecision),
+    /// Bring the cluster back on this proof.
+    Bootstrap(BootstrapProof),
+    /// Stop its `mariadbd`, and decide anew: others went on without it.
+    Restart(NewerPrimaryMembers),
+}
+
+impl fmt::Display for DeferredAction {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            DeferredAction::Start(start) => start.fmt(f),
+            DeferredAction::Bootstrap(proof) => write!(f, "bring the cluster back: {proof}"),
+            DeferredAction::Restart(others) => write!(f, "stop its mariadbd, and decide again: {others}"),
+        }
+    }
+}
+
+/// Who ended a maintenance, where no person did. It travels as the sentence that it is in `words`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MaintenanceEndedBy {
+    /// Its time is over, and all is well.
+    Expiry,
+}
+
+impl fmt::Display for MaintenanceEndedBy {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MaintenanceEndedBy::Expiry => f.write_str("its time being over, with all well and nothing to do"),
+        }
+    }
+}
+
+/// Why a maintenance may not end without anybody deciding.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum MaintenanceExitRefused {
+    /// The cluster is not well.
+    ClusterUnhealthy(Box<ClusterFinding>),
+    /// The member is not well.
+    MemberUnhealthy(Box<MemberDiagnosis>),
+    /// There is no member of this name.
+    UnknownMember(String),
+    /// Something would happen.
+    ActionPending(Box<DeferredMemberAction>),
+}
+
+impl fmt::Display for MaintenanceExitRefused {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MaintenanceExitRefused::ClusterUnhealthy(finding) => write!(f, "{}: {finding}", finding.code()),
+            MaintenanceExitRefused::MemberUnhealthy(member) => {
+                write!(f, "{}: {}: {}", member.name, member.code, member.message())
+            }
+            MaintenanceExitRefused::UnknownMember(name) => write!(f, "{name}: it is not one of the members"),
+            MaintenanceExitRefused::ActionPending(planned) => planned.fmt(f),
+        }
+    }
+}
+
+/// What members would do by themselves if this scope were not in maintenance: the same decisions that they make.
+pub fn predict_deferred_actions(
+    cluster: &ClusterTopology,
+    auto_recovery: AutoRecovery,
+    peers: &[PeerStatus],
+    scope: &MaintenanceScope,
+) -> Vec<DeferredMemberAction> {
+    let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
+    let off_record = MaintenanceRecord {
+        revision: maintenance.records().next_revision(scope),
+        setting: MaintenanceSetting::Off { ended_by: String::new(), ended_at: 0 },
+        scope: scope.clone(),
+        unfinished: Vec::new(),
+    };
+    let peers = peers_with_records(peers, &maintenance.records().clone().with_record(off_record));
+    let observations = peers.iter().filter_map(PeerStatus::observation);
+    observations
+        .filter_map(|own| {
+            let me = cluster.member(&own.member.name)?;
+            let others: Vec<PeerStatus> = peers.iter().filter(|v| v.member.name != me.name).cloned().collect();
+            Some(DeferredMemberAction {
+                member: me.name.clone(),
+                action: deferred_action(cluster, auto_recovery, me, own, &others)?,
+            })
+        })
+        .collect()
+}
+
+fn deferred_action(
+    cluster: &ClusterTopology,
+    auto_recovery: AutoRecovery,
+    me: &Member,
+    own: &Observation,
+    others: &[PeerStatus],
+) -> Option<DeferredAction> {
+    let supervisor = own.supervisor.status()?;
+    if supervisor.fence.is_some() {
+        return None;
+    }
+    if own.process.is_none() {
+        return match decide_start(cluster, auto_recovery, me, own, others) {
+            StartDecision::Wait(_) | StartDecision::RefuseJoin(_) => None,
+            decision => Some(DeferredAction::Start(decision)),
+        };
+    }
+    if !own.is_non_primary() {
+        return None;
+    }
+    match decide_without_primary(cluster, auto_recovery, me, own, others) {
+        NonPrimaryDecision::Bootstrap(proof) => Some(DeferredAction::Bootstrap(proof)),
+        NonPrimaryDecision::Restart(others) => Some(DeferredAction::Restart(others)),
+        NonPrimaryDecision::Wait(_) => None,
+    }
+}
+
+/// Whether this scope's maintenance may end without anybody deciding: all is well, and nothing would happen.
+pub fn check_maintenance_exit(
+    scope: &MaintenanceScope,
+    diagnosis: &Diagnosis,
+    deferred: &[DeferredMemberAction],
+) -> Result<(), MaintenanceExitRefused> {
+    match scope {
+        MaintenanceScope::Cluster if diagnosis.code != ClusterCode::Healthy => {
+            return Err(MaintenanceExitRefused::ClusterUnhealthy(Box::new(diagnosis.finding.clone())));
+        }
+        MaintenanceScope::Cluster => {}
+        MaintenanceScope::Member(name) => match diagnosis.members.iter().find(|m| m.name == *name) {
+            None => return Err(MaintenanceExitRefused::UnknownMember(name.clone())),
+            Some(member) if member.code != MemberCode::MemberOk => {
+                return Err(MaintenanceExitRefused::MemberUnhealthy(Box::new(member.clone())));
+            }
+            Some(_) => {}
+        },
+    }
+    deferred.first().map_or(Ok(()), |first| Err(MaintenanceExitRefused::ActionPending(Box::new(first.clone()))))
+}
+
+/// What is over by itself: a maintenance whose time has come while all is well, and what was left undone by
+/// members that are well again. The notices as they then are, none if nothing changes.
+pub fn expire_maintenance_records(
+    cluster: &ClusterTopology,
+    auto_recovery: AutoRecovery,
+    peers: &[PeerStatus],
+    now: u64,
+) -> Option<MaintenanceRecords> {
+    let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
+    if !maintenance.read_errors().is_empty() {
+        return None;
+    }
+    let diagnosis = diagnose(cluster, peers);
+    let is_healthy = |name: &str| is_member_healthy(&diagnosis.members, name);
+    let updated = maintenance.records().iter().fold(maintenance.records().clone(), |records, record| {
+        let mut updated = record.clone();
+        updated.unfinished.retain(|skipped| !is_healthy(&skipped.member));
+        if record.is_expired(now)
+            && check_maintenance_exit(
+                &record.scope,
+                &diagnosis,
+                &predict_deferred_actions(cluster, auto_recovery, peers, &record.scope),
+            )
+            .is_ok()
+        {
+            updated.setting =
+                MaintenanceSetting::Off { ended_by: MaintenanceEndedBy::Expiry.to_string(), ended_at: now };
+        }
+        if updated == *record {
+            return records;
+        }
+        updated.revision += 1;
+        records.with_record(updated)
+    });
+    (updated != *maintenance.records()).then_some(updated)
+}

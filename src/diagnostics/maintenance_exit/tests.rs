@@ -1,0 +1,122 @@
+use galera::table_test::check_all_rows;
+use protocol::fixtures::*;
+use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::maintenance::MaintenanceScope;
+use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
+
+use super::{
+    DeferredAction, DeferredMemberAction, check_maintenance_exit, expire_maintenance_records, predict_deferred_actions,
+};
+use crate::diagnosis::diagnose;
+
+// Covers: H9
+#[test]
+fn maintenance_ends_unforced_only_if_no_action_would_follow() {
+    let pair = |n: u32| primary_member(n, 9, &[0, 1]).in_maintenance();
+    let known = |n, seqno| down_member(n, seqno).with_member_state(state_with_epochs(&[(1, 0)])).in_maintenance();
+    let only_2 = |o: Observation| o.with_maintenance_records(&[maintenance_on_record(member_scope(2), 1)]);
+    let cluster_wide = MaintenanceScope::Cluster;
+    let rows = [
+        (
+            vec![primary_of_three(0).in_maintenance(), primary_of_three(1), primary_of_three(2)],
+            &cluster_wide,
+            "",
+            true,
+            "all is well",
+        ),
+        (
+            vec![pair(0), pair(1), down_member(2, 9)],
+            &cluster_wide,
+            "mysql/2: join mysql/0, mysql/1",
+            false,
+            "one is down",
+        ),
+        (
+            vec![known(0, 9), known(1, 10), known(2, 9)],
+            &cluster_wide,
+            "mysql/1: bootstrap: EveryMemberSeen",
+            false,
+            "all are down",
+        ),
+        (
+            vec![only_2(primary_of_three(0)), primary_of_three(1), primary_of_three(2)],
+            &member_scope(2),
+            "",
+            true,
+            "one member, and it is well",
+        ),
+        (
+            vec![primary_member(0, 9, &[0, 1]), primary_member(1, 9, &[0, 1]), only_2(down_member(2, 9))],
+            &member_scope(2),
+            "mysql/2: join",
+            false,
+            "one member, and it is down",
+        ),
+        (
+            vec![
+                primary_member(0, 9, &[0, 1]),
+                primary_member(1, 9, &[0, 1]),
+                down_member(2, 9).with_maintenance_records(&[
+                    maintenance_on_record(cluster_wide.clone(), 1),
+                    maintenance_on_record(member_scope(2), 1),
+                ]),
+            ],
+            &member_scope(2),
+            "",
+            false,
+            "the whole cluster's goes on, so nothing would happen, and it is not well",
+        ),
+    ];
+    check_all_rows(rows, |(peers, scope, planned, ready, case)| {
+        let peers: Vec<PeerStatus> = peers.into_iter().map(reachable).collect();
+        let plan = predict_deferred_actions(&cluster_of_size(3), AutoRecovery::Provable, &peers, scope);
+        let messages: Vec<String> = plan.iter().map(|p| format!("{}: {}", p.member, p.action)).collect();
+        assert!(
+            messages.join("; ").contains(planned) && messages.is_empty() == planned.is_empty(),
+            "{case}: {messages:?}"
+        );
+        let verdict = check_maintenance_exit(scope, &diagnose(&cluster_of_size(3), &peers), &plan);
+        assert_eq!(verdict.is_ok(), ready, "{case}: {verdict:?}");
+    });
+}
+
+#[test]
+fn expired_maintenance_ends_only_if_the_cluster_is_healthy() {
+    let peers = |third: PeerStatus| {
+        vec![
+            reachable(primary_of_three(0).with_maintenance_records(&[forced_record(1)])),
+            reachable(primary_of_three(1)),
+            third,
+        ]
+    };
+    let pair = || {
+        let pair = |n: u32| primary_member(n, 9, &[0, 1]).with_maintenance_records(&[forced_record(1)]);
+        vec![reachable(pair(0)), reachable(pair(1)), reachable(down_member(2, 9))]
+    };
+    let rows = [
+        (peers(reachable(primary_of_three(2))), 8200, Some((false, 0)), "its time is over, and all is well"),
+        (peers(reachable(primary_of_three(2))), 8199, Some((true, 0)), "not yet; but what was left undone is done"),
+        (peers(unreachable_peer(2)), 9999, None, "one is not seen"),
+        (pair(), 9999, None, "one is down, and would join"),
+        (peers(reachable(with_read_error(primary_of_three(2)))), 9999, None, "what one says cannot be read"),
+    ];
+    check_all_rows(rows, |(peers, now, expected, case)| {
+        let found = expire_maintenance_records(&cluster_of_size(3), AutoRecovery::Provable, &peers, now);
+        let record = found.as_ref().and_then(|n| n.for_scope(&MaintenanceScope::Cluster));
+        assert_eq!(record.map(|n| (n.is_on(), n.unfinished.len())), expected, "{case}");
+        assert!(record.is_none_or(|n| n.revision == 2), "{case}: the newer word");
+    });
+}
+
+// Covers: H9
+#[test]
+fn exit_plan_reports_that_a_survivor_would_be_promoted() {
+    let survivor = non_primary_member(2, 10, 1).with_phase(SupervisorPhase::Serving).with_view_age(60).in_maintenance();
+    let peers = [down_member(0, 9), down_member(1, 9), survivor].map(reachable);
+    let plan =
+        predict_deferred_actions(&cluster_of_size(3), AutoRecovery::Provable, &peers, &MaintenanceScope::Cluster);
+    assert!(
+        matches!(&plan[..], [DeferredMemberAction { member, action: DeferredAction::Bootstrap(_) }] if member == "mysql/2"),
+        "{plan:?}"
+    );
+}

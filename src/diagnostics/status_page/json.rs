@@ -1,0 +1,69 @@
+//! The same for programs: `docs/diagnose.schema.json` describes it, and a test holds it to that.
+
+use protocol::types::observation::{Observation, PeerStatus, PortProbe};
+use serde::Serialize;
+
+use super::StatusPage;
+use super::connectivity::{self, PeerLink};
+use super::most_advanced::{self, MostAdvancedPosition};
+use crate::diagnosis::Diagnosis;
+
+/// The form's number; it grows when a key goes or changes its meaning.
+const SCHEMA_VERSION: u32 = 1;
+
+/// What `galera-ctl diagnose --json` prints.
+#[derive(Debug, Serialize)]
+pub struct StatusDocument<'a> {
+    schema: u32,
+    at: String,
+    observer: &'a str,
+    cluster: &'a str,
+    exit_code: u8,
+    diagnosis: &'a Diagnosis,
+    most_advanced: Vec<MostAdvancedPosition>,
+    connectivity: Vec<PeerLink>,
+    members: Vec<MemberStatusJson<'a>>,
+}
+
+/// What was seen of one member.
+#[derive(Debug, Serialize)]
+struct MemberStatusJson<'a> {
+    name: &'a str,
+    id: &'a str,
+    address: &'a str,
+    az: Option<&'a str>,
+    unreachable_reason: Option<String>,
+    galera_port: Option<PortProbe>,
+    relayed_by: Option<&'a str>,
+    observation: Option<&'a Observation>,
+}
+
+impl<'a> StatusDocument<'a> {
+    /// Of what is on a page.
+    pub fn from_page(page: &StatusPage<'a>) -> StatusDocument<'a> {
+        StatusDocument {
+            schema: SCHEMA_VERSION,
+            at: humantime::format_rfc3339_millis(page.observed_at).to_string(),
+            observer: page.observer,
+            cluster: page.cluster,
+            exit_code: page.diagnosis.class.exit_code(),
+            diagnosis: page.diagnosis,
+            most_advanced: most_advanced::most_advanced_positions(page.peers),
+            connectivity: connectivity::collect_peer_links(page.peers),
+            members: page.peers.iter().map(member_to_json).collect(),
+        }
+    }
+}
+
+fn member_to_json(peer: &PeerStatus) -> MemberStatusJson<'_> {
+    MemberStatusJson {
+        name: &peer.member.name,
+        id: &peer.member.id,
+        address: &peer.member.address,
+        az: peer.member.az.as_deref(),
+        unreachable_reason: peer.unreachable_reason(),
+        galera_port: peer.galera_port,
+        relayed_by: peer.relayed_by.as_deref(),
+        observation: peer.observation(),
+    }
+}

@@ -1,0 +1,211 @@
+//! All of a diagnosis on a page, for somebody who was woken: what is wrong, what to do (what happens automatically,
+//! what to do first, the last resort, what never to do), since when, who has the newest data. Then the facts.
+
+mod color;
+mod connectivity;
+pub mod html_text;
+pub mod json;
+mod most_advanced;
+pub mod summary;
+mod tables;
+#[cfg(test)]
+mod tests;
+
+use std::fmt::Write as _;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use protocol::format::{capitalize_sentence, group_by_key};
+use protocol::text::wrap_indented;
+use protocol::types::arbitrator::ArbitratorPoll;
+use protocol::types::member::join_names;
+use protocol::types::observation::PeerStatus;
+
+pub use self::color::ColorMode;
+pub use self::json::StatusDocument;
+use crate::backup_summary;
+use crate::diagnosis::{
+    ClusterCode, ClusterEvidence, Diagnosis, DiagnosisConfidence, MemberCode, MemberDiagnosis, MemberEvidence,
+};
+
+/// What a page is made of.
+#[derive(Debug)]
+pub struct StatusPage<'a> {
+    /// The cluster's name.
+    pub cluster: &'a str,
+    /// From where it was looked.
+    pub observer: &'a str,
+    /// When.
+    pub observed_at: SystemTime,
+    /// What was concluded.
+    pub diagnosis: &'a Diagnosis,
+    /// What was seen.
+    pub peers: &'a [PeerStatus],
+}
+
+impl StatusPage<'_> {
+    /// The text, at most 80 columns wide except where a word is longer.
+    pub fn render(&self, color: ColorMode) -> String {
+        let diagnosis = self.diagnosis;
+        let mut page = color.style_by_health(diagnosis.class, &wrap_indented("", &self.title()));
+        let mut section = |heading: &str, lines: &[String]| {
+            if !lines.is_empty() {
+                let _ = write!(page, "\n\n{}", color.style_heading(heading));
+                for line in lines {
+                    let _ = write!(page, "\n{line}");
+                }
+            }
+        };
+        section(if diagnosis.code == ClusterCode::Healthy { "State" } else { "What is wrong" }, &self.problem_lines());
+        section("What to do", &diagnosis.advice.render_lines());
+        section("Since when", &self.duration_lines());
+        section(
+            "Who has the newest data",
+            &wrap_sentences(most_advanced::render_most_advanced(self.peers, &self.diverged_members())),
+        );
+        section("Backups", &wrap_sentences(backup_summary::render_backup_section(self.peers, diagnosis.code)));
+        section("Members", &indent_lines(tables::render_runtime_table(self.peers)));
+        section("Arbitrators", &wrap_sentences(self.arbitrator_lines()));
+        section("Disks", &indent_lines(tables::render_disk_table(self.peers)));
+        section(
+            "Who reaches whom",
+            &[
+                indent_lines(connectivity::render_peer_links(self.peers)),
+                wrap_sentences(connectivity::render_relayed_members(self.peers)),
+            ]
+            .concat(),
+        );
+        section("Unhealthy members", &self.unhealthy_member_lines());
+        section("Warnings", &self.warning_lines());
+        page
+    }
+
+    /// Who diverged from the others, with numbers that the others have for something else.
+    fn diverged_members(&self) -> Vec<&str> {
+        let split = matches!(self.diagnosis.code, ClusterCode::SplitBrain | ClusterCode::DivergentHistories);
+        let diverged = self.diagnosis.members.iter().filter(|m| split || m.code == MemberCode::AheadOfCluster);
+        diverged.map(|m| m.name.as_str()).collect()
+    }
+
+    fn title(&self) -> String {
+        let observations = self.peers.iter().filter_map(PeerStatus::observation);
+        let primary = observations
+            .clone()
+            .filter(|observation| observation.wsrep.as_ref().is_some_and(|w| w.is_primary()))
+            .count();
+        format!(
+            "{}: {} ({}). {} expected, {} reachable, {primary} primary. From {} at {}",
+            self.cluster,
+            self.diagnosis.code,
+            self.diagnosis.class.label(),
+            self.peers.len(),
+            observations.count(),
+            self.observer,
+            humantime::format_rfc3339_seconds(self.observed_at)
+        )
+    }
+
+    fn problem_lines(&self) -> Vec<String> {
+        let diagnosis = self.diagnosis;
+        let confidence_line = (diagnosis.confidence != DiagnosisConfidence::Certain)
+            .then(|| format!("How sure: {}", diagnosis.confidence));
+        let mut lines = wrap_sentences(std::iter::once(diagnosis.finding.to_string()).chain(confidence_line));
+        // What has a section of its own below is not said twice.
+        let shown_below = |evidence: &&ClusterEvidence| match evidence {
+            ClusterEvidence::UnhealthyMember(_)
+            | ClusterEvidence::MemberPosition(..)
+            | ClusterEvidence::UnreachableMember(..)
+            | ClusterEvidence::LinkDown(_) => true,
+            ClusterEvidence::ErrorLogLine(member, line) => {
+                let is_same_line = |evidence: &MemberEvidence| matches!(evidence, MemberEvidence::ErrorLogLine(same, _) if same == line);
+                diagnosis.members.iter().any(|m| {
+                    m.name == *member && m.code != MemberCode::MemberOk && m.additional_evidence().any(is_same_line)
+                })
+            }
+            _ => false,
+        };
+        lines.extend(
+            diagnosis
+                .evidence
+                .iter()
+                .filter(|evidence| !shown_below(evidence))
+                .map(|evidence| wrap_indented("  ", &format!("- {evidence}"))),
+        );
+        lines
+    }
+
+    fn duration_lines(&self) -> Vec<String> {
+        wrap_sentences([match self.diagnosis.age_secs {
+            None => "unknown (not recorded)".to_owned(),
+            Some(seconds) => {
+                let when =
+                    self.observed_at.checked_sub(Duration::from_secs(seconds)).filter(|when| *when >= UNIX_EPOCH);
+                let when = when.unwrap_or(self.observed_at);
+                format!(
+                    "{}: for {} at least",
+                    humantime::format_rfc3339_seconds(when),
+                    tables::format_duration_long(seconds)
+                )
+            }
+        }])
+    }
+
+    /// What the members heard of each; the word of one that it votes with counts first.
+    fn arbitrator_lines(&self) -> Vec<String> {
+        let mut reports: Vec<&ArbitratorPoll> = self
+            .peers
+            .iter()
+            .filter_map(PeerStatus::observation)
+            .flat_map(|observation| &observation.arbitrators)
+            .collect();
+        reports.sort_by_key(|report| (&report.name, !report.is_voting(), report.status.is_none()));
+        reports.dedup_by_key(|report| &report.name);
+        let describe = |report: &ArbitratorPoll| match (&report.status, &report.unreachable_reason) {
+            (Some(status), _) => match status.component.filter(|_| report.is_voting()) {
+                Some(component) => format!("{} votes in a primary component of {}", report.name, component.voter_count),
+                None => format!("{} does not vote: {}", report.name, status.detail),
+            },
+            (None, reason) => format!("{} is not reachable: {}", report.name, reason.as_deref().unwrap_or("no answer")),
+        };
+        reports.into_iter().map(describe).collect()
+    }
+
+    fn unhealthy_member_lines(&self) -> Vec<String> {
+        let unhealthy = self.diagnosis.members.iter().filter(|m| m.code != MemberCode::MemberOk);
+        // Where they stand, and who reaches them, have sections of their own.
+        let shown_above = |evidence: &MemberEvidence| {
+            matches!(
+                evidence,
+                MemberEvidence::Position(_) | MemberEvidence::ReachableFrom(_) | MemberEvidence::UnreachableFrom(_)
+            )
+        };
+        let describe = |m: &MemberDiagnosis| {
+            let details = m
+                .additional_evidence()
+                .filter(|evidence| !shown_above(evidence))
+                .map(|evidence| wrap_indented("    ", &format!("- {evidence}")));
+            (m.code, m.message(), details.collect::<Vec<_>>())
+        };
+        let mut lines = Vec::new();
+        for (members, (code, message, details)) in group_by_key(unhealthy, describe) {
+            let since = members.iter().map(|m| m.age_secs).min().flatten();
+            let since =
+                since.map_or(String::new(), |s| format!(" (for {} at least)", tables::format_duration_short(s)));
+            let names = join_names(members.iter().map(|m| m.name.as_str()));
+            lines.push(wrap_indented("  ", &format!("{names}: {code}: {message}{since}")));
+            lines.extend(details);
+        }
+        lines
+    }
+
+    fn warning_lines(&self) -> Vec<String> {
+        self.diagnosis.warnings.iter().map(|w| wrap_indented("  ", &format!("{}: {w}", w.code()))).collect()
+    }
+}
+
+fn wrap_sentences(lines: impl IntoIterator<Item = String>) -> Vec<String> {
+    lines.into_iter().map(|line| wrap_indented("  ", &capitalize_sentence(&line))).collect()
+}
+
+fn indent_lines(lines: Vec<String>) -> Vec<String> {
+    lines.into_iter().map(|line| format!("  {line}")).collect()
+}

@@ -1,0 +1,175 @@
+//! A timeline as one page that needs nothing but itself: it can be mailed, printed, and read without scripts.
+
+use std::fmt::Write as _;
+
+use super::assets::{SCRIPT, STYLE};
+use super::captions::{TimelineCaption, describe_time_window, timeline_title};
+use super::svg::marker_shape;
+use super::{Timeline, TimelineEvent, TimelineEventKind};
+
+/// More rows than this are not shown; the text has them all.
+const MAX_TABLE_ROWS: usize = 4000;
+/// More lines than this of one event are counted only.
+const MAX_EVIDENCE_LINES: usize = 12;
+
+impl Timeline {
+    /// As a page.
+    pub fn render_html(&self) -> String {
+        let title = timeline_title(&escape_html(&self.cluster));
+        let mut page = format!(
+            "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
+             <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'\">\n\
+             <title>{title}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n<header>\n<h1>{title}</h1>\n<p class=\"window\">{}</p>\n</header>\n",
+            self.time_range_caption()
+        );
+        self.write_diagnosis(&mut page);
+        if !self.notes.is_empty() {
+            let _ = writeln!(page, "<section class=\"notes\">\n<h2>{}</h2>\n<ul>", TimelineCaption::NotesHeading);
+            for note in &self.notes {
+                let _ = writeln!(page, "<li>{}</li>", escape_html(note));
+            }
+            page.push_str("</ul>\n</section>\n");
+        }
+        let _ = writeln!(page, "<section>\n<h2>{}</h2>\n<div class=\"picture\">", TimelineCaption::ChartHeading);
+        page.push_str(&self.render_svg());
+        let _ = write!(page, "</div>\n{}</section>\n", render_legend());
+        self.write_table(&mut page);
+        let _ = write!(page, "<script>\n{SCRIPT}</script>\n</body>\n</html>\n");
+        page
+    }
+
+    fn time_range_caption(&self) -> String {
+        match (self.events.first(), self.events.last()) {
+            (Some(first), Some(last)) => describe_time_window(first.at, last.at, self.lanes.len(), self.events.len()),
+            _ => TimelineCaption::NoEvents.to_string(),
+        }
+    }
+
+    fn write_diagnosis(&self, page: &mut String) {
+        let Some(diagnosis) = &self.diagnosis else { return };
+        let _ = write!(
+            page,
+            "<section class=\"verdict\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">By {}; {}.</p>\n",
+            diagnosis.code,
+            escape_html(&diagnosis.finding.to_string()),
+            if self.diagnosed_from_agents {
+                format!("<p>{}.</p>\n", escape_html(&diagnosis.advice.to_string()))
+            } else {
+                String::new()
+            },
+            escape_html(&self.diagnosis_basis().to_string()),
+            diagnosis.confidence
+        );
+        page.push_str("<table class=\"members\">\n");
+        for member in &diagnosis.members {
+            let _ = writeln!(
+                page,
+                "<tr><th>{}</th><td>{}</td><td>{}</td></tr>",
+                escape_html(&member.name),
+                member.code,
+                escape_html(&member.message())
+            );
+        }
+        page.push_str("</table>\n</section>\n");
+    }
+
+    fn write_table(&self, page: &mut String) {
+        page.push_str("<section>\n<h2>Events</h2>\n<table class=\"events\">\n<thead><tr><th>Time</th><th>Member</th><th></th><th>What happened</th></tr></thead>\n<tbody>\n");
+        let mut day = String::new();
+        for (index, event) in self.events.iter().enumerate().take(MAX_TABLE_ROWS) {
+            let when = event.at.to_string();
+            let (date, _) = when.split_once(' ').unwrap_or_default();
+            if day != date {
+                date.clone_into(&mut day);
+                let _ = writeln!(page, "<tr class=\"day\"><th colspan=\"4\">{date}</th></tr>");
+            }
+            self.write_row(page, index, event);
+        }
+        page.push_str("</tbody>\n</table>\n");
+        if let Some(more) = self.events.len().checked_sub(MAX_TABLE_ROWS).filter(|more| *more > 0) {
+            let _ = writeln!(page, "<p>{}</p>", TimelineCaption::MoreEvents(more));
+        }
+        page.push_str("</section>\n");
+    }
+
+    fn write_row(&self, page: &mut String, index: usize, event: &TimelineEvent) {
+        let class = event.kind.label().replace(' ', "-");
+        let clock = event.at.to_rfc3339();
+        let shown = clock.get(11..19).unwrap_or_default();
+        let marker = format!(
+            "<svg class=\"key sign {class}\" viewBox=\"-7 -7 14 14\">{}</svg>",
+            marker_shape(event.kind, 0.0, 0.0)
+        );
+        let _ = write!(
+            page,
+            "<tr id=\"e{index}\" class=\"{class}\"><td class=\"clock\"><time datetime=\"{clock}\">{shown}</time></td><td class=\"lane\">{}</td><td>{marker}</td><td>",
+            escape_html(self.lane_name(event.lane))
+        );
+        if event.evidence.is_empty() {
+            let _ = writeln!(page, "{}</td></tr>", escape_html(&event.text));
+            return;
+        }
+        let _ = write!(page, "<details><summary>{}</summary><pre>", escape_html(&event.text));
+        for line in event.evidence.iter().take(MAX_EVIDENCE_LINES) {
+            let _ = writeln!(page, "<i>{}</i> {}", escape_html(&line.location), escape_html(&line.text));
+        }
+        if let Some(more) = event.evidence.len().checked_sub(MAX_EVIDENCE_LINES).filter(|more| *more > 0) {
+            let _ = writeln!(page, "{}", TimelineCaption::MoreEvidence(more));
+        }
+        page.push_str("</pre></details></td></tr>\n");
+    }
+}
+
+fn render_legend() -> String {
+    let mut out = String::from("<p class=\"legend\">");
+    for (class, label) in [
+        ("primary", "primary component"),
+        ("nonprimary", "no quorum"),
+        ("starting", "starting"),
+        ("recovering", "finding its position"),
+        ("down", "down"),
+    ] {
+        let _ = write!(
+            out,
+            "<span><svg class=\"key band {class}\" viewBox=\"0 0 22 12\"><rect x=\".5\" y=\".5\" width=\"21\" height=\"11\"/></svg>{label}</span>"
+        );
+    }
+    for kind in [
+        TimelineEventKind::Start,
+        TimelineEventKind::Stop,
+        TimelineEventKind::Crash,
+        TimelineEventKind::StateTransfer,
+        TimelineEventKind::Decision,
+        TimelineEventKind::Diagnosis,
+        TimelineEventKind::Problem,
+    ] {
+        let label = kind.label();
+        let _ = write!(
+            out,
+            "<span><svg class=\"key sign {label}\" viewBox=\"-7 -7 14 14\">{}</svg>{label}</span>",
+            marker_shape(kind, 0.0, 0.0)
+        );
+    }
+    let _ = writeln!(out, "<span>{}</span></p>", TimelineCaption::Legend);
+    out
+}
+
+/// Whatever comes from logs is text and nothing else: no tag, no attribute, no control character, and no
+/// mark that turns the direction of reading round.
+pub fn escape_html(text: &str) -> String {
+    let mut out = String::with_capacity(text.len());
+    for c in text.chars() {
+        match c {
+            '<' => out.push_str("&lt;"),
+            '>' => out.push_str("&gt;"),
+            '&' => out.push_str("&amp;"),
+            '"' => out.push_str("&quot;"),
+            '\'' => out.push_str("&#39;"),
+            '\t' => out.push(' '),
+            '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => out.push('\u{fffd}'),
+            c if c.is_control() => out.push('\u{fffd}'),
+            c => out.push(c),
+        }
+    }
+    out
+}

@@ -1,0 +1,247 @@
+//! A timeline as a picture (SVG): a lane a member, bands for what it was at, signs for what happened.
+
+use std::fmt::Write as _;
+
+use galera::timestamp::{Timestamp, format_duration_ms};
+
+use super::captions::TimelineCaption;
+use super::html::escape_html;
+use super::intervals::IntervalState;
+use super::{Timeline, TimelineEvent, TimelineEventKind};
+
+const WIDTH: f64 = 1160.0;
+const MARGIN_LEFT: f64 = 132.0;
+const MARGIN_RIGHT: f64 = 60.0;
+const MARGIN_TOP: f64 = 34.0;
+const LANE_HEIGHT: f64 = 64.0;
+const INTERVAL_HEIGHT: f64 = 20.0;
+/// Signs closer than this would cover each other.
+const MIN_MARKER_SPACING: f64 = 13.0;
+/// So many in one place are shown as one, with their number.
+const MAX_STACKED_MARKERS: usize = 5;
+
+/// Where a moment lies. Long silences are cut short, or a night would leave no room for the minute that
+/// matters.
+struct TimeScale {
+    /// Moment, and how far from the left; strictly growing.
+    anchors: Vec<(Timestamp, f64)>,
+    /// Silences that were cut short: where, and how long they were.
+    compressed_gaps: Vec<(f64, u64)>,
+}
+
+impl TimeScale {
+    fn from_timeline(timeline: &Timeline) -> TimeScale {
+        let mut timestamps: Vec<Timestamp> = timeline.events.iter().map(|e| e.at).collect();
+        timestamps.extend(timeline.intervals.iter().flat_map(|b| [b.from, b.to]));
+        timestamps.sort();
+        timestamps.dedup();
+        let gaps: Vec<u64> = timestamps.windows(2).filter_map(|w| Some(w.last()?.millis_since(*w.first()?))).collect();
+        let busy: u64 = gaps.iter().map(|g| (*g).min(20_000)).sum();
+        let longest = (busy / 4).max(20_000);
+        // A second in which much happened still needs room.
+        let shown = |gap: u64| if gap > 2 * longest { longest } else { gap.max(400) };
+        let total: u64 = gaps.iter().map(|g| shown(*g)).sum::<u64>().max(1);
+        let room = WIDTH - MARGIN_LEFT - MARGIN_RIGHT - 14.0;
+        let (mut anchors, mut compressed_gaps, mut x) = (Vec::new(), Vec::new(), MARGIN_LEFT + 7.0);
+        for (at, timestamp) in timestamps.iter().enumerate() {
+            anchors.push((*timestamp, x));
+            let Some(gap) = gaps.get(at) else { break };
+            let width = room * shown(*gap) as f64 / total as f64;
+            if *gap > 2 * longest {
+                compressed_gaps.push((x + width / 2.0, *gap));
+            }
+            x += width;
+        }
+        TimeScale { anchors, compressed_gaps }
+    }
+
+    fn x_position(&self, timestamp: Timestamp) -> f64 {
+        let after = self.anchors.partition_point(|(at, _)| *at <= timestamp);
+        let before = after.checked_sub(1).and_then(|b| self.anchors.get(b));
+        match (before, self.anchors.get(after)) {
+            (Some((a, x)), Some((b, y))) => {
+                x + (y - x) * timestamp.millis_since(*a) as f64 / (b.millis_since(*a).max(1)) as f64
+            }
+            (Some((_, x)), None) | (None, Some((_, x))) => *x,
+            (None, None) => MARGIN_LEFT,
+        }
+    }
+}
+
+impl Timeline {
+    /// The picture. Signs are links to the rows of the table, so that it needs no script.
+    pub(super) fn render_svg(&self) -> String {
+        let scale = TimeScale::from_timeline(self);
+        let bottom = MARGIN_TOP + LANE_HEIGHT * self.lanes.len() as f64;
+        let height = bottom + 12.0;
+        let mut svg = format!(
+            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"{}\">\n{SVG_PATTERN_DEFS}",
+            TimelineCaption::ChartAltText
+        );
+        self.draw_axis(&mut svg, &scale, bottom);
+        for (number, lane) in self.lanes.iter().enumerate() {
+            self.draw_lane(&mut svg, &scale, number, lane);
+        }
+        for (x, gap) in &scale.compressed_gaps {
+            let _ = writeln!(
+                svg,
+                "<g class=\"cut\"><rect x=\"{:.1}\" y=\"{MARGIN_TOP}\" width=\"9\" height=\"{:.1}\"/><path d=\"M{:.1} {MARGIN_TOP}V{bottom}M{:.1} {MARGIN_TOP}V{bottom}\"/><text x=\"{x:.1}\" y=\"{:.1}\">{}</text></g>",
+                x - 4.5,
+                bottom - MARGIN_TOP,
+                x - 4.5,
+                x + 4.5,
+                bottom + 10.0,
+                format_duration_ms(*gap)
+            );
+        }
+        svg.push_str("</svg>\n");
+        svg
+    }
+
+    fn draw_axis(&self, svg: &mut String, scale: &TimeScale, bottom: f64) {
+        let mut last = f64::MIN;
+        let mut day = String::new();
+        for (timestamp, x) in &scale.anchors {
+            // A label is about 54 wide.
+            if x - last < 66.0 || *x > WIDTH - 40.0 {
+                continue;
+            }
+            last = *x;
+            let _ = write!(svg, "<path class=\"tick\" d=\"M{x:.1} {:.1}V{bottom}\"/>", MARGIN_TOP - 5.0);
+            let when = timestamp.to_string();
+            let (date, clock) = when.split_once(' ').unwrap_or_default();
+            let _ = write!(svg, "<text class=\"time\" x=\"{x:.1}\" y=\"{:.1}\">{clock}</text>", MARGIN_TOP - 9.0);
+            if day != date {
+                date.clone_into(&mut day);
+                let _ = write!(svg, "<text class=\"date\" x=\"{x:.1}\" y=\"{:.1}\">{date}</text>", MARGIN_TOP - 22.0);
+            }
+        }
+        svg.push('\n');
+    }
+
+    fn draw_lane(&self, svg: &mut String, scale: &TimeScale, number: usize, lane: &str) {
+        let y = MARGIN_TOP + LANE_HEIGHT * number as f64;
+        let interval_y = y + 33.0;
+        let shown: String = lane.chars().take(18).collect();
+        let _ = writeln!(
+            svg,
+            "<path class=\"lane\" d=\"M0 {y:.1}H{WIDTH}\"/><text class=\"name\" x=\"4\" y=\"{:.1}\">{}</text>",
+            interval_y + 14.5,
+            escape_html(&shown)
+        );
+        if !self.events.iter().any(|e| e.lane == number) {
+            let _ = writeln!(
+                svg,
+                "<text class=\"none\" x=\"{MARGIN_LEFT}\" y=\"{:.1}\">{}</text>",
+                interval_y + 14.0,
+                TimelineCaption::EmptyLane
+            );
+        }
+        for interval in self.intervals.iter().filter(|b| b.lane == number) {
+            let (from, to) = (scale.x_position(interval.from), scale.x_position(interval.to));
+            let width = (to - from).max(2.0);
+            let (class, short) = interval_class_and_label(interval.state, interval.component_size);
+            let counted = matches!(interval.state, IntervalState::Primary | IntervalState::NonPrimary);
+            let label = if counted { format!("{short} together") } else { short.clone() };
+            let title = format!(
+                "{label}, {} to {} ({})",
+                interval.from,
+                interval.to.time_of_day(),
+                format_duration_ms(interval.to.millis_since(interval.from))
+            );
+            let _ = write!(
+                svg,
+                "<g class=\"band {class}\"><title>{}</title><rect x=\"{from:.1}\" y=\"{interval_y:.1}\" width=\"{width:.1}\" height=\"{INTERVAL_HEIGHT}\"/>",
+                escape_html(&title)
+            );
+            // About 6.8 a character, bold ones a little more.
+            let number = interval.component_size.to_string();
+            let number = if interval.component_size > 0 { number.as_str() } else { "" };
+            let fits = |w: &&str| w.chars().count() as f64 * 6.8 + 8.0 < width;
+            if let Some(label) = [label.as_str(), short.as_str(), number].into_iter().find(fits) {
+                let _ = write!(svg, "<text x=\"{:.1}\" y=\"{:.1}\">{label}</text>", from + 5.0, interval_y + 14.0);
+            }
+            svg.push_str("</g>\n");
+        }
+        self.draw_markers(svg, scale, number, y + 20.0);
+    }
+
+    fn draw_markers(&self, svg: &mut String, scale: &TimeScale, number: usize, y: f64) {
+        let shown = |e: &TimelineEvent| {
+            e.lane == number && !matches!(e.kind, TimelineEventKind::Note | TimelineEventKind::View { .. })
+        };
+        let markers: Vec<(f64, usize, &TimelineEvent)> = self
+            .events
+            .iter()
+            .enumerate()
+            .filter(|(_, e)| shown(e))
+            .map(|(at, e)| (scale.x_position(e.at), at, e))
+            .collect();
+        let (mut from, mut free) = (0, f64::MIN);
+        while let Some((x, _, _)) = markers.get(from) {
+            let near =
+                markers.iter().skip(from).take_while(|(other, _, _)| other - x < MIN_MARKER_SPACING).count().max(1);
+            let group = markers.get(from..from + near).unwrap_or_default();
+            // The worst is what must be seen.
+            let mut kinds: Vec<&(f64, usize, &TimelineEvent)> = Vec::new();
+            for marker in group {
+                if near <= MAX_STACKED_MARKERS || !kinds.iter().any(|(_, _, k)| k.kind == marker.2.kind) {
+                    kinds.push(marker);
+                }
+            }
+            for (x, at, event) in kinds {
+                let x = x.max(free).min(WIDTH - 10.0);
+                free = x + MIN_MARKER_SPACING;
+                let times = group.iter().filter(|(_, _, e)| e.kind == event.kind).count();
+                let more = if near > MAX_STACKED_MARKERS && times > 1 {
+                    format!(", and {} more", times - 1)
+                } else {
+                    String::new()
+                };
+                let _ = writeln!(
+                    svg,
+                    "<a href=\"#e{at}\" class=\"sign {}\"><title>{} {}: {}{more}</title>{}</a>",
+                    event.kind.label().replace(' ', "-"),
+                    event.at,
+                    event.kind.label(),
+                    escape_html(&event.text),
+                    marker_shape(event.kind, x, y)
+                );
+            }
+            from += near;
+        }
+    }
+}
+
+fn interval_class_and_label(state: IntervalState, members: u32) -> (&'static str, String) {
+    match state {
+        IntervalState::Down => ("down", "down".into()),
+        IntervalState::RecoveringPosition => ("recovering", "finding its position".into()),
+        IntervalState::Starting => ("starting", "starting".into()),
+        IntervalState::Primary => ("primary", format!("primary, {members}")),
+        IntervalState::NonPrimary => ("nonprimary", format!("no quorum, {members}")),
+    }
+}
+
+/// A sign around this point: told apart by form and not by colour alone.
+pub(super) fn marker_shape(kind: TimelineEventKind, x: f64, y: f64) -> String {
+    let path = |d: String| format!("<path d=\"{d}\"/>");
+    match kind {
+        TimelineEventKind::Start => path(format!("M{:.1} {:.1}l9 5l-9 5z", x - 4.0, y - 5.0)),
+        TimelineEventKind::Stop => path(format!("M{:.1} {:.1}h8v8h-8z", x - 4.0, y - 4.0)),
+        TimelineEventKind::Crash => path(format!("M{:.1} {:.1}l9 9m0 -9l-9 9", x - 4.5, y - 4.5)),
+        TimelineEventKind::StateTransfer => path(format!("M{:.1} {y:.1}l5 -5v3h4v4h-4v3z", x - 5.0)),
+        TimelineEventKind::Decision => path(format!("M{x:.1} {:.1}l5 5l-5 5l-5 -5z", y - 5.0)),
+        TimelineEventKind::Diagnosis => format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"4.5\"/>"),
+        TimelineEventKind::Problem => path(format!("M{x:.1} {:.1}l5.5 9.5h-11z", y - 5.5)),
+        TimelineEventKind::View { .. } | TimelineEventKind::Note => {
+            format!("<circle cx=\"{x:.1}\" cy=\"{y:.1}\" r=\"2.5\"/>")
+        }
+    }
+}
+
+/// Hatches, so that a black and white print still tells the bands apart.
+const SVG_PATTERN_DEFS: &str = "<defs>\
+<pattern id=\"hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect width=\"6\" height=\"6\" fill=\"#f6c667\"/><path d=\"M0 0V6\" stroke=\"#b86e00\" stroke-width=\"2\"/></pattern>\
+<pattern id=\"dots\" width=\"5\" height=\"5\" patternUnits=\"userSpaceOnUse\"><rect width=\"5\" height=\"5\" fill=\"#dbe9f6\"/><circle cx=\"2\" cy=\"2\" r=\"1\" fill=\"#6f9cc4\"/></pattern>\
+</defs>\n";

@@ -1,0 +1,116 @@
+//! Counts and settings of a server, from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
+
+use std::collections::BTreeMap;
+
+/// What is asked of its status: the numbers that dashboards show.
+pub const STATUS_NAMES: &[&str] = &[
+    "uptime",
+    "queries",
+    "questions",
+    "slow_queries",
+    "connections",
+    "aborted_clients",
+    "aborted_connects",
+    "max_used_connections",
+    "threads_connected",
+    "threads_running",
+    "threads_created",
+    "bytes_received",
+    "bytes_sent",
+    "created_tmp_disk_tables",
+    "innodb_buffer_pool_bytes_data",
+    "innodb_buffer_pool_bytes_dirty",
+    "innodb_buffer_pool_read_requests",
+    "innodb_buffer_pool_reads",
+    "innodb_os_log_written",
+    "innodb_log_waits",
+    "innodb_checkpoint_age",
+    "innodb_row_lock_waits",
+    "innodb_deadlocks",
+    "wsrep_cluster_size",
+    "wsrep_local_state",
+    "wsrep_local_recv_queue",
+    "wsrep_local_send_queue",
+    "wsrep_flow_control_sent",
+    "wsrep_local_cert_failures",
+    "wsrep_local_bf_aborts",
+    "wsrep_received_bytes",
+    "wsrep_replicated_bytes",
+];
+/// What is asked of its variables. Never all: some hold secrets.
+pub const VARIABLE_NAMES: &[&str] = &[
+    "max_connections",
+    "innodb_buffer_pool_size",
+    "innodb_log_file_size",
+    "innodb_flush_log_at_trx_commit",
+    "wsrep_provider_options",
+];
+
+/// Names, in small letters, and values.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct GlobalStatus(BTreeMap<String, String>);
+
+impl GlobalStatus {
+    /// From the rows of both statements.
+    pub fn from_rows(rows: impl IntoIterator<Item = (String, String)>) -> GlobalStatus {
+        GlobalStatus(rows.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), value)).collect())
+    }
+
+    /// The one of this name, where it is a number.
+    pub fn get_u64(&self, name: &str) -> Option<u64> {
+        self.0.get(name)?.parse().ok()
+    }
+
+    /// With 0 and 2 InnoDB syncs its log once a second.
+    pub fn flushes_log_at_commit(&self) -> Option<bool> {
+        self.get_u64("innodb_flush_log_at_trx_commit").map(|setting| matches!(setting, 1 | 3))
+    }
+
+    /// Bytes of write-sets since the server began: its own, and those of the others. The gcache takes both.
+    pub fn total_write_set_bytes(&self) -> Option<u64> {
+        self.get_u64("wsrep_replicated_bytes")?.checked_add(self.get_u64("wsrep_received_bytes")?)
+    }
+
+    /// `gcache.size`, which Galera tells as it was given.
+    pub fn gcache_size_bytes(&self) -> Option<u64> {
+        let mut options = self.0.get("wsrep_provider_options")?.split(';').filter_map(|o| o.split_once('='));
+        let size = options.find(|(name, _)| name.trim() == "gcache.size")?.1.trim().to_ascii_uppercase();
+        let units = [("K", 10), ("M", 20), ("G", 30), ("T", 40), ("", 0)];
+        units.iter().find_map(|(unit, bits)| size.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(1 << bits))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn status_with(name: &str, value: &str) -> GlobalStatus {
+        GlobalStatus::from_rows([(name.to_owned(), value.to_owned())])
+    }
+
+    #[test]
+    fn gcache_size_is_parsed_in_any_unit() {
+        let size = |value| {
+            status_with("wsrep_provider_options", &format!("gcache.page_size = 1M; gcache.size = {value}; a = b"))
+        };
+        let found = ["512M", "2g", "4096", "many", "99999999999T"].map(|value| size(value).gcache_size_bytes());
+        assert_eq!(found, [Some(512 << 20), Some(2 << 30), Some(4096), None, None]);
+    }
+
+    #[test]
+    fn write_set_bytes_sum_replicated_and_received() {
+        let both = [("wsrep_replicated_bytes", "3"), ("wsrep_received_bytes", "4")];
+        assert_eq!(
+            GlobalStatus::from_rows(both.map(|(name, value)| (name.into(), value.into()))).total_write_set_bytes(),
+            Some(7)
+        );
+        assert_eq!(status_with("wsrep_received_bytes", "4").total_write_set_bytes(), None);
+    }
+
+    #[test]
+    fn only_settings_1_and_3_flush_at_commit() {
+        let found = ["0", "1", "2", "3"]
+            .map(|value| status_with("innodb_flush_log_at_trx_commit", value).flushes_log_at_commit());
+        assert_eq!(found, [false, true, false, true].map(Some));
+    }
+}

@@ -1,0 +1,789 @@
+//! Lines of MariaDB's error log that tell what Galera is at while SQL is closed. What is read here is a log in which
+//! the words of clients were told apart ([`super::client_words`]).
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use crate::position::Position;
+use crate::untrusted_log_text::FAILED_QUERY_MARKER;
+
+/// What a component is told with; whether it is primary comes next.
+const COMPONENT_MARKER: &str = "New COMPONENT: primary = ";
+
+/// How many members a component has, by the line that tells of it.
+fn parse_member_count(line: &str) -> Option<u32> {
+    line.split_once("memb_num = ")?.1.trim().parse().ok()
+}
+
+/// Whether the log's last word is that the component is primary, and has the state of its group; none where it says
+/// nothing about it.
+pub fn is_in_primary_component(log: &str) -> Option<bool> {
+    let (_, view) = log.rsplit_once(COMPONENT_MARKER)?;
+    Some(view.starts_with("yes") && find_quorum_failure(log).is_none())
+}
+
+/// Whether the log tells of a primary component at any time.
+pub fn was_ever_primary(log: &str) -> bool {
+    log.split(COMPONENT_MARKER).skip(1).any(|view| view.starts_with("yes"))
+}
+
+/// Whether this member alone has the state of a primary component with other members in it: they had none when the view
+/// came about, and nobody has told since that it has its state. Galera counts so many `arbitrators` beside them, whose
+/// state is no data. None where the log does not reach back to that view, or its members are not counted yet.
+pub fn is_only_member_with_state(log: &str, arbitrators: u32) -> Option<bool> {
+    let (_, view) = log.rsplit_once(COMPONENT_MARKER)?;
+    if !view.starts_with("yes") {
+        return Some(false);
+    }
+    let mut lines = view.lines().map(strip_client_query);
+    let number = |line: &str, name: &str| -> Option<u32> {
+        let (_, value) = line.split_once(name)?;
+        value.trim_start_matches([' ', '=']).split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+    };
+    let own = lines.next().and_then(|line| number(line, "my_idx"));
+    let counted = lines.find(|line| line.contains("(joined/total)"))?;
+    let (joined, total) = (number(counted, "members")?, number(counted, "/")?);
+    // An incremental transfer ends with the first, and whoever lacked nothing says the second only.
+    let newly_synced_member = |line: &str| {
+        if line.contains("State transfer from ") && line.ends_with(" complete.") {
+            return Some(number(line, "WSREP:"));
+        }
+        let synced = line.ends_with(" synced with group.").then(|| number(line, "Member"));
+        synced.filter(|member| *member != own)
+    };
+    let synced_since =
+        u32::try_from(lines.filter_map(newly_synced_member).collect::<BTreeSet<_>>().len()).unwrap_or(u32::MAX);
+    let no_more_than = |own: u32| joined > 0 && total > own && joined.saturating_add(synced_since) <= own;
+    // The arbitrators may have left since they were counted.
+    Some(no_more_than(1) || no_more_than(arbitrators.saturating_add(1)))
+}
+
+/// Whether the state that Galera last shifted this member to is one with all of its data. A joiner's log has the same
+/// numbers of the view as its donor's; this tells them apart where SQL does not answer. None where this part of the
+/// log has no shift, as that of a member that has been Synced for long.
+pub fn last_shift_has_complete_state(log: &str) -> Option<bool> {
+    // The last is how garbd says it.
+    const SHIFT_MARKERS: [&str; 3] = ["WSREP: Shifting ", "WSREP: Restored state ", "  INFO: Shifting "];
+    let is_shift = |line: &&str| SHIFT_MARKERS.iter().any(|marker| line.contains(marker));
+    let last = log.lines().map(strip_client_query).rfind(is_shift).and_then(|line| line.split_once(" -> "));
+    last.map(|(_, to)| ["JOINED", "SYNCED", "DONOR"].iter().any(|state| to.starts_with(state)))
+}
+
+/// Whether Galera says that the member is Synced, and the server has not said that it takes clients.
+pub fn is_synced_but_not_accepting_clients(log: &str) -> bool {
+    let contains = |marker| log.lines().map(strip_client_query).any(|line| line.contains(marker));
+    contains("WSREP: Synchronized with group") && !contains(": ready for connections.")
+}
+
+/// The line by which Galera says that this life leads nowhere, where there is one: the process goes on,
+/// and never becomes Synced. Seen when two members receive IST at the same moment.
+pub fn find_restart_required_error(log: &str) -> Option<&str> {
+    log.lines().rev().find(|line| line.contains("[ERROR]") && line.contains("node restart required"))
+}
+
+/// The line by which Galera says that nobody in this primary component has its state, as long as that is its last word.
+/// It goes on neither by itself nor when the one that had the state is back: gcomm calls the component primary, gcs
+/// does not, and only a bootstrap mends that (`gcs/src/gcs_state_msg.cpp`).
+pub fn find_quorum_failure(log: &str) -> Option<&str> {
+    let (_, view) = log.rsplit_once(COMPONENT_MARKER).filter(|(_, view)| view.starts_with("yes"))?;
+    view.lines().find(|line| line.contains("[ERROR]") && line.contains("Failed to establish quorum"))
+}
+
+/// The line by which Galera says that it left its group for good: the group could not agree on a view in time
+/// (gcomm/src/evs_proto.cpp, `max_install_timeouts`).
+pub fn find_fatal_gcomm_error(log: &str) -> Option<&str> {
+    log.lines().rev().find(|line| line.contains("[ERROR]") && line.contains("backend must be restarted"))
+}
+
+/// Whether this life lacks something of what its component has, and is about to ask for it.
+pub fn is_state_transfer_required(log: &str) -> bool {
+    log.contains("State transfer required:")
+}
+
+/// Whether a donor was found for the state that this life asked for. Until then nothing can arrive, however long
+/// other members take to be done with theirs.
+pub fn is_donor_selected(log: &str) -> bool {
+    log.contains("Requesting state transfer: success")
+}
+
+/// Whether the last word on a donor is that all are busy: Galera asks again, once a second.
+pub fn is_waiting_for_donor(log: &str) -> bool {
+    let last_request = log.lines().rev().find(|line| line.contains("Requesting state transfer"));
+    last_request.is_some_and(|line| !line.contains("success") && line.contains("Will keep retrying"))
+}
+
+/// How a joiner gets its state.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StateTransferKind {
+    /// SST: the whole data directory is replaced.
+    Sst,
+    /// IST: only what was missed, applied like any commit. The script of the full copy runs for it too.
+    Ist,
+}
+
+/// What kind of transfer comes in, by what its script says, or by how many bytes it has written: for an incremental one
+/// it writes some bytes of its own only.
+pub fn detect_transfer_kind(log: &str, written_bytes: u64) -> Option<StateTransferKind> {
+    const SST_THRESHOLD_BYTES: u64 = 1024 * 1024;
+    let kind_in_line = |line: &str| {
+        let contains = |marker: &[&str]| marker.iter().any(|w| line.contains(w));
+        if sst_script_reports_ist(line) || contains(&["Receiving IST:"]) {
+            return Some(StateTransferKind::Ist);
+        }
+        contains(&["Proceeding with SST", "SST completed on joiner", "Waiting for SST streaming"])
+            .then_some(StateTransferKind::Sst)
+    };
+    log.lines().rev().find_map(kind_in_line).or((written_bytes > SST_THRESHOLD_BYTES).then_some(StateTransferKind::Sst))
+}
+
+/// Whether a full copy came in. What follows it as an incremental one is told later, and changes nothing about that.
+pub fn has_received_sst(log: &str) -> bool {
+    ["Proceeding with SST", "SST completed on joiner"].iter().any(|marker| log.contains(marker))
+}
+
+/// Whether the script of a transfer says that it is an incremental one. It has ended then, and has touched no data.
+pub fn sst_script_reports_ist(log: &str) -> bool {
+    ["received from donor: Running IST", "IST completed on joiner"].iter().any(|marker| log.contains(marker))
+}
+
+/// A number that changes when an incremental transfer goes on.
+pub fn ist_progress_counter(log: &str) -> u64 {
+    let last = log.lines().rev().find(|line| line.contains("Receiving IST"));
+    let digits = last.and_then(|line| line.split_once("Receiving IST")).map(|(_, rest)| rest).unwrap_or_default();
+    digits.bytes().filter(u8::is_ascii_digit).fold(0, |n, d| n.wrapping_mul(10).wrapping_add(u64::from(d - b'0')))
+}
+
+/// Where the group stood when the last primary component was made that did not grow out of another one: with
+/// `pc.bootstrap`, or begun by a server that was told to wait for nobody. Galera's own word, whenever it is read. What
+/// this component commits comes after it; the same numbers elsewhere are other transactions.
+pub fn last_bootstrap_position(log: &str) -> Option<Position> {
+    let promoted = log.rfind("New COMPONENT: primary = yes, bootstrap = yes");
+    let new_cluster =
+        log.rfind("start_prim is enabled").and_then(|at| Some(at + log.get(at..)?.find(COMPONENT_MARKER)?));
+    let mut lines = log.get(promoted.max(new_cluster)?..)?.lines();
+    lines.next();
+    let mut results =
+        lines.take_while(|line| !line.contains(COMPONENT_MARKER)).skip_while(|line| !line.contains("Quorum results:"));
+    let mut value = |name: &str| {
+        results.find_map(|line| {
+            let (key, value) = line.split_once('=')?;
+            (key.trim() == name).then(|| value.trim().trim_end_matches(',').to_owned())
+        })
+    };
+    let seqno = value("act_id")?;
+    let state_uuid = value("group UUID")?;
+    format!("{state_uuid}:{seqno}").parse().ok()
+}
+
+/// A kind of line that proves something (K8).
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum LogMarkerKind {
+    /// This life of the server began.
+    ServerStarted,
+    /// It found a saved view and waits for exactly its members.
+    GvwstateLoaded,
+    /// Nobody comes from a primary view.
+    NoNodesFromPrimaryView,
+    /// A member saved another view than this one.
+    SavedViewMismatch,
+    /// The component has no quorum.
+    NonPrimaryComponent,
+    /// The component has a quorum.
+    PrimaryComponent,
+    /// Galera told the server that there is no quorum.
+    ReceivedNonPrimary,
+    /// The view that the server was told, without quorum.
+    NonPrimaryView,
+    /// No primary component within Galera's own time-out.
+    JoinTimedOut,
+    /// This member has more than the cluster; Galera aborts (Q10).
+    ReversingHistory,
+    /// The others evicted it.
+    Evicted,
+    /// The others voted it out.
+    Inconsistent,
+    /// Its peers are of another group.
+    ClusterNameMismatch,
+    /// TLS between members fails.
+    TlsFailed,
+    /// Another failure of a handshake.
+    HandshakeFailed,
+    /// A state transfer failed, and this life leads nowhere.
+    StateTransferFailed,
+    /// The view in the server's own tables is later than the position that it was told; Galera aborts.
+    StoredViewAheadOfPosition,
+    /// The script of the state transfer says that it was an incremental one: it has touched no data.
+    SstBypassedForIst,
+    /// The state that a joiner asked for is complete.
+    StateTransferComplete,
+    /// The server was told to make a primary component by itself, whoever told it.
+    StartedAsNewCluster,
+    /// The disk is full (errno 28).
+    DiskFull,
+    /// The file of a table is missing.
+    TablespaceMissing,
+    /// A DDL failed here, and Galera ignored that: this member's schema differs from the others'.
+    DdlErrorIgnored,
+    /// The server died of a signal of its own making.
+    Crashed,
+    /// The storage engine was shut down in order: all that was committed is on disk.
+    InnodbShutdownComplete,
+    /// What only a newer agent knows.
+    #[serde(other)]
+    Unknown,
+}
+
+/// What the error log says of one kind, since the server was last started.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LogMarker {
+    /// The kind.
+    pub kind: LogMarkerKind,
+    /// The last such line, cut if it is long.
+    pub last_line: String,
+    /// How many such lines there are.
+    pub count: u32,
+}
+
+/// The tables, as `schema/table`, whose files InnoDB has not found in the server's last life.
+pub fn tables_with_missing_tablespace(log: &str) -> Vec<String> {
+    const MAX_TABLES: usize = 20;
+    let mut tables: Vec<String> = Vec::new();
+    for line in log.lines() {
+        match classify_line(line) {
+            Some(LogMarkerKind::ServerStarted) => tables.clear(),
+            Some(LogMarkerKind::TablespaceMissing) => {
+                let named = MISSING_TABLESPACE_MARKERS
+                    .iter()
+                    .find_map(|marker| line.split_once(marker)?.1.split_whitespace().next());
+                let name = named.unwrap_or_default().trim_matches(['`', '\'', '"', '.', ',']).replace("`.`", "/");
+                if name.contains('/') && !tables.contains(&name) && tables.len() < MAX_TABLES {
+                    tables.push(name);
+                }
+            }
+            _ => {}
+        }
+    }
+    tables
+}
+
+/// What stands before the name of a table whose file is missing.
+const MISSING_TABLESPACE_MARKERS: [&str; 2] =
+    ["Could not find a valid tablespace file for ", "gnoring tablespace for "];
+
+/// The process of the server's last life, by the line that it begins with.
+pub fn last_started_pid(markers: &[LogMarker]) -> Option<i32> {
+    parse_startup_pid(&markers.iter().find(|e| e.kind == LogMarkerKind::ServerStarted)?.last_line)
+}
+
+/// The view in the server's own tables, where it aborted because that is later than its position.
+pub fn stored_view_ahead_of_position(markers: &[LogMarker]) -> Option<Position> {
+    let line = &markers.iter().find(|e| e.kind == LogMarkerKind::StoredViewAheadOfPosition)?.last_line;
+    line.rsplit_once("Preceding view GTID: ")?.1.parse().ok()
+}
+
+/// The process whose life begins with this line, if one does.
+pub fn parse_startup_pid(line: &str) -> Option<i32> {
+    let (_, number) =
+        line.rsplit_once("as process ").filter(|_| classify_line(line) == Some(LogMarkerKind::ServerStarted))?;
+    number.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
+}
+
+/// The lines that prove something, of the server's last life only: one entry a kind, the kind that spoke
+/// last at the end.
+pub fn scan_last_run(log: &str) -> Vec<LogMarker> {
+    let mut markers: Vec<LogMarker> = Vec::new();
+    for line in log.lines() {
+        let line = strip_client_query(line);
+        let Some(kind) = classify_line(line) else { continue };
+        if kind == LogMarkerKind::ServerStarted {
+            markers.clear();
+        }
+        let earlier = markers.iter().position(|e| e.kind == kind).map(|at| markers.remove(at));
+        let count = earlier.as_ref().map_or(0, |e| e.count).saturating_add(1);
+        let text = || line.trim().chars().take(MAX_LINE_CHARS).collect();
+        let last_line = earlier.filter(LogMarker::lost_vote_after_success).map_or_else(text, |e| e.last_line);
+        markers.push(LogMarker { kind, last_line, count });
+    }
+    markers
+}
+
+impl LogMarker {
+    /// Whether it tells that this member carried out what the others failed at, and was voted out for that: where their
+    /// disks were full, say (galera/src/replicator_smm.cpp).
+    pub fn lost_vote_after_success(&self) -> bool {
+        self.kind == LogMarkerKind::Inconsistent && self.last_line.contains("Vote 0 (success) on ")
+    }
+}
+
+/// What of a line is the server's own, where it tells the statement of a client: that proves nothing, whatever it says,
+/// and may have the password of a user in it.
+pub fn strip_client_query(line: &str) -> &str {
+    line.split_once(FAILED_QUERY_MARKER).map_or(line, |(before, _)| before)
+}
+
+/// Where a line is cut.
+const MAX_LINE_CHARS: usize = 240;
+
+fn classify_line(line: &str) -> Option<LogMarkerKind> {
+    let has = |marker: &str| line.contains(marker);
+    let any = |candidates: &[&str]| candidates.iter().any(|marker| has(marker));
+    Some(match () {
+        // Its other words are a client's.
+        () if has("WSREP: Ignoring error") => LogMarkerKind::DdlErrorIgnored,
+        () if any(&["tarting MariaDB", ") starting as process"]) && has("as process") => LogMarkerKind::ServerStarted,
+        () if has("restore pc from disk successfully") => LogMarkerKind::GvwstateLoaded,
+        () if has("no nodes coming from prim view") => LogMarkerKind::NoNodesFromPrimaryView,
+        () if has("is inconsistent to restored view") => LogMarkerKind::SavedViewMismatch,
+        () if has("start_prim is enabled") => LogMarkerKind::StartedAsNewCluster,
+        () if has("New COMPONENT: primary = no") => LogMarkerKind::NonPrimaryComponent,
+        () if has("New COMPONENT: primary = yes") => LogMarkerKind::PrimaryComponent,
+        () if has("Received NON-PRIMARY") => LogMarkerKind::ReceivedNonPrimary,
+        () if any(&["view# -1: non-Primary", "status: non-primary"]) => LogMarkerKind::NonPrimaryView,
+        () if any(&["failed to reach primary view", "gcomm backend connection: 110"]) => LogMarkerKind::JoinTimedOut,
+        () if any(&["Reversing history:", "is greater than group seqno"]) => LogMarkerKind::ReversingHistory,
+        () if any(&["evicted out of the cluster", "evicted permanently from cluster"]) => LogMarkerKind::Evicted,
+        () if any(&["inconsistent with group. Leaving", "Inconsistent by consensus", "Inconsistency detected"]) => {
+            LogMarkerKind::Inconsistent
+        }
+        () if has("SST script passed bogus GTID") => LogMarkerKind::StoredViewAheadOfPosition,
+        () if sst_script_reports_ist(line) => LogMarkerKind::SstBypassedForIst,
+        () if any(&["Shifting JOINER -> JOINED", "Shifting JOINED -> SYNCED"]) => LogMarkerKind::StateTransferComplete,
+        () if has("handshake failed, my group") => LogMarkerKind::ClusterNameMismatch,
+        () if is_tls_failure(line) => LogMarkerKind::TlsFailed,
+        () if any(&["handshake failed", "Handshake failed"]) => LogMarkerKind::HandshakeFailed,
+        () if any(&[
+            "Will never receive state",
+            "SST failed",
+            "node restart required",
+            "cannot be completed, need to",
+        ]) =>
+        {
+            LogMarkerKind::StateTransferFailed
+        }
+        () if any(&["No space left on device", "errno: 28", "Errcode: 28", "free some space"]) => {
+            LogMarkerKind::DiskFull
+        }
+        () if any(&MISSING_TABLESPACE_MARKERS) => LogMarkerKind::TablespaceMissing,
+        () if has("[ERROR]") && has(" got signal ") => LogMarkerKind::Crashed,
+        () if has("Shutdown completed; log sequence number") => LogMarkerKind::InnodbShutdownComplete,
+        () => return None,
+    })
+}
+
+fn is_tls_failure(line: &str) -> bool {
+    let tls = ["SSL", "TLS", "tlsv1", "certificate"].iter().any(|word| line.contains(word));
+    let failed = ["fail", "error", "alert", "wrong version", "expired"].iter().any(|word| line.contains(word));
+    tls && failed && line.contains("WSREP")
+}
+
+/// The last component that the log tells of: whether it is primary, and how many members it has.
+pub fn last_component(markers: &[LogMarker]) -> Option<(bool, Option<u32>)> {
+    let last = markers
+        .iter()
+        .rev()
+        .find(|e| matches!(e.kind, LogMarkerKind::NonPrimaryComponent | LogMarkerKind::PrimaryComponent))?;
+    Some((last.kind == LogMarkerKind::PrimaryComponent, parse_member_count(&last.last_line)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::table_test::{self, check_all_rows};
+
+    #[test]
+    // Galera tells of an incremental transfer after each full copy too.
+    fn sst_is_distinguished_from_ist() {
+        let ist = "WSREP: Receiving IST: 3 writesets, seqnos 9-11";
+        for (log, is_sst) in [
+            (format!("WSREP_SST: [INFO] rsync SST completed on joiner (20261130 18:20:19.1)\n{ist}"), true),
+            (format!("WSREP_SST: [INFO] Proceeding with SST....\n{ist}"), true),
+            (format!("WSREP_SST: [INFO] rsync IST completed on joiner (20261130 18:20:19.1)\n{ist}"), false),
+            (
+                "WSREP_SST: [INFO] Galera co-ords from recovery; 'xtrabackup_ist' received from donor: Running IST"
+                    .into(),
+                false,
+            ),
+            (String::new(), false),
+        ] {
+            assert_eq!(has_received_sst(&log), is_sst, "{log}");
+        }
+    }
+
+    #[test]
+    fn stored_view_ahead_of_position_is_parsed() {
+        let [at, view] = [1533, 1534].map(|seqno| format!("21fb2d34-00a5-11f2-ab73-cf00f0410b7f:{seqno}"));
+        let line = format!(
+            "2026-12-25 20:56:13 3 [ERROR] WSREP: sst_received failed: SST script passed bogus GTID: {at}. \
+             Preceding view GTID: {view}"
+        );
+        assert_eq!(stored_view_ahead_of_position(&scan_last_run(&line)), Some(view.parse().unwrap()));
+    }
+
+    // Covers: K8
+    #[test]
+    fn last_component_determines_primary_status() {
+        let no =
+            "2017-10-21 21:57:52 1 [Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 3";
+        let yes = no.replace("= no, b", "= yes, b");
+        assert_eq!(is_in_primary_component(&format!("{yes}\nx\n{no}\n")), Some(false));
+        assert_eq!(is_in_primary_component(&format!("{no}\n{yes}\nx")), Some(true));
+        assert_eq!(is_in_primary_component("nothing"), None);
+    }
+
+    // Covers: H13, T2
+    #[test]
+    fn manual_bootstrap_position_is_parsed() {
+        let promotion = |seqno: &str| {
+            format!(
+                "2026-11-21  9:50:04 0 [Note] WSREP: New COMPONENT: primary = yes, bootstrap = yes, my_idx = 0, memb_num = 1\n\
+                 2026-11-21  9:50:04 0 [Note] WSREP: Quorum: No node with complete state:\n\n\tLast  seqno  : 375\n\
+                 2026-11-21  9:50:04 0 [Note] WSREP: Quorum results:\n\tversion    = 6,\n\tcomponent  = PRIMARY,\n\
+                 \tconf_id    = 3,\n\tmembers    = 1/1 (joined/total),\n\tact_id     = {seqno},\n\tlast_appl. = 369,\n\
+                 \tvote policy= 0,\n\tgroup UUID = 2088869b-e590-11f1-a003-dfbcc1687dda\n"
+            )
+        };
+        let later = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 2\n\
+                     [Note] WSREP: Quorum results:\n\tact_id     = 400,\n\tgroup UUID = 2088869b-e590-11f1-a003-dfbcc1687dda\n";
+        for (log, expected) in [
+            (promotion("375"), Some("2088869b-e590-11f1-a003-dfbcc1687dda:375")),
+            (
+                format!("[Note] WSREP: start_prim is enabled, turn off pc_recovery\n{}", promotion("375"))
+                    .replace("bootstrap = yes", "bootstrap = no"),
+                Some("2088869b-e590-11f1-a003-dfbcc1687dda:375"),
+            ),
+            (promotion("17") + &promotion("375") + later, Some("2088869b-e590-11f1-a003-dfbcc1687dda:375")),
+            (
+                promotion("375").replace("Last  seqno  : 375", "act_id = 3,"),
+                Some("2088869b-e590-11f1-a003-dfbcc1687dda:375"),
+            ),
+            (later.to_owned(), None),
+            (promotion("-1"), None),
+            (promotion("375").replace("act_id", "other") + later, None),
+        ] {
+            assert_eq!(last_bootstrap_position(&log).map(|p| p.to_string()).as_deref(), expected, "{log}");
+        }
+    }
+
+    // Covers: T2
+    #[test]
+    fn only_member_with_state_is_detected_from_view_and_later_transfers() {
+        let view = |primary: &str, joined: &str| {
+            format!(
+                "2026-12-18 21:25:47 0 [Note] WSREP: New COMPONENT: primary = {primary}, bootstrap = no, my_idx = 1, memb_num = 2\n\
+                 2026-12-18 21:25:47 0 [Note] WSREP: Quorum results:\n\tversion    = 6,\n\tmembers    = {joined} (joined/total),\n\tact_id     = 14,\n"
+            )
+        };
+        let transferred =
+            "2026-12-18 21:25:50 0 [Note] WSREP: 0.0 (mysql/0): State transfer from 1.0 (mysql/1) complete.\n";
+        let synced = |member: &str| format!("2026-12-18 21:25:50 0 [Note] WSREP: Member {member} synced with group.\n");
+        let alone = view("yes", "1/2");
+        for (log, expected) in [
+            (alone.clone(), true),
+            (alone.clone() + &synced("1.0 (mysql/1)"), true),
+            (alone.clone() + &transferred.replace("complete.", "failed: -32 (Broken pipe)"), true),
+            (alone.clone() + transferred, false),
+            (alone.clone() + &synced("0.0 (mysql/0)"), false),
+            (alone.clone() + transferred + &view("yes", "1/3"), true),
+            (alone.clone() + &view("no", "1/2"), false),
+            (alone.clone() + &view("yes", "2/2"), false),
+            (view("yes", "1/1"), false),
+            (view("yes", "1/12"), true),
+            (view("yes", "12/13"), false),
+        ] {
+            assert_eq!(is_only_member_with_state(&log, 0), Some(expected), "{log}");
+        }
+        let garbd = transferred.replace("0.0 (mysql/0)", "2.0 (arbitrator/0)") + &synced("2.0 (arbitrator/0)");
+        let with_arbitrator = [
+            (view("yes", "2/3"), true),
+            (view("yes", "2/3") + transferred, false),
+            (view("yes", "1/3") + &garbd, true),
+            (view("yes", "1/3") + &garbd + &synced("0.0 (mysql/0)"), false),
+            (view("yes", "2/3") + &garbd, false),
+            (view("yes", "1/2"), true),
+            (view("yes", "3/3"), false),
+            (view("yes", "2/2"), false),
+        ];
+        check_all_rows(with_arbitrator, |(log, expected)| {
+            assert_eq!(is_only_member_with_state(&log, 1), Some(expected), "{log}")
+        });
+        assert_eq!(is_only_member_with_state("its first lines were rotated away", 0), None);
+        assert_eq!(is_only_member_with_state(alone.lines().next().unwrap(), 0), None);
+    }
+
+    // Covers: T2
+    #[test]
+    fn last_state_shift_distinguishes_donor_from_joiner() {
+        let rows = [
+            (&["Shifting SYNCED -> DONOR/DESYNCED (TO: 5)"][..], Some(true)),
+            (&["Shifting JOINED -> SYNCED (TO: 4)", "Member 1.0 requested state transfer"], Some(true)),
+            (&["Shifting CLOSED -> OPEN (TO: 0)", "Restored state OPEN -> JOINED (12)"], Some(true)),
+            (&["Shifting JOINED -> SYNCED (TO: 4)", "Shifting PRIMARY -> JOINER (TO: 9)"], Some(false)),
+            (&["Shifting SYNCED -> OPEN (TO: 4)"], Some(false)),
+            (&[], None),
+        ];
+        table_test::check_all_rows(rows, |(lines, expected)| {
+            let log: String = lines.iter().map(|line| format!("[Note] WSREP: {line}\n")).collect();
+            assert_eq!(last_shift_has_complete_state(&log), expected, "{log}");
+        });
+    }
+
+    // Covers: T2
+    #[test]
+    fn quorum_failure_is_detected_in_current_component() {
+        let view = |primary: &str, members: usize| {
+            format!(
+                "[Note] WSREP: New COMPONENT: primary = {primary}, bootstrap = no, my_idx = 0, memb_num = {members}\n"
+            )
+        };
+        let failed =
+            "[ERROR] WSREP: ./gcs/src/gcs_state_msg.cpp:gcs_state_msg_get_quorum():948: Failed to establish quorum.";
+        let stateless_view =
+            |members| format!("{}[Note] WSREP: Quorum: No node with complete state:\n{failed}\n", view("yes", members));
+        let rows = [
+            (view("yes", 2) + &stateless_view(1), true, "the one that had it was lost"),
+            (view("yes", 3) + &stateless_view(2) + &stateless_view(1), true, "also where one more has gone since"),
+            (view("yes", 2) + &stateless_view(1) + &view("yes", 2), false, "a new view, of which nothing is said yet"),
+            (view("yes", 2) + &view("no", 1), false, "it has no quorum"),
+            (view("yes", 2) + "[ERROR] Disk full", false, "another error"),
+            (String::new(), false, "nothing is said"),
+        ];
+        check_all_rows(rows, |(log, expected, case)| {
+            assert_eq!(find_quorum_failure(&log), expected.then_some(failed), "{case}");
+        });
+    }
+
+    #[test]
+    fn fatal_transfer_and_gcomm_errors_are_detected() {
+        let failed = "2026-11-21  0:39:29 2 [ERROR] WSREP: Receiving IST failed, node restart required: IST receiver reported failure: 'IST didn't contain all write sets, expected last: 12 last received: 11' (71)";
+        assert_eq!(find_restart_required_error(&format!("x\n{failed}\ny")), Some(failed));
+        assert_eq!(find_restart_required_error("2026-11-21  0:39:29 2 [Note] WSREP: IST received: 746e46f3:12"), None);
+        assert_eq!(find_restart_required_error("[ERROR] Disk full"), None, "not each error ends a life");
+        let left = "2026-11-30 22:32:32 0 [ERROR] WSREP: exception from gcomm, backend must be restarted: evs::proto(b85ead87-a9e1, GATHER, view_id(REG,b816152c-af72,10)) failed to form singleton view after exceeding max_install_timeouts 3, giving up (FATAL)";
+        assert_eq!(
+            [find_fatal_gcomm_error(&format!("{failed}\n{left}\ny")), find_fatal_gcomm_error(failed)],
+            [Some(left), None]
+        );
+    }
+
+    #[test]
+    fn lost_vote_after_success_is_distinguished_from_local_failure() {
+        let succeeded = "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote 0 (success) on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692 is inconsistent with group. Leaving cluster.";
+        let failed = "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote fe9060369ebaa011 on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692 is inconsistent with group. Leaving cluster.";
+        let after = "2026-12-01  0:20:41 7 [ERROR] WSREP: Inconsistent by consensus on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692";
+        let lost_vote = |log: &str| scan_last_run(log).iter().any(LogMarker::lost_vote_after_success);
+        assert_eq!(
+            [lost_vote(&format!("{succeeded}\n{after}")), lost_vote(&format!("{failed}\n{after}"))],
+            [true, false]
+        );
+    }
+
+    #[test]
+    fn donor_is_selected_only_after_successful_request() {
+        let asked = "2026-11-21 12:06:05 0 [Note] WSREP: Member 2.0 (mysql/1) requested state transfer from '*any*', but it is impossible to select State Transfer donor: Resource temporarily unavailable";
+        let found = "2026-11-21 12:06:05 2 [Note] WSREP: Requesting state transfer: success, donor: 1";
+        assert_eq!([is_donor_selected(asked), is_donor_selected(&format!("{asked}\n{found}\nx"))], [false, true]);
+    }
+
+    // Covers: T14
+    #[test]
+    fn missing_tablespace_is_reported_once() {
+        let log = "2026-11-29 13:29:01 0 [ERROR] InnoDB: Cannot open datafile for read-only: './ledger/entries.ibd' OS error: 71\n\
+                   2026-11-29 13:29:01 0 [ERROR] InnoDB: Could not find a valid tablespace file for ledger/entries. Please refer to https://mariadb.com/docs/x for how to resolve the issue.\n\
+                   2026-11-29 13:29:01 0 [Warning] InnoDB: Ignoring tablespace for ledger/entries because it could not be opened.\n";
+        assert_eq!(tables_with_missing_tablespace(log), ["ledger/entries"]);
+        let restarted = format!(
+            "{log}2026-11-29 13:30:00 0 [Note] Starting MariaDB 10.11.19-MariaDB source revision x as process 7\n"
+        );
+        assert!(tables_with_missing_tablespace(&restarted).is_empty(), "another life");
+        let many: String = (0..30).map(|n| log.replace("entries", &format!("t{n}"))).collect();
+        assert_eq!(tables_with_missing_tablespace(&many).len(), 20, "each observation carries them");
+        assert!(tables_with_missing_tablespace("").is_empty());
+    }
+
+    // Covers: K8, Q10
+    #[test]
+    fn marker_lines_are_classified() {
+        use super::LogMarkerKind::*;
+        for (line, kind) in [
+            (
+                "2026-11-21  0:39:29 0 [Note] Starting MariaDB 10.11.19-MariaDB source revision x server_uid y as process 7",
+                ServerStarted,
+            ),
+            (
+                "2017-10-21 21:57:32 1 [Note] /var/vcap/bin/mysqld (mysqld 10.1.24-MariaDB) starting as process 1890 ...",
+                ServerStarted,
+            ),
+            ("[Note] WSREP: restore pc from disk successfully", GvwstateLoaded),
+            ("[Warning] WSREP: no nodes coming from prim view, prim not possible", NoNodesFromPrimaryView),
+            (
+                "[Warning] WSREP: node uuid: 11247975 last_prim(type: 2, uuid: 11247975) is inconsistent to restored view(type: V_NON_PRIM, uuid: 069ddd4c",
+                SavedViewMismatch,
+            ),
+            (
+                "[Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 3",
+                NonPrimaryComponent,
+            ),
+            ("[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3", PrimaryComponent),
+            ("[Note] WSREP: Received NON-PRIMARY.", ReceivedNonPrimary),
+            (
+                "[Note] WSREP: New cluster view: global state: 7:2, view# -1: non-Primary, number of nodes: 3, my index: 0",
+                NonPrimaryView,
+            ),
+            ("  status: non-primary", NonPrimaryView),
+            ("[ERROR] WSREP: failed to open gcomm backend connection: 110: failed to reach primary view", JoinTimedOut),
+            (
+                "[ERROR] WSREP: Reversing history: 37 -> 34, this member has applied 3 more events than the primary",
+                ReversingHistory,
+            ),
+            (
+                "[ERROR] WSREP: Local state seqno (37) is greater than group seqno (34): states diverged.",
+                ReversingHistory,
+            ),
+            (
+                "[Warning] WSREP: this node has been evicted out of the cluster, gcomm backend restart is required",
+                Evicted,
+            ),
+            ("[ERROR] WSREP: Member 2(x) is inconsistent with group. Leaving cluster.", Inconsistent),
+            ("[ERROR] WSREP: Inconsistent by consensus on 746e46f3:13", Inconsistent),
+            ("[ERROR] WSREP: handshake failed, my group: 'galera', peer group: 'other'", ClusterNameMismatch),
+            ("[Warning] WSREP: Handshake failed: certificate verify failed", TlsFailed),
+            ("[ERROR] WSREP: Client handshake failed", HandshakeFailed),
+            (
+                "[ERROR] WSREP: 1.0 (x): State transfer to 0.0 (y) failed: -255. Will never receive state. Need to abort.",
+                StateTransferFailed,
+            ),
+            (
+                "[ERROR] mariadbd: Disk full (/tmp); waiting for someone to free some space... (errno: 28 \"No space left on device\")",
+                DiskFull,
+            ),
+            ("[Note] WSREP: Shifting JOINER -> JOINED (TO: 12)", StateTransferComplete),
+            ("WSREP_SST: [INFO] rsync IST completed on joiner", SstBypassedForIst),
+            (
+                "[ERROR] WSREP: sst_received failed: SST script passed bogus GTID: a:7. Preceding view GTID: a:8",
+                StoredViewAheadOfPosition,
+            ),
+            ("[Note] InnoDB: Shutdown completed; log sequence number 47139; transaction id 14", InnodbShutdownComplete),
+            ("261121  0:39:29 [ERROR] mysqld got signal 11 ;", Crashed),
+        ] {
+            assert_eq!(classify_line(line), Some(kind), "{line}");
+        }
+        for line in [
+            "[Note] WSREP: SSL handshake successful, remote endpoint ssl://10.0.0.1",
+            "[Note] WSREP: protonet",
+            "a script runs as process 7",
+            "",
+        ] {
+            assert_eq!(classify_line(line), None, "{line}");
+        }
+    }
+
+    // Covers: K13
+    #[test]
+    fn only_last_server_run_is_scanned() {
+        let log = "a Starting MariaDB 1 as process 7\nReversing history: 3 -> 2\nb Starting MariaDB 1 as process 8\n\
+            New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 1\nReceived NON-PRIMARY.\n\
+            New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 3\n";
+        let found = scan_last_run(log);
+        let kinds: Vec<(LogMarkerKind, u32)> = found.iter().map(|e| (e.kind, e.count)).collect();
+        assert_eq!(
+            kinds,
+            [
+                (LogMarkerKind::ServerStarted, 1),
+                (LogMarkerKind::ReceivedNonPrimary, 1),
+                (LogMarkerKind::NonPrimaryComponent, 2)
+            ]
+        );
+        assert_eq!(last_component(&found), Some((false, Some(3))));
+        assert_eq!(scan_last_run(&"x".repeat(9)), []);
+    }
+
+    // Covers: C4
+    #[test]
+    fn client_query_is_neither_classified_nor_stored() {
+        let error_line = |error: &str, statement: &str| {
+            format!(
+                "2026-12-01 12:56:21 9 [Warning] WSREP: Ignoring error '{error}' on query. Default database: ''. Query: '{statement}', Error_code: 1396"
+            )
+        };
+        for log in [
+            error_line("Operation CREATE USER failed", "create user app identified by 'secret1' require ssl"),
+            error_line(
+                "Operation CREATE USER failed",
+                "create user app identified by 'secret1' /* Inconsistent by consensus */",
+            ),
+            error_line(
+                "Operation CREATE USER failed",
+                "/* Starting MariaDB as process 7 */ create user app identified by 'secret1'",
+            ),
+        ] {
+            let found = scan_last_run(&log);
+            assert_eq!(found.iter().map(|e| e.kind).collect::<Vec<_>>(), [LogMarkerKind::DdlErrorIgnored], "{log}");
+            assert!(!found[0].last_line.contains("secret1"), "{found:?}");
+        }
+    }
+
+    #[test]
+    fn unknown_marker_kind_deserializes_as_unknown() {
+        let newer: LogMarker = serde_json::from_str(r#"{"kind": "brand_new", "text": "x", "times": 1}"#).unwrap();
+        assert_eq!(newer.kind, LogMarkerKind::Unknown);
+    }
+
+    #[test]
+    fn joiner_waits_for_donor_only_while_galera_retries() {
+        let required_line = "WSREP: State transfer required:\n";
+        let busy = "WSREP: Requesting state transfer failed: -11. Will keep retrying every 1 second(s)\n";
+        let rows = [
+            (String::new(), false, false, "it lacks nothing"),
+            (required_line.to_owned(), true, false, "it is about to ask"),
+            (format!("{required_line}{busy}"), true, true, "all donors are busy"),
+            (
+                format!("{required_line}{busy}Requesting state transfer: success after 3 tries"),
+                true,
+                false,
+                "its turn has come",
+            ),
+            (format!("{required_line}{busy}Requesting state transfer failed: -113"), true, false, "Galera gave up"),
+        ];
+        check_all_rows(rows, |(log, is_required, is_waiting, case)| {
+            assert_eq!(
+                (is_state_transfer_required(&log), is_waiting_for_donor(&log)),
+                (is_required, is_waiting),
+                "{case}"
+            );
+        });
+    }
+
+    #[test]
+    fn transfer_kind_comes_from_last_marker_or_bytes_written() {
+        use super::StateTransferKind::Ist;
+        use super::StateTransferKind::Sst;
+        let rows = [
+            ("", 1 << 20, None, "the script writes a little for either kind"),
+            ("", (1 << 20) + 1, Some(Sst), "more is data"),
+            ("Proceeding with SST", 0, Some(Sst), "the script says so"),
+            ("rsync IST completed on joiner", 1 << 30, Some(Ist), "its word counts before the size"),
+            ("Proceeding with SST\nReceiving IST: 3 writesets", 1 << 30, Some(Ist), "what follows a full copy"),
+        ];
+        check_all_rows(rows, |(log, written_bytes, kind, case)| {
+            assert_eq!(detect_transfer_kind(log, written_bytes), kind, "{case}")
+        });
+    }
+
+    #[test]
+    fn ist_progress_changes_only_with_event_counts() {
+        let line = |clock, done| format!("{clock} WSREP: Receiving IST... {done}.0% ({done}/100 events) complete.\n");
+        let before = line("9:00:00", 40);
+        let progressed =
+            |next: String| ist_progress_counter(&format!("{before}{next}")) != ist_progress_counter(&before);
+        assert!(progressed(line("9:00:10", 41)));
+        assert!(!progressed(line("9:00:10", 40)), "the clock is no progress");
+    }
+
+    #[test]
+    fn earlier_primary_component_is_detected_after_quorum_loss() {
+        let (yes, no) = ("New COMPONENT: primary = yes, memb_num = 3\n", "New COMPONENT: primary = no, memb_num = 1\n");
+        assert_eq!(["yes", no, &format!("{no}{yes}{no}")].map(was_ever_primary), [false, false, true]);
+    }
+}

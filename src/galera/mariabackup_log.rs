@@ -1,0 +1,113 @@
+//! What `mariadb-backup` says while it copies data, and while it makes a copy whole.
+
+use crate::position::Position;
+
+/// What one run of it told.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct MariabackupSummary {
+    /// Where the copied data stands.
+    pub position: Option<Position>,
+    /// The file of the binary log, and the offset in it, at which that is.
+    pub binlog_coordinates: Option<(String, u64)>,
+    /// Whether it did all that it was to do. It says so last, and nothing else proves that.
+    pub completed: bool,
+    /// The last error that it names.
+    pub last_error: Option<String>,
+}
+
+/// Reads the output of a run. A copy tells `Writing Galera info succeeded with uuid:seqno domain`, and its preparation
+/// `Recovered WSREP position: uuid:seqno domain_id: domain`; the last such line counts.
+pub fn parse_summary(output: &str) -> MariabackupSummary {
+    const POSITION_MARKERS: [&str; 2] = ["Writing Galera info succeeded with ", "Recovered WSREP position: "];
+    let mut summary = MariabackupSummary::default();
+    for line in output.lines() {
+        let position_text = POSITION_MARKERS.iter().find_map(|marker| line.split_once(marker)).map(|(_, after)| after);
+        if let Some(position) = position_text.and_then(|after| after.split_whitespace().next()?.parse().ok()) {
+            summary.position = Some(position);
+        } else if let Some((_, after)) = line.split_once("binlog position: filename '") {
+            let mut quoted = after.split('\'').step_by(2);
+            summary.binlog_coordinates =
+                quoted.next().map(str::to_owned).zip(quoted.next().and_then(|offset| offset.parse().ok()));
+        } else if line.contains("[ERROR]") || line.contains(" Error") || line.contains("error:") {
+            summary.last_error = Some(line.trim().to_owned());
+        }
+        summary.completed = line.ends_with("completed OK!");
+    }
+    summary
+}
+
+/// Whether the server's log of the time of a backup says that it went on committing. A donor of an SST does.
+/// The position that is told is then later than the data (measured: by 14).
+pub fn skipped_desync(error_log: &str) -> bool {
+    error_log.contains("Server not desynched from group") && !error_log.contains("Server desynched from group")
+}
+
+/// The tables, as `schema/table`, whose files the preparation of a copy has missed. It goes on without them.
+pub fn missing_tablespaces(output: &str) -> impl Iterator<Item = &str> {
+    let tables =
+        output.lines().filter_map(|line| line.split_once(" was not found at ./")?.1.split_once(".ibd when restoring"));
+    tables.map(|(table, _)| table).filter(|table| !table.contains("/#sql"))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const POSITION: &str = "1af88741-fd81-11f1-a040-96319953beef:7";
+
+    #[test]
+    fn position_is_parsed_from_backup_and_prepare_output() {
+        let backup_output = format!(
+            "[00] 2026-12-21 20:57:21 Writing Galera info succeeded with {POSITION} 0\n[00] 2026-12-21 20:57:21 completed OK!\n"
+        );
+        let prepare_output = format!(
+            "[00] 2026-12-21 20:57:28 mariabackup: Recovered WSREP position: {POSITION} domain_id: 0\n\n[00] x completed OK!\n"
+        );
+        for output in [backup_output, prepare_output] {
+            let expected = MariabackupSummary {
+                position: POSITION.parse().ok(),
+                completed: true,
+                ..MariabackupSummary::default()
+            };
+            assert_eq!(parse_summary(&output), expected);
+        }
+        let logged =
+            "MySQL binlog position: filename 'mysql-bin.000005', position '401', GTID of the last change '0-1-9'";
+        assert_eq!(parse_summary(logged).binlog_coordinates, Some(("mysql-bin.000005".into(), 401)));
+    }
+
+    #[test]
+    fn aborted_run_is_incomplete_and_reports_its_error() {
+        let output = "[00] 2026-12-21 20:57:20 Connecting to server\n[00] 2026-12-21 20:57:20 Failed to connect to server: Error\n";
+        let summary = parse_summary(output);
+        assert_eq!((summary.completed, summary.position), (false, None));
+        assert!(summary.last_error.is_some_and(|message| message.contains("Failed to connect")));
+        assert!(!parse_summary("completed OK!\n[00] 2026 more\n").completed, "that was another run");
+    }
+
+    #[test]
+    fn donor_skips_desync_during_backup() {
+        let donor = "WSREP: Server not desynched from group at BLOCK_DDL because mariabackup is used.";
+        let usual = "WSREP: Server desynched from group during BACKUP STAGE BLOCK_DDL.";
+        let later = "WSREP: Server not desynched from group at BLOCK_DDL because WSREP_MODE_BF_MARIABACKUP is used.\n\
+                     WSREP: Server desynched from group during BACKUP STAGE BLOCK_COMMIT.";
+        assert_eq!([donor, usual, later].map(skipped_desync), [true, false, false]);
+    }
+
+    #[test]
+    fn missing_tablespaces_are_parsed_from_prepare_output() {
+        let output = "[Note] InnoDB: At LSN: 2: unable to open file ./a/dropped.ibd for tablespace 10\n\
+            [Warning] InnoDB: Tablespace 12 was not found at ./a/t.ibd when restoring a (partial?) backup.\n\
+            [Warning] InnoDB: Tablespace 13 was not found at ./a/#sql-ib9.ibd when restoring a (partial?) backup.";
+        assert_eq!(missing_tablespaces(output).collect::<Vec<_>>(), ["a/t"]);
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_output_does_not_panic(output in "\\PC*") {
+            let _ = (parse_summary(&output), missing_tablespaces(&output).count());
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The options of MariaDB 10.11 that 11.8 no longer has. `spec/jobs/series_spec.rb` asks both servers.
+
+/// What 11.8 does with such an option.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RemovedOptionEffect {
+    /// It ends.
+    FailsStartup,
+    /// It starts, and the option has no effect.
+    Ignored,
+}
+
+const FATAL_OPTIONS: [&str; 4] =
+    ["debug_no_thread_alarm", "innodb_change_buffer_max_size", "max_tmp_tables", "old_alter_table"];
+const IGNORED_OPTIONS: [&str; 12] = [
+    "date_format",
+    "datetime_format",
+    "innodb_change_buffering",
+    "innodb_defragment",
+    "innodb_defragment_fill_factor",
+    "innodb_defragment_fill_factor_n_recs",
+    "innodb_defragment_frequency",
+    "innodb_defragment_n_pages",
+    "innodb_defragment_stats_accuracy",
+    "time_format",
+    "wsrep_causal_reads",
+    "wsrep_load_data_splitting",
+];
+
+/// The sections that a server of 11.8 reads.
+const SERVER_SECTIONS: [&str; 9] = [
+    "mysqld",
+    "server",
+    "mysqld-11.8",
+    "mariadb",
+    "mariadb-11.8",
+    "mariadbd",
+    "mariadbd-11.8",
+    "client-server",
+    "galera",
+];
+
+/// Those that 11.8 would meet in this `my.cnf`. A name that is abbreviated is not found.
+pub fn find_removed_options(my_cnf: &str) -> Vec<(&'static str, RemovedOptionEffect)> {
+    let (mut found, mut in_server_section) = (Vec::new(), false);
+    for line in my_cnf.to_ascii_lowercase().lines().map(str::trim) {
+        match line.strip_prefix('[') {
+            Some(section) => in_server_section = SERVER_SECTIONS.contains(&section.trim_end_matches(']')),
+            None if in_server_section => found.extend(line.split(['=', ' ']).next().and_then(classify_option)),
+            None => {}
+        }
+    }
+    found
+}
+
+fn classify_option(raw_name: &str) -> Option<(&'static str, RemovedOptionEffect)> {
+    let raw_name = raw_name.replace('-', "_");
+    let prefixes = ["loose_", "skip_", "disable_", "enable_", "maximum_", "autoset_"];
+    let name = prefixes.iter().fold(raw_name.as_str(), |name, prefix| name.trim_start_matches(prefix));
+    let option = FATAL_OPTIONS.into_iter().chain(IGNORED_OPTIONS).find(|option| *option == name)?;
+    let is_fatal = FATAL_OPTIONS.contains(&option) && !raw_name.starts_with("loose_");
+    Some((option, if is_fatal { RemovedOptionEffect::FailsStartup } else { RemovedOptionEffect::Ignored }))
+}
+
+/// The option of which a server complains in this output. Not its value: that may be a secret. Of an option of InnoDB
+/// with a wrong value, `--help` complains and ends well.
+pub fn find_rejected_option(output: &str) -> Option<&str> {
+    output.lines().filter(|line| line.contains("[ERROR]")).find_map(|line| {
+        let unknown = ["unknown variable '", "unknown option '--"].iter().find_map(|marker| line.split_once(marker));
+        let bad_value = || line.rsplit_once("' to '").filter(|_| line.contains("Error while setting value"));
+        unknown.or_else(bad_value)?.1.split(['=', '\'']).next()
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::table_test::check_all_rows;
+
+    #[test]
+    fn rejected_option_is_parsed_from_server_output() {
+        let rows = [
+            ("0 [ERROR] /usr/sbin/mariadbd: unknown variable 'nonsense=secret'", Some("nonsense")),
+            ("0 [ERROR] mariadbd: unknown option '--nonsense'", Some("nonsense")),
+            ("0 [ERROR] mariadbd: Error while setting value 'x' to 'innodb-flush-method'", Some("innodb-flush-method")),
+            ("0 [Warning] mariadbd: unknown variable 'loose_nonsense=1'", None),
+            ("0 [ERROR] Failed to rename 'a' to 'b'", None),
+        ];
+        check_all_rows(rows, |(output, expected)| assert_eq!(find_rejected_option(output), expected, "{output}"));
+    }
+
+    #[test]
+    fn removed_options_are_found_using_server_syntax_rules() {
+        let rows = [
+            ("[mysqld]\nmax_connections = 5\n# max_tmp_tables = 5", None),
+            ("[mysqld]\nmax_tmp_tables = 5", Some(("max_tmp_tables", RemovedOptionEffect::FailsStartup))),
+            ("[galera]\nSkip-Old-Alter-Table", Some(("old_alter_table", RemovedOptionEffect::FailsStartup))),
+            ("[mysqld]\nloose-max-tmp-tables=5", Some(("max_tmp_tables", RemovedOptionEffect::Ignored))),
+            ("[mariadb-11.8]\nwsrep_causal_reads = ON", Some(("wsrep_causal_reads", RemovedOptionEffect::Ignored))),
+            ("[mysqld]\n[mariadb-10.11]\nmax_tmp_tables = 5", None),
+        ];
+        check_all_rows(rows, |(text, expected)| assert_eq!(find_removed_options(text), expected.as_slice(), "{text}"));
+    }
+}

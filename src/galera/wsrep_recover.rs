@@ -1,0 +1,111 @@
+//! What `mariadbd --wsrep-recover` and the preamble of `galera.cache` say about the position.
+
+use crate::position::Position;
+use crate::uuid::Uuid;
+
+/// The file that holds the write-set cache, in the data directory.
+pub const GCACHE_FILE_NAME: &str = "galera.cache";
+
+/// What a run of `--wsrep-recover` told.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RecoveredPosition {
+    /// The storage engine's position.
+    Known(Position),
+    /// It ran, and the storage engine knows no position: nil UUID or seqno -1.
+    Undefined,
+}
+
+/// Finds `WSREP: Recovered position: uuid:seqno[,gtid]` in the output; the last such line counts.
+///
+/// With the binary log on, MariaDB appends `,domain-server-seq`; Pacemaker's agent keeps that and
+/// then compares strings.
+pub fn parse_recovered_position(output: &str) -> Option<RecoveredPosition> {
+    const MARKER: &str = "Recovered position";
+    output.lines().rev().find_map(|line| {
+        let (before, after) = line.split_once(MARKER)?;
+        before.contains("WSREP").then_some(())?;
+        let text = after.trim_start_matches(':').split_whitespace().next()?;
+        let text = text.split(',').next()?;
+        match text.parse() {
+            Ok(position) => Some(RecoveredPosition::Known(position)),
+            Err(_) => {
+                let (uuid, seqno) = text.split_once(':')?;
+                let _: Uuid = uuid.parse().ok()?;
+                let _: i64 = seqno.parse().ok()?;
+                Some(RecoveredPosition::Undefined)
+            }
+        }
+    })
+}
+
+/// The history in the preamble of `galera.cache`: a second witness, which Galera does not zero when
+/// it zeroes `grastate.dat`.
+pub fn parse_gcache_state_uuid(preamble: &[u8]) -> Option<Uuid> {
+    let text: String =
+        preamble.iter().take(1024).take_while(|b| b.is_ascii() && **b != 0).map(|b| *b as char).collect();
+    let gid = text.lines().find_map(|line| line.strip_prefix("GID:"))?;
+    let uuid: Uuid = gid.trim().parse().ok()?;
+    (!uuid.is_nil()).then_some(uuid)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    const UUID: &str = "746e46f3-8f76-11e7-9c1c-a220eabab4ba";
+
+    // Covers: G5
+    #[test]
+    fn recovered_position_is_parsed_with_and_without_gtid() {
+        for line in [
+            format!("2026-01-01  1:02:03 0 [Note] WSREP: Recovered position: {UUID}:20626756"),
+            format!("2026-01-01  1:02:03 0 [Note] WSREP: Recovered position: {UUID}:20626756,0-1-21"),
+            format!("171021 21:57:32 mysqld_safe WSREP: Recovered position {UUID}:20626756"),
+        ] {
+            let output = format!("noise\n{line}\nmore noise");
+            assert_eq!(
+                parse_recovered_position(&output),
+                Some(RecoveredPosition::Known(format!("{UUID}:20626756").parse().unwrap())),
+                "{line}"
+            );
+        }
+    }
+
+    #[test]
+    fn nil_uuid_yields_undefined_position() {
+        let nil = Uuid::NIL;
+        assert_eq!(
+            parse_recovered_position(&format!("WSREP: Recovered position: {nil}:-1")),
+            Some(RecoveredPosition::Undefined)
+        );
+        assert_eq!(
+            parse_recovered_position(&format!("WSREP: Recovered position: {nil}:4")),
+            Some(RecoveredPosition::Undefined)
+        );
+        assert_eq!(parse_recovered_position("WSREP: Recovered position: rubbish"), None);
+        assert_eq!(parse_recovered_position(""), None);
+    }
+
+    #[test]
+    fn state_uuid_is_parsed_from_gcache_preamble() {
+        let preamble = format!("Version: 2\nGID: {UUID}\nseqno_min: 3\nseqno_max: 9\noffset: 1280\nsynced: 1\n\n\0\0");
+        assert_eq!(parse_gcache_state_uuid(preamble.as_bytes()), UUID.parse().ok());
+        assert_eq!(
+            parse_gcache_state_uuid(format!("Version: 2\n\0\nGID: {UUID}\n").as_bytes()),
+            None,
+            "behind its end"
+        );
+        assert_eq!(parse_gcache_state_uuid(b""), None);
+        assert_eq!(parse_gcache_state_uuid(format!("GID: {}\n", Uuid::NIL).as_bytes()), None);
+    }
+
+    proptest! {
+        #[test]
+        fn arbitrary_input_does_not_panic(text in "(WSREP: )?(Recovered position:? ?)?.{0,60}", bytes: Vec<u8>) {
+            let _ = parse_recovered_position(&text);
+            let _ = parse_gcache_state_uuid(&bytes);
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! Connections to an agent: whoever has not shown the password gets little of it, and keeps nobody else away.
+//!
+//! One request, few seconds, and few places for each address; where there are no more places, the oldest of those who
+//! hold most of them makes room. Health is asked for without a password, and from many addresses, so nobody is turned
+//! away for where it comes from.
+
+use std::collections::BTreeMap;
+use std::io::ErrorKind;
+use std::net::IpAddr;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use anyhow::Result;
+use axum::Router;
+use axum::body::Body;
+use axum::http::header::CONNECTION;
+use axum::http::{HeaderValue, Request, Response};
+use futures_util::future::select;
+use hyper::body::Incoming;
+use hyper::service::{Service, service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use hyper_util::service::TowerToHyperService;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::watch;
+use tokio::task::AbortHandle;
+use tokio::time::timeout;
+
+use super::tls::{AcceptedStream, HttpsAcceptor};
+use super::write_timeout::WriteTimeoutStream;
+use crate::log;
+
+/// So many connections at the same time.
+const MAX_CONNECTIONS: usize = 128;
+/// So many of them, of one address, without a password.
+const MAX_ANONYMOUS_PER_SOURCE: usize = 16;
+/// So many that have shown it: the others need a place too.
+const MAX_AUTHENTICATED: usize = 96;
+/// How long a client may take for its TLS handshake, and for the head of a request.
+const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a connection may last that has not shown the password.
+const ANONYMOUS_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Whether a connection has shown the password.
+#[derive(Debug, Clone)]
+pub(crate) struct ConnectionAuth {
+    authenticated: watch::Sender<bool>,
+    authenticated_count: Arc<AtomicUsize>,
+}
+
+impl ConnectionAuth {
+    fn anonymous(authenticated_count: &Arc<AtomicUsize>) -> ConnectionAuth {
+        ConnectionAuth {
+            authenticated: watch::Sender::new(false),
+            authenticated_count: Arc::clone(authenticated_count),
+        }
+    }
+
+    /// It has.
+    pub(crate) fn mark_authenticated(&self) {
+        if !self.is_authenticated() && self.authenticated_count.fetch_add(1, Ordering::Relaxed) < MAX_AUTHENTICATED {
+            self.authenticated.send_replace(true);
+        } else if !self.is_authenticated() {
+            self.authenticated_count.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    fn is_authenticated(&self) -> bool {
+        *self.authenticated.borrow()
+    }
+
+    fn release(&self) {
+        if self.is_authenticated() {
+            self.authenticated_count.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Who has a place, the oldest first.
+#[derive(Debug, Default)]
+struct ConnectionTable {
+    last_id: u64,
+    slots: BTreeMap<u64, ConnectionSlot>,
+}
+
+#[derive(Debug)]
+struct ConnectionSlot {
+    source: IpAddr,
+    auth: ConnectionAuth,
+    /// None for the moment between its being taken and its task.
+    task: Option<AbortHandle>,
+}
+
+impl ConnectionTable {
+    /// A place for this address. Whoever has to make room for it is gone; false where nobody can.
+    fn evict_if_full(&mut self, source: IpAddr) -> bool {
+        let anonymous_from = |source: Option<IpAddr>| {
+            let anonymous = move |(_, p): &(&u64, &ConnectionSlot)| {
+                !p.auth.is_authenticated() && source.is_none_or(|source| p.source == source)
+            };
+            self.slots.iter().filter(anonymous).map(|(id, p)| (*id, p.source)).collect::<Vec<_>>()
+        };
+        let own = anonymous_from(Some(source));
+        let evicted = if own.len() >= MAX_ANONYMOUS_PER_SOURCE {
+            own.first().map(|(id, _)| *id)
+        } else if self.slots.len() >= MAX_CONNECTIONS {
+            let all = anonymous_from(None);
+            let count_from = |source: IpAddr| all.iter().filter(|(_, other)| *other == source).count();
+            all.iter().rev().max_by_key(|(_, source)| count_from(*source)).map(|(id, _)| *id)
+        } else {
+            return true;
+        };
+        let Some(slot) = evicted.and_then(|id| self.slots.remove(&id)) else { return false };
+        if let Some(task) = slot.task {
+            task.abort();
+        }
+        true
+    }
+
+    fn insert(&mut self, source: IpAddr, auth: ConnectionAuth) -> u64 {
+        self.last_id += 1;
+        self.slots.insert(self.last_id, ConnectionSlot { source, auth, task: None });
+        self.last_id
+    }
+}
+
+/// Its place is free again once the connection has ended, however that came.
+struct SlotGuard {
+    table: Arc<Mutex<ConnectionTable>>,
+    id: u64,
+    auth: ConnectionAuth,
+}
+
+impl Drop for SlotGuard {
+    fn drop(&mut self) {
+        self.auth.release();
+        if let Ok(mut table) = self.table.lock() {
+            table.slots.remove(&self.id);
+        }
+    }
+}
+
+/// Takes connections until the process ends.
+pub async fn accept_connections(listener: TcpListener, acceptor: Option<HttpsAcceptor>, routes: Router) -> Result<()> {
+    let table = Arc::new(Mutex::new(ConnectionTable::default()));
+    let authenticated_count = Arc::default();
+    loop {
+        let (stream, from) = match listener.accept().await {
+            Ok(accepted) => accepted,
+            Err(e) => {
+                // Out of file descriptors, or a connection that is gone already: not the end of the agent.
+                log::warn("agent.accept_failed", &[("why", &e)]);
+                tokio::time::sleep(Duration::from_millis(100)).await;
+                continue;
+            }
+        };
+        let (source, auth) = (source_network(from.ip()), ConnectionAuth::anonymous(&authenticated_count));
+        let Ok(mut locked) = table.lock() else { continue };
+        if !locked.evict_if_full(source) {
+            continue;
+        }
+        let id = locked.insert(source, auth.clone());
+        let guard = SlotGuard { table: Arc::clone(&table), id, auth: auth.clone() };
+        let (acceptor, routes) = (acceptor.clone(), routes.clone());
+        let task = tokio::spawn(async move {
+            let _guard = guard;
+            let connection = std::pin::pin!(serve_connection(stream, acceptor, routes, auth.clone()));
+            select(connection, std::pin::pin!(wait_for_anonymous_timeout(ANONYMOUS_TIMEOUT, &auth))).await;
+        });
+        if let Some(slot) = locked.slots.get_mut(&id) {
+            slot.task = Some(task.abort_handle());
+        }
+    }
+}
+
+/// Whoever has one IPv6 address mostly has all of its network.
+fn source_network(address: IpAddr) -> IpAddr {
+    match address.to_canonical() {
+        IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 64 << 64).into()),
+        v4 => v4,
+    }
+}
+
+/// Ends once time is over for who has not shown the password by then.
+async fn wait_for_anonymous_timeout(limit: Duration, auth: &ConnectionAuth) {
+    let mut authenticated = auth.authenticated.subscribe();
+    if timeout(limit, authenticated.wait_for(|authenticated| *authenticated)).await.is_ok() {
+        std::future::pending().await
+    }
+}
+
+/// A client that misbehaves loses its connection, and nothing else happens.
+async fn serve_connection(stream: TcpStream, acceptor: Option<HttpsAcceptor>, routes: Router, auth: ConnectionAuth) {
+    let _ = stream.set_nodelay(true);
+    let mut http = hyper::server::conn::http1::Builder::new();
+    http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(32 * 1024);
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(auth.clone());
+        let (pending, auth) = (routes.call(request), auth.clone());
+        async move {
+            let mut response: Response<Body> = pending.await?;
+            if !auth.is_authenticated() {
+                response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            }
+            Ok::<_, std::convert::Infallible>(response)
+        }
+    });
+    let accepted = match acceptor {
+        None => Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream))),
+        Some(acceptor) => {
+            timeout(HEADER_TIMEOUT, acceptor.accept(stream)).await.unwrap_or(Err(ErrorKind::TimedOut.into()))
+        }
+    };
+    match accepted {
+        Ok(AcceptedStream::Plain(stream)) => {
+            let _ = http.serve_connection(TokioIo::new(stream), service).await;
+        }
+        Ok(AcceptedStream::Tls(stream)) => {
+            let _ = http.serve_connection(TokioIo::new(stream), service).await;
+        }
+        Err(_) => {}
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::{Read, Write};
+    use std::net::{SocketAddr, TcpStream};
+    use std::time::Instant;
+
+    use axum::routing::get;
+
+    use super::*;
+
+    fn spawn_server() -> SocketAddr {
+        let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let address = listener.local_addr().unwrap();
+        listener.set_nonblocking(true).unwrap();
+        std::thread::spawn(move || {
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+            runtime.block_on(async {
+                let listener = TcpListener::from_std(listener).unwrap();
+                accept_connections(listener, None, Router::new().route("/", get(|| async { "synced" }))).await
+            })
+        });
+        address
+    }
+
+    fn get_root(address: SocketAddr) -> std::io::Result<String> {
+        let mut stream = TcpStream::connect_timeout(&address, Duration::from_secs(2))?;
+        stream.set_read_timeout(Some(Duration::from_secs(2)))?;
+        stream.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")?;
+        let mut text = String::new();
+        stream.read_to_string(&mut text)?;
+        Ok(text)
+    }
+
+    // Covers: C2
+    #[test]
+    fn clients_that_do_not_read_do_not_block_others() {
+        let address = spawn_server();
+        let many = b"GET / HTTP/1.1\r\nhost: x\r\n\r\n".repeat(2_000);
+        let pipelining = || {
+            let mut stream = TcpStream::connect(address).unwrap();
+            stream.set_nonblocking(true).unwrap();
+            let _ = stream.write(&many);
+            stream
+        };
+        let mut kept = Vec::new();
+        for _ in 0..4 {
+            kept.extend(std::iter::repeat_with(pipelining).take(100));
+            let response = get_root(address).unwrap();
+            assert!(response.ends_with("synced"), "{response}");
+        }
+    }
+
+    // Covers: C2
+    #[test]
+    fn idle_clients_do_not_delay_others() {
+        let address = spawn_server();
+        let _silent: Vec<_> = (0..2 * MAX_CONNECTIONS).map(|_| TcpStream::connect(address).unwrap()).collect();
+        let started_at = Instant::now();
+        assert!(get_root(address).unwrap().ends_with("synced"));
+        assert!(started_at.elapsed() < Duration::from_secs(2), "{:?}", started_at.elapsed());
+    }
+
+    // Covers: C2
+    #[test]
+    fn only_anonymous_connections_time_out() {
+        let authenticated_count = Arc::default();
+        let (anonymous, authenticated) =
+            (ConnectionAuth::anonymous(&authenticated_count), ConnectionAuth::anonymous(&authenticated_count));
+        authenticated.mark_authenticated();
+        let (limit, longer) = (Duration::from_millis(20), Duration::from_millis(200));
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+        runtime.block_on(async {
+            wait_for_anonymous_timeout(limit, &anonymous).await;
+            assert!(timeout(longer, wait_for_anonymous_timeout(limit, &authenticated)).await.is_err());
+        });
+    }
+
+    // Covers: C2
+    #[test]
+    fn oldest_connection_of_the_busiest_source_is_evicted() {
+        let authenticated_count = Arc::default();
+        let address = |n: usize| IpAddr::from([10, 0, 0, u8::try_from(n).unwrap()]);
+        let mut table = ConnectionTable::default();
+        let mut connect = |source: usize, is_authenticated: bool| {
+            let auth = ConnectionAuth::anonymous(&authenticated_count);
+            if is_authenticated {
+                auth.mark_authenticated();
+            }
+            table.evict_if_full(address(source)).then(|| table.insert(address(source), auth))
+        };
+        // One that has shown the password never makes room.
+        let authenticated = connect(1, true).unwrap();
+        let own: Vec<u64> = (0..=MAX_ANONYMOUS_PER_SOURCE).filter_map(|_| connect(1, false)).collect();
+        for source in 2..8 {
+            (0..MAX_ANONYMOUS_PER_SOURCE).for_each(|_| assert!(connect(source, false).is_some()));
+        }
+        (0..MAX_CONNECTIONS - 7 * MAX_ANONYMOUS_PER_SOURCE - 1).for_each(|_| assert!(connect(8, false).is_some()));
+        assert!(connect(9, false).is_some(), "all places are taken");
+        let is_open = |id: &u64| table.slots.contains_key(id);
+        assert!(is_open(&authenticated) && table.slots.len() == MAX_CONNECTIONS);
+        assert_eq!(own.iter().map(is_open).collect::<Vec<_>>()[..3], [false, false, true]);
+    }
+
+    // Covers: C2
+    #[test]
+    fn ipv6_network_counts_as_one_source() {
+        let network = |text: &str| source_network(text.parse().unwrap());
+        assert_eq!(network("2001:db8::1"), network("2001:db8::ffff:1"));
+        assert_ne!(network("2001:db8::1"), network("2001:db8:1::1"));
+        assert_eq!(network("::ffff:10.0.0.1"), network("10.0.0.1"));
+        assert_ne!(network("10.0.0.1"), network("10.0.0.2"));
+    }
+}

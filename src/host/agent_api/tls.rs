@@ -1,0 +1,116 @@
+//! HTTPS of the agent.
+
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use rustls::client::verify_server_cert_signed_by_trust_anchor;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use rustls::{RootCertStore, ServerConfig};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
+
+use super::write_timeout::WriteTimeoutStream;
+use crate::cert_reload::CertificateWatcher;
+use crate::config::ListenTls;
+
+/// Makes ring the process's cryptography, once.
+pub fn install_crypto_provider() {
+    // Fails only where it was done before.
+    let _ = rustls::crypto::ring::default_provider().install_default();
+}
+
+/// What accepts HTTPS connections, and plain ones where that is configured.
+#[derive(Clone)]
+pub struct HttpsAcceptor {
+    tls: watch::Receiver<TlsAcceptor>,
+    also_plain: bool,
+}
+
+/// A connection that was accepted.
+pub(crate) enum AcceptedStream<S> {
+    Plain(S),
+    Tls(Box<TlsStream<S>>),
+}
+
+impl HttpsAcceptor {
+    /// With `client_ca`, only from clients that show a certificate, unless plain connections are accepted too. Files
+    /// that change are read anew.
+    pub fn from_config(files: &ListenTls) -> Result<HttpsAcceptor> {
+        let (reloader, files_to_reload) = (CertificateWatcher::new(files.files(), false), files.clone());
+        let (sender, tls) = watch::channel(build_tls_acceptor(files)?);
+        reloader.spawn(move || {
+            validate_tls_files(&files_to_reload)
+                .and_then(|()| build_tls_acceptor(&files_to_reload))
+                .map(|next| drop(sender.send_replace(next)))
+        })?;
+        Ok(HttpsAcceptor { tls, also_plain: files.allow_plaintext })
+    }
+
+    /// By its first byte: no HTTP request begins as a TLS handshake does.
+    pub(crate) async fn accept(
+        &self,
+        stream: TcpStream,
+    ) -> std::io::Result<AcceptedStream<WriteTimeoutStream<TcpStream>>> {
+        const HANDSHAKE: u8 = 22;
+        let mut first = [0; 1];
+        if self.also_plain && stream.peek(&mut first).await? > 0 && first != [HANDSHAKE] {
+            return Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream)));
+        }
+        let tls = self.tls.borrow().clone();
+        Ok(AcceptedStream::Tls(Box::new(tls.accept(WriteTimeoutStream::new(stream)).await?)))
+    }
+}
+
+/// Whether these may take the place of what works. Fails where one of them cannot be read, the key is not that of the
+/// certificate, or that is not valid now by the authority beside it: the others would refuse it.
+pub fn validate_tls_files(files: &ListenTls) -> Result<()> {
+    build_tls_acceptor(files)?;
+    let chain = load_certificates(&files.certificate)?;
+    let (Some(ca), Some((leaf, intermediates))) = (&files.client_ca, chain.split_first()) else { return Ok(()) };
+    let (roots, algorithms) =
+        (load_root_store(ca)?, rustls::crypto::ring::default_provider().signature_verification_algorithms);
+    ParsedCertificate::try_from(leaf)
+        .and_then(|leaf| {
+            verify_server_cert_signed_by_trust_anchor(&leaf, &roots, intermediates, UnixTime::now(), algorithms.all)
+        })
+        .with_context(|| format!("verify {} by {}", files.certificate.display(), ca.display()))
+}
+
+fn load_root_store(path: &Path) -> Result<RootCertStore> {
+    let mut roots = RootCertStore::empty();
+    for certificate in load_certificates(path)? {
+        roots.add(certificate).with_context(|| format!("use the authority in {}", path.display()))?;
+    }
+    Ok(roots)
+}
+
+fn build_tls_acceptor(files: &ListenTls) -> Result<TlsAcceptor> {
+    install_crypto_provider();
+    let builder = match &files.client_ca {
+        None => ServerConfig::builder().with_no_client_auth(),
+        Some(path) => {
+            let verifier = WebPkiClientVerifier::builder(Arc::new(load_root_store(path)?));
+            let verifier = if files.allow_plaintext { verifier.allow_unauthenticated() } else { verifier };
+            let verifier = verifier.build().with_context(|| format!("use the authorities in {}", path.display()))?;
+            ServerConfig::builder().with_client_cert_verifier(verifier)
+        }
+    };
+    let key = PrivateKeyDer::from_pem_file(&files.private_key)
+        .with_context(|| format!("read private key {}", files.private_key.display()))?;
+    let config = builder
+        .with_single_cert(load_certificates(&files.certificate)?, key)
+        .with_context(|| format!("use certificate {} with its key", files.certificate.display()))?;
+    Ok(TlsAcceptor::from(Arc::new(config)))
+}
+
+fn load_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
+    let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
+    let certificates = read.with_context(|| format!("read certificates {}", path.display()))?;
+    anyhow::ensure!(!certificates.is_empty(), "{} holds no certificate", path.display());
+    Ok(certificates)
+}

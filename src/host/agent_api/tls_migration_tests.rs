@@ -1,0 +1,181 @@
+//! HTTP and HTTPS beside each other, as they are while a deployment switches from one to the other.
+
+use std::io::{Read, Write};
+use std::net::TcpListener;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Duration;
+
+use axum::routing::get;
+use axum::{Json, Router};
+use protocol::fixtures::{down_member, member};
+use protocol::types::member::Member;
+use protocol::types::observation::{PeerStatus, PollResult};
+
+use super::client::AgentClient;
+use super::connection_limits::accept_connections;
+use super::routes;
+use super::tls::HttpsAcceptor;
+use crate::config::{AgentClientConfig, AgentClientTls, ListenTls};
+
+/// Authorities and certificates, made for one test.
+struct TestCertificates(tempfile::TempDir);
+
+impl TestCertificates {
+    fn new() -> TestCertificates {
+        let files = TestCertificates(tempfile::tempdir().unwrap());
+        for authority in ["ca", "other"] {
+            files.openssl(&format!("-subj /CN={authority} -keyout {authority}.key -out {authority}.pem"));
+        }
+        for (name, usage) in [("server", "serverAuth"), ("client", "clientAuth")] {
+            let extensions = format!(
+                "-addext subjectAltName=DNS:galera-agent -addext extendedKeyUsage={usage} \
+                 -addext basicConstraints=critical,CA:FALSE"
+            );
+            files.openssl(&format!(
+                "-subj /CN=galera-agent -CA ca.pem -CAkey ca.key -keyout {name}.key -out {name}.pem {extensions}"
+            ));
+        }
+        files
+    }
+
+    fn openssl(&self, options: &str) {
+        let kind = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 2";
+        let options = kind.split_whitespace().chain(options.split_whitespace());
+        let output = Command::new("openssl").args(options).current_dir(self.0.path()).output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    }
+
+    fn path(&self, name: &str) -> PathBuf {
+        Path::new(self.0.path()).join(name)
+    }
+
+    fn acceptor(&self, allow_plaintext: bool, client_ca: bool) -> Option<HttpsAcceptor> {
+        let (certificate, private_key) = (self.path("server.pem"), self.path("server.key"));
+        let client_ca = client_ca.then(|| self.path("ca.pem"));
+        Some(HttpsAcceptor::from_config(&ListenTls { certificate, private_key, client_ca, allow_plaintext }).unwrap())
+    }
+
+    fn client_tls(&self, allow_plaintext: bool) -> Option<AgentClientTls> {
+        let server_name = "galera-agent".into();
+        Some(AgentClientTls {
+            ca: self.path("ca.pem"),
+            certificate: None,
+            private_key: None,
+            server_name,
+            allow_plaintext,
+        })
+    }
+
+    fn mutual_client_tls(&self) -> Option<AgentClientTls> {
+        let (certificate, private_key) = (Some(self.path("client.pem")), Some(self.path("client.key")));
+        self.client_tls(false).map(|tls| AgentClientTls { certificate, private_key, ..tls })
+    }
+}
+
+/// An agent of mysql/1. => its port
+fn spawn_agent(acceptor: Option<HttpsAcceptor>) -> u16 {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    listener.set_nonblocking(true).unwrap();
+    std::thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        runtime.block_on(async {
+            let routes = Router::new().route(routes::OBSERVATION, get(|| async { Json(down_member(1, 9)) }));
+            accept_connections(tokio::net::TcpListener::from_std(listener).unwrap(), acceptor, routes).await
+        })
+    });
+    port
+}
+
+fn poll_agent(port: u16, tls: Option<AgentClientTls>) -> PeerStatus {
+    let password = serde_json::from_value("secret".into()).unwrap();
+    let agents = AgentClientConfig { port, username: "me".into(), password, previous_password: None, tls };
+    let target = Member { address: "127.0.0.1".into(), ..member(1) };
+    AgentClient::new(&agents, Duration::from_secs(20), 9).poll_members(&[&target]).remove(0)
+}
+
+// Covers: C3, D1
+#[test]
+fn agents_stay_reachable_while_switching_to_https_and_back() {
+    let files = TestCertificates::new();
+    let plain = || spawn_agent(None);
+    let both = || spawn_agent(files.acceptor(true, true));
+    let only = || spawn_agent(files.acceptor(false, true));
+    for (step, port, tls) in [
+        ("plain, and offered: a member that is updated", plain(), files.client_tls(true)),
+        ("plain, and offered: one that is not", both(), None),
+        ("offered", both(), files.client_tls(true)),
+        ("offered, and used", both(), files.client_tls(false)),
+        ("used, and required", both(), files.mutual_client_tls()),
+        ("required", only(), files.mutual_client_tls()),
+        ("a proxy that is not updated yet", both(), None),
+    ] {
+        let peer = poll_agent(port, tls);
+        assert!(peer.observation().is_some(), "{step}: {:?}", peer.poll_result);
+    }
+}
+
+// Covers: C3, D1
+#[test]
+fn protocol_mismatch_is_not_treated_as_no_response() {
+    let files = TestCertificates::new();
+    let other = || files.client_tls(false).map(|tls| AgentClientTls { ca: files.path("other.pem"), ..tls });
+    for (case, port, tls, expected) in [
+        ("HTTP, asked by HTTPS", spawn_agent(None), files.client_tls(false), "it speaks HTTP"),
+        ("HTTPS, asked by HTTP", spawn_agent(files.acceptor(false, false)), None, "it may be HTTPS"),
+        ("another authority", spawn_agent(files.acceptor(false, false)), other(), ""),
+        ("no client's certificate", spawn_agent(files.acceptor(false, true)), files.client_tls(false), ""),
+    ] {
+        let peer = poll_agent(port, tls);
+        let PollResult::InvalidResponse(reason) = &peer.poll_result else { panic!("{case}: {:?}", peer.poll_result) };
+        assert!(reason.contains(expected), "{case}: {reason}");
+        assert!(peer.sign_of_life().is_some(), "{case}");
+    }
+}
+
+/// Takes one connection, answers as a server of HTTP would, and tells what it was sent.
+fn spawn_recording_server(times: usize) -> (u16, std::thread::JoinHandle<Vec<u8>>) {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = listener.local_addr().unwrap().port();
+    let received = std::thread::spawn(move || {
+        let mut received = Vec::new();
+        for _ in 0..times {
+            let (mut stream, _) = listener.accept().unwrap();
+            let mut buffer = [0; 4096];
+            let read = stream.read(&mut buffer).unwrap();
+            received.extend_from_slice(&buffer[..read]);
+            let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+        }
+        received
+    });
+    (port, received)
+}
+
+// Covers: C3
+#[test]
+fn password_is_never_sent_in_plaintext_when_https_is_required() {
+    let files = TestCertificates::new();
+    let has_password =
+        |received: &[u8]| String::from_utf8_lossy(received).to_ascii_lowercase().contains("authorization: basic");
+    let (port, received) = spawn_recording_server(1);
+    assert!(matches!(poll_agent(port, files.client_tls(false)).poll_result, PollResult::InvalidResponse(_)));
+    assert!(!has_password(&received.join().unwrap()));
+    // The same look sees it where it is allowed.
+    let (port, received) = spawn_recording_server(2);
+    let _ = poll_agent(port, files.client_tls(true));
+    assert!(has_password(&received.join().unwrap()));
+}
+
+// Covers: B9
+#[test]
+fn unresolvable_name_counts_as_no_response() {
+    let files = TestCertificates::new();
+    for tls in [None, files.client_tls(false)] {
+        let password = serde_json::from_value("secret".into()).unwrap();
+        let agents = AgentClientConfig { port: 9, username: "me".into(), password, previous_password: None, tls };
+        let target = Member { address: "no-such.invalid".into(), ..member(1) };
+        let peer = AgentClient::new(&agents, Duration::from_secs(20), 9).poll_members(&[&target]).remove(0);
+        assert!(matches!(peer.poll_result, PollResult::NoResponse(_)), "{:?}", peer.poll_result);
+    }
+}

@@ -1,0 +1,79 @@
+//! Measures the [`Reserves`] of this member, from time to time.
+
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use galera::global_status::GlobalStatus;
+use protocol::types::capacity::{Capacity, WriteRateMeter};
+
+use crate::config::MariaDbConfig;
+use crate::datadir::DataDir;
+use crate::sql::SqlProber;
+
+/// The pause between two questions to the server.
+const QUERY_INTERVAL: Duration = Duration::from_secs(5);
+/// An observation that has taken so long asks no more: health and decisions wait for it.
+const SLOW_OBSERVATION_THRESHOLD: Duration = Duration::from_secs(1);
+/// What the server told so long ago says nothing of now.
+const STALE_AFTER: Duration = Duration::from_secs(60);
+/// The pause between two walks through the data directory.
+const DATADIR_SCAN_INTERVAL: Duration = Duration::from_secs(300);
+
+/// What was last found.
+#[derive(Debug, Default)]
+pub struct CapacityMonitor {
+    capacity: Capacity,
+    global_status: Arc<GlobalStatus>,
+    write_rate_meter: WriteRateMeter,
+    last_queried_at: Option<Instant>,
+    last_response_at: Option<Instant>,
+    last_scanned_at: Option<Instant>,
+    /// On a thread: there may be very many files, and the disk may hang.
+    scan_thread: Option<JoinHandle<Option<u64>>>,
+}
+
+impl CapacityMonitor {
+    /// What is known. The server has just answered, in an observation that has taken `so_far`.
+    pub fn poll(&mut self, prober: &SqlProber, server: &MariaDbConfig, observation_elapsed: Duration) -> Capacity {
+        if self.last_response_at.take_if(|at| at.elapsed() >= STALE_AFTER).is_some() {
+            (self.capacity.flushes_log_at_commit, self.capacity.write_rate, self.global_status) =
+                (None, None, Arc::default());
+        }
+        if observation_elapsed < SLOW_OBSERVATION_THRESHOLD
+            && restart_timer_if_due(&mut self.last_queried_at, QUERY_INTERVAL)
+            && let Ok(status) = prober.fetch_global_status(&server.socket, &server.admin_user)
+        {
+            self.capacity.flushes_log_at_commit = status.flushes_log_at_commit();
+            self.capacity.gcache_bytes = status.gcache_size_bytes();
+            self.capacity.write_rate = status
+                .total_write_set_bytes()
+                .and_then(|count| self.write_rate_meter.record_sample(Instant::now(), count));
+            self.global_status = Arc::new(status);
+            self.last_response_at = Some(Instant::now());
+        }
+        if let Some(scan) = self.scan_thread.take_if(|scan| scan.is_finished()) {
+            self.capacity.datadir_bytes = scan.join().ok().flatten().or(self.capacity.datadir_bytes);
+        }
+        if self.scan_thread.is_none() && restart_timer_if_due(&mut self.last_scanned_at, DATADIR_SCAN_INTERVAL) {
+            let datadir = DataDir::new(&server.data_dir);
+            self.scan_thread =
+                std::thread::Builder::new().name("size".into()).spawn(move || datadir.sst_size_bytes().ok()).ok();
+        }
+        self.capacity.clone()
+    }
+
+    /// All that the server told last.
+    pub fn last_global_status(&self) -> Arc<GlobalStatus> {
+        Arc::clone(&self.global_status)
+    }
+}
+
+/// Whether it is time again; then the pause begins anew.
+fn restart_timer_if_due(last: &mut Option<Instant>, interval: Duration) -> bool {
+    let due = last.is_none_or(|at| at.elapsed() >= interval);
+    if due {
+        *last = Some(Instant::now());
+    }
+    due
+}

@@ -1,0 +1,358 @@
+//! `galera-ctl.yml`: all that is needed to look. For the errand `diagnose`, which runs on a VM that may be no
+//! member, and for people who run Galera by systemd or Puppet (G3): there only the names and addresses of the
+//! members must be given, and the rest is as distributions have it.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::member::{ClusterTopology, Member};
+use serde::Deserialize;
+
+use super::{AgentClientConfig, Config, ConfigError, MariaDbConfig, MemberConfig, MemberPaths, MemberTimeouts};
+use crate::config;
+
+/// Either form of configuration that `galera-ctl` and the agent read.
+#[derive(Debug, Clone)]
+pub enum CtlConfig {
+    /// `member.yml`.
+    Member(Box<MemberConfig>),
+    /// `galera-ctl.yml`.
+    Standalone(Box<StandaloneConfig>),
+}
+
+/// `galera-ctl.yml`.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StandaloneConfig {
+    /// Which of the members this machine is; not given where it is none.
+    #[serde(default)]
+    pub instance: Option<String>,
+    /// What this machine is called where it is no member.
+    #[serde(default)]
+    pub runs_on: Option<String>,
+    /// The user that `galera-ctl` runs as, where root runs it; the server's, if not given and this machine is a member.
+    #[serde(default)]
+    pub runs_as: Option<String>,
+    /// The expected members.
+    pub cluster: StandaloneCluster,
+    /// How the members' agents are asked; needed for `status` and `diagnose`.
+    #[serde(default)]
+    pub agents: Option<AgentClientConfig>,
+    /// One question to an agent.
+    #[serde(default = "default_agent_timeout", deserialize_with = "config::deserialize_duration")]
+    pub agent_timeout: Duration,
+    /// Port of group communication.
+    #[serde(default = "default_galera_port")]
+    pub galera_port: u16,
+    /// The server on this machine.
+    #[serde(default)]
+    pub mariadb: StandaloneServer,
+    /// Where the agent may keep a small file to time the disk; on the data directory's file system.
+    #[serde(default = "default_state_dir")]
+    pub state_dir: PathBuf,
+    /// Files that nobody else may read.
+    #[serde(default)]
+    pub private_files: Vec<PathBuf>,
+}
+
+/// The members.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StandaloneCluster {
+    /// `wsrep_cluster_name`.
+    pub name: String,
+    /// Every expected member.
+    pub members: Vec<StandaloneMember>,
+}
+
+/// A member.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct StandaloneMember {
+    /// What people call it.
+    pub name: String,
+    /// IP address or DNS name.
+    pub address: String,
+    /// What it is; its name where there is nothing better.
+    #[serde(default)]
+    pub id: Option<String>,
+    /// Availability zone.
+    #[serde(default)]
+    pub az: Option<String>,
+}
+
+/// The server, as Debian and its relatives run it where nothing else is said.
+#[derive(Debug, Clone, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct StandaloneServer {
+    /// The user that it runs as.
+    pub user: String,
+    /// `mariadbd`, for `--wsrep-recover`.
+    pub program: PathBuf,
+    /// `my.cnf`.
+    pub defaults_file: PathBuf,
+    /// The data directory.
+    pub data_dir: PathBuf,
+    /// The server's Unix socket.
+    pub socket: PathBuf,
+    /// The server's error log.
+    pub error_log: PathBuf,
+    /// SQL port.
+    pub port: u16,
+    /// A local user of the server, authenticated by the socket.
+    pub admin_user: Option<String>,
+}
+
+impl Default for StandaloneServer {
+    fn default() -> StandaloneServer {
+        StandaloneServer {
+            user: "mysql".into(),
+            program: "/usr/sbin/mariadbd".into(),
+            defaults_file: "/etc/mysql/my.cnf".into(),
+            data_dir: "/var/lib/mysql".into(),
+            socket: "/run/mysqld/mysqld.sock".into(),
+            error_log: "/var/log/mysql/error.log".into(),
+            port: 3306,
+            admin_user: None,
+        }
+    }
+}
+
+/// The defaults of job `mariadb`.
+const DEFAULT_TIMEOUTS: MemberTimeouts = MemberTimeouts {
+    agent: Duration::from_secs(3),
+    wsrep_recover_stall: Duration::from_secs(600),
+    pc_recovery: Duration::from_secs(60),
+    bootstrap_stall: Duration::from_secs(600),
+    join_stall: Duration::from_secs(600),
+    stop: Duration::from_secs(240),
+    drain: Duration::from_secs(600),
+    drain_grace: Duration::from_secs(10),
+    drain_unhealthy_peer: Duration::from_secs(20),
+    post_start: Duration::from_secs(24 * 3600),
+    post_deploy: Duration::from_secs(300),
+};
+
+fn default_agent_timeout() -> Duration {
+    DEFAULT_TIMEOUTS.agent
+}
+
+fn default_galera_port() -> u16 {
+    4567
+}
+
+fn default_state_dir() -> PathBuf {
+    "/var/lib/galera-agent".into()
+}
+
+impl StandaloneCluster {
+    fn to_cluster(&self) -> ClusterTopology {
+        let to_member = |(m, index): (&StandaloneMember, u32)| Member {
+            name: m.name.clone(),
+            id: m.id.clone().unwrap_or_else(|| m.name.clone()),
+            index,
+            az: m.az.clone(),
+            address: m.address.clone(),
+            bootstrap: false,
+        };
+        ClusterTopology {
+            name: self.name.clone(),
+            members: self.members.iter().zip(0..).map(to_member).collect(),
+            arbitrators: Vec::new(),
+        }
+    }
+}
+
+impl Config for StandaloneConfig {
+    fn validation_error(&self) -> Option<String> {
+        let cluster = self.cluster.to_cluster();
+        let agents_error = || self.agents.as_ref().and_then(AgentClientConfig::validation_error);
+        let unknown_instance = || {
+            let name = self.instance.as_ref().filter(|name| cluster.member(name).is_none())?;
+            Some(format!("instance: expected the name of one of cluster.members, found {name:?}"))
+        };
+        cluster.validation_error().or_else(unknown_instance).or_else(agents_error)
+    }
+}
+
+/// Reads either form. Only `member.yml` has `paths`.
+pub fn load_ctl_config(path: &Path) -> Result<CtlConfig, ConfigError> {
+    if config::has_top_level_key(path, "paths")? {
+        config::load(path).map(|config| CtlConfig::Member(Box::new(config)))
+    } else {
+        config::load(path).map(|config| CtlConfig::Standalone(Box::new(config)))
+    }
+}
+
+impl CtlConfig {
+    /// The cluster, how its agents are asked, and from where.
+    pub fn client_config(&self) -> Result<ClusterClientConfig, ConfigError> {
+        match self {
+            CtlConfig::Member(config) => Ok(ClusterClientConfig {
+                cluster: config.cluster.clone(),
+                agents: config.agents.clone(),
+                agent_timeout: config.timeouts.agent,
+                galera_port: config.mariadb.galera_port,
+                local_name: config.instance.clone(),
+            }),
+            CtlConfig::Standalone(config) => Ok(ClusterClientConfig {
+                cluster: config.cluster.to_cluster(),
+                agents: config.agents.clone().ok_or_else(|| {
+                    ConfigError::in_config_file(
+                        "agents: port, username and password are needed to ask the members".into(),
+                    )
+                })?,
+                agent_timeout: config.agent_timeout,
+                galera_port: config.galera_port,
+                local_name: config.instance.clone().or(config.runs_on.clone()).unwrap_or_else(|| "here".into()),
+            }),
+        }
+    }
+
+    /// The user to run as, where root runs it; none where it needs no other and nothing is said.
+    pub fn run_as_user(&self) -> Option<&str> {
+        match self {
+            CtlConfig::Member(config) => Some(&config.mariadb.user),
+            CtlConfig::Standalone(config) => {
+                let server = config.instance.is_some().then_some(&config.mariadb.user);
+                config.runs_as.as_ref().or(server).map(String::as_str)
+            }
+        }
+    }
+
+    /// Files that nobody else may read.
+    pub fn private_files(&self) -> &[PathBuf] {
+        match self {
+            // The supervisor and the agent see to them.
+            CtlConfig::Member(_) => &[],
+            CtlConfig::Standalone(config) => &config.private_files,
+        }
+    }
+
+    /// This machine's member. What `galera-ctl.yml` does not say is as distributions and the job have it.
+    pub fn into_member_config(self) -> Result<MemberConfig, ConfigError> {
+        match self {
+            CtlConfig::Member(config) => Ok(*config),
+            CtlConfig::Standalone(config) => config.into_member_config(),
+        }
+    }
+}
+
+impl StandaloneConfig {
+    fn into_member_config(self) -> Result<MemberConfig, ConfigError> {
+        let instance = self
+            .instance
+            .ok_or_else(|| ConfigError::in_config_file("instance: which of cluster.members is this machine?".into()))?;
+        let agents = self.agents.unwrap_or_else(AgentClientConfig::placeholder);
+        let server = self.mariadb;
+        // No supervisor is to be found there.
+        let unused_dir = self.state_dir.join("no-galera-start");
+        Ok(MemberConfig {
+            instance,
+            cluster: self.cluster.to_cluster(),
+            agents,
+            mariadb: MariaDbConfig {
+                admin_user: server.admin_user.unwrap_or_else(|| server.user.clone()),
+                user: server.user,
+                install_program: "/usr/bin/mariadb-install-db".into(),
+                upgrade_program: "/usr/bin/mariadb-upgrade".into(),
+                initial_bytes: 0,
+                buffer_pool: None,
+                series: None,
+                tls: Vec::new(),
+                program: server.program,
+                defaults_file: server.defaults_file,
+                data_dir: server.data_dir,
+                socket: server.socket,
+                error_log: server.error_log,
+                port: server.port,
+                galera_port: self.galera_port,
+            },
+            paths: MemberPaths {
+                run_dir: unused_dir.clone(),
+                log_dir: unused_dir.clone(),
+                tmp_dir: unused_dir.clone(),
+                seed_file: unused_dir,
+                state_dir: self.state_dir,
+                private_files: self.private_files,
+                persistent_disk: None,
+            },
+            certificate_expiries: BTreeMap::new(),
+            sst_programs: Vec::new(),
+            hooks: None,
+            auto_recovery: AutoRecovery::Errand,
+            max_open_files: 0,
+            timeouts: MemberTimeouts { agent: self.agent_timeout, ..DEFAULT_TIMEOUTS },
+        })
+    }
+}
+
+/// Whom to ask, and how.
+#[derive(Debug, Clone)]
+pub struct ClusterClientConfig {
+    /// The expected members.
+    pub cluster: ClusterTopology,
+    /// How their agents are asked.
+    pub agents: AgentClientConfig,
+    /// One question.
+    pub agent_timeout: Duration,
+    /// Port of group communication.
+    pub galera_port: u16,
+    /// From where it is asked.
+    pub local_name: String,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn load_from_text(text: &str) -> Result<CtlConfig, ConfigError> {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("galera-ctl.yml");
+        std::fs::write(&path, text).unwrap();
+        load_ctl_config(&path)
+    }
+
+    const MEMBERS: &str = "cluster: {name: g, members: [{name: db1, address: 10.0.0.1}, {name: db2, address: db2}]}\n";
+
+    // Covers: G3
+    #[test]
+    fn names_and_addresses_are_sufficient() {
+        let member = load_from_text(&format!("instance: db1\n{MEMBERS}")).unwrap().into_member_config().unwrap();
+        assert_eq!((member.cluster.members[0].id.as_str(), member.cluster.members[1].index), ("db1", 1));
+        assert_eq!(member.mariadb.admin_user, "mysql");
+        assert_eq!(member.mariadb.data_dir, Path::new("/var/lib/mysql"));
+    }
+
+    #[test]
+    fn error_names_the_key_that_a_command_needs() {
+        let config = load_from_text(MEMBERS).unwrap();
+        assert!(config.client_config().unwrap_err().to_string().contains("agents: port, username and password"));
+        assert!(config.into_member_config().unwrap_err().to_string().contains("instance"));
+        let with_agents =
+            load_from_text(&format!("runs_on: tool/0\n{MEMBERS}agents: {{port: 9200, username: u, password: p}}\n"));
+        assert_eq!(with_agents.unwrap().client_config().unwrap().local_name, "tool/0");
+    }
+
+    #[test]
+    fn invalid_file_error_names_the_key_path() {
+        for (text, expected) in [
+            (format!("instance: db3\n{MEMBERS}"), "db3"),
+            (format!("instanze: db1\n{MEMBERS}"), "instanze"),
+            (MEMBERS.replace("db2, address", "db1, address"), "cluster.members[1].name"),
+            (MEMBERS.replace("address: db2", "adress: db2"), "cluster.members[1]"),
+            ("[".into(), "YAML"),
+        ] {
+            let error = load_from_text(&text).map(|_| ()).unwrap_err().to_string();
+            assert!(error.contains(expected), "{expected}: {error}");
+        }
+    }
+
+    #[test]
+    fn default_timeouts_match_the_job_spec() {
+        let rendered: MemberConfig = config::parse(include_str!("../../../spec/golden/member.json")).unwrap();
+        assert_eq!(format!("{DEFAULT_TIMEOUTS:?}"), format!("{:?}", rendered.timeouts));
+    }
+}

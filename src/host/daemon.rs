@@ -1,0 +1,256 @@
+//! Being a daemon under monit: one instance, a pid file at once, a log, and an orderly end.
+//!
+//! monit 5.2.5 looks at nothing but the pid file, blocks on it while it is missing, and may run the
+//! start program twice at the same time; so the lock decides, and the pid file comes before all work.
+
+use std::fs::{self, File, OpenOptions};
+use std::io::{Read, Seek, Write};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{self, Path, PathBuf};
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
+use nix::sys::signal::Signal;
+use protocol::exit::ProgramExit;
+use rustix::process::{getpriority_process, setpriority_process};
+
+use crate::files::write_atomically;
+use crate::log;
+use crate::processes::ProcessHandle;
+
+/// Set in the environment of the detached process.
+const DETACHED_ENV_VAR: &str = "MARIADB_GALERA_DETACHED";
+/// How long the start program waits for the daemon's pid file; monit gives it 30 s.
+const PID_FILE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The files by which a daemon is known.
+#[derive(Debug, Clone)]
+pub struct Daemon {
+    lock_path: PathBuf,
+    pid_path: PathBuf,
+    log_path: PathBuf,
+    name: &'static str,
+    single_malloc_arena: bool,
+}
+
+/// That this process is the only one of its kind on the VM. Dropped, it is no more.
+#[derive(Debug)]
+pub struct PidLock {
+    _lock: File,
+    pid_path: PathBuf,
+}
+
+impl Drop for PidLock {
+    fn drop(&mut self) {
+        // So that monit sees at once that it has ended.
+        let _ = fs::remove_file(&self.pid_path);
+    }
+}
+
+/// A write lock on the whole file. It belongs to the open file: it ends with the process, however that
+/// ends, and it can be asked about without being taken, so that a look never shuts out a start.
+fn whole_file_write_lock() -> libc::flock {
+    libc::flock {
+        l_type: libc::F_WRLCK as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: 0,
+        l_len: 0,
+        l_pid: 0,
+    }
+}
+
+impl Daemon {
+    /// The daemon of this name, with its files in these directories.
+    pub fn new(name: &'static str, run_dir: &Path, log_dir: &Path) -> Daemon {
+        Daemon {
+            lock_path: run_dir.join(format!("{name}.lock")),
+            pid_path: run_dir.join(format!("{name}.pid")),
+            log_path: log_dir.join(format!("{name}.log")),
+            name,
+            single_malloc_arena: false,
+        }
+    }
+
+    /// The same with little memory: glibc keeps an arena for every thread that ever ran at the same time as others.
+    /// Not for whoever starts `mariadbd`, which would inherit it and needs its arenas.
+    pub fn with_single_malloc_arena(self) -> Daemon {
+        Daemon { single_malloc_arena: true, ..self }
+    }
+
+    /// Takes the lock; none if another process has it.
+    pub fn try_lock(&self) -> Result<Option<PidLock>> {
+        let mut file = OpenOptions::new()
+            .create(true)
+            .truncate(false)
+            .read(true)
+            .write(true)
+            .mode(0o640)
+            .open(&self.lock_path)
+            .with_context(|| format!("open lock {}", self.lock_path.display()))?;
+        match fcntl(&file, FcntlArg::F_OFD_SETLK(&whole_file_write_lock())) {
+            Err(Errno::EAGAIN | Errno::EACCES) => return Ok(None),
+            other => other.with_context(|| format!("lock {}", self.lock_path.display()))?,
+        };
+        // Who it is, for those who find it locked.
+        file.set_len(0)
+            .and_then(|()| file.rewind())
+            .and_then(|()| write!(file, "{}", std::process::id()))
+            .context("write lock")?;
+        write_atomically(&self.pid_path, format!("{}\n", std::process::id()).as_bytes(), 0o644)?;
+        Ok(Some(PidLock { _lock: file, pid_path: self.pid_path.clone() }))
+    }
+
+    /// The process that has the lock, if any.
+    pub fn find_running_process(&self) -> Option<ProcessHandle> {
+        let mut file = OpenOptions::new().read(true).write(true).open(&self.lock_path).ok()?;
+        let mut text = String::new();
+        file.read_to_string(&mut text).ok()?;
+        let mut lock = whole_file_write_lock();
+        fcntl(&file, FcntlArg::F_OFD_GETLK(&mut lock)).ok()?;
+        // The number alone proves nothing; the lock does.
+        if libc::c_int::from(lock.l_type) == libc::F_UNLCK {
+            None
+        } else {
+            ProcessHandle::from_pid(text.trim().parse().ok()?)
+        }
+    }
+
+    /// Does the daemon's work as the only process of its kind, and logs under this name when it begins and what it
+    /// failed with. Running already is done.
+    pub fn run_exclusively(
+        &self,
+        event_prefix: &str,
+        work: impl FnOnce() -> Result<ProgramExit>,
+    ) -> Result<ProgramExit> {
+        let Some(_pid_lock) = self.try_lock()? else {
+            log::info(&format!("{event_prefix}.runs_already"), &[]);
+            return Ok(ProgramExit::Done);
+        };
+        let start_event = format!("{event_prefix}.begun");
+        log::info(&start_event, &[("version", &env!("CARGO_PKG_VERSION")), ("pid", &std::process::id())]);
+        let result = work();
+        if let Err(error) = &result {
+            log::error(&format!("{event_prefix}.failed"), &[("why", &format!("{error:#}"))]);
+        }
+        result
+    }
+
+    /// Starts this same program again in the background, and waits until its pid file is there.
+    /// Already running is done.
+    pub fn spawn_detached(&self) -> Result<()> {
+        if self.find_running_process().is_some() {
+            return Ok(());
+        }
+        let log = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .mode(0o640)
+            .open(&self.log_path)
+            .with_context(|| format!("open log {}", self.log_path.display()))?;
+        let log_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
+        let mut args = std::env::args_os();
+        // By the name that it was started with: that says which program it is.
+        let name = args.next().context("find this program")?;
+        let program = if Path::new(&name).components().count() > 1 { path::absolute(&name)? } else { name.into() };
+        let mut child = Command::new(program)
+            .args(args.filter(|a| a != "--detach"))
+            .env(DETACHED_ENV_VAR, "1")
+            .envs(self.single_malloc_arena.then_some(("MALLOC_ARENA_MAX", "1")))
+            .current_dir("/")
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().context("share log")?)
+            .stderr(log)
+            .spawn()
+            .with_context(|| format!("start {} in the background", self.name))?;
+        let started_at = Instant::now();
+        while started_at.elapsed() < PID_FILE_TIMEOUT {
+            if self.find_running_process().is_some() {
+                return Ok(());
+            }
+            if let Some(status) = child.try_wait().context("wait for the daemon")? {
+                // It may have lost the race for the lock against another start.
+                if status.success() {
+                    return Ok(());
+                }
+                bail!("{} ended at once with {status}: {}", self.name, self.last_log_line(log_offset));
+            }
+            std::thread::sleep(Duration::from_millis(20));
+        }
+        bail!(
+            "{} wrote no pid file within {} s; see {}",
+            self.name,
+            PID_FILE_TIMEOUT.as_secs(),
+            self.log_path.display()
+        )
+    }
+
+    fn last_log_line(&self, offset: u64) -> String {
+        let text = fs::read(&self.log_path).unwrap_or_default();
+        let offset = usize::try_from(offset).unwrap_or_default();
+        let new = String::from_utf8_lossy(text.get(offset..).unwrap_or_default()).into_owned();
+        new.lines().last().unwrap_or("it said nothing").to_owned()
+    }
+
+    /// Whether this process was started by [`Daemon::spawn_detached`].
+    pub fn is_detached() -> bool {
+        std::env::var_os(DETACHED_ENV_VAR).is_some()
+    }
+
+    /// Leaves the session of whoever started this process, if it was started by [`Daemon::spawn_detached`], and gives up the
+    /// raised priority that monit has and hands on: neither a database nor a proxy may starve what keeps the VM alive.
+    pub fn reset_priority_and_session() {
+        if getpriority_process(None).is_ok_and(|nice| nice < 0) {
+            let _ = setpriority_process(None, 0);
+        }
+        if Daemon::is_detached() {
+            // With the session goes the terminal, which may be root's. Only the leader of a process group cannot.
+            let _ = nix::unistd::setsid();
+        }
+    }
+
+    /// Sends SIGTERM to the running daemon and waits until it is gone.
+    pub fn stop(&self, timeout: Duration) -> Result<()> {
+        let Some(daemon) = self.find_running_process() else {
+            return Ok(());
+        };
+        daemon.send_signal(Signal::SIGTERM)?;
+        let started_at = Instant::now();
+        while daemon.is_alive() {
+            if started_at.elapsed() > timeout {
+                bail!(
+                    "{} (process {}) did not end within {} s of SIGTERM; see {}",
+                    self.name,
+                    daemon.pid,
+                    timeout.as_secs(),
+                    self.log_path.display()
+                );
+            }
+            std::thread::sleep(Duration::from_millis(50));
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    // Covers: G9
+    #[test]
+    fn pid_lock_is_exclusive_and_released_on_drop() {
+        let dir = tempfile::tempdir().unwrap();
+        let daemon = Daemon::new("x", dir.path(), dir.path());
+        let pid_lock = daemon.try_lock().unwrap();
+        assert!(pid_lock.is_some());
+        assert_eq!(fs::read_to_string(dir.path().join("x.pid")).unwrap().trim(), std::process::id().to_string());
+        assert!(daemon.try_lock().unwrap().is_none());
+        assert!(daemon.find_running_process().is_some());
+        drop(pid_lock);
+        assert!(daemon.find_running_process().is_none(), "the file is still there, and means nothing");
+        assert!(daemon.try_lock().unwrap().is_some());
+    }
+}

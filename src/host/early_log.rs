@@ -1,0 +1,126 @@
+//! Telling what ends a program before its own log is open. monit 5.2.5 gives what it starts and stops /dev/null for
+//! stderr, so that a line there is read by nobody.
+
+use std::fs::{File, OpenOptions};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::net::UnixDatagram;
+use std::path::Path;
+
+use anyhow::{Context, Result, bail};
+use nix::errno::Errno;
+use nix::fcntl::OFlag;
+use nix::sys::stat::{Mode, fchmod, fstat};
+use nix::unistd::{Gid, Uid, fchown};
+
+use crate::log::{self, LogLevel};
+use crate::safe_path::{self, SafeDirLookup};
+
+/// Where the VM's own log listens.
+const SYSLOG_SOCKET: &str = "/dev/log";
+/// Facility daemon (3), severity error (3).
+const SYSLOG_PRIORITY_DAEMON_ERR: u8 = 3 * 8 + 3;
+
+/// Tells why a program failed: in its log, or in the VM's where that cannot be written.
+pub fn log_startup_failure(program: &str, log: &Path, reason: &str) {
+    let event = format!("{}.failed", program.trim_start_matches("galera-"));
+    let line = log::format_line_now(LogLevel::Error, &event, &[("why", &reason)]);
+    if let Err(e) = append_line(log, &line) {
+        let _ = send_to_syslog(Path::new(SYSLOG_SOCKET), program, &format!("{reason} (not in its log: {e:#})"));
+    }
+}
+
+fn append_line(path: &Path, line: &str) -> Result<()> {
+    let mut file = if Uid::effective().is_root() {
+        open_log_as_root(path)?
+    } else {
+        OpenOptions::new().create(true).append(true).mode(0o640).open(path)?
+    };
+    Ok(file.write_all(line.as_bytes())?)
+}
+
+/// Root opens a log in a folder that another user may write: only what lies there, and a new one is that user's.
+fn open_log_as_root(path: &Path) -> Result<File> {
+    let (parent, name) = path.parent().zip(path.file_name()).context("a log needs a folder")?;
+    let SafeDirLookup::Opened(dir) = safe_path::open_dir_safely(parent, false)? else {
+        bail!("{} lies in a folder that others than root can write", parent.display());
+    };
+    let flags = OFlag::O_WRONLY | OFlag::O_APPEND;
+    let open = |flags| safe_path::open_file_no_follow(&dir, Path::new(name), flags, 0o640);
+    match open(flags) {
+        Err(e) if e.downcast_ref() == Some(&Errno::ENOENT) => {
+            let (new, dir_stat) = (open(flags | OFlag::O_CREAT | OFlag::O_EXCL)?, fstat(&dir)?);
+            fchown(&new, Some(Uid::from_raw(dir_stat.st_uid)), Some(Gid::from_raw(dir_stat.st_gid)))?;
+            // As BOSH makes a job's folder: root's, and open for the group.
+            fchmod(&new, Mode::from_bits_truncate(0o660))?;
+            Ok(new.into())
+        }
+        other => Ok(other?.into()),
+    }
+}
+
+fn send_to_syslog(socket: &Path, program: &str, message: &str) -> std::io::Result<()> {
+    let line =
+        format!("<{SYSLOG_PRIORITY_DAEMON_ERR}>{program}[{}]: {}", std::process::id(), message.replace('\n', " "));
+    let sender = UnixDatagram::unbound()?;
+    sender.set_nonblocking(true)?;
+    sender.send_to(line.as_bytes(), socket).map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::{MetadataExt, PermissionsExt, chown, symlink};
+
+    use super::*;
+
+    // Covers: D5
+    #[test]
+    fn failure_is_logged_before_logger_is_initialized() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = dir.path().join("galera-start.log");
+        for n in 1..=2 {
+            log_startup_failure("galera-start", &log, "no disk");
+            let text = fs::read_to_string(&log).unwrap();
+            assert_eq!(text.lines().count(), n);
+            assert!(text.contains(" ERROR start.failed instance=- position=- why=\"no disk\""), "{text}");
+        }
+    }
+
+    // Covers: D5
+    #[test]
+    fn failure_is_sent_to_syslog_as_one_line() {
+        let dir = tempfile::tempdir().unwrap();
+        let syslog = UnixDatagram::bind(dir.path().join("log")).unwrap();
+        send_to_syslog(&dir.path().join("log"), "galera-start", "a\nb").unwrap();
+        let mut buffer = [0; 200];
+        let length = syslog.recv(&mut buffer).unwrap();
+        let expected = format!("<27>galera-start[{}]: a b", std::process::id());
+        assert_eq!(String::from_utf8_lossy(&buffer[..length]), expected);
+    }
+
+    // Covers: C1
+    #[test]
+    fn root_follows_no_link_and_creates_log_writable_by_user() {
+        if !Uid::effective().is_root() {
+            return;
+        }
+        let dir = tempfile::tempdir().unwrap();
+        let (user_dir, secret) = (dir.path().join("log"), dir.path().join("shadow"));
+        fs::create_dir(&user_dir).unwrap();
+        chown(&user_dir, Some(65_534), Some(65_534)).unwrap();
+        fs::write(&secret, "root").unwrap();
+        symlink(&secret, user_dir.join("link")).unwrap();
+        fs::hard_link(&secret, user_dir.join("second")).unwrap();
+        assert!(
+            append_line(&user_dir.join("link"), "x").is_err() && append_line(&user_dir.join("second"), "x").is_err()
+        );
+        assert_eq!(fs::read_to_string(&secret).unwrap(), "root");
+        append_line(&user_dir.join("new"), "x").unwrap();
+        assert_eq!(fs::metadata(user_dir.join("new")).unwrap().uid(), 65_534);
+        chown(&user_dir, Some(0), None).unwrap();
+        append_line(&user_dir.join("another"), "x").unwrap();
+        let meta = fs::metadata(user_dir.join("another")).unwrap();
+        assert_eq!((meta.gid(), meta.permissions().mode() & 0o777), (65_534, 0o660));
+    }
+}

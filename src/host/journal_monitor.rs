@@ -1,0 +1,69 @@
+//! Reads the [`Past`] of this member from its journal, and adds what only the agent sees. On a thread: the disk may
+//! hang.
+
+use std::path::Path;
+use std::thread::JoinHandle;
+use std::time::{Duration, Instant};
+
+use protocol::rules::incident_detector::{DetectedEvent, EventDetector};
+use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURED_EVENT, SstMeasurement};
+use protocol::types::observation::Observation;
+use serde_json::json;
+
+use crate::config::MemberConfig;
+use crate::datadir::DataDir;
+use crate::journal::Journal;
+use crate::{clock, memory_pressure};
+
+/// The shortest pause between two readings.
+const MIN_READ_INTERVAL: Duration = Duration::from_secs(5);
+/// A pause is so many times as long as the reading before it.
+const INTERVAL_TO_DURATION_RATIO: u32 = 200;
+/// The longest pause.
+const MAX_READ_INTERVAL: Duration = Duration::from_secs(30);
+
+/// What was last found.
+#[derive(Debug, Default)]
+pub struct JournalMonitor {
+    stats: JournalStats,
+    detector: EventDetector,
+    pending_events: Vec<DetectedEvent>,
+    next_read_at: Option<Instant>,
+    reader_thread: Option<JoinHandle<(JournalStats, Duration)>>,
+}
+
+impl JournalMonitor {
+    /// What is known, at once.
+    pub fn poll(&mut self, config: &MemberConfig, observation: &Observation) -> JournalStats {
+        let now = Instant::now();
+        self.pending_events.extend(self.detector.on_observation(observation, memory_pressure::oom_kill_count(), now));
+        if let Some(Ok((stats, elapsed))) =
+            self.reader_thread.take_if(|thread| thread.is_finished()).map(JoinHandle::join)
+        {
+            (self.stats, self.next_read_at) =
+                (stats, Some(now + (elapsed * INTERVAL_TO_DURATION_RATIO).clamp(MIN_READ_INTERVAL, MAX_READ_INTERVAL)));
+        }
+        if self.reader_thread.is_none() && (self.next_read_at <= Some(now) || !self.pending_events.is_empty()) {
+            let (journal, data_dir) = (Journal::in_dir(&config.paths.state_dir), config.mariadb.data_dir.clone());
+            let pending_events = std::mem::take(&mut self.pending_events);
+            let read_journal = move || {
+                pending_events.into_iter().for_each(|event| record_detected_event(&journal, &data_dir, event));
+                let started_at = Instant::now();
+                (JournalStats::from_journal(&journal.read_recent_events(), clock::now()), started_at.elapsed())
+            };
+            self.reader_thread = std::thread::Builder::new().name("past".into()).spawn(read_journal).ok();
+        }
+        self.stats.clone()
+    }
+}
+
+fn record_detected_event(journal: &Journal, data_dir: &Path, event: DetectedEvent) {
+    match event {
+        DetectedEvent::OomKilled => journal.record_event(OOM_KILLED_EVENT, json!({})),
+        DetectedEvent::SstCompleted(seconds) => {
+            if let Ok(bytes) = DataDir::new(data_dir).sst_size_bytes() {
+                journal.record_event(SST_MEASURED_EVENT, json!(SstMeasurement { at: clock::now(), bytes, seconds }));
+            }
+        }
+    }
+}

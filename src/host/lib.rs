@@ -1,0 +1,47 @@
+//! HANDS: the only code that touches the VM. It fetches and does; what to do is decided in
+//! [`crate::cluster`].
+
+pub mod agent_api;
+pub mod backup_status;
+pub mod bosh_next_state;
+pub mod capacity_monitor;
+pub mod cert_reload;
+pub mod cli;
+pub mod client_drain;
+pub mod clock;
+pub mod config;
+pub mod control_socket;
+pub mod daemon;
+pub mod datadir;
+pub mod datadir_refusal;
+pub mod disk_probe;
+pub mod dns;
+pub mod early_log;
+pub mod files;
+pub mod journal;
+pub mod journal_monitor;
+pub mod log;
+pub mod log_reason;
+pub mod manuals;
+pub mod mariadbd;
+pub mod memory_pressure;
+pub mod observe;
+pub mod open_files;
+pub mod operator_hooks;
+pub mod ports;
+pub mod position_recovery;
+pub mod prepare;
+pub mod processes;
+pub mod random;
+pub mod safe_path;
+pub mod schema_monitor;
+pub mod seed;
+pub mod signals;
+pub mod sql;
+pub mod sst_stream;
+pub mod state_store;
+pub mod supervisor_poller;
+pub mod unix_connect;
+pub mod unsupported_tables;
+pub mod upgrade;
+pub mod write_stalls;

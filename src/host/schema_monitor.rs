@@ -1,0 +1,110 @@
+//! Finds the [`Schema`] of this member, on a thread: there may be very many tables. The server is asked only when the
+//! file of a definition has changed.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use mysql::prelude::Queryable;
+use protocol::state::DatadirFingerprint;
+use protocol::types::schema::SchemaSummary;
+
+use crate::config::MariaDbConfig;
+use crate::datadir::DataDir;
+use crate::{log, sql, unsupported_tables};
+
+/// The shortest pause between two looks.
+const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
+/// A pause is so many times as long as the shorter of the last two looks: one slow look may only have met a stall.
+const INTERVAL_TO_DURATION_RATIO: u32 = 50;
+/// The longest pause.
+const MAX_SCAN_INTERVAL: Duration = Duration::from_secs(3600);
+/// From InnoDB's own dictionary, which locks no table. Never from `information_schema.COLUMNS`: that prepares each
+/// view, and runs a client's functions in it with the rights of whoever asks. The tables behind a full-text index have
+/// numbers in their names that differ between members.
+const SCHEMA_CHECKSUM_QUERY: &str = "SET STATEMENT max_statement_time = 300 FOR \
+    SELECT VERSION(), CONCAT(COUNT(*), '-', COALESCE(SUM(CRC32(CONCAT(name, ' ', parts))), 0)) FROM ( \
+      SELECT MAX(name) AS name, SUM(part) AS parts FROM ( \
+        SELECT TABLE_ID, NAME AS name, 0 AS part FROM information_schema.INNODB_SYS_TABLES \
+        UNION ALL SELECT TABLE_ID, NULL, CRC32(CONCAT_WS(' ', NAME, POS, MTYPE, PRTYPE, LEN)) \
+        FROM information_schema.INNODB_SYS_COLUMNS \
+        UNION ALL SELECT TABLE_ID, NULL, CRC32(CONCAT_WS(' ', NAME, TYPE, N_FIELDS)) \
+        FROM information_schema.INNODB_SYS_INDEXES \
+      ) AS of_tables GROUP BY TABLE_ID \
+    ) AS all_tables WHERE name LIKE '%/%' AND BINARY name NOT RLIKE '^(mysql|sys)/|/(FTS_[0-9a-f]{16}_|#sql)'";
+
+/// A schema, and the files that it was found with.
+type SchemaScan = (SchemaSummary, DatadirFingerprint);
+
+/// Looks from time to time.
+#[derive(Debug)]
+pub struct SchemaMonitor(Mutex<SchemaMonitorState>);
+
+#[derive(Debug)]
+struct SchemaMonitorState {
+    last_scan: Option<SchemaScan>,
+    /// How long the last look took.
+    last_scan_duration: Duration,
+    /// When the next one begins; never while one is under way.
+    next_scan_at: Option<Instant>,
+}
+
+impl Default for SchemaMonitor {
+    fn default() -> SchemaMonitor {
+        SchemaMonitor(Mutex::new(SchemaMonitorState {
+            last_scan: None,
+            last_scan_duration: Duration::ZERO,
+            next_scan_at: Some(Instant::now() + MIN_SCAN_INTERVAL),
+        }))
+    }
+}
+
+impl SchemaMonitor {
+    /// What was last found, at once. The member is Synced, and has committed up to `seqno`.
+    pub fn poll(self: &Arc<Self>, server: &MariaDbConfig, seqno: u64) -> Option<SchemaSummary> {
+        let mut state = self.0.lock().ok()?;
+        let SchemaMonitorState { last_scan, next_scan_at, .. } = &mut *state;
+        if next_scan_at.is_some_and(|next| Instant::now() >= next) {
+            let (monitor, server, previous) = (Arc::clone(self), server.clone(), last_scan.clone());
+            let scan_thread = std::thread::Builder::new().name("schema".into()).spawn(move || {
+                let started_at = Instant::now();
+                let last_scan = scan_schema(&server, seqno, previous);
+                if let Ok(mut state) = monitor.0.lock() {
+                    let elapsed = started_at.elapsed();
+                    let interval = (elapsed.min(state.last_scan_duration) * INTERVAL_TO_DURATION_RATIO)
+                        .clamp(MIN_SCAN_INTERVAL, MAX_SCAN_INTERVAL);
+                    *state = SchemaMonitorState {
+                        last_scan,
+                        last_scan_duration: elapsed,
+                        next_scan_at: Some(Instant::now() + interval),
+                    };
+                }
+            });
+            next_scan_at.take_if(|_| scan_thread.is_ok());
+        }
+        last_scan.as_ref().map(|(schema, _)| schema.clone())
+    }
+}
+
+/// None where that cannot be told now.
+fn scan_schema(server: &MariaDbConfig, last_seqno: u64, previous: Option<SchemaScan>) -> Option<SchemaScan> {
+    let datadir = DataDir::new(&server.data_dir);
+    let frm_fingerprint = || datadir.schema_fingerprint().ok().filter(|_| !datadir.inspect().is_ddl_in_progress());
+    let fingerprint = frm_fingerprint()?;
+    if let Some((schema, _)) = previous.filter(|(_, previous)| *previous == fingerprint) {
+        return Some((SchemaSummary { last_seqno, ..schema }, fingerprint));
+    }
+    let mut connection = sql::connect_for_long_statements(&server.socket, &server.admin_user).ok()?;
+    let (version, checksum) = connection
+        .query_first(SCHEMA_CHECKSUM_QUERY)
+        .map_err(|e| log::warn("schema.not_read", &[("why", &sql::to_readable_error(e))]))
+        .ok()??;
+    // Schemas are compared also without these.
+    let unsupported_tables = unsupported_tables::find_unsupported_tables(&mut connection, &server.data_dir)
+        .map_err(|e| log::warn("schema.not_read", &[("why", &e)]))
+        .unwrap_or_default();
+    let first_seqno = sql::query_last_committed(&mut connection)?;
+    (frm_fingerprint()? == fingerprint).then_some((
+        SchemaSummary { fingerprint: checksum, server_version: version, first_seqno, last_seqno, unsupported_tables },
+        fingerprint,
+    ))
+}

@@ -1,0 +1,190 @@
+//! What `mariadb-backup` streams, on its way: compressed for a state transfer, and with its end mended. Donor and
+//! joiner do not tell each other how they are configured, and while a deployment changes that they differ: so a joiner
+//! takes both what is compressed and what is not.
+
+use std::fmt;
+use std::io::{BufWriter, Read, Write, copy};
+
+use anyhow::{Context, Result, ensure};
+use galera::mbstream::{self, DroppedDatabaseTracker, MbstreamChunkKind};
+
+/// What a frame of zstd begins with (RFC 8878).
+const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
+/// The quickest one: a donor serves clients meanwhile.
+const ZSTD_LEVEL: i32 = 1;
+/// Bytes that are written at once.
+const WRITE_BUFFER_BYTES: usize = 256 << 10;
+
+/// The stream ends in the middle of a chunk.
+#[derive(Debug)]
+pub struct TruncatedStream;
+
+impl fmt::Display for TruncatedStream {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("the stream broke off")
+    }
+}
+
+/// Compresses all of it.
+pub fn compress(mut input: impl Read, output: impl Write) -> Result<()> {
+    let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).context("begin to compress")?;
+    copy(&mut input, &mut encoder).and_then(|_| encoder.finish()?.flush()).context("send the state transfer")
+}
+
+/// [`repair_dropped_databases`]s what was packed, or what comes as it is. A stream that breaks off is an error.
+pub fn decompress_and_repair(mut input: impl Read, output: impl Write) -> Result<()> {
+    let head = read_at_most(&mut input, ZSTD_MAGIC.len() as u64).context("receive the state transfer")?;
+    let all = head.chain(input);
+    if head == ZSTD_MAGIC {
+        repair_dropped_databases(zstd::Decoder::new(all)?, output)
+    } else {
+        repair_dropped_databases(all, output)
+    }
+    .context("receive the state transfer")
+}
+
+/// Passes the stream on, with the end that [`mbstream`] gives it. What is no such stream passes as it is.
+pub fn repair_dropped_databases(mut input: impl Read, output: impl Write) -> Result<()> {
+    let (mut output, mut tracker) =
+        (BufWriter::with_capacity(WRITE_BUFFER_BYTES, output), DroppedDatabaseTracker::default());
+    let mut magic = read_at_most(&mut input, 8)?;
+    if magic != mbstream::CHUNK_MAGIC {
+        copy(&mut magic.chain(input), &mut output)?;
+        return Ok(output.flush()?);
+    }
+    while !magic.is_empty() {
+        ensure!(magic == mbstream::CHUNK_MAGIC, "the stream is damaged");
+        forward_chunk(MbstreamChunkReader { input: &mut input, consumed: magic }, &mut output, &mut tracker)?;
+        magic = read_at_most(&mut input, 8)?;
+    }
+    Ok(output.write_all(&tracker.into_trailing_chunks()).and_then(|()| output.flush())?)
+}
+
+fn forward_chunk(
+    mut chunk: MbstreamChunkReader<impl Read>,
+    output: &mut impl Write,
+    tracker: &mut DroppedDatabaseTracker,
+) -> Result<()> {
+    let [_flags, kind] = chunk.read_array()?;
+    let (kind, path) = (MbstreamChunkKind::from_byte(kind), chunk.read_path()?);
+    let (mut payload_bytes, mut new_table_name) = (0, String::new());
+    match kind {
+        MbstreamChunkKind::EndOfFile | MbstreamChunkKind::Remove => {}
+        MbstreamChunkKind::Seek => drop(chunk.read_array::<8>()?),
+        MbstreamChunkKind::Rename => drop(chunk.read_path()?),
+        MbstreamChunkKind::Payload => {
+            payload_bytes = u64::from_le_bytes(chunk.read_array()?);
+            chunk.read_array::<12>()?;
+            if mbstream::is_table_rename_file(&path) {
+                new_table_name = chunk.read_name(std::mem::take(&mut payload_bytes))?;
+            }
+        }
+    }
+    if tracker.should_forward_chunk(kind, &path, &new_table_name) {
+        output.write_all(&chunk.consumed)?;
+        ensure!(copy(&mut chunk.input.take(payload_bytes), output)? == payload_bytes, TruncatedStream);
+    }
+    Ok(())
+}
+
+/// One that is being read, and its bytes so far.
+struct MbstreamChunkReader<R> {
+    input: R,
+    consumed: Vec<u8>,
+}
+
+impl<R: Read> MbstreamChunkReader<R> {
+    fn read_array<const N: usize>(&mut self) -> Result<[u8; N]> {
+        let mut bytes = [0; N];
+        self.input.read_exact(&mut bytes).context(TruncatedStream)?;
+        self.consumed.extend(bytes);
+        Ok(bytes)
+    }
+
+    fn read_path(&mut self) -> Result<String> {
+        let length = u32::from_le_bytes(self.read_array()?);
+        self.read_name(length.into())
+    }
+
+    /// MariaDB writes the names of databases and tables in ASCII.
+    fn read_name(&mut self, length: u64) -> Result<String> {
+        ensure!(length < mbstream::PATH_LENGTH_LIMIT, "the stream is damaged");
+        let name = read_at_most(&mut self.input, length)?;
+        ensure!(name.len() as u64 == length, TruncatedStream);
+        self.consumed.extend(&name);
+        Ok(String::from_utf8_lossy(&name).into_owned())
+    }
+}
+
+fn read_at_most(input: &mut impl Read, length: u64) -> Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    input.take(length).read_to_end(&mut bytes)?;
+    Ok(bytes)
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::mbstream::encode_path_chunk;
+    use proptest::prelude::*;
+
+    use super::*;
+
+    fn try_decompress(stream: &[u8]) -> Option<Vec<u8>> {
+        let mut out = Vec::new();
+        decompress_and_repair(stream, &mut out).ok().map(|()| out)
+    }
+
+    /// `a/t.ibd` is a file, `a/t.ren=b/t` one with content, `-a` a removal, and `a/t.ibd>b/t.new` a renaming.
+    fn build_stream(chunks: &str) -> Vec<u8> {
+        let file = |path, text: &str| {
+            let length = (text.len() as u64).to_le_bytes();
+            [
+                &encode_path_chunk(b'P', &[path])[..],
+                &length,
+                &[0; 12],
+                text.as_bytes(),
+                &encode_path_chunk(b'E', &[path]),
+            ]
+            .concat()
+        };
+        let encode = |word| match (str::strip_prefix(word, '-'), word.split_once('>'), word.split_once('=')) {
+            (Some(path), ..) => encode_path_chunk(b'D', &[path]),
+            (_, Some((from, to)), _) => encode_path_chunk(b'R', &[from, to]),
+            (.., Some((path, text))) => file(path, text),
+            _ => [file(word, "rows"), encode_path_chunk(b'S', &[word]), vec![0; 8]].concat(),
+        };
+        chunks.split_whitespace().flat_map(encode).collect()
+    }
+
+    #[test]
+    fn all_chunk_kinds_are_forwarded_and_trailer_is_repaired() {
+        let unchanged = "ibdata1 a/t.ibd b/t.frm a/t.ren=b/t b/m.MYD>b/n.MYD -b/o.MYD";
+        let received = try_decompress(&build_stream(&format!("{unchanged} -a -b b/db.opt")));
+        assert_eq!(received, Some(build_stream(&format!("{unchanged} b/db.opt a/t.ibd>b/t.new -a"))));
+    }
+
+    #[test]
+    fn truncated_chunk_is_an_error() {
+        let whole = build_stream("a/t.ibd");
+        let accepted_lengths: Vec<_> =
+            (8..=whole.len()).filter(|length| try_decompress(&whole[..*length]).is_some()).collect();
+        assert_eq!(accepted_lengths, [45, 66, whole.len()], "where its three chunks end");
+        assert!(decompress_and_repair(&whole[..44], Vec::new()).unwrap_err().is::<TruncatedStream>());
+    }
+
+    proptest! {
+        #[test]
+        fn joiner_accepts_compressed_and_plain_but_not_truncated_streams(bytes: Vec<u8>) {
+            let mut compressed = Vec::new();
+            compress(&bytes[..], &mut compressed).unwrap();
+            prop_assert_eq!(try_decompress(&compressed), Some(bytes.clone()));
+            prop_assert_eq!(try_decompress(&compressed[..compressed.len() - 1]), None);
+            prop_assert_eq!(try_decompress(&bytes), Some(bytes));
+        }
+
+        #[test]
+        fn arbitrary_chunk_does_not_panic(kind in "[PSERDx]", length in 0..600u32, rest: Vec<u8>) {
+            try_decompress(&[&mbstream::CHUNK_MAGIC[..], &[0], kind.as_bytes(), &length.to_le_bytes(), &rest].concat());
+        }
+    }
+}

@@ -1,0 +1,290 @@
+//! What a member remembers outside the data directory: memory, hold, and how the last order ended.
+//!
+//! Each is one versioned JSON file, written atomically. A file that cannot be read is never taken for
+//! an absent one: the memory is then [`Memory::damaged`], and nothing is bootstrapped from here.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, Result};
+use protocol::state::MemberState;
+use protocol::types::fence::{Fence, OperationOutcome};
+use protocol::types::maintenance::{LocalMaintenance, MaintenanceRecords};
+use protocol::types::member::ClusterTopology;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+
+use crate::clock::BootInstant;
+use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
+
+/// What a member remembers.
+const STATE_FILE: &str = "memory.json";
+/// The same before its last change.
+const PREVIOUS_STATE_FILE: &str = "memory.json.earlier";
+/// The version of the files' format.
+const FORMAT_VERSION: u32 = 1;
+
+/// The state directory.
+#[derive(Debug, Clone)]
+pub struct StateStore {
+    dir: PathBuf,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct VersionedFile<T> {
+    version: u32,
+    content: T,
+}
+
+/// A hold as it lies on disk, with the moment to count from.
+#[derive(Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct FenceFile {
+    fence: Fence,
+    granted_at: BootInstant,
+}
+
+impl StateStore {
+    /// The store in this directory.
+    pub fn in_dir(dir: impl Into<PathBuf>) -> StateStore {
+        StateStore { dir: dir.into() }
+    }
+
+    /// The directory.
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// What this member remembers.
+    pub fn load_member_state(&self) -> MemberState {
+        match self.read_versioned::<MemberState>(STATE_FILE) {
+            Ok(member_state) => member_state.unwrap_or_default(),
+            Err(e) => MemberState::unreadable(format!("{e:#}")),
+        }
+    }
+
+    /// What it remembered before the last change, where that can be read: what is past stays so.
+    pub fn load_previous_member_state(&self) -> Option<MemberState> {
+        self.read_versioned::<MemberState>(PREVIOUS_STATE_FILE).ok().flatten()
+    }
+
+    /// Copies what this member remembers into this folder, as it is.
+    pub fn copy_member_state_to(&self, target_dir: &Path) -> Result<()> {
+        let path = self.dir.join(STATE_FILE);
+        let text = read_if_exists(&path).with_context(|| format!("read {}", path.display()))?;
+        text.map_or(Ok(()), |text| write_atomically(&target_dir.join(STATE_FILE), text.as_bytes(), 0o640))
+    }
+
+    /// Keeps what this member remembers. A damaged memory is never written over: it says that
+    /// something was lost.
+    pub fn save_member_state(&self, member_state: &MemberState) -> Result<()> {
+        if let Some(damage) = &member_state.read_error {
+            anyhow::bail!("what this member remembers is damaged and is not written over: {damage}");
+        }
+        match self.read_versioned::<MemberState>(STATE_FILE) {
+            // A second copy, one change older: should a disk spoil the first, it still tells of the past.
+            Ok(Some(before)) => self.write_versioned(PREVIOUS_STATE_FILE, &before)?,
+            Ok(None) => {}
+            Err(_) => rename_durably(&self.dir.join(STATE_FILE), &self.dir.join("memory.json.damaged"))?,
+        }
+        self.write_versioned(STATE_FILE, member_state)
+    }
+
+    /// The hold that was granted, with the seconds that are left at `now`; none if it has ended. A wall clock says
+    /// nothing about that: it may be set at any boot. A hold from before the VM was restarted has all of its time
+    /// again, since whoever holds still counts on it.
+    pub fn load_active_fence(&self, now: &BootInstant) -> Result<Option<Fence>> {
+        let Some(file) = self.read_versioned::<FenceFile>("hold.json")? else {
+            return Ok(None);
+        };
+        let remaining_secs = file.fence.ttl_secs.saturating_sub(now.secs_since(&file.granted_at).unwrap_or_default());
+        Ok((remaining_secs > 0).then_some(Fence { ttl_secs: remaining_secs, ..file.fence }))
+    }
+
+    /// Keeps a hold that counts from `now`.
+    pub fn save_fence(&self, fence: &Fence, now: BootInstant) -> Result<()> {
+        self.write_versioned("hold.json", FenceFile { fence: fence.clone(), granted_at: now })
+    }
+
+    /// Forgets the hold.
+    pub fn remove_fence(&self) -> Result<()> {
+        remove_durably(&self.dir.join("hold.json"))
+    }
+
+    /// What this member keeps of maintenance of this cluster, read at `now` (seconds since the epoch). A member that is
+    /// removed takes its own along: a later one of the same name has nothing to do with it.
+    pub fn load_maintenance(&self, read_at_unix_secs: u64, cluster: &ClusterTopology) -> LocalMaintenance {
+        match self.read_versioned::<MaintenanceRecords>("maintenance.json") {
+            Ok(records) => {
+                let records = records.unwrap_or_default().retain_members(|name| cluster.member(name).is_some());
+                LocalMaintenance { records, read_error: None, read_at_unix_secs }
+            }
+            Err(e) => LocalMaintenance {
+                records: MaintenanceRecords::default(),
+                read_error: Some(format!("{e:#}")),
+                read_at_unix_secs,
+            },
+        }
+    }
+
+    /// Keeps notices of maintenance.
+    pub fn save_maintenance(&self, records: &MaintenanceRecords) -> Result<()> {
+        self.write_versioned("maintenance.json", records)
+    }
+
+    /// Sets notices that cannot be read aside, as a person decided.
+    pub fn quarantine_corrupt_maintenance_file(&self) -> Result<()> {
+        rename_durably(&self.dir.join("maintenance.json"), &self.dir.join("maintenance.json.damaged"))
+    }
+
+    /// How the last order ended.
+    pub fn load_last_outcome(&self) -> Option<OperationOutcome> {
+        self.read_versioned("outcome.json").ok().flatten()
+    }
+
+    /// Keeps how an order ended.
+    pub fn save_last_outcome(&self, outcome: &OperationOutcome) -> Result<()> {
+        self.write_versioned("outcome.json", outcome)
+    }
+
+    fn read_versioned<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
+        let path = self.dir.join(name);
+        let Some(text) = read_if_exists(&path).with_context(|| format!("read {}", path.display()))? else {
+            return Ok(None);
+        };
+        let file: VersionedFile<T> =
+            serde_json::from_str(&text).with_context(|| format!("{} is torn or not ours", path.display()))?;
+        anyhow::ensure!(
+            file.version == FORMAT_VERSION,
+            "{} has format {}, this program knows {FORMAT_VERSION}",
+            path.display(),
+            file.version
+        );
+        Ok(Some(file.content))
+    }
+
+    fn write_versioned<T: Serialize>(&self, name: &str, content: T) -> Result<()> {
+        let text = serde_json::to_vec_pretty(&VersionedFile { version: FORMAT_VERSION, content })?;
+        write_atomically(&self.dir.join(name), &text, 0o640)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+    use galera::uuid::Uuid;
+    use protocol::fixtures::{self, cluster_of_size, maintenance_on_record};
+    use protocol::maintenance::ClusterMaintenance;
+    use protocol::types::maintenance::MaintenanceScope;
+
+    use super::*;
+
+    fn temp_store() -> (tempfile::TempDir, StateStore) {
+        let temp = tempfile::tempdir().unwrap();
+        let store = StateStore::in_dir(temp.path());
+        (temp, store)
+    }
+
+    #[test]
+    fn member_state_persists_and_corrupt_file_is_not_treated_as_new_member() {
+        let (temp, store) = temp_store();
+        assert_eq!(store.load_member_state(), MemberState::default());
+        let mut member_state = MemberState::default();
+        member_state.set_durable_position("746e46f3-8f76-11e7-9c1c-a220eabab4ba:9".parse().unwrap());
+        store.save_member_state(&member_state).unwrap();
+        assert_eq!(store.load_member_state(), member_state);
+        let path = temp.path().join(STATE_FILE);
+        let intact = std::fs::read(&path).unwrap();
+        for corrupt in [&b""[..], &intact[..intact.len() / 2], b"{\"version\": 2, \"content\": {}}"] {
+            std::fs::write(&path, corrupt).unwrap();
+            let member_state = store.load_member_state();
+            assert!(member_state.read_error.is_some() && member_state.has_been_in_cluster());
+            assert!(store.save_member_state(&member_state).is_err(), "damage is not written over");
+        }
+        store.save_member_state(&MemberState::default()).unwrap();
+        assert_eq!(store.load_member_state(), MemberState::default());
+        assert!(temp.path().join("memory.json.damaged").exists(), "and is kept");
+    }
+
+    // Covers: H1
+    #[test]
+    fn maintenance_persists_and_corrupt_file_counts_as_on() {
+        let (temp, store) = temp_store();
+        let maintenance_reason = |store: &StateStore| {
+            ClusterMaintenance::from_member("mysql/0", &store.load_maintenance(5, &cluster_of_size(3)))
+                .active_for_member("mysql/0")
+        };
+        assert_eq!(maintenance_reason(&store), None, "a first boot: never set");
+        let records = MaintenanceRecords::from(vec![maintenance_on_record(MaintenanceScope::Cluster, 1)]);
+        store.save_maintenance(&records).unwrap();
+        assert_eq!(
+            store.load_maintenance(5, &cluster_of_size(3)),
+            LocalMaintenance { records, read_error: None, read_at_unix_secs: 5 }
+        );
+        store
+            .save_maintenance(&MaintenanceRecords::from(vec![maintenance_on_record(
+                MaintenanceScope::Member("mysql/4".into()),
+                1,
+            )]))
+            .unwrap();
+        assert_eq!(
+            store.load_maintenance(5, &cluster_of_size(3)).records,
+            MaintenanceRecords::default(),
+            "of a member that was removed"
+        );
+        let path = temp.path().join("maintenance.json");
+        let intact = std::fs::read(&path).unwrap();
+        check_all_rows([&b""[..], &intact[..intact.len() / 2], b"{\"version\": 2, \"content\": []}"], |corrupt| {
+            std::fs::write(&path, corrupt).unwrap();
+            let reason = maintenance_reason(&store).unwrap().to_string();
+            assert!(reason.contains("mysql/0") && reason.contains("counts as on"), "{reason}");
+        });
+        store.quarantine_corrupt_maintenance_file().unwrap();
+        assert_eq!(maintenance_reason(&store), None);
+        assert!(temp.path().join("maintenance.json.damaged").exists(), "and is kept");
+    }
+
+    #[test]
+    // A13: only the VM's own time since its boot counts.
+    // Covers: A13
+    fn fence_expires_by_uptime_not_wall_clock() {
+        let (_temp, store) = temp_store();
+        let fence = Fence {
+            operation_id: Uuid::from_u128(1),
+            owner: "o".into(),
+            is_coordinator: true,
+            reason: "r".into(),
+            ttl_secs: 60,
+            bootstrap_consumed: false,
+            start_allowed: false,
+        };
+        let at = |boot: &str, uptime_secs| BootInstant { boot_id: boot.into(), uptime_secs };
+        store.save_fence(&fence, at("a", 1000)).unwrap();
+        let rows = [
+            (at("a", 1010), Some(50), "ten seconds later"),
+            (at("a", 1060), None, "its time is over"),
+            (at("b", 3), Some(60), "the VM was restarted: whoever holds may count on it still"),
+            (at("b", 100_000), Some(60), "however long ago that seems"),
+        ];
+        check_all_rows(rows, |(now, remaining_secs, case)| {
+            assert_eq!(store.load_active_fence(&now).unwrap().map(|h| h.ttl_secs), remaining_secs, "{case}");
+        });
+        store.remove_fence().unwrap();
+        assert_eq!(store.load_active_fence(&at("a", 1010)).unwrap(), None);
+    }
+
+    #[test]
+    // B5: what a spoiled memory told of the past is in the copy before it.
+    // Covers: B5
+    fn previous_member_state_is_kept_as_backup() {
+        let (temp, store) = temp_store();
+        assert!(store.load_previous_member_state().is_none());
+        let mut member_state = MemberState::default();
+        for seqno in [9, 10] {
+            member_state.set_durable_position(fixtures::position_at(seqno));
+            store.save_member_state(&member_state).unwrap();
+        }
+        std::fs::write(temp.path().join(STATE_FILE), "").unwrap();
+        assert_eq!(store.load_previous_member_state().unwrap().last_durable_position, Some(fixtures::position_at(9)));
+    }
+}

@@ -1,0 +1,111 @@
+//! What `galera-start` says, asked without end by whoever observes.
+
+use std::sync::mpsc::channel;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use protocol::types::observation::SupervisorPoll;
+
+/// What is said of one that gives no answer.
+pub const UNRESPONSIVE_MESSAGE: &str = "galera-start runs and does not answer: its disk may hang";
+/// How long an observation waits for an answer.
+const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1500);
+/// For how long the last answer stands for one that does not come.
+const CACHED_STATUS_TTL: Duration = Duration::from_secs(30);
+
+/// Asks `galera-start`, one question at a time. It does not answer while it writes to a disk that hangs; an observation
+/// that waited for it would come too late to tell of the disk. What it said last is still so: it does nothing else
+/// meanwhile, and if it had ended there would be an answer at once.
+#[derive(Debug, Default)]
+pub struct SupervisorPoller {
+    state: Mutex<SupervisorPollerState>,
+}
+
+#[derive(Debug, Default)]
+struct SupervisorPollerState {
+    in_flight: bool,
+    last_response: Option<(Instant, SupervisorPoll)>,
+}
+
+impl SupervisorPoller {
+    /// What it says, or said last. The question gives none where no answer came in time.
+    pub fn poll(
+        self: &Arc<SupervisorPoller>,
+        request: impl FnOnce() -> Option<SupervisorPoll> + Send + 'static,
+    ) -> SupervisorPoll {
+        let (sender, receiver) = channel();
+        let should_start = self.state.lock().is_ok_and(|mut state| !std::mem::replace(&mut state.in_flight, true));
+        if should_start {
+            let poller = Arc::clone(self);
+            let work = move || {
+                let response = request();
+                poller.record_response(response.clone());
+                let _ = sender.send(response);
+            };
+            if std::thread::Builder::new().name("asking".into()).spawn(work).is_err() {
+                self.record_response(None);
+            } else if let Ok(Some(response)) = receiver.recv_timeout(RESPONSE_TIMEOUT) {
+                return response;
+            }
+        }
+        self.cached_response()
+    }
+
+    fn record_response(&self, response: Option<SupervisorPoll>) {
+        if let Ok(mut state) = self.state.lock() {
+            state.in_flight = false;
+            state.last_response = response.map(|response| (Instant::now(), response)).or(state.last_response.take());
+        }
+    }
+
+    fn cached_response(&self) -> SupervisorPoll {
+        let cached = self.state.lock().ok().and_then(|state| state.last_response.clone());
+        cached
+            .filter(|(at, _)| at.elapsed() < CACHED_STATUS_TTL)
+            .map_or_else(|| SupervisorPoll::Absent { reason: UNRESPONSIVE_MESSAGE.into() }, |(_, response)| response)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn absent_with_reason(reason: &str) -> SupervisorPoll {
+        SupervisorPoll::Absent { reason: reason.into() }
+    }
+
+    #[test]
+    fn hung_supervisor_is_polled_once_and_cached_response_is_used() {
+        let poller = Arc::new(SupervisorPoller::default());
+        assert_eq!(poller.poll(|| Some(absent_with_reason("one"))), absent_with_reason("one"));
+        assert_eq!(poller.poll(|| None), absent_with_reason("one"), "it gave no answer in time");
+        let (unblock, blocked) = channel::<()>();
+        let hanging = move || {
+            let _ = blocked.recv();
+            Some(absent_with_reason("two"))
+        };
+        assert_eq!(poller.poll(hanging), absent_with_reason("one"), "it hangs");
+        assert_eq!(
+            poller.poll(|| Some(absent_with_reason("never asked"))),
+            absent_with_reason("one"),
+            "it hangs still"
+        );
+        drop(unblock);
+        while poller.state.lock().unwrap().in_flight {
+            std::thread::yield_now();
+        }
+        assert_eq!(
+            [poller.cached_response(), poller.poll(|| Some(absent_with_reason("three")))],
+            [absent_with_reason("two"), absent_with_reason("three")]
+        );
+    }
+
+    #[test]
+    fn supervisor_that_never_responded_is_reported_unresponsive() {
+        let poller = Arc::new(SupervisorPoller::default());
+        poller.state.lock().unwrap().in_flight = true;
+        assert!(
+            matches!(poller.poll(|| Some(absent_with_reason("x"))), SupervisorPoll::Absent { reason } if reason.contains("does not answer"))
+        );
+    }
+}

@@ -1,0 +1,58 @@
+//! Finds the tables that Galera replicates badly, or not at all. No table is opened for it: that would wait for a DDL.
+
+use std::fs;
+use std::io::Read;
+use std::path::Path;
+
+use mysql::Conn;
+use mysql::prelude::Queryable;
+use protocol::types::schema::{TableSample, UnsupportedTables};
+
+use crate::datadir::DataDir;
+use crate::sql::{self, LossyText};
+
+/// InnoDB makes the index `GEN_CLUST_INDEX` where a table has neither a primary key, nor a unique one that can stand
+/// for it. A sequence has it too, and is told by `DICT_TF_MASK_NO_ROLLBACK`. A `#` begins a partition's name.
+const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FOR \
+    SELECT DISTINCT SUBSTRING_INDEX(name, '#', 1) FROM ( \
+      SELECT MAX(name) AS name FROM ( \
+        SELECT TABLE_ID, NAME AS name FROM information_schema.INNODB_SYS_TABLES WHERE FLAG & 12288 <> 12288 \
+        UNION ALL SELECT TABLE_ID, NULL FROM information_schema.INNODB_SYS_INDEXES WHERE NAME = 'GEN_CLUST_INDEX' \
+      ) AS of_tables GROUP BY TABLE_ID HAVING COUNT(*) = 2 \
+    ) AS all_tables WHERE name LIKE '%/%' AND BINARY name NOT RLIKE '^(mysql|sys)/|/#sql'";
+
+/// Those of the server on this data directory.
+pub fn find_unsupported_tables(connection: &mut Conn, data_dir: &Path) -> anyhow::Result<UnsupportedTables> {
+    let without_pk = TableSample::from_names(
+        connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyText(name)| name).map_err(sql::to_readable_error)?,
+    );
+    Ok(UnsupportedTables { without_pk, not_innodb: TableSample::from_names(find_non_innodb_tables(data_dir)?) })
+}
+
+fn find_non_innodb_tables(data_dir: &Path) -> std::io::Result<Vec<String>> {
+    let mut found = Vec::new();
+    let is_user_database = |name: &String| !["mysql", "sys", "performance_schema"].contains(&name.as_str());
+    for database in DataDir::new(data_dir).list_databases()?.into_iter().filter(is_user_database) {
+        for entry in fs::read_dir(data_dir.join(&database))? {
+            let path = entry?.path();
+            let table = path.file_name().and_then(|name| name.to_str()?.strip_suffix(".frm"));
+            let table = table.filter(|name| !name.starts_with('#') && is_non_innodb_frm(&path));
+            found.extend(table.map(|name| format!("{database}/{name}")));
+        }
+    }
+    Ok(found)
+}
+
+/// A definition names its engine in byte 3, and that of its partitions in byte 61 (sql/table.cc). A view's is text.
+fn is_non_innodb_frm(frm_path: &Path) -> bool {
+    const DB_TYPE_INNODB: u8 = 12;
+    const DB_TYPE_PARTITIONED: u8 = 20;
+    let mut head = [0; 62];
+    let read = fs::File::open(frm_path).and_then(|mut file| file.read_exact(&mut head));
+    match head {
+        [0xfe, 0x01, _, DB_TYPE_PARTITIONED, .., engine] | [0xfe, 0x01, _, engine, ..] => {
+            read.is_ok() && engine != DB_TYPE_INNODB
+        }
+        _ => false,
+    }
+}

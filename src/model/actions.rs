@@ -1,0 +1,694 @@
+//! What can happen: faults, each at a price, and what members, leaders and Galera do by themselves.
+
+use galera::gvwstate::SavedView;
+use galera::uuid::Uuid;
+use protocol::coordinator::{CommandResult, Coordinator, CoordinatorCommand, MemberCommand};
+use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof};
+use protocol::rules::startup::NonPrimaryDecision;
+use protocol::state::MemberState;
+use protocol::supervisor::running::startup_watchdog::AbortReason;
+use protocol::supervisor::transitions::StartOptions;
+use protocol::supervisor::transitions::stop::StopReason;
+use protocol::types::observation::StartMode;
+
+use crate::coordinator::{advance_coordinator, execute_coordinator_command, step_coordinator};
+use crate::world::{EffectInterruption, SimGrastate, SimNode, SimServerState, SimVmState, SimWorld, member_indices};
+use crate::{ModelRules, observe, operator};
+
+/// One thing that happens.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub enum ModelAction {
+    Commit,
+    /// The VM is off at once; its last commit, if another member answered for it, may be lost.
+    PowerOff {
+        member: usize,
+        loses_unflushed: bool,
+    },
+    PowerLoss {
+        loses_unflushed: bool,
+    },
+    /// `bosh stop`.
+    BoshStop(usize),
+    /// Two members are stopped in the same moment: none of them sees the view without the other.
+    BoshStopBoth(usize, usize),
+    Boot(usize),
+    /// A new VM with an empty disk.
+    Recreate(usize),
+    DeleteGvwstate(usize),
+    Isolate(usize),
+    HealNetwork,
+    /// The network heals, and Galera is the first to notice.
+    HealGaleraLinkOnly,
+    DecideStart(usize),
+    /// All of a joiner's state has come.
+    CompleteTransfer(usize),
+    /// No donor has what this joiner missed: a full copy writes over its data.
+    FallBackToSst(usize),
+    /// A live member without quorum asks itself what to do.
+    DecideNonPrimary(usize),
+    /// Galera makes this member's component primary, as it was asked to.
+    CompletePromotion(usize),
+    /// It drops that without a word, as it does while its view changes.
+    DropPromotion(usize),
+    /// The supervisor of a member that is still not primary looks after its promotion.
+    DrivePromotion(usize),
+    AbortStart(usize),
+    RecordOrigin(usize),
+    ApplyBacklog,
+    StepCoordinator(usize),
+    CrashCoordinator(usize),
+    /// A leader's message does not arrive; or it does, and the answer does not.
+    LoseMessage {
+        coordinator: usize,
+        delivered: bool,
+    },
+    ExpireFence(usize),
+    /// An operator runs the errand on this member.
+    RunErrand(usize),
+    ForceBootstrap(usize),
+    /// That errand tries again.
+    RetryForcedBootstrap,
+    /// A person looks whether this member's data may be given up; and the order for that arrives.
+    CheckAbandon(usize),
+    DeliverAbandon,
+    /// A person takes the cluster back to a backup, on this member.
+    RestoreBackup(usize),
+    /// A person starts the server of this member alone, as the first of a component, behind its supervisor's back.
+    ManualBootstrap(usize),
+    /// The same where no supervisor runs. A client writes, and the server is stopped, or dies, before one does.
+    UnsupervisedBootstrap {
+        member: usize,
+        crashes: bool,
+    },
+    /// Galera notices on this member who is lost.
+    DetectMemberLoss(usize),
+    /// This leader's next look is answered with what was seen before.
+    DeliverStalePoll(usize),
+    /// What this member remembers is torn; whether an earlier copy can be read.
+    CorruptState(usize, bool),
+    /// Its saved view is torn.
+    CorruptGvwstate(usize),
+    /// The agent of this member stops to answer.
+    FailAgent(usize),
+    RecoverAgent,
+    /// The supervisor of a member that is on its way up dies, and the next one takes its server over.
+    RestartSupervisor(usize),
+    /// The second follows so closely that no supervisor sees what the first one led to.
+    BackToBack(Box<[ModelAction; 2]>),
+    /// What this member does by this act breaks off after so many effects: its power goes, or its disk takes no more.
+    Interrupted {
+        action: Box<ModelAction>,
+        member: usize,
+        after_effects: u8,
+        power_off: bool,
+    },
+}
+
+/// Everything that may happen next.
+pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
+    let up = |i: usize| world.nodes[i].vm == SimVmState::Up;
+    let operation_ids: Vec<Uuid> = world.coordinators.iter().map(|l| l.machine.operation_id()).collect();
+    if world.write_budget > 0 && !world.primary_components().is_empty() {
+        actions.push(ModelAction::Commit);
+    }
+    if world.isolated_member.is_some() {
+        actions.push(ModelAction::HealNetwork);
+        actions.extend(
+            (world.galera_may_heal_first && !world.galera_link_healed).then_some(ModelAction::HealGaleraLinkOnly),
+        );
+    }
+    actions.extend(
+        world
+            .pending_force_retry
+            .iter()
+            .filter(|retry| up(retry.host) && world.coordinators.is_empty())
+            .map(|_| ModelAction::RetryForcedBootstrap),
+    );
+    actions.extend(world.pending_abandon.filter(|(i, _)| up(*i)).map(|_| ModelAction::DeliverAbandon));
+    if world.failed_agent.is_some() {
+        actions.push(ModelAction::RecoverAgent);
+    }
+    let applies = |n: &SimNode| {
+        has_apply_backlog(n)
+            && (!n.last_commit_flushed || matches!(n.server, SimServerState::Live { origin_recorded: true, .. }))
+    };
+    if world.nodes.iter().any(|n| applies(n)) {
+        actions.push(ModelAction::ApplyBacklog);
+    }
+    actions.extend((0..world.coordinators.len()).map(ModelAction::StepCoordinator));
+    let is_polling =
+        |index: &usize| matches!(world.coordinators[*index].machine.next_command(), Ok(CoordinatorCommand::Poll(_)));
+    let answers_late = (0..world.coordinators.len()).filter(|_| world.stale_answers);
+    actions.extend(
+        answers_late
+            .filter(is_polling)
+            .filter(|index| world.coordinators[*index].machine.is_evaluating_proof())
+            .map(ModelAction::DeliverStalePoll),
+    );
+    for i in world.member_range() {
+        let node = &world.nodes[i];
+        match node.server {
+            _ if !up(i) => actions.push(ModelAction::Boot(i)),
+            SimServerState::Down if node.fence.as_ref().is_none_or(|h| h.start_allowed) => {
+                actions.push(ModelAction::DecideStart(i))
+            }
+            SimServerState::Down => {}
+            SimServerState::Joining { .. } if world.find_donor(i).is_some() => {
+                actions.push(ModelAction::CompleteTransfer(i))
+            }
+            // Whoever has them begin together stops them long before they give up.
+            SimServerState::PcRecovering
+                if node.is_awaiting_joint_view()
+                    && node.fence.as_ref().is_some_and(|h| operation_ids.contains(&h.operation_id)) => {}
+            SimServerState::PcRecovering | SimServerState::Joining { .. } => actions.push(ModelAction::AbortStart(i)),
+            SimServerState::Live { .. } if node.stale_view.is_some() => actions.push(ModelAction::DetectMemberLoss(i)),
+            SimServerState::Live { primary: false, .. } if node.member_state.pending_epoch.is_some() => {
+                actions.push(ModelAction::DrivePromotion(i));
+                actions.extend(node.is_being_promoted().then_some(ModelAction::CompletePromotion(i)));
+            }
+            SimServerState::Live { primary: false, .. } => actions.push(ModelAction::DecideNonPrimary(i)),
+            SimServerState::Live { origin_recorded: false, .. } => actions.push(ModelAction::RecordOrigin(i)),
+            SimServerState::Live { .. } => {}
+        }
+        if node.fence.as_ref().is_some_and(|h| !operation_ids.contains(&h.operation_id)) {
+            actions.push(ModelAction::ExpireFence(i));
+        }
+        if world.errand_budget > 0 && up(i) && world.primary_components().is_empty() {
+            actions.push(ModelAction::RunErrand(i));
+        }
+        if world.may_force && up(i) && node.commits.is_some() && world.coordinators.is_empty() {
+            actions.push(ModelAction::ForceBootstrap(i));
+        }
+        actions.extend(
+            (world.may_abandon && up(i) && node.server == SimServerState::Down).then_some(ModelAction::CheckAbandon(i)),
+        );
+        actions.extend((world.may_restore_backup && up(i)).then_some(ModelAction::RestoreBackup(i)));
+        let idle = node.server == SimServerState::Down && node.commits.is_some() && node.fence.is_none();
+        // Beside one that lives, or is about to be started, Galera itself would merge both, whatever they have.
+        let quiet = world.nodes.iter().all(|n| n.server == SimServerState::Down)
+            && world.coordinators.iter().all(|l| l.machine.bootstrap_sequence().is_none());
+        if world.may_bootstrap_manually && (up(i) || node.vm == SimVmState::Stopped) && idle && quiet {
+            actions.push(ModelAction::ManualBootstrap(i));
+            if !up(i) && world.write_budget > 0 {
+                actions.extend([true, false].map(|crashes| ModelAction::UnsupervisedBootstrap { member: i, crashes }));
+            }
+        }
+    }
+    if world.fault_budget == 0 {
+        return;
+    }
+    if world.only_interruption_faults {
+        return add_interrupted_variants(world, actions);
+    }
+    if world.member_range().any(up) {
+        actions.extend([
+            ModelAction::PowerLoss { loses_unflushed: false },
+            ModelAction::PowerLoss { loses_unflushed: true },
+        ]);
+    }
+    for coordinator in 0..world.coordinators.len() {
+        actions.push(ModelAction::CrashCoordinator(coordinator));
+        if matches!(
+            world.coordinators[coordinator].machine.next_command(),
+            Ok(CoordinatorCommand::Fence(_) | CoordinatorCommand::Send(..))
+        ) {
+            actions.extend([true, false].map(|delivered| ModelAction::LoseMessage { coordinator, delivered }));
+        }
+    }
+    for i in world.member_range() {
+        let node = &world.nodes[i];
+        if up(i) {
+            actions.extend([ModelAction::PowerOff { member: i, loses_unflushed: false }, ModelAction::BoshStop(i)]);
+            if !node.last_commit_flushed {
+                actions.push(ModelAction::PowerOff { member: i, loses_unflushed: true });
+            }
+            actions.extend(node.is_being_promoted().then_some(ModelAction::DropPromotion(i)));
+            if world.network_may_fail && world.isolated_member.is_none() {
+                actions.push(ModelAction::Isolate(i));
+            }
+            if world.agents_may_fail && world.failed_agent.is_none() {
+                actions.push(ModelAction::FailAgent(i));
+            }
+            if world.agents_may_fail
+                && matches!(node.server, SimServerState::PcRecovering | SimServerState::Joining { .. })
+            {
+                actions.push(ModelAction::RestartSupervisor(i));
+            }
+            if matches!(node.server, SimServerState::Joining { .. }) {
+                actions.push(ModelAction::PowerOff { member: i, loses_unflushed: true });
+                if node.last_run.is_ist {
+                    actions.push(ModelAction::FallBackToSst(i));
+                }
+            }
+        } else {
+            actions.push(ModelAction::Recreate(i));
+            if node.saved_view.is_some() {
+                actions.push(ModelAction::DeleteGvwstate(i));
+                actions.extend(world.files_may_corrupt.then_some(ModelAction::CorruptGvwstate(i)));
+            }
+            if world.files_may_corrupt && node.member_state.read_error.is_none() {
+                actions.extend([true, false].map(|has_previous_copy| ModelAction::CorruptState(i, has_previous_copy)));
+            }
+        }
+        if node.fence.as_ref().is_some_and(|h| operation_ids.contains(&h.operation_id)) {
+            actions.push(ModelAction::ExpireFence(i));
+        }
+    }
+    if world.effects_may_be_interrupted {
+        add_interrupted_variants(world, actions);
+    }
+    if world.back_to_back_faults && world.fault_budget > 1 {
+        let is_power_off =
+            |action: &ModelAction| matches!(action, ModelAction::PowerOff { .. } | ModelAction::PowerLoss { .. });
+        let changes_a_view = |action: &ModelAction| {
+            is_power_off(action)
+                || matches!(action, ModelAction::BoshStop(_) | ModelAction::Isolate(_) | ModelAction::DecideStart(_))
+        };
+        let up: Vec<usize> = world.member_range().filter(|i| up(*i)).collect();
+        let mut pairs: Vec<ModelAction> = up
+            .iter()
+            .flat_map(|i| up.iter().filter(move |j| i < j).map(|j| ModelAction::BoshStopBoth(*i, *j)))
+            .collect();
+        for first in actions.iter().filter(|action| changes_a_view(action)) {
+            let second = actions.iter().filter(|second| is_power_off(second) && *second != first);
+            pairs.extend(second.map(|second| ModelAction::BackToBack(Box::new([first.clone(), second.clone()]))));
+        }
+        actions.extend(pairs);
+    }
+}
+
+/// Each of these may also break off, anywhere.
+fn add_interrupted_variants(world: &SimWorld, actions: &mut Vec<ModelAction>) {
+    let interrupted: Vec<ModelAction> = actions
+        .iter()
+        .filter_map(|action| Some((action, acting_member_and_max_effects(world, action)?)))
+        .flat_map(interruptions_of)
+        .collect();
+    actions.extend(interrupted);
+}
+
+/// The member whose disk is written to by an act, and how many effects that has at most.
+fn acting_member_and_max_effects(world: &SimWorld, action: &ModelAction) -> Option<(usize, u8)> {
+    match action {
+        ModelAction::DecideStart(i) => Some((*i, 6)),
+        ModelAction::StepCoordinator(index) => match world.coordinators[*index].machine.next_command() {
+            Ok(CoordinatorCommand::Send(i, MemberCommand::Bootstrap(..))) => Some((i, 8)),
+            Ok(CoordinatorCommand::Send(i, MemberCommand::Stop | MemberCommand::StopIfNonPrimary)) => Some((i, 3)),
+            _ => None,
+        },
+        ModelAction::Boot(i) | ModelAction::AbortStart(i) | ModelAction::BoshStop(i) => Some((*i, 3)),
+        ModelAction::RecordOrigin(i) => Some((*i, 1)),
+        ModelAction::DeliverAbandon => world.pending_abandon.map(|(i, _)| (i, 2)),
+        ModelAction::RestoreBackup(i) => Some((*i, 8)),
+        _ => None,
+    }
+}
+
+fn interruptions_of((action, (member, effects)): (&ModelAction, (usize, u8))) -> impl Iterator<Item = ModelAction> {
+    // A disk that takes no more is found out while a member is about to start; power goes at any moment.
+    let starts = matches!(
+        action,
+        ModelAction::DecideStart(_)
+            | ModelAction::StepCoordinator(_)
+            | ModelAction::DeliverAbandon
+            | ModelAction::RestoreBackup(_)
+    );
+    let power_off_options = if starts { &[true, false][..] } else { &[true] };
+    (0..=effects).flat_map(|after| power_off_options.iter().map(move |power_off| (after, *power_off))).map(
+        move |(after_effects, power_off)| ModelAction::Interrupted {
+            action: Box::new(action.clone()),
+            member,
+            after_effects,
+            power_off,
+        },
+    )
+}
+
+/// Whether a member of a primary component has something left to apply.
+fn has_apply_backlog(node: &SimNode) -> bool {
+    let checkpointed = node.member_state.apply_checkpoint.map(|c| c.view) == node.saved_view.as_ref().map(|v| v.id());
+    matches!(node.server, SimServerState::Live { primary: true, .. }) && !(node.last_commit_flushed && checkpointed)
+}
+
+fn bootstrap_manually(world: &mut SimWorld, i: usize) {
+    world.may_bootstrap_manually = false;
+    record_operator_decision(world, i, &[]);
+    // Nobody else knows, nor is asked; what is promised is that nothing is overwritten by it.
+    world.operator_caused_split_brain = true;
+    let node = &mut world.nodes[i];
+    // Its connection to the group is another one, and its process none of ours.
+    node.member_state.last_recorded_gcomm_uuid = Some(Uuid::NIL);
+    (node.vm, node.grastate.has_state_uuid, node.grastate.safe_to_bootstrap) = (SimVmState::Up, true, true);
+    let position = node.data_position();
+    let options = StartOptions {
+        mode: StartMode::Bootstrap,
+        position,
+        group_name: None,
+        donors: Vec::new(),
+        datadir_fingerprint: None,
+    };
+    world.start_server(i, &options);
+}
+
+fn spend_fault(world: &mut SimWorld) {
+    world.fault_budget = world.fault_budget.saturating_sub(1);
+}
+
+/// Lets it happen, and supervisors see what came of it.
+pub fn apply_and_observe(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) {
+    if let ModelAction::Interrupted { action, member, after_effects, power_off: power } = action {
+        let before = world.clone();
+        world.interruption =
+            Some(EffectInterruption { member: *member, effects_remaining: *after_effects, triggered: false });
+        apply_action(rules, world, action);
+        if !world.interruption.take().is_some_and(|cut| cut.triggered) {
+            *world = before;
+            return;
+        }
+        spend_fault(world);
+        if *power {
+            power_off_vm(world, *member, false);
+        } else {
+            world.recover_position(*member);
+        }
+    } else {
+        apply_action(rules, world, action);
+    }
+    if let Some((i, accepted)) = world.pending_joint_force.take() {
+        match world.nodes[i].server {
+            SimServerState::PcRecovering => world.pending_joint_force = Some((i, accepted)),
+            SimServerState::Live { .. } | SimServerState::Joining { .. } => {
+                record_operator_decision(world, i, &accepted)
+            }
+            SimServerState::Down => {}
+        }
+    }
+    world.primary_since_force |=
+        world.pending_force_retry.is_some() && world.operator_intervened && !world.primary_components().is_empty();
+    for i in world.member_range() {
+        if world.nodes[i].vm == SimVmState::Up && world.nodes[i].stale_view.is_none() {
+            world.probe_server(i);
+        }
+        world.nodes[i].canonicalize_pids();
+    }
+}
+
+fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) {
+    match *action {
+        ModelAction::BackToBack(ref actions) => actions.iter().for_each(|action| apply_action(rules, world, action)),
+        ModelAction::Commit => commit_write(world),
+        ModelAction::PowerOff { member, loses_unflushed } => {
+            spend_fault(world);
+            power_off_vm(world, member, loses_unflushed);
+        }
+        ModelAction::PowerLoss { loses_unflushed } => {
+            spend_fault(world);
+            world.power_lost = true;
+            // All at the same moment: nobody is left to form another view.
+            for node in &mut world.nodes {
+                if let SimServerState::Live { primary, .. } = &mut node.server {
+                    *primary = false;
+                }
+            }
+            world
+                .member_range()
+                .filter(|i| world.nodes[*i].vm == SimVmState::Up)
+                .collect::<Vec<_>>()
+                .into_iter()
+                .for_each(|i| power_off_vm(world, i, loses_unflushed));
+        }
+        ModelAction::BoshStop(i) => {
+            spend_fault(world);
+            world.coordinators.retain(|l| l.host != i);
+            world.stop_server(i, &StopReason::Leave(String::new()));
+            world.nodes[i].vm = SimVmState::Stopped;
+        }
+        ModelAction::BoshStopBoth(i, j) => {
+            let view = world.nodes[j].saved_view.clone();
+            apply_action(rules, world, &ModelAction::BoshStop(i));
+            world.nodes[j].saved_view = view;
+            apply_action(rules, world, &ModelAction::BoshStop(j));
+        }
+        ModelAction::Boot(i) => {
+            world.nodes[i].vm = SimVmState::Up;
+            world.recover_position(i);
+        }
+        ModelAction::Recreate(i) => {
+            spend_fault(world);
+            let node = &mut world.nodes[i];
+            world.disk_lost |= node.commits.is_some();
+            (node.commits, node.saved_view, node.member_state, node.fence) = (None, None, MemberState::default(), None);
+            (node.grastate, node.last_run, node.partial_sst, node.previous_member_state) =
+                (SimGrastate::default(), Default::default(), false, None);
+            node.gvwstate_corrupt = false;
+            if world.nodes.iter().all(|n| n.commits.is_none()) {
+                // The only copy there ever was is gone, and with it all that could tell of it.
+                world.acknowledged_commits.clear();
+            }
+        }
+        ModelAction::DeleteGvwstate(i) => {
+            spend_fault(world);
+            world.nodes[i].saved_view = None;
+            // Beside a member that is empty nothing else tells what that one had.
+            world.disk_lost |= world.nodes.iter().any(|n| n.commits.is_none());
+        }
+        ModelAction::CorruptGvwstate(i) => {
+            apply_action(rules, world, &ModelAction::DeleteGvwstate(i));
+            world.nodes[i].gvwstate_corrupt = true;
+        }
+        ModelAction::Isolate(i) => {
+            spend_fault(world);
+            world.isolated_member = Some(i);
+            world.on_network_change();
+        }
+        ModelAction::HealGaleraLinkOnly => {
+            world.galera_link_healed = true;
+            world.on_network_change();
+        }
+        ModelAction::HealNetwork => {
+            (world.isolated_member, world.galera_link_healed) = (None, false);
+            world.on_network_change();
+        }
+        ModelAction::DecideStart(i) => {
+            let (decision, peers) = rules.start_decision(world, i);
+            world.auto_started_in_maintenance |= world.maintenance_on && !decision.is_noop();
+            let effects = world.transitions(i).on_start_decision(&decision, &world.start_inputs(i), &peers);
+            world.execute_effects_and_recover(i, effects);
+        }
+        ModelAction::CompleteTransfer(i) => world.complete_transfer(i),
+        ModelAction::FallBackToSst(i) => {
+            spend_fault(world);
+            let node = &mut world.nodes[i];
+            (node.last_run.is_ist, node.last_run.is_sst) = (false, true);
+            (node.commits, node.partial_sst) = (Some(Vec::new()), true);
+        }
+        ModelAction::CompletePromotion(i) => world.complete_promotion(i),
+        ModelAction::DropPromotion(i) => {
+            spend_fault(world);
+            world.set_promotion_in_flight(i, false);
+        }
+        ModelAction::DrivePromotion(i) => world.drive_promotion(i),
+        ModelAction::DecideNonPrimary(i) => {
+            let (decision, peers) = rules.non_primary_decision(world, i);
+            world.auto_started_in_maintenance |=
+                world.maintenance_on && !matches!(decision, NonPrimaryDecision::Wait(_));
+            let effects = world.transitions(i).on_non_primary_decision(&decision, &peers);
+            world.execute_effects(i, effects);
+        }
+        // Whatever it is that tells so: it may be concluded at any moment.
+        ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(AbortReason::NoPrimaryToJoin)),
+        ModelAction::RecordOrigin(i) => world.record_origin(i),
+        ModelAction::ApplyBacklog => {
+            let lagging: Vec<usize> = world.member_range().filter(|i| has_apply_backlog(&world.nodes[*i])).collect();
+            for i in lagging {
+                world.nodes[i].last_commit_flushed = true;
+                // Whoever knows how its component came about goes on to know it in each view that grows out of it.
+                if matches!(world.nodes[i].server, SimServerState::Live { origin_recorded: true, .. }) {
+                    world.record_origin(i);
+                }
+            }
+        }
+        ModelAction::StepCoordinator(index) => step_coordinator(rules, world, index),
+        ModelAction::CrashCoordinator(index) => {
+            spend_fault(world);
+            world.coordinators.remove(index);
+        }
+        // It gives up, and releases whom it knows to be held.
+        ModelAction::LoseMessage { coordinator: index, delivered } => {
+            spend_fault(world);
+            let leader = world.coordinators[index].clone();
+            if delivered && let Ok(command) = leader.machine.next_command() {
+                execute_coordinator_command(rules, world, &leader, &command);
+            }
+            advance_coordinator(rules, world, &leader, CommandResult::Refused(String::new()));
+        }
+        ModelAction::ExpireFence(i) => {
+            if world
+                .coordinators
+                .iter()
+                .any(|l| world.nodes[i].fence.as_ref().is_some_and(|h| h.operation_id == l.machine.operation_id()))
+            {
+                spend_fault(world);
+            }
+            world.nodes[i].fence = None;
+        }
+        ModelAction::RunErrand(i) => {
+            world.errand_budget -= 1;
+            world.start_coordinator(i, None);
+        }
+        ModelAction::ForceBootstrap(i) => operator::force_bootstrap(rules, world, i),
+        ModelAction::RetryForcedBootstrap => operator::retry_forced_bootstrap(world),
+        ModelAction::CheckAbandon(i) => operator::check_abandon(world, i),
+        ModelAction::DeliverAbandon => operator::deliver_abandon_request(world),
+        ModelAction::RestoreBackup(i) => operator::restore_backup(rules, world, i),
+        ModelAction::ManualBootstrap(i) => {
+            bootstrap_manually(world, i);
+            world.execute_effects(i, world.transitions(i).on_bootstrap_server_adopted());
+        }
+        ModelAction::UnsupervisedBootstrap { member: i, crashes } => {
+            bootstrap_manually(world, i);
+            commit_write(world);
+            if crashes || !world.stop_server_gracefully(i) {
+                world.crash_server(i, false);
+            }
+            world.nodes[i].vm = SimVmState::Stopped;
+        }
+        ModelAction::DetectMemberLoss(i) => world.nodes[i].stale_view = None,
+        ModelAction::DeliverStalePoll(index) => {
+            let leader = world.coordinators[index].clone();
+            let before = SimWorld { nodes: leader.nodes_before_fence.clone(), ..world.clone() };
+            advance_coordinator(rules, world, &leader, CommandResult::Polled(rules.coordinator_poll(&before, &leader)));
+            let operation_id = leader.machine.operation_id();
+            let bootstraps = world.coordinators.iter().any(|other| {
+                other.machine.operation_id() == operation_id && other.machine.bootstrap_sequence().is_some()
+            });
+            let was_fenced =
+                |i: &usize| before.nodes[*i].fence.as_ref().is_some_and(|fence| fence.operation_id == operation_id);
+            world.decided_on_unfenced_data |= bootstraps && !leader.machine.fenced_members().iter().all(was_fenced);
+        }
+        ModelAction::CorruptState(i, has_previous_copy) => {
+            spend_fault(world);
+            let node = &mut world.nodes[i];
+            let before = std::mem::replace(&mut node.member_state, MemberState::unreadable(String::new()));
+            node.previous_member_state = Some(before).filter(|_| has_previous_copy);
+        }
+        ModelAction::FailAgent(i) => {
+            spend_fault(world);
+            world.failed_agent = Some(i);
+        }
+        ModelAction::RestartSupervisor(i) => {
+            spend_fault(world);
+            world.coordinators.retain(|leader| leader.host != i);
+            let node = &world.nodes[i];
+            let from =
+                node.member_state.pending_join.as_ref().map_or(node.data_position(), |joining| joining.start_position);
+            world.nodes[i].pc_recovery_baseline =
+                world.transitions(i).pc_recovery_baseline_on_adopt(from, node.server != SimServerState::PcRecovering);
+        }
+        ModelAction::RecoverAgent => world.failed_agent = None,
+        ModelAction::Interrupted { .. } => {}
+    }
+    if !rules.fence_before_bootstrap {
+        // Whoever decides orders at once.
+        for index in 0..world.coordinators.len() {
+            let leader = world.coordinators[index].clone();
+            if let Ok(CoordinatorCommand::Fence(_)) = leader.machine.next_command() {
+                let cluster = ModelRules::cluster_for(world);
+                let statuses =
+                    rules.distort_statuses(observe::poll_all_members(world, leader.host), FenceCheck::AssumeFenced);
+                let unfenced = find_proof(&BootstrapEvidence::new(cluster, &statuses, FenceCheck::AssumeFenced))
+                    .ok()
+                    .and_then(|proof| {
+                        let operation_id = leader.machine.operation_id();
+                        Coordinator::new_unfenced(operation_id, proof, &statuses, cluster, world.epoch_stamp())
+                    });
+                world.coordinators[index].machine = unfenced.unwrap_or(leader.machine);
+            }
+        }
+    }
+}
+
+/// Whether somebody who is up, connected and undamaged can still get somewhere. What a person forced,
+/// maintenance, a lost disk, a VM that is off or cut off, and a hold that has not ended yet, are reasons to stand.
+pub fn is_deadlock_free(rules: &ModelRules, world: &SimWorld) -> bool {
+    // An empty disk beside a view that ended before anybody had settled in it tells nothing of what it had.
+    let newest = world
+        .nodes
+        .iter()
+        .filter_map(|n| n.saved_view.as_ref().or(n.member_state.last_primary_view.as_ref()))
+        .max_by_key(|v| v.seq);
+    let checkpointed_in = |view: &SavedView| {
+        world.nodes.iter().any(|n| n.member_state.apply_checkpoint.is_some_and(|c| c.view == view.id()))
+    };
+    let empty = world.nodes.iter().any(|n| n.commits.is_none());
+    let excused = world.operator_intervened
+        || world.failed_agent.is_some()
+        || world.nodes.iter().any(|n| has_apply_backlog(n) || n.stale_view.is_some())
+        // Nobody begins beside it, and a person tells what becomes of it.
+        || world.nodes.iter().any(|n| n.member_state.read_error.is_some())
+        || world.maintenance_on
+        || world.disk_lost
+        || empty && newest.is_some_and(|view| !checkpointed_in(view))
+        || world.isolated_member.is_some()
+        || !world.coordinators.is_empty()
+        || world.nodes.iter().any(|n| {
+            let recording_origin = matches!(n.server, SimServerState::Live { primary: true, origin_recorded: false, .. });
+            let progresses = matches!(n.server, SimServerState::PcRecovering | SimServerState::Joining { .. });
+            n.vm != SimVmState::Up || n.fence.is_some() || progresses || recording_origin || n.member_state.pending_epoch.is_some()
+        });
+    if excused {
+        return true;
+    }
+    let primary = !world.primary_components().is_empty();
+    let mut outside_primary =
+        world.member_range().filter(|i| !matches!(world.nodes[*i].server, SimServerState::Live { primary: true, .. }));
+    let progresses = |i: usize| match world.nodes[i].server {
+        SimServerState::Live { .. } => !matches!(rules.non_primary_decision(world, i).0, NonPrimaryDecision::Wait(_)),
+        _ => !rules.start_decision(world, i).0.is_noop(),
+    };
+    if primary { outside_primary.all(progresses) } else { outside_primary.any(progresses) }
+}
+
+fn commit_write(world: &mut SimWorld) {
+    let Some(members) = world.primary_components().first().copied() else { return };
+    world.write_budget -= 1;
+    let id = world.next_commit_id;
+    world.next_commit_id += 1;
+    world.acknowledged_commits.push(id);
+    let serving: Vec<usize> = member_indices(members).filter(|i| world.nodes[*i].is_live()).collect();
+    for (index, i) in serving.into_iter().enumerate() {
+        let node = &mut world.nodes[i];
+        node.commits.get_or_insert_default().push(id);
+        // The one that answered the client has it on disk.
+        node.last_commit_flushed = index == 0;
+    }
+}
+
+fn power_off_vm(world: &mut SimWorld, i: usize, loses_unflushed: bool) {
+    world.coordinators.retain(|l| l.host != i);
+    world.crash_server(i, loses_unflushed);
+    world.nodes[i].vm = SimVmState::Off;
+}
+
+/// A person begins something from member `i`, and gives up what the named members have and this one has not.
+pub fn record_operator_decision(world: &mut SimWorld, i: usize, accepted: &[String]) {
+    if world.primary_since_force {
+        return;
+    }
+    world.operator_intervened = true;
+    // Nor does a majority that is left out know of it: it may go on by itself.
+    let named = |j: usize| accepted.contains(&format!("mysql/{j}"));
+    let is_left_out = |j: usize| world.excluded_from_restore.map_or(named(j), |missing| missing & 1 << j != 0);
+    let left_out = world.member_range().filter(|j| is_left_out(*j) && world.nodes[*j].commits.is_some());
+    let majority = 2 * left_out.count() > world.nodes.len();
+    world.operator_caused_split_brain |= majority;
+    let kept = world.nodes[i].commits.clone().unwrap_or_default();
+    let discarded: Vec<u8> = world.acknowledged_commits.iter().filter(|c| !kept.contains(c)).copied().collect();
+    // Whoever has it, and whoever has lost a disk that may have had it.
+    let has = |j: usize, c: &u8| world.nodes[j].commits.as_ref().is_some_and(|d| d.contains(c));
+    let unnamed = |c: &u8| world.member_range().any(|j| j != i && has(j, c) && !named(j));
+    // Who goes back to a backup gives up all.
+    world.unnamed_data_discarded |=
+        !accepted.is_empty() && world.excluded_from_restore.is_none() && discarded.iter().any(unnamed);
+    world.acknowledged_commits.retain(|c| kept.contains(c));
+}

@@ -1,0 +1,136 @@
+//! A person who forces a bootstrap, gives a member's data up, or takes the whole cluster back to a backup.
+
+use galera::position::Position;
+use protocol::backup::restore_rules::{
+    RestoreConsent, check_restore, forced_bootstrap_for_restore, plan_restore_epoch, uncontrollable_members,
+};
+use protocol::rules::bootstrap::{FenceCheck, ForceExpiry, ForcedBootstrap};
+use protocol::rules::join::{self, DataLoss};
+use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::supervisor::transitions::replace_data::{AbandonOptions, InstallBackupParams};
+use protocol::supervisor::transitions::stop::StopReason;
+use protocol::types::epoch::Epoch;
+use protocol::types::observation::PeerStatus;
+
+use crate::coordinator::{can_reach, coordinator_fence, unused_operation_id};
+use crate::world::{BACKUP_COMMITS, BACKUP_STATE_UUID, ForcedErrandRetry, MemberBitset, SimWorld, SupervisorMutation};
+use crate::{ModelRules, observe};
+
+/// The errand is run on member `i` with the command that a page names.
+pub fn force_bootstrap(rules: &ModelRules, world: &mut SimWorld, i: usize) {
+    world.may_force = false;
+    let (Some(force), mut expiry) = (rules.suggested_forced_bootstrap(world, i), ForceExpiry::default()) else {
+        return;
+    };
+    expiry.remaining_force(force.clone(), &observe::poll_all_members(world, i));
+    world.pending_force_retry =
+        world.may_retry_force.then(|| ForcedErrandRetry { host: i, force: force.clone(), expiry });
+    world.start_coordinator(i, Some(force));
+}
+
+/// Its first attempt is over, however it ended.
+pub fn retry_forced_bootstrap(world: &mut SimWorld) {
+    let Some(ForcedErrandRetry { host, force, mut expiry }) = world.pending_force_retry.take() else { return };
+    let statuses = observe::poll_all_members(world, host);
+    let still_valid = match world.mutation {
+        Some(SupervisorMutation::IgnoreForceExpiry) => Some(force),
+        _ => expiry.remaining_force(force, &statuses),
+    };
+    // Beside a primary component it only waits for joiners, and tries again should that fall.
+    match (find_primary_components(statuses.iter().filter_map(PeerStatus::observation)), still_valid) {
+        (PrimaryComponents::None, still_valid) => world.start_coordinator(host, still_valid),
+        (_, still_valid) => {
+            world.pending_force_retry = still_valid.map(|force| ForcedErrandRetry { host, force, expiry })
+        }
+    }
+}
+
+/// `galera-ctl rejoin --abandon-data` looks. Whatever happens may happen before its order arrives.
+pub fn check_abandon(world: &mut SimWorld, i: usize) {
+    let statuses = observe::poll_all_members(world, i);
+    let peers = statuses.iter().filter(|view| view.member.index as usize != i).filter_map(PeerStatus::observation);
+    let own = observe::cached_observation(world, i);
+    if join::check_abandon(&own, &find_primary_components(peers)).is_ok_and(|loss| loss != DataLoss::NoData) {
+        (world.may_abandon, world.pending_abandon) = (false, Some((i, own.position_status.upper_bound())));
+    }
+}
+
+/// Its order arrives.
+pub fn deliver_abandon_request(world: &mut SimWorld) {
+    let Some((i, expected_position)) = world.pending_abandon.take() else { return };
+    let node = &world.nodes[i];
+    if let Ok(effects) = world.transitions(i).on_abandon_request(
+        observe::supervisor_phase(node),
+        &node.position_status,
+        expected_position,
+        AbandonOptions::default(),
+    ) {
+        world.execute_effects_and_recover(i, effects);
+    }
+}
+
+/// `galera-ctl restore` on member `i`, with whoever it cannot reach named. It holds and stops all in one step, by the
+/// orders that a recovery gives too; what the member does then may break off, and the recovery is like any other.
+pub fn restore_backup(rules: &ModelRules, world: &mut SimWorld, i: usize) {
+    let (statuses, local_member) =
+        (observe::poll_all_members(world, i), &ModelRules::cluster_for(world).members[i].name);
+    let consent =
+        RestoreConsent { stop_cluster: true, accept_missing: uncontrollable_members(&statuses), only_state_uuid: None };
+    let mut fenced: Vec<usize> = world.member_range().filter(|j| can_reach(world, i, *j)).collect();
+    if check_restore(&statuses, local_member, &consent, 0).is_err()
+        || fenced.iter().any(|j| world.nodes[*j].fence.is_some())
+    {
+        return;
+    }
+    // One that lives where nobody can look is nobody's fault.
+    let reached = fenced.iter().fold(0, |set: MemberBitset, j| set | 1 << j);
+    world.operator_caused_split_brain |= world.primary_components().iter().any(|group| group & reached == 0);
+    (world.may_restore_backup, world.excluded_from_restore) = (false, Some(!reached));
+
+    let operation_id = unused_operation_id(world);
+    fenced.sort_by_key(|j| *j != i);
+    for j in &fenced {
+        world.nodes[*j].fence = Some(coordinator_fence(operation_id));
+        world.stop_server(*j, &StopReason::FenceOwnerRequest(String::new()));
+    }
+    let stopped_statuses = |world: &SimWorld| -> Vec<PeerStatus> {
+        rules
+            .distort_statuses(observe::poll_all_members(world, i), FenceCheck::AssumeFenced)
+            .into_iter()
+            .filter(|status| status.observation().is_some())
+            .collect()
+    };
+    let restored = Position::new(BACKUP_STATE_UUID, BACKUP_COMMITS.len() as u64).unwrap();
+    let (history, next) = plan_restore_epoch(&stopped_statuses(world), local_member, world.unused_epoch_id(), restored);
+    let epoch_history = history.with_epoch(Epoch { restored_backup: Some(String::new()), ..next });
+    let node = &world.nodes[i];
+    let params = InstallBackupParams {
+        operation_id,
+        epoch_history,
+        staged_state_uuid: Some(BACKUP_STATE_UUID),
+        last_logged_pid: Some(node.last_run.pid),
+    };
+    let Ok(effects) =
+        world.transitions(i).on_install_backup_request(observe::supervisor_phase(node), params, String::new())
+    else {
+        return;
+    };
+    world.execute_effects_and_recover(i, effects);
+    // Where it broke off, its holds end by themselves.
+    if world.nodes[i].position_status.position() != Some(restored)
+        || world.interruption.is_some_and(|cut| cut.triggered)
+    {
+        return;
+    }
+    let force =
+        forced_bootstrap_for_restore(ModelRules::cluster_for(world), &stopped_statuses(world), local_member, &consent);
+    let force = match world.mutation {
+        Some(SupervisorMutation::RestoreAcceptsAnyMissing) => {
+            let accept_missing = [force.accept_missing, force.replaced_by_restore].concat();
+            ForcedBootstrap { node: force.node, accept_missing, ..ForcedBootstrap::default() }
+        }
+        _ => force,
+    };
+    fenced.iter().for_each(|j| world.nodes[*j].fence = None);
+    world.start_coordinator(i, Some(force));
+}

@@ -1,0 +1,64 @@
+//! A member that is to be made primary in place: Galera does it, or drops it without a word, and production's [`Life`]
+//! says whether it is asked again.
+
+use std::time::{Duration, Instant};
+
+use protocol::supervisor::running::startup_watchdog::ServerTimeouts;
+use protocol::supervisor::running::{RunContext, RunningCommand, RunningEvent, RunningState};
+use protocol::types::observation::StartMode;
+
+use crate::observe::cached_observation;
+use crate::world::{SimPromotion, SimServerState, SimWorld, SupervisorMutation};
+
+impl SimWorld {
+    /// Galera makes the component of this member primary, also where the order has just ended.
+    pub fn complete_promotion(&mut self, i: usize) {
+        let SimServerState::Live { component, primary: false, .. } = self.nodes[i].server else { return };
+        self.form_primary_component(component);
+        self.set_view_bootstrap_flag(component);
+        self.merge_components();
+    }
+
+    /// What its supervisor does about a promotion some time after Galera has said OK to it.
+    pub fn next_promotion_command(&self, i: usize) -> Option<RunningCommand> {
+        let node = &self.nodes[i];
+        let timeouts = ServerTimeouts { pc_recovery: Duration::MAX, stall: Duration::MAX };
+        let operation_id = node.promotion.map(|promotion| promotion.operation_id);
+        let earlier_context = RunContext { member_state: &node.member_state, operation_id, timeouts };
+        let current_context =
+            RunContext { operation_id: node.fence.as_ref().map(|fence| fence.operation_id), ..earlier_context };
+        let start = Instant::now();
+        let mut server = RunningState::new(StartMode::Join, start);
+        server.on_event(
+            RunningEvent::SqlProbed(true, cached_observation(self, i).wsrep.clone().map(Box::new)),
+            &earlier_context,
+            start,
+        );
+        for event in operation_id.into_iter().flat_map(|id| {
+            [RunningEvent::PromotionRequested(id), RunningEvent::Tick, RunningEvent::PcBootstrapReturned(Ok(()))]
+        }) {
+            server.on_event(event, &earlier_context, start);
+        }
+        let retries = self.mutation != Some(SupervisorMutation::SkipPromotionRetry);
+        let commands = server.on_event(RunningEvent::Tick, &current_context, start + Duration::from_secs(10));
+        commands
+            .into_iter()
+            .find(|command| *command == RunningCommand::EndPromotion || *command == RunningCommand::Promote && retries)
+    }
+
+    /// It does that.
+    pub fn drive_promotion(&mut self, i: usize) {
+        match self.next_promotion_command(i) {
+            Some(RunningCommand::Promote) => self.set_promotion_in_flight(i, true),
+            Some(_) => {
+                self.nodes[i].promotion = None;
+                self.execute_effects(i, self.transitions(i).on_promotion_ended(self.nodes[i].saved_view.as_ref()));
+            }
+            None => {}
+        }
+    }
+
+    pub fn set_promotion_in_flight(&mut self, i: usize, in_flight: bool) {
+        self.nodes[i].promotion = self.nodes[i].promotion.map(|promotion| SimPromotion { in_flight, ..promotion });
+    }
+}

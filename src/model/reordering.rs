@@ -1,0 +1,133 @@
+//! Does it matter in which order a member does two things? Each pair is swapped, in worlds where the power goes between
+//! any two.
+
+use galera::table_test::check_all_rows;
+use protocol::supervisor::transitions::Effect;
+
+use self::EffectKind::*;
+use crate::ModelRules;
+use crate::actions::ModelAction;
+use crate::tests::{
+    force_without_last_to_leave, power_cycle_without_views, violations, world_after, world_with_diverged_member,
+};
+use crate::world::{SimWorld, SupervisorMutation};
+
+/// What is written to a disk, or done to `mariadbd`, in the order of production.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum EffectKind {
+    SaveFence,
+    AbandonDatadir,
+    SaveState,
+    InstallBackup,
+    WriteGrastate,
+    SetSafeToBootstrap,
+    MoveGvwstate,
+    WriteGvwstate,
+    StartOrPromote,
+}
+
+fn effect_kind(effect: &Effect) -> Option<EffectKind> {
+    Some(match effect {
+        Effect::SaveFence(_) => SaveFence,
+        Effect::AbandonDatadir(_) => AbandonDatadir,
+        Effect::SaveState(_) => SaveState,
+        Effect::InstallBackup => InstallBackup,
+        Effect::WriteGrastateUuid(_) | Effect::ClearGrastateSeqno | Effect::ResetStateUuid => WriteGrastate,
+        Effect::SetSafeToBootstrap => SetSafeToBootstrap,
+        Effect::MoveGvwstate => MoveGvwstate,
+        Effect::WriteJointView(_) | Effect::WritePcRecoveryView { .. } => WriteGvwstate,
+        Effect::StartServer(_) | Effect::Promote(_) => StartOrPromote,
+        Effect::QuarantineDatadir
+        | Effect::CopyStateIntoDatadir
+        | Effect::StopServer(_)
+        | Effect::Reevaluate
+        | Effect::CoordinateBootstrap(..)
+        | Effect::Log(_) => {
+            return None;
+        }
+    })
+}
+
+/// All of the first kind that came before one of the second comes right after that.
+pub fn swap_effects(mut effects: Vec<Effect>, first: EffectKind, second: EffectKind) -> Vec<Effect> {
+    let Some(index) = effects.iter().position(|effect| effect_kind(effect) == Some(second)) else { return effects };
+    effects[..=index].sort_by_key(|effect| effect_kind(effect) == Some(first));
+    effects
+}
+
+/// In which all lists of effects come up that have both.
+fn worlds_exercising(first: EffectKind, second: EffectKind) -> Vec<SimWorld> {
+    let healthy = || SimWorld::healthy(3, 1, 1);
+    if first == AbandonDatadir || second == InstallBackup {
+        return vec![
+            world_with_diverged_member(1).with_abandon(),
+            world_after(healthy().with_backup_restore(), &[ModelAction::Commit]),
+        ];
+    }
+    let interrupted_join = [
+        ModelAction::BoshStop(0),
+        ModelAction::Commit,
+        ModelAction::Boot(0),
+        ModelAction::DecideStart(0),
+        ModelAction::PowerOff { member: 0, loses_unflushed: true },
+    ];
+    vec![
+        world_after(healthy().with_slow_transfers(), &interrupted_join),
+        world_after(healthy().without_joint_bootstrap(), &power_cycle_without_views()),
+        world_after(healthy(), &power_cycle_without_views()),
+        force_without_last_to_leave(healthy().without_joint_bootstrap()),
+        SimWorld::empty(3, 1, 1),
+    ]
+}
+
+/// The first thing that breaks where a member does the second before the first.
+fn violation_when_swapped((first, second): (EffectKind, EffectKind)) -> Option<String> {
+    let weakened = |world| {
+        SimWorld { only_interruption_faults: true, ..world }
+            .with_mutation(SupervisorMutation::SwapEffects(first, second))
+    };
+    let violation = worlds_exercising(first, second)
+        .into_iter()
+        .find_map(|world| violations(weakened(world), ModelRules::PRODUCTION).pop());
+    let property = violation.as_ref().and_then(|text| text.split(':').next());
+    println!("{second:?} before {first:?} breaks: {}", property.unwrap_or("nothing"));
+    violation
+}
+
+/// All is on disk before `mariadbd` runs, and a view is not set aside after it was offered.
+const REQUIRED_ORDERINGS: [(EffectKind, EffectKind); 6] = [
+    (SaveState, StartOrPromote),
+    (WriteGrastate, StartOrPromote),
+    (SetSafeToBootstrap, StartOrPromote),
+    (MoveGvwstate, WriteGvwstate),
+    (MoveGvwstate, StartOrPromote),
+    (WriteGvwstate, StartOrPromote),
+];
+
+// Covers: H12
+#[test]
+fn swapping_a_required_effect_ordering_violates_a_property() {
+    assert_eq!(violation_when_swapped((StartOrPromote, StartOrPromote)), None, "as in production");
+    check_all_rows(REQUIRED_ORDERINGS, |pair| assert!(violation_when_swapped(pair).is_some(), "{pair:?}"));
+}
+
+/// No rule believes one of these files alone.
+// Covers: H12
+#[test]
+#[ignore = "takes long; ci/model runs it"]
+fn swapping_other_effect_orderings_is_harmless() {
+    let lists = [
+        &[SaveFence, SaveState, WriteGrastate, SetSafeToBootstrap, MoveGvwstate, WriteGvwstate, StartOrPromote][..],
+        &[AbandonDatadir, SaveState, InstallBackup],
+    ];
+    let pairs_in = |kinds: &'static [EffectKind]| {
+        kinds
+            .iter()
+            .enumerate()
+            .flat_map(move |(index, first)| kinds[index + 1..].iter().map(|second| (*first, *second)))
+    };
+    let pairs = lists.into_iter().flat_map(pairs_in);
+    check_all_rows(pairs.filter(|pair| !REQUIRED_ORDERINGS.contains(pair)), |pair| {
+        assert_eq!(violation_when_swapped(pair), None)
+    });
+}

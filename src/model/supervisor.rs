@@ -1,0 +1,385 @@
+//! The supervisors of the model: production's machine, whose effects are carried out here, and break off where that is
+//! wanted.
+
+use std::sync::Arc;
+
+use galera::position::Position;
+use galera::uuid::Uuid;
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+use protocol::rules::leave::should_isolate_before_stop;
+use protocol::rules::position::detect_position_regression;
+use protocol::rules::primary_origin::{component_member_ids, determine_primary_origin};
+use protocol::state::{ApplyCheckpoint, CleanShutdown, MemberState, SyncedSnapshot};
+use protocol::supervisor::transitions::stop::{
+    PreShutdownSnapshot, RemainingComponent, ServerExit, ShutdownPlan, StopReason,
+};
+use protocol::supervisor::transitions::synced::ManualBootstrapEvidence;
+use protocol::supervisor::transitions::{
+    Effect, EpochStamp, JoinSample, PcRecoveryBaseline, ServerSnapshot, StartInputs, Transitions,
+};
+use protocol::types::observation::{Observation, StartMode};
+
+use crate::observe::{self, cached_observation, datadir_fingerprint, grastate_file, inspect_datadir};
+use crate::reordering::swap_effects;
+use crate::world::{
+    BACKUP_COMMITS, SimGrastate, SimNode, SimPromotion, SimServerState, SimVmState, SimWorld, SupervisorMutation,
+    member_id, member_indices, process_id,
+};
+
+/// Names of members.
+pub const MEMBER_NAMES: [&str; 8] =
+    ["mysql/0", "mysql/1", "mysql/2", "mysql/3", "mysql/4", "mysql/5", "mysql/6", "mysql/7"];
+
+impl SimNode {
+    /// Its data directory is another one, in which Galera finds no view.
+    fn replace_datadir(&mut self, data: Option<Vec<u8>>, grastate: SimGrastate) {
+        (self.commits, self.grastate, self.partial_sst) = (data, grastate, false);
+        (self.saved_view, self.synthetic_view, self.gvwstate_corrupt) = (None, None, false);
+    }
+}
+
+impl SimWorld {
+    pub fn transitions(&self, i: usize) -> Transitions<'_> {
+        let SimNode { member_state, previous_member_state, fence, .. } = &*self.nodes[i];
+        Transitions {
+            member_name: MEMBER_NAMES[i],
+            cluster_name: "galera",
+            state: member_state,
+            previous_state: previous_member_state.as_ref(),
+            fence: fence.clone(),
+        }
+    }
+
+    pub fn epoch_stamp(&self) -> EpochStamp {
+        EpochStamp { epoch_id: self.unused_epoch_id(), created_at: String::new() }
+    }
+
+    /// An incarnation's id that nobody has, nor remembers.
+    pub fn unused_epoch_id(&self) -> Uuid {
+        let references = |member_state: &MemberState, id: &Uuid| {
+            member_state.epoch_history.contains(*id)
+                || member_state.own_epoch_id == Some(*id)
+                || member_state.pending_epoch.as_ref().is_some_and(|b| b.id == *id)
+                || member_state.bootstrap_intents.iter().any(|a| a.epoch_id == *id)
+                || member_state.pending_join.as_ref().is_some_and(|j| j.target_epoch_id == Some(*id))
+        };
+        let known = |id: &Uuid| {
+            self.coordinators
+                .iter()
+                .any(|l| l.machine.bootstrap_sequence().is_some_and(|step| step.request().epoch_id == *id))
+                || self.nodes.iter().any(|n| references(&n.member_state, id))
+        };
+        (2..).map(Uuid::from_u128).find(|id| !known(id)).unwrap()
+    }
+
+    /// What a member has whose server is down.
+    pub fn start_inputs(&self, i: usize) -> StartInputs<'_> {
+        let node = &self.nodes[i];
+        let regressed_from =
+            detect_position_regression(&node.position_status, &grastate_file(node), &node.member_state)
+                .map(|regression| regression.previous);
+        StartInputs {
+            position: node.position_status.position(),
+            regressed_from,
+            saved_view: node.saved_view.as_ref(),
+            datadir_fingerprint: Some(datadir_fingerprint(node)),
+            boot_id: None,
+            mariadb_series: None,
+        }
+    }
+
+    /// Whether what this member does breaks off here.
+    fn is_interrupted_here(&mut self, i: usize) -> bool {
+        match &mut self.interruption {
+            Some(interruption) if interruption.member == i && interruption.effects_remaining == 0 => {
+                interruption.triggered = true;
+                true
+            }
+            Some(interruption) if interruption.member == i => {
+                interruption.effects_remaining -= 1;
+                false
+            }
+            _ => false,
+        }
+    }
+
+    /// Carries it out; whether all of it was done.
+    pub fn execute_effects(&mut self, i: usize, effects: Vec<Effect>) -> bool {
+        let effects = match self.mutation {
+            Some(SupervisorMutation::SwapEffects(first, second)) => swap_effects(effects, first, second),
+            _ => effects,
+        };
+        for effect in effects {
+            match (&effect, self.mutation) {
+                (Effect::Log(_) | Effect::CopyStateIntoDatadir, _)
+                | (Effect::SaveState(_), Some(SupervisorMutation::SkipSaveState))
+                | (Effect::WriteGrastateUuid(_), Some(SupervisorMutation::SkipWriteGrastate)) => continue,
+                _ => {}
+            }
+            if self.is_interrupted_here(i) {
+                return false;
+            }
+            let node = &mut self.nodes[i];
+            match effect {
+                Effect::SaveFence(fence) => node.fence = Some(fence),
+                Effect::SaveState(member_state) => node.member_state = *member_state,
+                Effect::WriteGrastateUuid(position) => {
+                    if !node.grastate.has_state_uuid
+                        || node.grastate.seqno.is_some_and(|seqno| seqno != position.seqno())
+                    {
+                        (node.grastate.has_state_uuid, node.grastate.seqno, node.grastate.safe_to_bootstrap) =
+                            (true, None, false);
+                    }
+                }
+                Effect::ClearGrastateSeqno => {
+                    if node.grastate.seqno.is_some() {
+                        (node.grastate.seqno, node.grastate.safe_to_bootstrap) = (None, false);
+                    }
+                }
+                Effect::ResetStateUuid => (node.grastate.has_state_uuid, node.grastate.seqno) = (false, None),
+                Effect::SetSafeToBootstrap => node.grastate.safe_to_bootstrap = true,
+                Effect::MoveGvwstate => {
+                    (node.saved_view, node.synthetic_view) = (None, None);
+                    node.gvwstate_corrupt &= self.mutation == Some(SupervisorMutation::KeepCorruptGvwstate);
+                }
+                Effect::WriteJointView(view) => node.synthetic_view = Some(view),
+                Effect::WritePcRecoveryView { view, use_new_uuids } => {
+                    let use_new_uuids = use_new_uuids && self.mutation != Some(SupervisorMutation::ReuseGcommUuids);
+                    node.synthetic_view = Some(if use_new_uuids { view.with_new_member_uuids() } else { view });
+                }
+                Effect::QuarantineDatadir => {
+                    node.replace_datadir(None, SimGrastate::default());
+                    if !self.update_state(i, MemberState::forget_local_data) {
+                        return false;
+                    }
+                }
+                Effect::AbandonDatadir(_) => node.replace_datadir(None, SimGrastate::default()),
+                Effect::InstallBackup => {
+                    node.replace_datadir(
+                        Some(BACKUP_COMMITS.to_vec()),
+                        SimGrastate { has_state_uuid: true, seqno: Some(1), safe_to_bootstrap: false },
+                    );
+                    // From here on they wait for that person.
+                    self.operator_intervened = true;
+                }
+                Effect::StartServer(options) => {
+                    node.pc_recovery_baseline =
+                        node.member_state.is_pc_recovery_in_progress().then_some(PcRecoveryBaseline {
+                            start_position: options.position,
+                            datadir_fingerprint: options.datadir_fingerprint,
+                        });
+                    self.start_server(i, &options);
+                    let pid = self.nodes[i].last_run.pid;
+                    if !self.update_state(i, |member_state| member_state.set_started_process(process_id(pid))) {
+                        return false;
+                    }
+                }
+                Effect::StopServer(reason) => self.stop_server(i, &reason),
+                Effect::CoordinateBootstrap(..) if self.coordinators.iter().all(|leader| leader.host != i) => {
+                    self.start_coordinator(i, None)
+                }
+                Effect::Promote(operation_id) => node.promotion = Some(SimPromotion { operation_id, in_flight: true }),
+                // It decides when it does: that is what may happen next.
+                Effect::Reevaluate
+                | Effect::CoordinateBootstrap(..)
+                | Effect::Log(_)
+                | Effect::CopyStateIntoDatadir => {}
+            }
+        }
+        true
+    }
+
+    /// The same of a member that is down, and may be so afterwards: what it started got nowhere, say. Then it looks
+    /// anew.
+    pub fn execute_effects_and_recover(&mut self, i: usize, effects: Vec<Effect>) {
+        let touched = effects.iter().any(Effect::requires_stopped_server);
+        if self.execute_effects(i, effects) && touched {
+            self.recover_position(i);
+        }
+    }
+
+    /// Changes what this member remembers.
+    pub fn update_state(&mut self, i: usize, change: impl FnOnce(&mut MemberState)) -> bool {
+        self.execute_effects(i, self.transitions(i).update_state(change))
+    }
+
+    /// What its supervisor finds of a member that is down.
+    pub fn recover_position(&mut self, i: usize) {
+        if self.nodes[i].server != SimServerState::Down || self.nodes[i].vm != SimVmState::Up {
+            return;
+        }
+        let inspection = inspect_datadir(&self.nodes[i]);
+        let effects = self.transitions(i).on_position_recovered(
+            &inspection,
+            &observe::gvwstate_file(&self.nodes[i]),
+            self.epoch_stamp(),
+        );
+        if self.execute_effects(i, effects) {
+            self.nodes[i].position_status = inspection.position_status;
+        }
+    }
+
+    /// What its supervisor sees of a server that runs.
+    pub fn probe_server(&mut self, i: usize) {
+        let node = &self.nodes[i];
+        match node.server {
+            SimServerState::Down | SimServerState::PcRecovering => {}
+            SimServerState::Joining { .. } => {
+                let (sst_boot_id, is_ist) = (node.last_run.is_sst.then_some(Uuid::NIL), node.last_run.is_ist);
+                let sample = JoinSample {
+                    transfer_after_pc_recovery: node.pc_recovery_baseline,
+                    boot_id: None,
+                    sst_boot_id,
+                    is_ist,
+                    saved_view: node.saved_view.as_ref(),
+                };
+                self.execute_effects(i, self.transitions(i).on_join_sample(&sample));
+                // What is written is on disk here.
+                self.update_state(i, MemberState::clear_unsynced_sst);
+            }
+            SimServerState::Live { .. } => {
+                let effects = self.transitions(i).on_probe(&self.server_snapshot(i));
+                self.execute_effects(i, effects);
+            }
+        }
+        if self.nodes[i].server != SimServerState::PcRecovering && self.nodes[i].pc_recovery_baseline.is_some() {
+            self.nodes[i].pc_recovery_baseline = None;
+        }
+    }
+
+    fn server_snapshot(&self, i: usize) -> ServerSnapshot<'_> {
+        let is_primary = observe::reported_component(&self.nodes[i]).is_some_and(|(_, primary)| primary);
+        let local_state = if is_primary { WsrepLocalState::Synced } else { WsrepLocalState::Initialized };
+        ServerSnapshot {
+            local_state,
+            is_primary,
+            gcomm_uuid: Some(self.nodes[i].gcomm_uuid),
+            saved_view: observe::reported_view(&self.nodes[i]),
+            sst_boot_id: None,
+        }
+    }
+
+    /// Its supervisor ends its server.
+    pub fn stop_server(&mut self, i: usize, reason: &StopReason) {
+        if self.nodes[i].server == SimServerState::Down {
+            return;
+        }
+        // SIGTERM is not heard before SQL is open.
+        let sql_was_open = self.nodes[i].is_live();
+        if sql_was_open {
+            self.isolate_from_joiners(i);
+        }
+        let (node, snapshot) = (&self.nodes[i], self.server_snapshot(i));
+        let status_and_size = observe::reported_component(node).map(|(group, primary)| {
+            let status = if primary { WsrepClusterStatus::Primary } else { WsrepClusterStatus::NonPrimary };
+            (status, group.count_ones())
+        });
+        let before_stop = PreShutdownSnapshot {
+            reason,
+            sql_was_open,
+            status_and_size,
+            last_probe: sql_was_open.then_some(snapshot),
+            saved_view: snapshot.saved_view,
+        };
+        let ShutdownPlan { effects_before_signal, remaining_component, preserve_gvwstate } =
+            self.transitions(i).plan_shutdown(&before_stop);
+        let start_mode =
+            if node.server == SimServerState::PcRecovering { StartMode::PcRecovery } else { StartMode::Join };
+        let view = node.saved_view.clone().filter(|_| preserve_gvwstate);
+        if !self.execute_effects(i, effects_before_signal) {
+            return;
+        }
+        let clean_shutdown = if sql_was_open {
+            self.stop_server_gracefully(i);
+            self.nodes[i].saved_view = view;
+            let was_last_member = remaining_component == RemainingComponent::Empty;
+            self.nodes[i].data_position().map(|position| CleanShutdown {
+                position,
+                was_last_member,
+                exited_cleanly: true,
+            })
+        } else {
+            self.crash_server(i, true);
+            None
+        };
+        let node = &self.nodes[i];
+        let exit = ServerExit {
+            stop_reason: Some(reason),
+            start_mode,
+            sst_boot_id: None,
+            rejected_as_ahead: false,
+            clean_shutdown,
+            saved_view: node.saved_view.as_ref(),
+        };
+        let effects = self.transitions(i).on_exit(&exit);
+        // A supervisor that leaves looks at nothing any more.
+        if self.execute_effects(i, effects) && !matches!(reason, StopReason::Leave(_)) {
+            self.recover_position(i);
+        }
+    }
+
+    /// Whoever alone has the state of its component leaves the others first.
+    fn isolate_from_joiners(&mut self, i: usize) {
+        let SimServerState::Live { component, primary: true, .. } = self.nodes[i].server else { return };
+        let only_complete_state = member_indices(component & !(1 << i)).all(|j| !self.nodes[j].is_live());
+        if self.mutation == Some(SupervisorMutation::SkipIsolateBeforeStop) {
+            return;
+        }
+        let peers = || {
+            observe::poll_all_members(self, i).into_iter().filter(|view| view.member.name != MEMBER_NAMES[i]).collect()
+        };
+        if should_isolate_before_stop(Some(only_complete_state), peers) {
+            self.isolate_before_stop(i);
+        }
+    }
+
+    /// What follows Synced: how the component came about, and its lineage.
+    pub fn record_origin(&mut self, i: usize) {
+        if self.nodes[i].stale_view.is_some() {
+            return;
+        }
+        let SimServerState::Live { component, primary: true, .. } = self.nodes[i].server else { return };
+        let reachable = member_indices(component).filter(|j| self.is_agent_reachable(i, *j));
+        let inside: Vec<Arc<Observation>> = reachable.map(|j| cached_observation(self, j)).collect();
+        let observations: Vec<&Observation> = inside.iter().map(|observations| &**observations).collect();
+        if !self.execute_effects(i, self.transitions(i).rebuild_state_if_unreadable()) {
+            return;
+        }
+        let node = &self.nodes[i];
+        let Some(position) = node.data_position() else { return };
+        let at = |seqno| Position::new(node.state_uuid(), seqno);
+        let evidence = ManualBootstrapEvidence {
+            logged_position: node.last_run.bootstrap_seqno.and_then(at),
+            ..ManualBootstrapEvidence::default()
+        };
+        let settled = SyncedSnapshot {
+            position,
+            sst_boot_id: None,
+            view: node.saved_view.clone(),
+            gcomm_uuid: Some(self.nodes[i].gcomm_uuid),
+            pid: Some(node.last_run.pid),
+            apply_checkpoint: node
+                .saved_view
+                .as_ref()
+                .filter(|_| node.last_commit_flushed)
+                .map(|view| ApplyCheckpoint { view: view.id(), position }),
+            members: component_member_ids(MEMBER_NAMES[i], &observations),
+            expected_instance_ids: (0..8).map(|j| member_id(j).instance_id).collect(),
+            datadir_identity: None,
+        };
+        let origin = determine_primary_origin(MEMBER_NAMES[i], &observations);
+        let Ok(effects) =
+            self.transitions(i).on_synced(&origin, &evidence, component.count_ones(), settled, self.epoch_stamp())
+        else {
+            return;
+        };
+        // What was committed some seconds ago is on disk.
+        if self.execute_effects(i, effects)
+            && (!self.nodes[i].last_commit_flushed
+                || self.update_state(i, |member_state| member_state.set_durable_position(position)))
+            && let SimServerState::Live { origin_recorded, .. } = &mut self.nodes[i].server
+        {
+            *origin_recorded = true;
+        }
+    }
+}

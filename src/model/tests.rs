@@ -1,0 +1,828 @@
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use galera::table_test;
+use protocol::fixtures::*;
+use protocol::maintenance;
+use protocol::state::{ApplyCheckpoint, MemberStateFields};
+use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
+use stateright::{Checker, HasDiscoveries, Path};
+
+use super::*;
+use crate::actions::apply_and_observe;
+use crate::world::SupervisorMutation;
+
+/// Every property that some way through the model breaks, with that way: all ways are tried.
+pub fn violations(initial: SimWorld, rules: ModelRules) -> Vec<String> {
+    violations_within(usize::MAX, initial, rules)
+}
+
+/// The same, among so many worlds at most: a protocol that lacks a rule may have worlds without end.
+fn violations_within(max_states: usize, initial: SimWorld, rules: ModelRules) -> Vec<String> {
+    let (model, started_at) = (ProtocolModel { rules, initial_world: initial }, Instant::now());
+    let checker = model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures);
+    let checker = checker.target_state_count(max_states).spawn_bfs().join();
+    eprintln!(
+        "{} worlds, depth {}, {:.1} s",
+        checker.unique_state_count(),
+        checker.max_depth(),
+        started_at.elapsed().as_secs_f64()
+    );
+    describe_failures(&checker)
+}
+
+fn describe_failures(checker: &impl Checker<ProtocolModel>) -> Vec<String> {
+    let failures = checker.discoveries().into_iter().filter(|(name, _)| *name != PRIMARY_AFTER_POWER_LOSS);
+    let describe = |(name, path): (&str, Path<SimWorld, ModelAction>)| {
+        let (rules, end) = (&checker.model().rules, path.last_state().clone());
+        let decisions = || {
+            end.member_range()
+                .map(|i| (end.nodes[i].server, rules.start_decision(&end, i).0, rules.non_primary_decision(&end, i).0))
+        };
+        let deadlock_detail = if name == NO_DEADLOCK {
+            format!(", and then {:#?}", decisions().collect::<Vec<_>>())
+        } else {
+            String::new()
+        };
+        format!("{name}: {:?}{deadlock_detail}", path.into_actions())
+    };
+    failures.map(describe).collect()
+}
+
+/// The first property that so many random ways break, with the way.
+fn random_walk_violation(initial: &SimWorld, walks: u64) -> Option<String> {
+    let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: initial.clone() };
+    (0..walks).find_map(|seed| {
+        let (mut world, mut actions, mut rng) = (initial.clone(), Vec::new(), seed);
+        for _ in 0..100 {
+            let mut possible = Vec::new();
+            model.actions(&world, &mut possible);
+            if possible.is_empty() {
+                return None;
+            }
+            // Knuth's MMIX generator; the upper half of its state is random enough.
+            rng = rng.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            let action = possible.swap_remove((rng >> 33) as usize % possible.len());
+            world = model.next_state(&world, action.clone()).unwrap_or(world);
+            actions.push(action);
+            let always = model.properties().into_iter().filter(|p| p.name != PRIMARY_AFTER_POWER_LOSS);
+            if let Some(violated) = always.into_iter().find(|p| !(p.condition)(&model, &world)) {
+                return Some(format!("{}: {actions:?}", violated.name));
+            }
+        }
+        None
+    })
+}
+
+/// A world in which this has happened, at no price.
+pub fn world_after(mut world: SimWorld, actions: &[ModelAction]) -> SimWorld {
+    let faults = world.fault_budget;
+    for action in actions {
+        world.fault_budget += 1;
+        apply_and_observe(&ModelRules::PRODUCTION, &mut world, action);
+    }
+    world.fault_budget = faults;
+    world
+}
+
+fn power_off(member: usize) -> ModelAction {
+    ModelAction::PowerOff { member, loses_unflushed: false }
+}
+
+pub fn power_cycle_without_views() -> Vec<ModelAction> {
+    let mut actions = vec![POWER_LOSS];
+    actions.extend((0..3).flat_map(|i| [ModelAction::DeleteGvwstate(i), ModelAction::Boot(i)]));
+    actions
+}
+
+/// mysql/0 was alone in the last primary component, and its host is gone; mysql/2 has a new disk.
+fn lose_last_member_to_leave() -> Vec<ModelAction> {
+    vec![
+        ModelAction::BoshStop(1),
+        ModelAction::BoshStop(2),
+        ModelAction::ApplyBacklog,
+        power_off(0),
+        ModelAction::Boot(1),
+        ModelAction::Recreate(2),
+        ModelAction::Boot(2),
+    ]
+}
+
+/// mysql/0 asks mysql/2 for its state, which alone has all of it.
+fn world_with_joiner() -> SimWorld {
+    let actions = [
+        ModelAction::BoshStop(0),
+        ModelAction::BoshStop(1),
+        ModelAction::Commit,
+        ModelAction::Boot(0),
+        ModelAction::DecideStart(0),
+    ];
+    world_after(SimWorld::healthy(3, 2, 2).with_slow_transfers(), &actions)
+}
+
+/// mysql/2 lives, cut off from the two that went on and lost power.
+fn world_with_partial_heal() -> SimWorld {
+    let partitioned = [
+        ModelAction::Isolate(2),
+        ModelAction::RecordOrigin(0),
+        ModelAction::RecordOrigin(1),
+        ModelAction::Commit,
+        ModelAction::ApplyBacklog,
+    ];
+    let actions =
+        [&partitioned[..], &[power_off(0), power_off(1), ModelAction::Boot(0), ModelAction::Boot(1)]].concat();
+    world_after(SimWorld::healthy(3, 0, 2).with_galera_healing_first(), &actions)
+}
+
+/// mysql/0 lives without quorum, and the other two are back from a crash without their views.
+fn world_with_non_primary_survivor(faults: u8) -> SimWorld {
+    let actions = [
+        power_off(1),
+        power_off(2),
+        ModelAction::DeleteGvwstate(1),
+        ModelAction::DeleteGvwstate(2),
+        ModelAction::Boot(1),
+        ModelAction::Boot(2),
+    ];
+    world_after(SimWorld::healthy(3, faults, 1), &actions)
+}
+
+/// Galera was just asked to promote it.
+fn advance_to_promotion(initial: SimWorld) -> SimWorld {
+    let coordinated = std::iter::successors(Some(world_after(initial, &[ModelAction::DecideNonPrimary(0)])), |world| {
+        Some(world_after(world.clone(), &[ModelAction::StepCoordinator(0)]))
+    });
+    coordinated.take(20).find(|world| world.nodes[0].is_being_promoted()).unwrap()
+}
+
+/// An errand's order to mysql/0 is on its way when all holds of it end.
+fn delayed_start_request() -> Vec<ModelAction> {
+    let mut actions = vec![ModelAction::RunErrand(2)];
+    // Three are held, looked at twice, and two are told.
+    actions.extend((0..7).map(|_| ModelAction::StepCoordinator(0)));
+    actions.extend((0..3).map(ModelAction::ExpireFence));
+    // What was ordered happens without it.
+    actions.push(ModelAction::DecideStart(0));
+    actions.extend((0..8).map(|_| ModelAction::StepCoordinator(1)));
+    actions
+}
+
+/// Nothing goes wrong until its leader is done.
+fn run_coordinator_to_completion(initial: SimWorld) -> SimWorld {
+    let advance = |world: &SimWorld| {
+        let is_automatic = |action: &ModelAction| {
+            matches!(
+                action,
+                ModelAction::StepCoordinator(_) | ModelAction::RecordOrigin(_) | ModelAction::DecideStart(_)
+            )
+        };
+        let mut possible = Vec::new();
+        actions::enabled_actions(world, &mut possible);
+        Some(world_after(world.clone(), &possible.into_iter().filter(is_automatic).collect::<Vec<_>>()))
+    };
+    std::iter::successors(Some(initial), advance).take(99).find(|world| world.coordinators.is_empty()).unwrap()
+}
+
+/// mysql/0 has a commit that a person gave up, who went on from mysql/1.
+pub fn world_with_diverged_member(faults: u8) -> SimWorld {
+    let forced = force_without_last_to_leave(SimWorld::healthy(3, faults, 2).without_joint_bootstrap());
+    let refused =
+        world_after(run_coordinator_to_completion(forced), &[ModelAction::Boot(0), ModelAction::DecideStart(0)]);
+    assert!(refused.nodes[0].member_state.diverged);
+    refused
+}
+
+const POWER_LOSS: ModelAction = ModelAction::PowerLoss { loses_unflushed: false };
+
+// Covers: G9, H12, H13
+#[test]
+fn properties_hold_with_two_faults() {
+    // Crashes, stops, power losses, cuts, recreated members, lost views, joins that fail, dead leaders and
+    // holds that end early; after each of them everything that can happen, in every order.
+    assert_eq!(violations(SimWorld::healthy(3, 2, 1), ModelRules::PRODUCTION), [""; 0]);
+    let errand = || SimWorld::healthy(3, 1, 1).with_errands(1);
+    assert_eq!(violations(errand(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(violations(errand().without_joint_bootstrap(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// Power goes, or a disk takes no more, between any two writes of one member.
+// Covers: H12, H13
+fn properties_hold_when_effects_are_interrupted() {
+    assert_eq!(
+        violations(SimWorld::healthy(3, 1, 1).with_interruptions().with_errands(1), ModelRules::PRODUCTION),
+        [""; 0]
+    );
+    assert_eq!(violations(SimWorld::empty(3, 1, 1).with_interruptions(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// Whoever asks for its state has a vote, and may be left alone with it.
+// Covers: T2
+fn properties_hold_with_faults_during_state_transfers() {
+    assert_eq!(violations(SimWorld::healthy(3, 1, 1).with_slow_transfers(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// For some seconds after others are lost a server calls itself primary, and all that it tells is from before.
+// Covers: R3
+fn properties_hold_when_galera_detects_member_loss_late() {
+    assert_eq!(violations(SimWorld::healthy(3, 2, 1).with_slow_failure_detection(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// H14: whatever a decision reads was observed after all were held: what was seen before tells of no hold.
+// Covers: H14
+fn properties_hold_with_stale_answers_from_before_the_fence() {
+    assert_eq!(
+        violations(SimWorld::healthy(3, 1, 0).with_errands(1).with_stale_answers(), ModelRules::PRODUCTION),
+        [""; 0]
+    );
+}
+
+#[test]
+// S13: whoever cannot read what it remembers is no witness, and nothing is begun beside it.
+// Covers: S13
+fn properties_hold_with_corrupt_state_or_gvwstate() {
+    assert_eq!(violations(SimWorld::healthy(3, 2, 1).with_file_corruption(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// R1: it is asked for until it takes, or its order ends.
+// Covers: R1
+fn properties_hold_when_galera_drops_a_promotion() {
+    for initial in [world_with_non_primary_survivor(0), world_with_non_primary_survivor(0).without_joint_bootstrap()] {
+        assert_eq!(
+            violations(
+                world_after(advance_to_promotion(initial), &[ModelAction::DropPromotion(0)]),
+                ModelRules::PRODUCTION
+            ),
+            [""; 0]
+        );
+    }
+}
+
+#[test]
+// Whoever comes a moment later is not in the view that Galera marks, and is all that is left to tell of the promotion.
+// Covers: H13
+fn properties_hold_when_promoted_member_leaves_immediately() {
+    let actions =
+        [ModelAction::DecideStart(1), ModelAction::CompletePromotion(0), ModelAction::Commit, ModelAction::BoshStop(0)];
+    assert_eq!(
+        violations(
+            world_after(advance_to_promotion(world_with_non_primary_survivor(0)), &actions),
+            ModelRules::PRODUCTION
+        ),
+        [""; 0]
+    );
+}
+
+// Covers: T2
+#[test]
+fn properties_hold_when_galera_reconnects_before_the_agents() {
+    assert_eq!(violations(world_with_partial_heal(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+// Covers: Q11, G14
+#[test]
+fn properties_hold_with_forced_bootstrap_and_one_fault() {
+    assert_eq!(violations(SimWorld::healthy(3, 1, 1).with_forced_bootstrap(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// A1, A3, A4: whoever is named is all that is lost, and whoever knows nothing is no witness.
+// Covers: A1, A3, A4
+fn properties_hold_with_forced_bootstrap_and_failing_agents() {
+    let forced = || SimWorld::healthy(3, 0, 1).with_forced_bootstrap();
+    for actions in [
+        vec![ModelAction::BoshStop(1), ModelAction::Commit, ModelAction::Boot(1), ModelAction::FailAgent(0)],
+        vec![
+            ModelAction::BoshStop(1),
+            ModelAction::Commit,
+            ModelAction::BoshStop(2),
+            ModelAction::Boot(1),
+            ModelAction::FailAgent(0),
+        ],
+        vec![ModelAction::Commit, POWER_LOSS, ModelAction::Boot(0), ModelAction::Boot(1), ModelAction::FailAgent(0)],
+    ] {
+        assert_eq!(violations(world_after(forced().with_failing_agents(), &actions), ModelRules::PRODUCTION), [""; 0]);
+    }
+    let joined = [
+        ModelAction::BoshStop(1),
+        ModelAction::BoshStop(2),
+        ModelAction::Commit,
+        ModelAction::Boot(2),
+        ModelAction::DecideStart(2),
+    ];
+    for transfer in [vec![], vec![ModelAction::FallBackToSst(2)]] {
+        let crash = ModelAction::PowerOff { member: 2, loses_unflushed: true };
+        let actions: Vec<ModelAction> =
+            joined.iter().cloned().chain(transfer).chain([crash, ModelAction::Boot(2), power_off(0)]).collect();
+        assert_eq!(violations(world_after(forced().with_slow_transfers(), &actions), ModelRules::PRODUCTION), [""; 0]);
+    }
+}
+
+/// mysql/0 left last, and is off; the other two are up, and a person goes on from one of them.
+pub fn force_without_last_to_leave(initial: SimWorld) -> SimWorld {
+    let stopped = [
+        ModelAction::BoshStop(2),
+        ModelAction::BoshStop(1),
+        ModelAction::Commit,
+        ModelAction::BoshStop(0),
+        ModelAction::Boot(1),
+        ModelAction::Boot(2),
+        ModelAction::ForceBootstrap(1),
+    ];
+    world_after(initial.with_forced_bootstrap(), &stopped)
+}
+
+/// The other two have new disks, and a person goes on from mysql/0.
+fn world_forced_beside_empty_disks() -> SimWorld {
+    let lost = [
+        POWER_LOSS,
+        ModelAction::Recreate(1),
+        ModelAction::Recreate(2),
+        ModelAction::Boot(0),
+        ModelAction::Boot(1),
+        ModelAction::Boot(2),
+    ];
+    world_after(SimWorld::healthy(3, 1, 1).with_force_retry(), &[&lost[..], &[ModelAction::ForceBootstrap(0)]].concat())
+}
+
+#[test]
+// A1: those that were named have joined since, and serve where nobody sees them.
+// Covers: A1
+fn properties_hold_when_forced_errand_retries() {
+    assert_eq!(
+        violations(run_coordinator_to_completion(world_forced_beside_empty_disks()), ModelRules::PRODUCTION),
+        [""; 0]
+    );
+}
+
+#[test]
+// G14: the primary component may fall between a person's look and the order, and the power go between data and memory.
+// Covers: G14
+fn properties_hold_when_operator_abandons_data() {
+    let behind =
+        world_after(SimWorld::healthy(3, 1, 2), &[ModelAction::BoshStop(2), ModelAction::Commit, ModelAction::Boot(2)]);
+    for initial in [behind, world_with_diverged_member(1)] {
+        assert_eq!(violations(initial.with_abandon().with_interruptions(), ModelRules::PRODUCTION), [""; 0]);
+    }
+}
+
+#[test]
+// Until the restored data serves, the old data is all there; and nobody goes on with that beside the restored cluster.
+fn properties_hold_when_operator_restores_a_backup() {
+    let written = || world_after(SimWorld::healthy(3, 1, 1).with_backup_restore(), &[ModelAction::Commit]);
+    assert_eq!(violations(SimWorld { only_interruption_faults: true, ..written() }, ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(violations(world_after(written(), &[ModelAction::RestoreBackup(1)]), ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// What one member began alone, and took away with it, is known to those that were told.
+fn properties_hold_when_member_bootstraps_alone_and_is_lost() {
+    for initial in [SimWorld::healthy(3, 1, 1), SimWorld::healthy(3, 1, 1).without_joint_bootstrap()] {
+        assert_eq!(violations(force_without_last_to_leave(initial), ModelRules::PRODUCTION), [""; 0]);
+    }
+}
+
+#[test]
+// T2, T18: a component that a person begins by hand, by whatever means, is told from what grew.
+// Covers: T2, T18
+fn properties_hold_with_manual_bootstrap() {
+    let initial = world_after(
+        SimWorld::healthy(3, 0, 2).with_manual_bootstrap(),
+        &[ModelAction::Commit, ModelAction::PowerLoss { loses_unflushed: true }],
+    );
+    assert_eq!(violations(initial, ModelRules::PRODUCTION), [""; 0]);
+    let initial = world_after(
+        SimWorld::healthy(3, 0, 2).with_manual_bootstrap(),
+        &[ModelAction::BoshStop(0), ModelAction::Commit, ModelAction::BoshStop(1), ModelAction::BoshStop(2)],
+    );
+    assert_eq!(violations(initial, ModelRules::PRODUCTION), [""; 0]);
+}
+
+#[test]
+// T2: what is remembered of a start that led nowhere explains no later one. mysql/1 is behind.
+// Covers: T2
+fn properties_hold_with_manual_bootstrap_after_aborted_start() {
+    use crate::actions::ModelAction::*;
+    let healthy = || SimWorld::healthy(3, 0, 3).with_manual_bootstrap();
+    let in_pc_recovery = world_after(
+        healthy(),
+        &[Commit, PowerLoss { loses_unflushed: true }, Boot(2), Boot(0), Boot(1), DecideStart(2), DecideStart(1)],
+    );
+    let coordinated = world_after(in_pc_recovery.clone(), &[AbortStart(2), AbortStart(1), DecideStart(0)]);
+    let start_allowed = |world: &SimWorld| world.nodes[1].fence.as_ref().is_some_and(|fence| fence.start_allowed);
+    let coordinated =
+        std::iter::successors(Some(coordinated), |world| Some(world_after(world.clone(), &[StepCoordinator(0)])))
+            .find(start_allowed)
+            .unwrap();
+    let in_joint_bootstrap = world_after(coordinated, &[DecideStart(1), CrashCoordinator(0)]);
+    assert!(in_joint_bootstrap.nodes[1].is_awaiting_joint_view());
+    let joining = world_after(healthy().with_slow_transfers(), &[BoshStop(1), Commit, Boot(1), DecideStart(1)]);
+    let rows = [
+        (world_after(in_pc_recovery, &[BoshStop(1)]), "it restored its view"),
+        (world_after(in_joint_bootstrap.clone(), &[AbortStart(1)]), "it did not find those with which it was to begin"),
+        (world_after(in_joint_bootstrap, &[BoshStop(1)]), "it waited for them"),
+        (world_after(joining, &[BoshStop(1), BoshStop(2), BoshStop(0)]), "it joined"),
+    ];
+    table_test::check_all_rows(rows, |(world, case)| {
+        assert_eq!(violations(world, ModelRules::PRODUCTION), [""; 0], "{case}")
+    });
+}
+
+// Covers: H1
+#[test]
+fn nothing_starts_automatically_in_maintenance() {
+    assert_eq!(violations(SimWorld::healthy(3, 2, 1).in_maintenance(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(violations(SimWorld::empty(3, 1, 0).in_maintenance(), ModelRules::PRODUCTION), [""; 0]);
+}
+
+// Covers: Q17
+#[test]
+fn properties_hold_with_faults_during_first_deploy() {
+    assert_eq!(violations(SimWorld::empty(3, 1, 1), ModelRules::PRODUCTION), [""; 0]);
+}
+
+// Covers: G9, H12, H13
+#[test]
+fn properties_hold_on_random_walks_with_up_to_five_members() {
+    for initial in [SimWorld::healthy(5, 4, 2).with_errands(1), SimWorld::healthy(4, 3, 2).with_forced_bootstrap()] {
+        assert_eq!(random_walk_violation(&initial, 3_000), None);
+    }
+}
+
+/// For hours, not for each change: `ci/model` runs it.
+// Covers: G9, H12, H13
+#[test]
+#[ignore = "takes long; ci/model runs it"]
+fn properties_hold_with_more_faults() {
+    let manual = world_after(
+        SimWorld::healthy(3, 1, 2).with_manual_bootstrap(),
+        &[ModelAction::Commit, ModelAction::PowerLoss { loses_unflushed: true }],
+    );
+    let worlds = [
+        ("3 members, 2 faults, whatever is done breaks off", SimWorld::healthy(3, 2, 1).with_interruptions()),
+        (
+            "3 members, forced, 1 fault, whatever is done breaks off",
+            SimWorld::healthy(3, 1, 1).with_interruptions().with_forced_bootstrap(),
+        ),
+        ("3 members, 2 faults, transfers", SimWorld::healthy(3, 2, 1).with_slow_transfers()),
+        ("3 members, 2 faults between two looks", SimWorld::healthy(3, 2, 1).with_back_to_back_faults()),
+        ("3 members, 2 faults while one joins", world_with_joiner()),
+        ("3 members, one lives without quorum, 1 more fault", world_with_non_primary_survivor(1)),
+        ("4 members, 1 fault", SimWorld::healthy(4, 1, 1)),
+        ("3 members, begun by hand, 1 more fault", manual),
+        (
+            "3 members, forced, agents that fail, 1 fault",
+            SimWorld::healthy(3, 1, 1).with_forced_bootstrap().with_failing_agents(),
+        ),
+        ("3 members, a restore, 1 fault", SimWorld::healthy(3, 1, 1).with_backup_restore()),
+        ("3 members, data is given up, 2 faults", world_with_diverged_member(2).with_abandon()),
+        ("3 members, forced beside new disks, tried again, 1 fault", world_forced_beside_empty_disks()),
+        ("3 members, made new, 2 faults", SimWorld::empty(3, 2, 1)),
+        ("3 members, an errand, 2 faults", SimWorld::healthy(3, 2, 1).with_errands(1)),
+        ("3 members, forced, 2 faults", SimWorld::healthy(3, 2, 1).with_forced_bootstrap()),
+        ("5 members, 1 fault", SimWorld::healthy(5, 1, 1)),
+        ("3 members, 3 faults", SimWorld::healthy(3, 3, 1)),
+        ("4 members, 2 faults", SimWorld::healthy(4, 2, 1)),
+        (
+            "3 members, forced, agents that fail, 2 faults",
+            SimWorld::healthy(3, 2, 1).with_forced_bootstrap().with_failing_agents(),
+        ),
+    ];
+    let limit = Duration::from_secs(std::env::var("MODEL_SECONDS").map_or(3600, |seconds| seconds.parse().unwrap()));
+    let wanted = std::env::var("MODEL_WORLDS").unwrap_or_default();
+    for (name, initial) in worlds.into_iter().filter(|(name, _)| name.contains(&wanted)) {
+        let started_at = Instant::now();
+        let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: initial };
+        // Depth first: breadth first would keep millions of worlds at a time, and 10 GiB do not hold them.
+        let checker =
+            model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures).timeout(limit).spawn_dfs().join();
+        let (states, depth, took) = (checker.unique_state_count(), checker.max_depth(), started_at.elapsed());
+        let all = if took < limit { "all" } else { "not all" };
+        println!("| {name} | {states}, {all} | {depth} | {} s |", took.as_secs());
+        assert_eq!(describe_failures(&checker), [""; 0], "{name}");
+    }
+    let walks = 100 * limit.as_secs();
+    for members in [3, 4, 5].into_iter().filter(|_| wanted.is_empty()) {
+        let started_at = Instant::now();
+        assert_eq!(
+            random_walk_violation(&SimWorld::healthy(members, 6, 3).with_errands(2).with_forced_bootstrap(), walks),
+            None
+        );
+        println!(
+            "{members} members, 6 faults, errands, forced: {walks} ways at random, {} s",
+            started_at.elapsed().as_secs()
+        );
+    }
+}
+
+// Covers: S2
+#[test]
+fn primary_component_can_form_after_power_loss() {
+    let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: SimWorld::healthy(3, 1, 0) };
+    model.checker().spawn_bfs().join().assert_any_discovery(PRIMARY_AFTER_POWER_LOSS);
+}
+
+/// That a rule is missed shows among so many.
+const MUTATION_MAX_STATES: usize = 3_000_000;
+
+/// One line for each rule that is taken away: what is left of it, where it begins, and what breaks.
+// Covers: G9, H12, H13, Q10
+#[test]
+fn removing_any_rule_violates_a_property() {
+    let healthy = || SimWorld::healthy(3, 2, 2);
+    let forced = || SimWorld::healthy(3, 1, 2).with_forced_bootstrap();
+    let excluded = [
+        ModelAction::Isolate(2),
+        ModelAction::Commit,
+        POWER_LOSS,
+        ModelAction::Boot(2),
+        ModelAction::ForceBootstrap(2),
+    ];
+    let partitioned = [ModelAction::Isolate(0), ModelAction::Commit];
+    let (rules, mut undetected) = (ModelRules::PRODUCTION, Vec::new());
+    for (rule, rules, initial, expected_violations) in [
+        (
+            "who is not seen may be ahead",
+            ModelRules { distort_status: assume_unreachable_is_behind, ..rules.clone() },
+            healthy(),
+            &[AT_MOST_ONE_PRIMARY, PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
+        ),
+        (
+            "an empty disk may have had more",
+            ModelRules { distort_status: assume_empty_is_behind, ..rules.clone() },
+            world_after(
+                SimWorld::healthy(3, 1, 2),
+                &[
+                    &partitioned[..],
+                    &[
+                        ModelAction::PowerLoss { loses_unflushed: true },
+                        ModelAction::HealNetwork,
+                        ModelAction::Boot(0),
+                        ModelAction::Boot(2),
+                    ],
+                ]
+                .concat(),
+            ),
+            &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
+        ),
+        (
+            "a view says nothing of what came before it",
+            ModelRules { distort_status: assume_backlog_applied, ..rules.clone() },
+            healthy(),
+            &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
+        ),
+        (
+            "a closed port is no empty disk",
+            ModelRules { distort_status: assume_refused_is_empty, ..rules.clone() },
+            world_after(healthy(), &[ModelAction::BoshStop(0), ModelAction::BoshStop(1), ModelAction::BoshStop(2)]),
+            &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
+        ),
+        (
+            "lineage before a join",
+            ModelRules { distort_status: ignore_epoch_history, ..rules.clone() },
+            world_after(
+                forced(),
+                &[
+                    &excluded[..],
+                    &[const { ModelAction::StepCoordinator(0) }; 4],
+                    &[ModelAction::HealNetwork, ModelAction::Boot(0)],
+                ]
+                .concat(),
+            ),
+            &[NO_COMMITS_OVERWRITTEN][..],
+        ),
+        (
+            "the others are held, and looked at again",
+            ModelRules { fence_before_bootstrap: false, effective_fence: accept_any_operation, ..rules.clone() },
+            world_after(healthy(), &power_cycle_without_views()).with_errands(1),
+            &[AT_MOST_ONE_PRIMARY][..],
+        ),
+        (
+            "what is weighed was observed after all were held",
+            ModelRules { distort_status: assume_fenced, ..rules.clone() },
+            world_after(SimWorld::healthy(3, 0, 0), &power_cycle_without_views()).with_stale_answers(),
+            &[DECISIONS_FOLLOW_FENCE][..],
+        ),
+        (
+            "an order is of the hold, and good for once",
+            ModelRules { effective_fence: accept_any_operation, ..rules.clone() },
+            world_after(
+                world_after(healthy().without_joint_bootstrap(), &power_cycle_without_views()).with_errands(1),
+                &delayed_start_request(),
+            ),
+            &[AT_MOST_ONE_PRIMARY][..],
+        ),
+        (
+            "maintenance",
+            ModelRules { distort_status: ignore_maintenance, ..rules.clone() },
+            SimWorld::healthy(3, 2, 0).in_maintenance(),
+            &[NO_AUTO_START_IN_MAINTENANCE][..],
+        ),
+        (
+            "what was left out is kept out",
+            ModelRules { new_group_on_force: false, ..rules.clone() },
+            world_after(forced(), &[ModelAction::Isolate(2), ModelAction::Commit, power_off(0)]),
+            &[NO_COMMITS_OVERWRITTEN][..],
+        ),
+        (
+            "a beginning that was announced may have come about",
+            ModelRules { distort_status: ignore_bootstrap_intents, ..rules.clone() },
+            force_without_last_to_leave(SimWorld::healthy(3, 1, 1).without_joint_bootstrap()),
+            // Whichever of two threads is first to find one.
+            &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS, AT_MOST_ONE_PRIMARY][..],
+        ),
+        (
+            "A2: what is not applied yet may be on its way",
+            ModelRules { distort_status: assume_all_applied, ..rules.clone() },
+            healthy(),
+            &[NO_DEADLOCK][..],
+        ),
+        (
+            "A3: whoever remembers nothing is no witness",
+            ModelRules { distort_status: assume_reliable_epoch_history, ..rules.clone() },
+            world_after(forced(), &lose_last_member_to_leave()),
+            &[AT_MOST_ONE_PRIMARY][..],
+        ),
+        (
+            "A3: an open port is a member that lives",
+            ModelRules { distort_status: ignore_galera_port, ..rules.clone() },
+            world_after(
+                forced().with_failing_agents(),
+                &[
+                    ModelAction::BoshStop(1),
+                    ModelAction::BoshStop(2),
+                    ModelAction::ApplyBacklog,
+                    ModelAction::Boot(1),
+                    ModelAction::FailAgent(0),
+                ],
+            ),
+            &[AT_MOST_ONE_PRIMARY][..],
+        ),
+        (
+            "T2: a component that nobody explains was begun by hand",
+            ModelRules { distort_status: assume_view_origin_known, ..rules.clone() },
+            world_after(
+                healthy().with_manual_bootstrap(),
+                &[ModelAction::BoshStop(1), ModelAction::Commit, POWER_LOSS, ModelAction::Boot(1)],
+            ),
+            &[NO_COMMITS_OVERWRITTEN][..],
+        ),
+    ] {
+        let started_at = Instant::now();
+        let violated = violations_within(MUTATION_MAX_STATES, initial, rules);
+        eprintln!("{rule}: {violated:?} ({:.1} s)", started_at.elapsed().as_secs_f64());
+        if !violated.iter().any(|b| expected_violations.iter().any(|rule| b.starts_with(rule))) {
+            undetected.push(format!("{rule}: {violated:?}"));
+        }
+    }
+    assert!(undetected.is_empty(), "nobody misses these rules: {undetected:#?}");
+}
+
+/// The same for what a member does with its disk and its server. In which order it does that is tried in `orders.rs`.
+// Covers: H12, T2
+#[test]
+fn removing_any_effect_violates_a_property() {
+    for (mutation, initial, expected_violations) in [
+        (SupervisorMutation::SkipSaveState, SimWorld::empty(3, 1, 1), NO_DEADLOCK),
+        (SupervisorMutation::SkipWriteGrastate, world_with_joiner(), START_POSITION_IS_CORRECT),
+        (SupervisorMutation::SkipIsolateBeforeStop, world_with_joiner(), PRIMARY_HAS_ACKNOWLEDGED_COMMITS),
+        (
+            SupervisorMutation::SkipPromotionRetry,
+            advance_to_promotion(world_with_non_primary_survivor(1)),
+            DROPPED_PROMOTION_IS_RETRIED,
+        ),
+        (
+            SupervisorMutation::KeepCorruptGvwstate,
+            SimWorld::healthy(3, 2, 0).with_file_corruption(),
+            START_FILES_ARE_CORRECT,
+        ),
+        (SupervisorMutation::ReuseGcommUuids, world_with_partial_heal(), PRIMARY_HAS_ACKNOWLEDGED_COMMITS),
+        (
+            SupervisorMutation::IgnoreForceExpiry,
+            run_coordinator_to_completion(world_forced_beside_empty_disks()),
+            AT_MOST_ONE_PRIMARY,
+        ),
+        (
+            SupervisorMutation::RestoreAcceptsAnyMissing,
+            SimWorld::healthy(3, 1, 0).with_backup_restore(),
+            AT_MOST_ONE_PRIMARY,
+        ),
+    ] {
+        let violated = violations_within(MUTATION_MAX_STATES, initial.with_mutation(mutation), ModelRules::PRODUCTION);
+        assert!(
+            violated.iter().any(|b| b.starts_with(expected_violations)),
+            "nobody misses it: {mutation:?}: {violated:?}"
+        );
+    }
+}
+
+fn map_observation(view: PeerStatus, change: impl FnOnce(&mut Observation)) -> PeerStatus {
+    let poll_result = match view.poll_result {
+        PollResult::Ok(mut observation) => {
+            change(Arc::make_mut(&mut observation));
+            PollResult::Ok(observation)
+        }
+        other => other,
+    };
+    PeerStatus { poll_result, ..view }
+}
+
+fn substitute_observation(view: PeerStatus, observation: Observation, fence: FenceCheck) -> PeerStatus {
+    let observation = match fence {
+        FenceCheck::RequireFencedBy(operation_id) => {
+            observation.fenced().with(|observation| observation.set_fence_operation_id(operation_id))
+        }
+        FenceCheck::AssumeFenced => observation,
+    };
+    PeerStatus { poll_result: PollResult::Ok(Arc::new(observation)), ..view }
+}
+
+fn assume_unreachable_is_behind(view: PeerStatus, fence: FenceCheck) -> PeerStatus {
+    let behind = down_member(view.member.index, 0);
+    if view.observation().is_some() { view } else { substitute_observation(view, behind, fence) }
+}
+
+fn assume_refused_is_empty(view: PeerStatus, fence: FenceCheck) -> PeerStatus {
+    let nothing = empty_member(view.member.index);
+    if view.poll_result == PollResult::ConnectionRefused { substitute_observation(view, nothing, fence) } else { view }
+}
+
+fn assume_empty_is_behind(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    let n = view.member.index;
+    map_observation(view, |observation| {
+        if matches!(
+            observation.position_status,
+            PositionStatus::Empty | PositionStatus::Unknown { reason: UnknownPositionReason::DatadirEmptied, .. }
+        ) {
+            observation.position_status = down_member(n, 0).position_status;
+        }
+    })
+}
+
+fn assume_backlog_applied(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| {
+        let last = observation.last_primary_view().map(|v| v.id());
+        observation.member_state.apply_checkpoint =
+            last.zip(observation.position_status.position()).map(|(view, position)| ApplyCheckpoint { view, position });
+    })
+}
+
+fn ignore_epoch_history(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| {
+        let fields = MemberStateFields::clone(&observation.member_state);
+        observation.member_state = MemberStateFields {
+            epoch_history: epoch_history(&[(1, 0)]),
+            own_epoch_id: Some(Uuid::from_u128(1)),
+            ..fields
+        }
+        .into();
+    })
+}
+
+fn assume_all_applied(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| observation.applied_all_delivered = true)
+}
+
+fn ignore_bootstrap_intents(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| observation.member_state.bootstrap_intents.clear())
+}
+
+fn assume_reliable_epoch_history(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| {
+        if observation.member_state.epoch_history.is_empty() {
+            observation.member_state.epoch_history = epoch_history(&[(1, 0)]);
+        }
+    })
+}
+
+fn ignore_galera_port(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    PeerStatus { galera_port: None, ..view }
+}
+
+fn assume_view_origin_known(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| {
+        observation.member_state.last_recorded_gcomm_uuid = observation.wsrep.as_ref().and_then(|w| w.gcomm_uuid)
+    })
+}
+
+fn ignore_maintenance(view: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(view, |observation| *observation = maintenance::without_maintenance(observation))
+}
+
+fn assume_fenced(view: PeerStatus, fence: FenceCheck) -> PeerStatus {
+    match fence {
+        FenceCheck::RequireFencedBy(operation_id) => map_observation(view, |observation| {
+            *observation =
+                observation.clone().fenced().with(|observation| observation.set_fence_operation_id(operation_id))
+        }),
+        FenceCheck::AssumeFenced => view,
+    }
+}
+
+fn accept_any_operation(_: Option<&Fence>, operation_id: Uuid) -> Option<Fence> {
+    Some(coordinator::coordinator_fence(operation_id))
+}

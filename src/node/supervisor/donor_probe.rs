@@ -1,0 +1,46 @@
+//! Looks at a state transfer out of this member; when that is given up is judged in [`crate::cluster::life::giving`].
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use galera::wsrep::WsrepLocalState;
+use host::{log, processes};
+use protocol::maintenance::{GatedAction, maintenance_blocks};
+use protocol::supervisor::status::SupervisorActivity;
+use serde_json::json;
+
+use super::{SupervisorRuntime, SupervisorStage};
+
+impl SupervisorRuntime {
+    /// Looks after a transfer out of this member.
+    pub(super) fn check_donor_progress(&mut self) {
+        let (timeout, now) = (self.server_timeouts().donor_stall_timeout(), Instant::now());
+        let SupervisorStage::Running(running) = &mut self.stage else { return };
+        let pid = running.child.pid();
+        let sample = if running.state.has_local_state(WsrepLocalState::Donor) {
+            processes::donor_sst_progress(pid)
+        } else {
+            None
+        };
+        if sample.is_none() {
+            running.donated_sst_bytes = Arc::default();
+        }
+        if running.state.donor_watchdog.record_sample(sample, now) {
+            // There may be very many files.
+            let (size, datadir) = (Arc::clone(&running.donated_sst_bytes), self.datadir.clone());
+            std::thread::spawn(move || datadir.sst_size_bytes().map(|bytes| size.set(bytes)));
+        }
+        if !running.state.donor_watchdog.has_timed_out(timeout, now)
+            || maintenance_blocks(GatedAction::AbortStart, &self.observe_stopped_self(), &[]).is_some()
+        {
+            return;
+        }
+        let (scripts, reason) =
+            (processes::kill_donor_scripts(pid), SupervisorActivity::AbortingStalledDonation(timeout).to_string());
+        log::warn("transfer.given_up", &[("scripts", &scripts), ("why", &reason)]);
+        self.journal.record_event("transfer.given_up", json!({ "why": reason }));
+        if let SupervisorStage::Running(running) = &mut self.stage {
+            (running.state.donor_watchdog, running.donated_sst_bytes) = Default::default();
+        }
+    }
+}

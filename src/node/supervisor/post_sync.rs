@@ -1,0 +1,180 @@
+//! What follows Synced: databases and users, the lineage, and what is remembered of the view.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, anyhow};
+use galera::gvwstate::{SavedView, ViewId};
+use galera::log_markers::last_bootstrap_position;
+use galera::position::Position;
+use galera::wsrep::WsrepStatus;
+use host::agent_api::client::AgentClient;
+use host::config::{self, MemberConfig, SeedConfig};
+use host::datadir::DataDir;
+use host::processes::find_mariadbd;
+use host::seed::{self, SeedMarker};
+use host::{mariadbd, sql, upgrade};
+use protocol::rules::primary_origin::{PrimaryOrigin, component_member_ids, determine_primary_origin};
+use protocol::state::{ApplyCheckpoint, MemberId, SyncedSnapshot};
+use protocol::supervisor::running::RunningEvent;
+use protocol::supervisor::running::post_sync::PostSyncResult;
+use protocol::supervisor::transitions::synced::ManualBootstrapEvidence;
+use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
+
+use super::executor::new_epoch_stamp;
+use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
+
+/// What was found out once Synced.
+pub(super) struct OriginFindings {
+    conf_id: Option<u64>,
+    /// The view on disk that all of this is about.
+    view: Option<ViewId>,
+    /// How this component came about.
+    origin: PrimaryOrigin,
+    /// Who is in the component now.
+    members: Vec<MemberId>,
+    /// The view of which all that came before it is applied here, and where this member stood then, if that could be
+    /// seen.
+    apply_checkpoint: Option<ApplyCheckpoint>,
+}
+
+impl SupervisorRuntime {
+    /// What follows Synced: the lineage of the others.
+    pub(super) fn start_origin_resolution(&self) {
+        let Some(wsrep) = self.running_server().and_then(|running| running.state.last_wsrep()) else { return };
+        let datadir = self.datadir.clone();
+        let (local_member, own) = (
+            self.local_member.clone(),
+            self.observe_self_with((SqlProbe::Open { latency_ms: 0 }, Some(wsrep.clone()))),
+        );
+        let (conf_id, view) = (wsrep.cluster_conf_id, own.disk.saved_view.content().map(SavedView::id));
+        self.spawn_server_task(move |config, _| {
+            // Its own agent too, which looks anew for that: so proxies hear that it is Synced before a deployment goes
+            // on.
+            let polled =
+                AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
+            let peers = polled.into_iter().filter(|view| view.member.name != local_member.name);
+            let statuses: Vec<PeerStatus> = peers.chain([PeerStatus::from_observation(&local_member, own)]).collect();
+            let observations: Vec<&Observation> = statuses.iter().filter_map(PeerStatus::observation).collect();
+            let origin = determine_primary_origin(&local_member.name, &observations);
+            let findings = OriginFindings {
+                conf_id,
+                view,
+                members: component_member_ids(&local_member.name, &observations),
+                apply_checkpoint: take_apply_checkpoint(config, &datadir),
+                origin,
+            };
+            SupervisorEvent::OriginResolved(Box::new(findings))
+        });
+    }
+
+    pub(super) fn on_origin_resolved(&mut self, findings: OriginFindings) -> Result<()> {
+        let result = self.record_origin(findings).unwrap_or_else(|e| PostSyncResult::OriginFailed(format!("{e:#}")));
+        self.handle_running_event(RunningEvent::PostSyncFinished(result))
+    }
+
+    fn record_origin(&mut self, findings: OriginFindings) -> Result<PostSyncResult> {
+        let Some(running) = self.running_server() else { return Ok(PostSyncResult::ViewOutdated) };
+        let non_primary_position = running.state.post_sync.last_non_primary_position;
+        let (pid, log_offset) = (running.child.pid(), running.log_offset);
+        let synced = running.state.last_wsrep().filter(|wsrep| wsrep.is_synced());
+        let Some((position, wsrep)) = synced.and_then(WsrepStatus::position).zip(synced.cloned()) else {
+            return Ok(PostSyncResult::ViewOutdated);
+        };
+        self.reload_state_if_unreadable();
+        self.execute_effects(self.transitions().rebuild_state_if_unreadable())?;
+        let view = self.datadir.inspect().saved_view.content().cloned();
+        if view.as_ref().map(SavedView::id) != findings.view {
+            return Ok(PostSyncResult::ViewOutdated);
+        }
+        // A joiner changes no view when it is Synced, and by then may have acknowledged what nobody else knows it
+        // could. Nor is it known what is applied while a DDL is under way.
+        let complete = findings.apply_checkpoint.is_some()
+            && usize::try_from(wsrep.data_member_count()).is_ok_and(|size| findings.members.len() >= size);
+        let snapshot = SyncedSnapshot {
+            position,
+            sst_boot_id: self.logged_sst_boot_id(log_offset),
+            apply_checkpoint: findings.apply_checkpoint,
+            view,
+            gcomm_uuid: wsrep.gcomm_uuid,
+            pid: Some(pid),
+            members: findings.members,
+            expected_instance_ids: self.config.cluster.members.iter().map(|m| m.id.clone()).collect(),
+            datadir_identity: self.datadir.identity(&self.config.paths.state_dir),
+        };
+        let evidence = self.manual_bootstrap_evidence(&findings.origin, non_primary_position);
+        let effects =
+            self.transitions().on_synced(&findings.origin, &evidence, wsrep.cluster_size, snapshot, new_epoch_stamp()?);
+        self.execute_effects(effects.map_err(|reason| anyhow!("{reason}"))?)?;
+        if let SupervisorStage::Running(running) = &mut self.stage {
+            running.pc_recovery_baseline = None;
+        }
+        Ok(PostSyncResult::OriginRecorded { conf_id: findings.conf_id, complete })
+    }
+
+    /// Has databases and users made.
+    pub(super) fn start_seeding(&self) {
+        self.spawn_server_task(|config, _| post_sync_event(PostSyncResult::Seeded, seed_databases(config)));
+    }
+
+    /// Has the system tables upgraded.
+    pub(super) fn start_system_table_upgrade(&self) {
+        let Some(progress_count) = self.running_server().map(|running| Arc::clone(&running.upgrade_progress_count))
+        else {
+            return;
+        };
+        self.spawn_server_task(move |config, _| {
+            post_sync_event(PostSyncResult::Upgraded, upgrade::upgrade_system_tables(config, &progress_count))
+        });
+    }
+
+    /// What tells where this component began, if somebody began it by hand.
+    fn manual_bootstrap_evidence(
+        &self,
+        origin: &PrimaryOrigin,
+        non_primary_position: Option<Position>,
+    ) -> ManualBootstrapEvidence {
+        if !matches!(origin, PrimaryOrigin::ManualBootstrap(_)) {
+            return ManualBootstrapEvidence::default();
+        }
+        let process = find_mariadbd(&self.config.mariadb.defaults_file).map(|(_, process)| process);
+        ManualBootstrapEvidence {
+            logged_position: last_bootstrap_position(&mariadbd::read_error_log_from(&self.config, 0)),
+            fallback_positions: [non_primary_position, process.as_ref().and_then(|p| p.start_position)],
+            group_name: process.map(|p| p.group_name),
+        }
+    }
+
+    /// A person may have put it back meanwhile, and the others see what lies on the disk.
+    pub(super) fn reload_state_if_unreadable(&mut self) {
+        if self.member_state.read_error.is_some() {
+            self.member_state = self.store.load_member_state();
+            self.previous_member_state =
+                self.member_state.read_error.is_some().then(|| self.store.load_previous_member_state()).flatten();
+        }
+    }
+}
+
+/// Whether all that came before the view on disk is applied here. Galera writes the file the moment that the group
+/// changes, and SQL may still tell of a view before; a causal read ends once all that was delivered is applied.
+///
+/// Where it stood before that was asked is no witness: with so much on its disk it has not caught up.
+fn take_apply_checkpoint(config: &MemberConfig, datadir: &DataDir) -> Option<ApplyCheckpoint> {
+    let view: SavedView = datadir.inspect().saved_view.content().cloned()?;
+    sql::wait_until_applied(&config.mariadb.socket, &config.mariadb.admin_user).ok()?;
+    let position = sql::probe_server(&config.mariadb.socket, &config.mariadb.admin_user).1?.position()?;
+    Some(ApplyCheckpoint { view: view.id(), position })
+}
+
+fn post_sync_event<T>(variant: fn(Result<T, String>) -> PostSyncResult, result: Result<T>) -> SupervisorEvent {
+    SupervisorEvent::Running(RunningEvent::PostSyncFinished(variant(result.map_err(|e| format!("{e:#}")))))
+}
+
+fn seed_databases(config: &MemberConfig) -> Result<Vec<String>> {
+    let wanted: SeedConfig = config::load(&config.paths.seed_file)?;
+    let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
+        .context("connect to seed")?;
+    let known = SeedMarker::load(&config.paths.state_dir, &config.paths.seed_file)?;
+    let changed = seed::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
+    known.mark_applied()?;
+    Ok(changed)
+}

@@ -1,0 +1,262 @@
+//! From a stopped `mariadbd` to the decision how to start it.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use anyhow::Result;
+use galera::log_markers::is_state_transfer_required;
+use host::agent_api::client::AgentClient;
+use host::clock::boot_uuid;
+use host::log_reason::LogReason;
+use host::processes::{ProcessHandle, find_mariadbd, kill_orphaned_sst_processes};
+use host::{log, mariadbd, position_recovery, prepare};
+use protocol::maintenance::BlockedByMaintenance;
+use protocol::rules::force_advice::{ForceAdvice, advise_forced_bootstrap};
+use protocol::rules::join::JoinRefused;
+use protocol::rules::position::{DatadirInspection, detect_position_regression};
+use protocol::rules::startup::{StartDecision, WaitReason, decide_start};
+use protocol::supervisor::running::POLL_INTERVAL;
+use protocol::supervisor::status::SupervisorActivity;
+use protocol::supervisor::stopped::{StoppedCommand, StoppedContext, StoppedEvent};
+use protocol::supervisor::transitions::StartInputs;
+use protocol::types::observation::{Observation, PeerStatus, PositionRegression, StartMode};
+use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
+use protocol::types::process::ServerProcess;
+use serde_json::json;
+
+use super::child::ChildHandle;
+use super::executor::new_epoch_stamp;
+use super::isolate_before_stop::was_isolated_for_shutdown;
+use super::running::RunningServer;
+use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
+
+impl SupervisorRuntime {
+    /// A `mariadbd` that runs already is taken over as it is (H17): this process may be a successor. How it came to its
+    /// component is asked once it is Synced, and again until that is known.
+    pub(super) fn adopt_running_server(&mut self, process: ProcessHandle, process_info: &ServerProcess) -> Result<()> {
+        if process_info.has_new_cluster_flag {
+            self.execute_effects(self.transitions().on_bootstrap_server_adopted())?;
+        }
+        log::info("mariadbd.adopted", &[("pid", &process.pid)]);
+        self.journal.record_event("mariadbd.adopted", json!({ "process": process_info }));
+        // What an earlier life said of its own transfer is not true of this one.
+        let log_offset = mariadbd::run_start_offset(&self.config, process.pid);
+        let child = ChildHandle::from_adopted_process(process, self.events.clone())?;
+        let mut running = RunningServer::new(child, StartMode::Adopted, log_offset);
+        running.state.isolated_for_shutdown =
+            was_isolated_for_shutdown(&self.config.paths.run_dir, process.process_id());
+        let requests_transfer = is_state_transfer_required(&mariadbd::read_error_log_from(&self.config, log_offset));
+        running.pc_recovery_baseline =
+            self.transitions().pc_recovery_baseline_on_adopt(process_info.start_position, requests_transfer);
+        self.set_stage(SupervisorStage::Running(Box::new(running)));
+        Ok(())
+    }
+
+    /// Whether somebody acted on the data behind the back of a supervisor that waits: what runs is taken over,
+    /// what has changed is looked at again. A position that is not true any more must not be told to anybody.
+    fn handle_external_changes(&mut self) -> Result<bool> {
+        if let Some((process, process_info)) =
+            find_mariadbd(&self.config.mariadb.defaults_file).filter(|(_, p)| !p.is_offline_run)
+        {
+            self.adopt_running_server(process, &process_info)?;
+            return Ok(true);
+        }
+        let changed = self.datadir.inspect().grastate != self.grastate_at_recovery;
+        if changed {
+            log::warn("data.changed", &[("why", &LogReason::GrastateChanged)]);
+            self.start_position_recovery();
+        }
+        Ok(changed)
+    }
+
+    /// Its data was set aside: what was found of that is told no more. Where the same data is looked at again, that
+    /// stays told, or the others would wait for each look that fails like the last one.
+    pub(super) fn reset_position_and_prepare(&mut self) {
+        self.position_status =
+            PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, UnknownPositionDetail::NotRecoveredYet);
+        log::set_position(None);
+        self.start_datadir_preparation();
+    }
+
+    /// Makes the data directory if there is none.
+    pub(super) fn start_datadir_preparation(&mut self) {
+        self.set_stage(SupervisorStage::PreparingDatadir);
+        let (config, events, progress) = (Arc::clone(&self.config), self.events.clone(), Arc::clone(&self.progress));
+        std::thread::spawn(move || {
+            let created = prepare::initialize_datadir_if_empty(&config, &progress).map(|created| {
+                if created {
+                    log::info("datadir.initialised", &[("path", &config.mariadb.data_dir.display())]);
+                }
+            });
+            let _ = events.send(SupervisorEvent::DatadirPrepared(created));
+        });
+    }
+
+    /// Finds where the member stands, `mariadbd` being down.
+    pub(super) fn start_position_recovery(&mut self) {
+        self.set_stage(SupervisorStage::RecoveringPosition);
+        self.kill_orphaned_transfers();
+        let (config, events, progress) = (Arc::clone(&self.config), self.events.clone(), Arc::clone(&self.progress));
+        let (disk, member_state) = (self.datadir.inspect(), self.member_state.clone());
+        self.grastate_at_recovery = disk.grastate.clone();
+        std::thread::spawn(move || {
+            let _ = events.send(SupervisorEvent::PositionRecovered(position_recovery::determine_offline_position(
+                &config,
+                &disk,
+                &member_state,
+                &progress,
+            )));
+        });
+    }
+
+    pub(super) fn on_position_recovered(&mut self, mut inspection: DatadirInspection) -> Result<()> {
+        self.missing_tables = std::mem::take(&mut inspection.tables_without_files);
+        let effects = self.transitions().on_position_recovered(
+            &inspection,
+            &self.datadir.inspect().saved_view,
+            new_epoch_stamp()?,
+        );
+        self.execute_effects(effects)?;
+        let position_status = inspection.position_status;
+        // What Galera's file claims this member had counts too, whatever its disk kept of that.
+        self.position_regression =
+            detect_position_regression(&position_status, &self.grastate_at_recovery, &self.member_state);
+        if let Some(PositionRegression { previous, .. }) = self.position_regression {
+            log::warn("position.fell_back", &[("had", &previous), ("found", &position_status)]);
+            self.journal.record_event("position.fell_back", json!({ "had": previous, "found": position_status }));
+        }
+        self.set_position_status(position_status);
+        log::info("position.found", &[("standing", &self.position_status)]);
+        self.journal.record_event("position.found", json!({ "standing": self.position_status }));
+        self.enter_waiting_stage(&SupervisorActivity::PollingPeers);
+        Ok(())
+    }
+
+    pub(super) fn enter_waiting_stage(&mut self, activity: &SupervisorActivity) {
+        self.set_stage(SupervisorStage::Waiting {
+            cached_fingerprint: None,
+            detail: activity.to_string(),
+            join_refusal: None,
+        });
+        self.handle_stopped_event(StoppedEvent::WaitStarted);
+    }
+
+    pub(super) fn stopped_context(&self) -> StoppedContext {
+        StoppedContext { fenced: self.is_start_fenced(), has_pending_epoch: self.member_state.pending_epoch.is_some() }
+    }
+
+    pub(super) fn handle_stopped_event(&mut self, event: StoppedEvent) -> Option<StoppedCommand> {
+        self.stopped_state.on_event(event, self.stopped_context(), Instant::now())
+    }
+
+    /// Does what is due for a member that waits.
+    pub(super) fn on_tick_while_stopped(&mut self) -> Result<()> {
+        match self.handle_stopped_event(StoppedEvent::Tick) {
+            Some(StoppedCommand::PrepareDatadir) => self.start_datadir_preparation(),
+            Some(StoppedCommand::RecoverPosition) => self.start_position_recovery(),
+            Some(StoppedCommand::PollPeers) if !self.handle_external_changes()? => self.start_peer_poll(),
+            Some(StoppedCommand::PollPeers) | None => {}
+        }
+        Ok(())
+    }
+
+    /// Asks the agents of all others; what they say comes as an event.
+    pub(super) fn start_peer_poll(&self) {
+        let (config, events, causal_read) = (Arc::clone(&self.config), self.events.clone(), self.poll_with_causal_read);
+        std::thread::spawn(move || {
+            let _ = events.send(SupervisorEvent::PeersPolled(AgentClient::poll_peers(&config, causal_read)));
+        });
+    }
+
+    pub(super) fn on_peers_polled(&mut self, statuses: &[PeerStatus]) -> Result<()> {
+        if let SupervisorStage::Running(_) = &self.stage {
+            return self.on_peers_polled_while_running(statuses);
+        }
+        let SupervisorStage::Waiting { cached_fingerprint, .. } = &mut self.stage else {
+            // The answer came late; whatever goes on now was decided without it.
+            return Ok(());
+        };
+        let cached_fingerprint = cached_fingerprint.take();
+        self.handle_stopped_event(StoppedEvent::PeersPolled);
+        self.update_maintenance_gate(statuses);
+        if self.is_start_fenced() || self.is_stop_requested() {
+            return Ok(());
+        }
+        let auto = self.config.auto_recovery;
+        let own = self.observe_stopped_self();
+        let decision = decide_start(&self.config.cluster, auto, &self.local_member, &own, statuses);
+        // Whether the cluster lacks what this member has, or only lags, is asked of it in the next round.
+        self.poll_with_causal_read = matches!(&decision, StartDecision::RetryJoin(JoinRefused::NotAppliedYet { .. }));
+        if let Some(backoff) = self.stopped_state.active_backoff(&decision, self.fence.is_some(), Instant::now()) {
+            let message = backoff.describe_wait(&decision, &self.config.mariadb.error_log);
+            self.log_decision_if_changed(&message, &message);
+            return Ok(());
+        }
+        // Whoever is shown that this member waits need not read it twice.
+        let wait_reason = match &decision {
+            StartDecision::Wait(wait) => Some(self.describe_wait(wait, own, statuses)),
+            StartDecision::RetryJoin(reason) => Some(reason.to_string()),
+            _ => None,
+        };
+        match wait_reason {
+            Some(reason) => self.log_decision_if_changed(&format!("wait: {reason}"), &reason),
+            None => self.log_decision_if_changed(&decision.to_string(), &decision.to_string()),
+        }
+        if let SupervisorStage::Waiting { join_refusal, .. } = &mut self.stage {
+            *join_refusal = match &decision {
+                StartDecision::RefuseJoin(reason) => Some(reason.to_string()),
+                _ => None,
+            };
+        }
+        let decided_at = Instant::now();
+        let fingerprint =
+            decision.starts_server().then(|| cached_fingerprint.or_else(|| self.datadir.fingerprint().ok())).flatten();
+        // With many files that takes long, and nothing is started on an old look: the others are asked once more.
+        if let SupervisorStage::Waiting { cached_fingerprint, .. } = &mut self.stage
+            && fingerprint.is_some()
+            && decided_at.elapsed() > POLL_INTERVAL
+        {
+            *cached_fingerprint = fingerprint;
+            return Ok(());
+        }
+        let disk = self.datadir.inspect();
+        let inputs = StartInputs { datadir_fingerprint: fingerprint, boot_id: boot_uuid(), ..self.start_inputs(&disk) };
+        self.execute_effects_guarding_datadir(self.transitions().on_start_decision(&decision, &inputs, statuses))
+    }
+
+    /// For what this member waits, and what a person may decide about it, which comes last.
+    pub(super) fn describe_wait(&self, wait: &WaitReason, own: Observation, peers: &[PeerStatus]) -> String {
+        let Some(refusal) = wait.bootstrap_refusal() else { return wait.to_string() };
+        let statuses: Vec<PeerStatus> =
+            peers.iter().cloned().chain([PeerStatus::from_observation(&self.local_member, own)]).collect();
+        let resort = advise_forced_bootstrap(&self.config.cluster, &statuses, refusal);
+        let in_maintenance =
+            matches!(wait, WaitReason::Maintenance { blocked_by: BlockedByMaintenance::Active(_), .. });
+        let resort = if in_maintenance { resort.map(ForceAdvice::with_maintenance) } else { resort };
+        format!("{wait}{}", resort.map_or(String::new(), |resort| format!(". {resort}")))
+    }
+
+    /// Logs a decision when it changes; a repeated one is no event.
+    fn log_decision_if_changed(&mut self, decision: &str, shown: &str) {
+        if let SupervisorStage::Waiting { detail, .. } = &mut self.stage
+            && detail != shown
+        {
+            *detail = shown.to_owned();
+            log::info("start.decided", &[("decision", &decision)]);
+            self.journal.record_event("start.decided", json!({ "decision": decision }));
+        }
+    }
+
+    /// What transfers left behind is in the way of the next one, and may still write.
+    pub(super) fn kill_orphaned_transfers(&self) {
+        let server = &self.config.mariadb;
+        let Some(killed) = kill_orphaned_sst_processes(&server.defaults_file, &server.data_dir) else { return };
+        if killed > 0 {
+            let reason = "their mariadbd is gone; they are killed";
+            log::warn("transfer.orphaned", &[("processes", &killed), ("why", &reason)]);
+        }
+        if let Err(e) = self.datadir.remove_sst_pid_files() {
+            log::error("transfer.not_forgotten", &[("why", &format!("{e:#}"))]);
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Members that are to be at rest before it is decided from where to begin: down, and their positions looked for.
+
+use std::time::Duration;
+
+use super::{BootstrapFailure, CoordinatorContext, MemberQueue, RESEND_INTERVAL, find_peer};
+use crate::types::observation::peer_status::total_position_recovery_progress;
+use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
+
+/// Who is not at rest yet.
+#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+pub(super) struct StopMembers {
+    /// Since when none of them got any further.
+    last_progress_at: Duration,
+    /// What their looks at data at rest have done.
+    recovery_progress: u64,
+    pending: Vec<usize>,
+    /// Who is to be told to stop, and when the last ones were.
+    recipients: Option<MemberQueue>,
+    last_sent_at: Duration,
+    /// What the last one said that did not obey.
+    last_refusal: Option<String>,
+}
+
+impl StopMembers {
+    /// What is to be done for these to be at rest; nothing where they are.
+    pub(super) fn new(fenced: &[usize], peers: &[PeerStatus], context: &CoordinatorContext) -> Option<StopMembers> {
+        let pending = members_not_stopped(fenced, peers, context);
+        let recipients = Some(MemberQueue::from_slice(&pending)?);
+        let recovery_progress = total_position_recovery_progress(peers);
+        Some(StopMembers {
+            last_progress_at: context.now,
+            recovery_progress,
+            pending,
+            recipients,
+            last_sent_at: context.now,
+            last_refusal: None,
+        })
+    }
+
+    /// Who is not at rest.
+    pub(super) fn pending_members(&self) -> &[usize] {
+        &self.pending
+    }
+
+    /// Who is told to stop next.
+    pub(super) fn next_recipient(&self) -> Option<usize> {
+        Some(self.recipients.as_ref()?.head)
+    }
+
+    /// After that one was told, and what it said where it did not obey.
+    pub(super) fn on_command_sent(self, refusal: Option<String>) -> StopMembers {
+        StopMembers {
+            recipients: self.recipients.as_ref().and_then(MemberQueue::advance),
+            last_refusal: refusal.or(self.last_refusal),
+            ..self
+        }
+    }
+
+    /// After another look: none once all are at rest.
+    pub(super) fn on_poll(
+        self,
+        fenced: &[usize],
+        peers: &[PeerStatus],
+        context: &CoordinatorContext,
+    ) -> Result<Option<StopMembers>, BootstrapFailure> {
+        let pending = members_not_stopped(fenced, peers, context);
+        if pending.is_empty() {
+            return Ok(None);
+        }
+        let recovery_progress = total_position_recovery_progress(peers).max(self.recovery_progress);
+        let last_progress_at =
+            if recovery_progress == self.recovery_progress { self.last_progress_at } else { context.now };
+        if context.now.saturating_sub(last_progress_at) > context.timeouts.stop {
+            return Err(BootstrapFailure::StopTimedOut(context.timeouts.stop, pending, self.last_refusal));
+        }
+        // The message was lost, or its hold had ended, and it was started since.
+        let is_still_running = |member: &usize| {
+            let observation = find_peer(context.cluster, peers, *member).and_then(PeerStatus::observation);
+            observation.is_some_and(|o| o.process.is_some() && supervisor_phase(o) != Some(SupervisorPhase::Stopping))
+        };
+        let resend_due = context.now.saturating_sub(self.last_sent_at) >= RESEND_INTERVAL;
+        let still_running: Vec<usize> =
+            pending.iter().copied().filter(|member| resend_due && is_still_running(member)).collect();
+        let last_sent_at = if still_running.is_empty() { self.last_sent_at } else { context.now };
+        Ok(Some(StopMembers {
+            last_progress_at,
+            recovery_progress,
+            pending,
+            recipients: MemberQueue::from_slice(&still_running),
+            last_sent_at,
+            ..self
+        }))
+    }
+}
+
+/// Who of these is not seen at rest.
+fn members_not_stopped(fenced: &[usize], peers: &[PeerStatus], context: &CoordinatorContext) -> Vec<usize> {
+    let is_pending = |member: &&usize| !is_stopped_and_fenced(find_peer(context.cluster, peers, **member));
+    fenced.iter().filter(is_pending).copied().collect()
+}
+
+/// Whether it is seen to be down, held, and with its position found.
+pub(super) fn is_stopped_and_fenced(peer: Option<&PeerStatus>) -> bool {
+    peer.and_then(PeerStatus::observation)
+        .is_some_and(|o| o.process.is_none() && supervisor_phase(o) == Some(SupervisorPhase::Fenced))
+}
+
+fn supervisor_phase(observation: &Observation) -> Option<SupervisorPhase> {
+    Some(observation.supervisor.status()?.phase)
+}

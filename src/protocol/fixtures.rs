@@ -1,0 +1,530 @@
+//! Situations for table tests: a healthy member, and the words that make it another one.
+#![allow(clippy::unwrap_used, clippy::disallowed_methods)]
+
+use std::sync::{Arc, LazyLock};
+use std::time::{Duration, Instant};
+
+use galera::fixtures::synced_status;
+use galera::grastate::Grastate;
+use galera::gvwstate::SavedView;
+use galera::log_markers::scan_last_run;
+use galera::position::Position;
+use galera::release_series::ReleaseSeries;
+use galera::uuid::Uuid;
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
+
+use crate::state::{ApplyCheckpoint, MemberState, MemberStateFields};
+use crate::types::auto_recovery::AutoRecovery;
+use crate::types::capacity::Capacity;
+use crate::types::datadir::{DatadirState, FileState};
+use crate::types::epoch::{Epoch, EpochHistory};
+use crate::types::fence::Fence;
+use crate::types::journal_stats::JournalStats;
+use crate::types::maintenance::{
+    LocalMaintenance, MaintenanceGateStatus, MaintenanceRecord, MaintenanceScope, MaintenanceSetting,
+    UnfinishedOperation,
+};
+use crate::types::member::{ClusterTopology, Member};
+use crate::types::observation::{
+    HostStatus, ListeningPorts, MemberIdentity, Observation, PeerPortProbes, PeerStatus, PollResult, PortProbe,
+    SqlProbe, SupervisorPhase, SupervisorPoll, SupervisorStatus,
+};
+use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
+use crate::types::process::{CrashStats, ServerProcess};
+
+/// The history of all situations that do not say otherwise.
+pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba);
+/// The order that holds, where one does.
+pub const OPERATION_ID: Uuid = Uuid::from_u128(7);
+
+/// A cluster of so many members.
+pub fn cluster_of_size(members: u32) -> ClusterTopology {
+    ClusterTopology { name: "galera".into(), members: (0..members).map(member).collect(), arbitrators: Vec::new() }
+}
+
+/// `mysql/N`; `mysql/0` is the designated first.
+pub fn member(index: u32) -> Member {
+    Member {
+        name: format!("mysql/{index}"),
+        id: format!("id-{index}"),
+        index: index,
+        az: None,
+        address: format!("10.0.0.{index}"),
+        bootstrap: index == 0,
+    }
+}
+
+/// A position in [`STATE_UUID`].
+pub fn position_at(seqno: u64) -> Position {
+    Position::new(STATE_UUID, seqno).unwrap()
+}
+
+/// An observation of `mysql/N` of three, whose `mariadbd` is down and which waits, at this position.
+pub fn down_member(index: u32, seqno: u64) -> Observation {
+    let position_status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::WsrepRecover };
+    Observation {
+        member: MemberIdentity {
+            name: format!("mysql/{index}"),
+            id: format!("id-{index}"),
+            az: None,
+            cluster_name: "galera".into(),
+            expected_members: cluster_of_size(3).members.into_iter().map(|m| m.name).collect(),
+            version: "0".into(),
+            boot_id: "b".into(),
+            auto_recovery: Some(AutoRecovery::Provable),
+            mariadb_series: Some(ReleaseSeries::V10_11),
+        },
+        observed_at: String::new(),
+        supervisor: SupervisorPoll::Present(Box::new(SupervisorStatus {
+            phase: SupervisorPhase::Waiting,
+            phase_elapsed_secs: 60,
+            detail: "waits".into(),
+            offline_position: position_status.clone(),
+            fence: None,
+            last_outcome: None,
+            join_refusal: None,
+            child: None,
+            view_age_secs: None,
+            pending_post_sync: None,
+            maintenance_gate: MaintenanceGateStatus::default(),
+            position_regression: None,
+            tables_without_files: Vec::new(),
+            position_recovery_failures: Some(0),
+            position_recovery_progress: 0,
+        })),
+        process: None,
+        process_uptime_secs: None,
+        crashes: CrashStats::default(),
+        log_findings: Vec::new(),
+        listening_ports: ListeningPorts::default(),
+        sql: SqlProbe::Closed { reason: "down".into() },
+        write_stall: None,
+        stall_damping_active: false,
+        missing_tables: Vec::new(),
+        schema: None,
+        quarantined_dirs: Vec::new(),
+        wsrep: None,
+        disk: DatadirState {
+            read_error: None,
+            initialized: true,
+            has_user_databases: true,
+            grastate: FileState::Present(Grastate {
+                version: "2.1".into(),
+                uuid: STATE_UUID,
+                seqno: -1,
+                safe_to_bootstrap: false,
+            }),
+            saved_view: FileState::Absent,
+            gcache_state_uuid: Some(STATE_UUID),
+        },
+        host: HostStatus::default(),
+        capacity: Capacity::default(),
+        journal_stats: JournalStats::default(),
+        peer_ports: Vec::new(),
+        arbitrators: Vec::new(),
+        member_state: state_with_epochs(&[(1, 0)]),
+        maintenance: LocalMaintenance::default(),
+        being_deleted: false,
+        out_of_rotation: false,
+        position_status,
+        applied_all_delivered: false,
+    }
+}
+
+/// The same, of a cluster of so many.
+pub fn down_member_in_cluster(members: u32, index: u32, seqno: u64) -> Observation {
+    let mut o = down_member(index, seqno);
+    o.member.expected_members = cluster_of_size(members).members.into_iter().map(|m| m.name).collect();
+    o
+}
+
+/// What a member remembers that was last in the newest of these incarnations, as (id, began at).
+pub fn state_with_epochs(epoch_specs: &[(u128, u64)]) -> MemberState {
+    let epochs = epoch_history(epoch_specs);
+    MemberStateFields {
+        own_epoch_id: epochs.latest().map(|i| i.id),
+        epoch_history: epochs,
+        ..MemberStateFields::default()
+    }
+    .into()
+}
+
+/// A lineage of these incarnations, as (id, began at).
+pub fn epoch_history(epoch_specs: &[(u128, u64)]) -> EpochHistory {
+    epoch_specs.iter().zip(1..).fold(EpochHistory::default(), |epochs, ((id, start_seqno), number)| {
+        epochs.with_epoch(Epoch {
+            number,
+            id: Uuid::from_u128(*id),
+            state_uuid: STATE_UUID,
+            start_seqno: *start_seqno,
+            bootstrapped_member: "mysql/0".into(),
+            created_at: String::new(),
+            proof: String::new(),
+            excluded: Vec::new(),
+            group_name: None,
+            restored_backup: None,
+            discarded_positions: Vec::new(),
+            member_with_discarded_data: None,
+        })
+    })
+}
+
+/// A member without any data.
+pub fn empty_member(index: u32) -> Observation {
+    let mut o = down_member(index, 0);
+    o.position_status = PositionStatus::Empty;
+    o.member_state = MemberState::default();
+    o.disk = DatadirState {
+        read_error: None,
+        initialized: true,
+        has_user_databases: false,
+        grastate: FileState::Absent,
+        saved_view: FileState::Absent,
+        gcache_state_uuid: None,
+    };
+    o
+}
+
+/// A member in a primary component of these members.
+pub fn primary_member(index: u32, seqno: u64, members: &[u32]) -> Observation {
+    let mut o = running(index, seqno);
+    let mut wsrep = synced_status(&STATE_UUID.to_string(), seqno);
+    wsrep.cluster_size = u32::try_from(members.len()).unwrap();
+    wsrep.gcomm_uuid = Some(gcomm_uuid(index));
+    wsrep.incoming_addresses = members.iter().map(|m| format!("10.0.0.{m}:3306")).collect::<Vec<_>>().join(",");
+    o.wsrep = Some(wsrep);
+    o = o.with_member_state(state_with_epochs(&[(1, 0)]));
+    o.sql = SqlProbe::Open { latency_ms: 1 };
+    o.position_status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::LiveSql };
+    o
+}
+
+/// A member whose `mariadbd` runs with SQL closed.
+pub fn running(index: u32, seqno: u64) -> Observation {
+    let mut o = down_member(index, seqno);
+    o.process = Some(ServerProcess {
+        pid: 9,
+        start_ticks: 1,
+        has_new_cluster_flag: false,
+        is_offline_run: false,
+        start_position: Some(position_at(seqno)),
+        group_name: None,
+        has_sst_script: false,
+    });
+    o.position_status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::StartArgument };
+    o.with_phase(SupervisorPhase::Starting)
+}
+
+/// A member that waits at start-up for a primary component, in a component of so many members.
+pub fn member_waiting_for_primary(index: u32, seqno: u64, component_size: u32) -> Observation {
+    running(index, seqno).with(|o| {
+        o.process_uptime_secs = Some(600);
+        o.listening_ports.galera = true;
+        o.log_findings = scan_last_run(&format!(
+            "[Warning] WSREP: no nodes coming from prim view, prim not possible\n[Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = {component_size}"
+        ));
+    })
+}
+
+/// A member that lives without quorum, in a component of so many members.
+pub fn non_primary_member(index: u32, seqno: u64, component_size: u32) -> Observation {
+    let o = primary_member(index, seqno, &[index])
+        .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized);
+    o.with_wsrep(|w| w.cluster_size = component_size)
+}
+
+/// The UUID by which a group knows `mysql/N`. Under a new name (see [`Uuid::renamed`]) it is not that of the next one.
+pub fn gcomm_uuid(index: u32) -> Uuid {
+    Uuid::from_u128(u128::from(16 * (index + 1)) << 96 | 0x8000 << 48 | 1)
+}
+
+/// A saved view of number `seq` with these members.
+pub fn saved_view(own_index: u32, seq: u32, members: &[u32]) -> FileState<SavedView> {
+    FileState::Present(SavedView {
+        my_uuid: gcomm_uuid(own_index),
+        seq,
+        representative: gcomm_uuid(0),
+        members: members.iter().copied().map(gcomm_uuid).collect(),
+        bootstrap: false,
+    })
+}
+
+/// A notice that maintenance is on, by alice.
+pub fn maintenance_on_record(scope: MaintenanceScope, revision: u64) -> MaintenanceRecord {
+    let switch =
+        MaintenanceSetting::On { owner: "alice".into(), reason: "a new switch".into(), since: 1000, until: 8200 };
+    MaintenanceRecord { revision, setting: switch, scope, unfinished: Vec::new() }
+}
+
+/// A notice that it is over.
+pub fn maintenance_off_record(scope: MaintenanceScope, revision: u64) -> MaintenanceRecord {
+    MaintenanceRecord {
+        revision,
+        setting: MaintenanceSetting::Off { ended_by: "alice".into(), ended_at: 2000 },
+        scope,
+        unfinished: Vec::new(),
+    }
+}
+
+/// The words that make one situation of another.
+impl Observation {
+    pub fn with(mut self, change: impl FnOnce(&mut Observation)) -> Observation {
+        change(&mut self);
+        self
+    }
+
+    /// It has MariaDB 11.8.
+    pub fn with_mariadb_11_8(self) -> Observation {
+        self.with(|o| o.member.mariadb_series = Some(ReleaseSeries::V11_8))
+    }
+
+    /// It keeps these notices.
+    pub fn with_maintenance_records(self, records: &[MaintenanceRecord]) -> Observation {
+        self.with(|o| {
+            o.maintenance =
+                LocalMaintenance { records: records.to_vec().into(), read_error: None, read_at_unix_secs: 2000 }
+        })
+    }
+
+    /// The whole cluster is in maintenance.
+    pub fn in_maintenance(self) -> Observation {
+        self.with_maintenance_records(&[maintenance_on_record(MaintenanceScope::Cluster, 1)])
+    }
+
+    /// Its supervisor was let start it, or has so many looks left.
+    pub fn with_maintenance_gate(mut self, override_owner: Option<&str>, polls_left: u8) -> Observation {
+        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+            supervisor.maintenance_gate = MaintenanceGateStatus {
+                override_owner: override_owner.map(str::to_owned),
+                cooldown_polls_left: polls_left,
+            };
+        }
+        self
+    }
+
+    pub fn with_wsrep(mut self, change: impl FnOnce(&mut WsrepStatus)) -> Observation {
+        change(self.wsrep.as_mut().unwrap());
+        self
+    }
+
+    /// One of so many members.
+    pub fn with_expected_members(self, members: u32) -> Observation {
+        self.with(|o| {
+            o.member.expected_members = cluster_of_size(members).members.into_iter().map(|m| m.name).collect()
+        })
+    }
+
+    /// What its connects to these peers met, on both ports.
+    pub fn with_peer_probes(self, peers: &[u32], probe: PortProbe) -> Observation {
+        let probes = |index: &u32| PeerPortProbes { name: format!("mysql/{index}"), agent: probe, galera: probe };
+        self.with(|o| o.peer_ports.extend(peers.iter().map(probes)))
+    }
+
+    /// It was stopped cleanly, and did not leave last.
+    pub fn stopped_cleanly(self) -> Observation {
+        self.safe_to_bootstrap().with(|o| {
+            if let FileState::Present(grastate) = &mut o.disk.grastate {
+                grastate.safe_to_bootstrap = false;
+            }
+        })
+    }
+
+    pub fn with_phase(mut self, phase: SupervisorPhase) -> Observation {
+        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+            supervisor.phase = phase;
+        }
+        self
+    }
+
+    pub fn fenced(self) -> Observation {
+        let fence = Fence {
+            operation_id: OPERATION_ID,
+            owner: "bootstrap errand on mysql/0".into(),
+            is_coordinator: true,
+            reason: "recovery".into(),
+            ttl_secs: 60,
+            bootstrap_consumed: false,
+            start_allowed: false,
+        };
+        self.with_fence(fence, SupervisorPhase::Fenced)
+    }
+
+    pub fn with_fence(mut self, fence: Fence, phase: SupervisorPhase) -> Observation {
+        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+            supervisor.phase = phase;
+            supervisor.fence = Some(fence);
+        }
+        self
+    }
+
+    /// The hold that it has is of this order.
+    pub fn set_fence_operation_id(&mut self, operation_id: Uuid) {
+        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor
+            && let Some(fence) = &mut supervisor.fence
+        {
+            fence.operation_id = operation_id;
+        }
+    }
+
+    /// Galera's view has been the same for so long.
+    pub fn with_view_age(mut self, seconds: u64) -> Observation {
+        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+            supervisor.view_age_secs = Some(seconds);
+        }
+        self
+    }
+
+    /// Held, with `mariadbd` running.
+    pub fn fenced_while_serving(self) -> Observation {
+        self.fenced().with_phase(SupervisorPhase::Serving)
+    }
+
+    /// Its position was looked for so often in vain.
+    pub fn with_recovery_failures(self, failures: u32) -> Observation {
+        self.with_unknown_position(UnknownPositionReason::RecoveryFailed).with(|o| {
+            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+                supervisor.position_recovery_failures = Some(failures);
+            }
+        })
+    }
+
+    pub fn without_supervisor(mut self) -> Observation {
+        self.supervisor = SupervisorPoll::Absent { reason: "not there".into() };
+        self
+    }
+
+    /// Its position is only a bound, as after a crash in a DDL.
+    pub fn with_upper_bound_only(mut self) -> Observation {
+        let upper_bound = self.position_status.position();
+        self.position_status = PositionStatus::Unknown {
+            reason: UnknownPositionReason::NoPosition,
+            detail: "a crash in a DDL".into(),
+            upper_bound,
+        };
+        self
+    }
+
+    pub fn with_unknown_position(mut self, reason: UnknownPositionReason) -> Observation {
+        self.position_status = PositionStatus::unknown(reason, "no idea");
+        self
+    }
+
+    pub fn with_saved_view(mut self, view: FileState<SavedView>) -> Observation {
+        self.disk.saved_view = view;
+        self
+    }
+
+    pub fn safe_to_bootstrap(mut self) -> Observation {
+        let position = self.position_status.position().unwrap();
+        self.position_status = PositionStatus::Known { position, source: PositionSource::CleanShutdown };
+        let seqno = i64::try_from(position.seqno()).unwrap();
+        self.member_state.last_to_leave_position = Some(position);
+        self.disk.grastate =
+            FileState::Present(Grastate { version: "2.1".into(), uuid: STATE_UUID, seqno, safe_to_bootstrap: true });
+        self
+    }
+
+    pub fn with_state_uuid(mut self, state_uuid: u128) -> Observation {
+        let seqno = self.position_status.position().unwrap().seqno();
+        let position = Position::new(Uuid::from_u128(state_uuid), seqno).unwrap();
+        self.position_status = PositionStatus::Known { position, source: PositionSource::WsrepRecover };
+        self
+    }
+
+    pub fn with_wsrep_state(mut self, cluster_status: WsrepClusterStatus, local_state: WsrepLocalState) -> Observation {
+        if let Some(wsrep) = &mut self.wsrep {
+            wsrep.cluster_status = cluster_status;
+            wsrep.local_state = local_state;
+            wsrep.ready = cluster_status == WsrepClusterStatus::Primary;
+            wsrep.local_state_comment = format!("{local_state:?}");
+        }
+        self
+    }
+
+    /// It was seen to have applied all that came before its saved view.
+    pub fn caught_up_with_view(mut self) -> Observation {
+        let view = self.disk.saved_view.content().unwrap().id();
+        self.member_state.apply_checkpoint =
+            self.position_status.position().map(|position| ApplyCheckpoint { view, position });
+        self
+    }
+
+    /// Of one that lives, also how it came to its component.
+    pub fn with_member_state(mut self, member_state: MemberState) -> Observation {
+        self.member_state = member_state;
+        self.member_state.last_recorded_gcomm_uuid = self.wsrep.as_ref().and_then(|w| w.gcomm_uuid);
+        self
+    }
+
+    /// It does not know how it came to its component: somebody put it there by hand.
+    pub fn in_unrecorded_component(self) -> Observation {
+        self.with(|o| o.member_state.last_recorded_gcomm_uuid = None)
+    }
+
+    /// All that its group had delivered when it was asked is applied here.
+    pub fn with_all_applied(self) -> Observation {
+        self.with(|o| o.applied_all_delivered = true)
+    }
+}
+
+/// Seen by an observer.
+pub fn reachable(observation: Observation) -> PeerStatus {
+    let index = observation.member.name.trim_start_matches("mysql/").parse().unwrap();
+    PeerStatus {
+        member: member(index),
+        poll_result: PollResult::Ok(Arc::new(observation)),
+        galera_port: None,
+        relayed_by: None,
+    }
+}
+
+/// Not reached from here; another member passed its word on.
+pub fn relayed_peer(observation: Observation, relay_index: u32) -> PeerStatus {
+    PeerStatus {
+        relayed_by: Some(member(relay_index).name),
+        galera_port: Some(PortProbe::NoResponse),
+        ..reachable(observation)
+    }
+}
+
+/// Not answering at all.
+pub fn unreachable_peer(index: u32) -> PeerStatus {
+    PeerStatus {
+        member: member(index),
+        poll_result: PollResult::NoResponse("timed out".into()),
+        galera_port: Some(PortProbe::NoResponse),
+        relayed_by: None,
+    }
+}
+
+/// A VM that answers, and on which nothing of ours runs.
+pub fn refusing_peer(index: u32) -> PeerStatus {
+    PeerStatus {
+        poll_result: PollResult::ConnectionRefused,
+        galera_port: Some(PortProbe::Refused),
+        ..unreachable_peer(index)
+    }
+}
+
+/// So many seconds after the moment at which all tests begin.
+pub fn instant_at_secs(secs: impl Into<f64>) -> Instant {
+    static TEST_START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    *TEST_START + Duration::from_secs_f64(secs.into())
+}
+
+pub fn member_scope(n: u32) -> MaintenanceScope {
+    MaintenanceScope::Member(format!("mysql/{n}"))
+}
+
+pub fn with_read_error(o: Observation) -> Observation {
+    o.with(|o| o.maintenance.read_error = Some("torn".into()))
+}
+
+pub fn forced_record(revision: u64) -> MaintenanceRecord {
+    let unfinished = vec![UnfinishedOperation { member: "mysql/2".into(), description: "it joins".into() }];
+    MaintenanceRecord { unfinished, ..maintenance_on_record(MaintenanceScope::Cluster, revision) }
+}
+
+pub fn primary_of_three(n: u32) -> Observation {
+    primary_member(n, 9, &[0, 1, 2])
+}

@@ -1,0 +1,272 @@
+//! One line a case: who does what, in which maintenance, and whether it is allowed.
+
+use galera::table_test::check_all_rows;
+use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+
+use super::in_progress::operations_in_progress;
+use super::*;
+use crate::fixtures::*;
+use crate::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
+use crate::state::PendingJoin;
+use crate::types::auto_recovery::AutoRecovery;
+use crate::types::observation::{StartMode, SupervisedServer, SupervisorPhase};
+
+// Covers: H1, H2, H11, H18, Q21
+#[test]
+fn maintenance_blocks_automatic_actions_but_not_the_operator() {
+    use super::ActionInitiator::Automatic;
+    use super::ActionInitiator::Operator;
+    use super::GatedAction::*;
+    let off = || vec![down_member(0, 9), down_member(1, 9)];
+    let cluster_wide = || vec![down_member(0, 9).in_maintenance(), down_member(1, 9)];
+    let for_member = |n| {
+        vec![
+            down_member(0, 9).with_maintenance_records(&[maintenance_on_record(member_scope(n), 1)]),
+            down_member(1, 9),
+        ]
+    };
+    let torn = || vec![with_read_error(down_member(0, 9)), down_member(1, 9)];
+    let ended = || {
+        vec![
+            down_member(0, 9).in_maintenance(),
+            down_member(1, 9).with_maintenance_records(&[maintenance_off_record(MaintenanceScope::Cluster, 2)]),
+        ]
+    };
+    let rows = [
+        (off(), Start, Automatic, true, "no maintenance"),
+        (off(), Bootstrap, Automatic, true, "no maintenance"),
+        (cluster_wide(), Start, Automatic, false, "q21: monit restarts the supervisor"),
+        (cluster_wide(), Start, Operator, true, "a person named it"),
+        (cluster_wide(), AbortStart, Automatic, false, "what runs is never killed"),
+        (cluster_wide(), AbortStart, Operator, true, "a start that a person let happen may be tried again"),
+        (cluster_wide(), AcceptCommand, Automatic, false, "an errand that does not know of it"),
+        (cluster_wide(), AcceptCommand, Operator, true, "an errand with --during-maintenance"),
+        (cluster_wide(), Bootstrap, Automatic, false, "h1: no recovery by itself"),
+        (cluster_wide(), Bootstrap, Operator, true, "the errand, with a member named"),
+        (for_member(0), Start, Automatic, false, "h2: this member"),
+        (for_member(1), Start, Automatic, true, "h2: another member"),
+        (for_member(1), AcceptCommand, Automatic, true, "another member"),
+        (for_member(1), Bootstrap, Automatic, false, "a recovery holds all that are seen"),
+        (for_member(2), Bootstrap, Automatic, true, "a member that is not seen is nobody's to hold"),
+        (torn(), Start, Automatic, false, "fails closed"),
+        (torn(), Bootstrap, Automatic, false, "fails closed"),
+        (ended(), Start, Automatic, true, "the other one heard that it is over"),
+        (ended(), Bootstrap, Automatic, true, "the other one heard that it is over"),
+    ];
+    check_all_rows(rows, |(observations, action, initiator, allowed, case)| {
+        let maintenance = ClusterMaintenance::from_observations(observations.iter());
+        assert_eq!(
+            check_action_allowed(action, initiator, "mysql/0", &maintenance).is_ok(),
+            allowed,
+            "{case}: {action:?} {initiator:?}"
+        );
+    });
+    let sticky = ClusterMaintenance::from_observations([&down_member(0, 9), &with_read_error(down_member(1, 9))]);
+    let message = check_action_allowed(GatedAction::Start, ActionInitiator::Automatic, "mysql/0", &sticky)
+        .unwrap_err()
+        .to_string();
+    assert!(message.contains("mysql/1 knows of maintenance cannot be read (torn)"), "{message}");
+}
+
+// Covers: H1, H2, Q21
+#[test]
+fn members_do_not_start_automatically_and_report_the_deferred_action() {
+    let known = |n, seqno| down_member(n, seqno).with_member_state(state_with_epochs(&[(1, 0)]));
+    let saved = |n| known(n, 9).with_saved_view(saved_view(n, 6, &[0, 1, 2]));
+    let on_0 = |o: Observation| o.with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]);
+    let rows = [
+        (
+            down_member(0, 9).in_maintenance(),
+            vec![reachable(primary_member(1, 9, &[1, 2])), reachable(primary_member(2, 9, &[1, 2]))],
+            "wait: maintenance of the whole cluster is on, by alice: a new switch",
+            "a member that died",
+        ),
+        (
+            down_member(0, 9).in_maintenance(),
+            vec![reachable(primary_member(1, 9, &[1, 2])), reachable(primary_member(2, 9, &[1, 2]))],
+            "nothing is started or recovered automatically; otherwise: join mysql/1, mysql/2",
+            "and what it would do",
+        ),
+        (
+            down_member(0, 9),
+            vec![reachable(primary_member(1, 9, &[1, 2])), reachable(primary_member(2, 9, &[1, 2]).in_maintenance())],
+            "maintenance of the whole cluster is on",
+            "sticky: it was away when it was switched on",
+        ),
+        (
+            down_member(0, 9).in_maintenance(),
+            vec![
+                reachable(
+                    primary_member(1, 9, &[1])
+                        .with_maintenance_records(&[maintenance_off_record(MaintenanceScope::Cluster, 2)]),
+                ),
+                unreachable_peer(2),
+            ],
+            "join mysql/1",
+            "it was away when it was switched off",
+        ),
+        (
+            down_member(0, 9).in_maintenance().with_maintenance_gate(Some("bosh"), 0),
+            vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
+            "join mysql/1",
+            "a person let it start",
+        ),
+        (
+            down_member(0, 9).with_maintenance_gate(None, 2),
+            vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
+            "automatic recovery resumes after 2 more checks; otherwise: join",
+            "m10: maintenance has just ended",
+        ),
+        (
+            on_0(down_member(0, 9)),
+            vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
+            "maintenance of mysql/0 is on",
+            "this one only",
+        ),
+        (
+            saved(0).in_maintenance(),
+            vec![reachable(saved(1)), reachable(saved(2))],
+            "otherwise: restore the saved view",
+            "power loss",
+        ),
+        (
+            saved(1).with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]),
+            vec![reachable(saved(0)), reachable(saved(2))],
+            "mysql/0, mysql/1, mysql/2 restore their saved view together",
+            "its view cannot be restored without the one in maintenance",
+        ),
+        (
+            known(0, 10).in_maintenance(),
+            vec![reachable(known(1, 9)), reachable(known(2, 9))],
+            "otherwise: bootstrap: EveryMemberSeen",
+            "power loss, the best",
+        ),
+        (
+            known(1, 9).in_maintenance().with_maintenance_gate(Some("bosh"), 0),
+            vec![reachable(known(0, 8)), reachable(known(2, 8))],
+            "otherwise: mysql/1 would bootstrap",
+            "a permit to start is none to bring the cluster back",
+        ),
+        (
+            known(1, 10).with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]),
+            vec![reachable(known(0, 8)), reachable(known(2, 8))],
+            "maintenance of mysql/0 is on",
+            "a recovery would hold the one in maintenance",
+        ),
+        (
+            empty_member(0).in_maintenance(),
+            vec![reachable(empty_member(1)), reachable(empty_member(2))],
+            "otherwise: bootstrap: FirstDeploy",
+            "a first deploy too",
+        ),
+        (
+            down_member(0, 12).in_maintenance(),
+            vec![reachable(primary_member(1, 9, &[1]).with_all_applied()), unreachable_peer(2)],
+            "refuse to join: AheadOfCluster",
+            "a refusal is told as it is",
+        ),
+        (
+            with_read_error(down_member(0, 9)),
+            vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
+            "cannot be read",
+            "fails closed",
+        ),
+    ];
+    check_all_rows(rows, |(own, others, expected, case)| {
+        let me = member(own.member.name.trim_start_matches("mysql/").parse().unwrap());
+        let found = decide_start(&cluster_of_size(3), AutoRecovery::Provable, &me, &own, &others);
+        assert!(found.to_string().contains(expected), "{case}: {found}");
+        let waits = matches!(found, StartDecision::Wait(_) | StartDecision::RefuseJoin(_));
+        assert_eq!(waits, !expected.starts_with("join"), "{case}: {found}");
+    });
+}
+
+// Covers: H1
+#[test]
+fn non_primary_member_is_not_promoted_during_maintenance() {
+    let alone = || non_primary_member(2, 9, 1).with_phase(SupervisorPhase::Serving).with_view_age(60);
+    let others = || vec![reachable(down_member(0, 9)), reachable(down_member(1, 9))];
+    let found = |own: Observation| {
+        decide_without_primary(&cluster_of_size(3), AutoRecovery::Provable, &member(2), &own, &others())
+    };
+    assert!(!matches!(found(alone().in_maintenance()), NonPrimaryDecision::Bootstrap(_)));
+    let NonPrimaryDecision::Wait(wait) =
+        found(alone().with_member_state(state_with_epochs(&[(1, 0)])).in_maintenance())
+    else {
+        panic!()
+    };
+    let message = wait.to_string();
+    assert!(
+        message.contains("maintenance of the whole cluster") && message.contains("otherwise: mysql/2 would bootstrap"),
+        "{message}"
+    );
+    assert!(matches!(found(alone().with_member_state(state_with_epochs(&[(1, 0)]))), NonPrimaryDecision::Bootstrap(_)));
+}
+
+// Covers: H4
+#[test]
+fn operations_in_progress_are_listed() {
+    let started = |maintenance| {
+        running(1, 9).with(|o| {
+            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+                s.child = Some(SupervisedServer::new(9, maintenance, 1));
+            }
+        })
+    };
+    let broken = down_member(1, 9).with(|o| {
+        o.member_state.pending_join =
+            Some(PendingJoin { start_position: None, target_epoch_id: None, ..PendingJoin::default() })
+    });
+    let donor = primary_member(1, 9, &[0, 1]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
+    let transfer = running(1, 9).with(|o| o.process.as_mut().unwrap().has_sst_script = true);
+    for (o, expected) in [
+        (primary_member(1, 9, &[1]), None),
+        (down_member(1, 9), None),
+        (down_member(1, 9).fenced(), Some("held by bootstrap errand on mysql/0")),
+        (primary_member(1, 9, &[1]).with_phase(SupervisorPhase::Stopping), Some("being stopped")),
+        (started(StartMode::Join), Some("it joins")),
+        (started(StartMode::Bootstrap), Some("is being bootstrapped")),
+        (started(StartMode::PcRecovery), Some("restores its saved view")),
+        (transfer, Some("it receives its state")),
+        (donor, Some("gives its state")),
+        (broken, Some("its join began")),
+        (down_member(1, 9).with(|o| o.member_state.first_bootstrap_pending = true), Some("very first bootstrap")),
+    ] {
+        let peers = [reachable(primary_member(0, 9, &[0])), reachable(o), unreachable_peer(2)];
+        for scope in [MaintenanceScope::Cluster, member_scope(1)] {
+            let found = operations_in_progress(&peers, &scope);
+            assert_eq!(found.len(), usize::from(expected.is_some()), "{found:?}");
+            assert!(expected.is_none_or(|e| found[0].to_string().contains(e)), "{expected:?}: {found:?}");
+        }
+        assert!(operations_in_progress(&peers, &member_scope(0)).is_empty());
+    }
+}
+
+// Covers: H1
+#[test]
+fn local_record_applies_when_no_peer_is_polled() {
+    let maintenance = ClusterMaintenance::from_member("mysql/0", &down_member(0, 9).in_maintenance().maintenance);
+    assert!(check_action_allowed(GatedAction::Start, ActionInitiator::Automatic, "mysql/0", &maintenance).is_err());
+}
+
+// Covers: H4
+#[test]
+fn transfer_is_in_progress_only_in_a_primary_component() {
+    let in_state = |status, state| primary_of_three(1).with_wsrep_state(status, state);
+    let rows = [
+        (in_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined), 1, "it catches up"),
+        (
+            in_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor).with_wsrep(|w| w.desync = true),
+            0,
+            "desynced by hand",
+        ),
+        (in_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Donor), 0, "it is cut off"),
+    ];
+    check_all_rows(rows, |(observation, listed, case)| {
+        assert_eq!(
+            operations_in_progress(&[reachable(observation)], &MaintenanceScope::Cluster).len(),
+            listed,
+            "{case}"
+        )
+    });
+}

@@ -1,0 +1,67 @@
+//! The members side by side, on 80 columns.
+
+use crate::text::wrap_after_prefix;
+use crate::types::observation::{Observation, PeerStatus};
+use crate::types::position_status::PositionStatus;
+
+/// One row a member: what it does, and where it stands.
+pub fn render_member_table(peers: &[PeerStatus]) -> String {
+    let rows: Vec<[String; 4]> = peers.iter().map(member_row).collect();
+    let head = ["instance", "state", "known by", "position"].map(String::from);
+    let all_rows: Vec<&[String; 4]> = std::iter::once(&head).chain(&rows).collect();
+    let column_width = |column: usize| {
+        all_rows.iter().filter_map(|r| r.get(column)).map(|c| c.chars().count()).max().unwrap_or_default()
+    };
+    let (a, b, c) = (column_width(0), column_width(1), column_width(2));
+    let lines: Vec<String> = all_rows
+        .iter()
+        .map(|[w, x, y, z]| wrap_after_prefix(&format!("{w:a$}  {x:b$}  {y:c$}  "), z).trim_end().to_owned())
+        .collect();
+    lines.join("\n")
+}
+
+fn member_row(peer: &PeerStatus) -> [String; 4] {
+    let name = peer.member.name.clone();
+    match peer.observation() {
+        None => [name, "unknown".into(), "-".into(), peer.unreachable_reason().unwrap_or_default()],
+        Some(observation) => {
+            let (source, position) = match &observation.position_status {
+                PositionStatus::Known { position, source } => (source.to_string(), position.to_string()),
+                PositionStatus::Empty => ("-".into(), "no data".into()),
+                PositionStatus::Unknown { detail, .. } => ("-".into(), format!("unknown: {detail}")),
+            };
+            [name, state_label(observation), source, position]
+        }
+    }
+}
+
+/// What the member does, in a word or two.
+fn state_label(observation: &Observation) -> String {
+    match (&observation.wsrep, observation.supervisor.status()) {
+        (Some(wsrep), _) if !wsrep.wsrep_on => "outside Galera".into(),
+        (Some(wsrep), _) if wsrep.is_primary() => wsrep.local_state_comment.clone(),
+        (Some(_), _) => "non-primary".into(),
+        (None, Some(supervisor)) => format!("{:?}", supervisor.phase).to_lowercase(),
+        (None, None) => "no supervisor".into(),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixtures::*;
+    use crate::types::observation::PollResult;
+
+    #[test]
+    fn no_row_is_wider_than_a_terminal() {
+        let reason = "10.244.133.101:9200: the answer is not what this version understands".repeat(2);
+        let unreachable = PeerStatus { poll_result: PollResult::InvalidResponse(reason), ..unreachable_peer(1) };
+        let table = render_member_table(&[
+            reachable(primary_member(0, 123_456_789_012, &[0])),
+            unreachable,
+            reachable(down_member(2, 9)),
+        ]);
+        assert!(table.lines().all(|l| l.chars().count() <= 80), "{table}");
+        assert!(table.lines().count() > 4, "{table}");
+    }
+}

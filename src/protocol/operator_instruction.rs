@@ -1,0 +1,34 @@
+use crate::shell_commands::ShellCommand;
+use crate::text::wrap_after_prefix;
+
+/// A sentence, and the commands that carry it out.
+pub struct OperatorInstruction {
+    pub text: String,
+    pub commands: Vec<String>,
+}
+
+impl OperatorInstruction {
+    pub fn new(text: String, commands: &[ShellCommand]) -> OperatorInstruction {
+        let mut instruction = OperatorInstruction { text, commands: Vec::new() };
+        for command in commands {
+            if !instruction.commands.contains(&command.command_line) {
+                instruction.commands.push(command.command_line.clone());
+            }
+        }
+        instruction
+    }
+
+    /// In one piece, the commands between backticks.
+    pub fn render_inline(&self) -> String {
+        let commands: Vec<String> = self.commands.iter().map(|command| format!("`{command}`")).collect();
+        if commands.is_empty() { self.text.clone() } else { format!("{}: {}", self.text, commands.join(" and ")) }
+    }
+
+    /// In lines after `lead`, each command on its own.
+    pub fn render_lines(&self, label: &str) -> Vec<String> {
+        let end = if self.commands.is_empty() { '.' } else { ':' };
+        let text = wrap_after_prefix(label, &format!("{}{end}", self.text));
+        let indent = " ".repeat(label.chars().count() + 2);
+        std::iter::once(text).chain(self.commands.iter().map(|command| format!("{indent}{command}"))).collect()
+    }
+}

@@ -1,0 +1,119 @@
+//! Which of the members that are furthest becomes primary: a total order over frozen facts, so that all who
+//! evaluate it name the same one (G13, H12).
+
+use galera::position::Position;
+
+use super::analysis::{BootstrapAnalysis, BootstrapCandidate};
+use super::evidence::{BootstrapEvidence, FenceCheck};
+use super::reasons::{MemberBlocker, ProofNote};
+use super::refusal::BootstrapRefused;
+use super::{BootstrapMethod, BootstrapProof, ProofRule};
+use crate::rules::primary_component::all_in_one_component;
+use crate::types::observation::Observation;
+use crate::types::position_status::{PositionSource, PositionStatus};
+
+/// Chooses among those that are candidates; no member with data may be ahead of the chosen one.
+///
+/// Ties: a live member, then one whose `mariadbd` does not die each time, then one that misses no table, then one of
+/// the newest incarnation, then a valid `safe_to_bootstrap`, then the newest saved view, then a clean stop, then the
+/// lowest index. The flag never beats a seqno.
+pub(super) fn choose_candidate(
+    analysis: &BootstrapAnalysis,
+    rule: ProofRule,
+    is_eligible: impl Fn(&Observation) -> bool,
+    notes: Vec<ProofNote>,
+) -> Result<BootstrapProof, BootstrapRefused> {
+    let comparable = analysis.comparable_candidates()?;
+    analysis.check_no_divergence()?;
+    let highest = comparable.max_seqno();
+    if let Some(highest) = Position::new(comparable.state_uuid(), highest) {
+        analysis.check_no_regression(highest)?;
+    }
+    let evidence = analysis.evidence;
+    let newest_view = evidence.reachable.iter().filter_map(|o| o.last_primary_view()).map(|v| v.seq).max();
+    let chosen = comparable
+        .most_advanced()
+        // A cluster went on without one that is superseded; what it has at the same numbers is something else.
+        .filter(|candidate| {
+            !candidate.is_upper_bound
+                && !candidate.observation.member_state.diverged
+                && is_eligible(candidate.observation)
+        })
+        .min_by_key(|candidate| {
+            let o = candidate.observation;
+            let safe = o.disk.grastate.content().is_some_and(|g| g.has_valid_safe_to_bootstrap());
+            let in_newest_view = newest_view.is_some() && o.last_primary_view().map(|v| v.seq) == newest_view;
+            let clean =
+                matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. });
+            let index = evidence.configured_member(o).map_or(u32::MAX, |m| m.index);
+            // Where its mariadbd cannot live, or a table file is gone, an equal one may have it.
+            let has_missing_tables = o.supervisor.status().is_some_and(|s| !s.tables_without_files.is_empty());
+            (
+                !o.is_non_primary(),
+                o.crashes.is_crash_loop(),
+                has_missing_tables,
+                !analysis.is_in_latest_epoch(o),
+                !safe,
+                !in_newest_view,
+                !clean,
+                index,
+            )
+        })
+        .ok_or_else(|| ineligible_member_ahead(&analysis.candidates, highest))?;
+    let method = choose_method(evidence, chosen.observation)?;
+    Ok(BootstrapProof {
+        rule,
+        member: chosen.observation.member.name.clone(),
+        position: Position::new(comparable.state_uuid(), highest),
+        method,
+        epoch_history: analysis.epoch_history.clone(),
+        notes,
+        excluded: Vec::new(),
+    })
+}
+
+/// Somebody may be further than whoever could be chosen.
+fn ineligible_member_ahead(candidates: &[BootstrapCandidate], highest: u64) -> BootstrapRefused {
+    let ahead = candidates.iter().filter(|candidate| candidate.position.seqno() == highest);
+    BootstrapRefused::IneligibleMemberAhead(
+        ahead
+            .map(|candidate| {
+                (
+                    candidate.observation.member.name.clone(),
+                    MemberBlocker::AtPosition(candidate.observation.position_status.clone()),
+                )
+            })
+            .collect(),
+    )
+}
+
+/// In place, where the member lives; otherwise everything that lives is stopped first.
+pub(super) fn choose_method(
+    evidence: &BootstrapEvidence,
+    chosen: &Observation,
+) -> Result<BootstrapMethod, BootstrapRefused> {
+    let running: Vec<&Observation> = evidence.reachable.iter().filter(|o| o.may_be_in_group()).copied().collect();
+    if chosen.may_be_in_group() {
+        // A promotion promotes the whole component that the member is in; in another one somebody else may
+        // be promoted too, or Galera may be about to merge them.
+        return if all_in_one_component(&running) {
+            Ok(BootstrapMethod::Promote)
+        } else {
+            Err(BootstrapRefused::Partitioned(member_names(&running)))
+        };
+    }
+    require_all_stopped(evidence)
+}
+
+/// With nothing alive any more.
+pub(super) fn require_all_stopped(evidence: &BootstrapEvidence) -> Result<BootstrapMethod, BootstrapRefused> {
+    let running: Vec<&Observation> = evidence.reachable.iter().filter(|o| o.process.is_some()).copied().collect();
+    match evidence.fence_check {
+        FenceCheck::RequireFencedBy(_) if !running.is_empty() => Err(BootstrapRefused::Running(member_names(&running))),
+        _ => Ok(BootstrapMethod::Bootstrap),
+    }
+}
+
+fn member_names(observations: &[&Observation]) -> Vec<String> {
+    observations.iter().map(|o| o.member.name.clone()).collect()
+}

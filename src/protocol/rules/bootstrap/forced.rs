@@ -1,0 +1,404 @@
+//! What cannot be proven, a person may decide: the member to go on from, and what is left out.
+
+use std::cmp::Reverse;
+use std::fmt;
+
+use galera::position::Position;
+
+use super::analysis::BootstrapAnalysis;
+use super::candidate::{choose_method, require_all_stopped};
+use super::evidence::{
+    BootstrapEvidence, FenceCheck, extra_commits_at, fencing_blocker, find_unresolved_intents, is_fenced_by,
+    is_running_without_wsrep_status, merge_epoch_histories,
+};
+use super::reasons::{ForceRefused, MemberBlocker, NoPositionHint, ProofNote};
+use super::refusal::BootstrapRefused;
+use super::{BootstrapMethod, BootstrapProof, ProofRule, find_proof};
+use crate::types::epoch::{EpochHistory, ExcludedMember, ExtraCommits};
+use crate::types::member::ClusterTopology;
+use crate::types::observation::{Observation, PeerStatus, PollResult};
+use crate::types::position_status::{PositionStatus, UnknownPositionReason};
+
+/// A person's choice.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
+pub struct ForcedBootstrap {
+    /// The member to go on from.
+    pub node: String,
+    /// The members of which something may be lost.
+    pub accept_missing: Vec<String>,
+    /// The members that may be alive where nobody sees what they are: they may serve clients, and go on doing so.
+    pub accept_alive: Vec<String>,
+    /// The members whose data a restore gives up. None of them is left out: each must be held, and is told of the new
+    /// incarnation, or it would go on with the old data as soon as it misses the restored member.
+    pub replaced_by_restore: Vec<String>,
+    /// Its data has no position, as what a backup restored: a new history begins with it.
+    pub new_state_uuid: bool,
+}
+
+impl fmt::Display for ForcedBootstrap {
+    /// The errand's arguments.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "--node {}", self.node)?;
+        if self.new_state_uuid {
+            f.write_str(" --new-history")?;
+        }
+        self.accept_missing.iter().try_for_each(|name| write!(f, " --accept-missing {name}"))?;
+        self.accept_alive.iter().try_for_each(|name| write!(f, " --accept-alive {name}"))
+    }
+}
+
+impl ForcedBootstrap {
+    /// What is wrong with the names, whatever the members say.
+    pub fn find_invalid_name(&self, cluster: &ClusterTopology) -> Option<ForceRefused> {
+        let mut named = [&self.node].into_iter().chain(&self.accept_alive);
+        if let Some(unknown_name) = named.find(|name| cluster.member(name).is_none()) {
+            return Some(unknown_member_error(unknown_name, cluster));
+        }
+        self.accepts_loss_of(&self.node).then(|| ForceRefused::ChosenMemberExcluded(self.node.clone()))
+    }
+
+    /// A name of nobody of whom something may be lost. Whoever was taken out of the deployment is no member any more,
+    /// and is named all the same.
+    fn find_unknown_accepted_member(&self, evidence: &BootstrapEvidence) -> Option<ForceRefused> {
+        let gone: Vec<(String, MemberBlocker)> =
+            evidence.unaccounted_members().into_iter().chain(find_unresolved_intents(&evidence.reachable)).collect();
+        let known = |name: &String| evidence.cluster.member(name).is_some() || gone.iter().any(|(n, _)| n == name);
+        let unknown_name = self.accept_missing.iter().find(|name| !known(name))?;
+        Some(unknown_member_error(unknown_name, evidence.cluster))
+    }
+
+    /// Those whose data is given up, and that cannot be held for it, where there are any.
+    pub fn find_unfenceable_restore_members(&self, reachable: &[&Observation]) -> Option<ForceRefused> {
+        let can_be_fenced =
+            |name: &String| reachable.iter().any(|o| o.member.name == *name && fencing_blocker(o).is_none());
+        let unfenceable: Vec<String> =
+            self.replaced_by_restore.iter().filter(|name| !can_be_fenced(name)).cloned().collect();
+        (!unfenceable.is_empty()).then_some(ForceRefused::RestoreMembersNotFenceable(unfenceable))
+    }
+
+    /// Whether a recovery by this choice leaves the member alone: a person named it, and it cannot be held, or does not
+    /// say where it stands.
+    pub fn skips_member(&self, peer: &PeerStatus) -> bool {
+        self.accepts_loss_of(&peer.member.name) && peer.observation().is_some_and(|o| fencing_blocker(o).is_some())
+    }
+
+    /// Whether the person named this member as one of which something may be lost.
+    pub fn accepts_loss_of(&self, name: &str) -> bool {
+        self.accept_missing.iter().chain(&self.accept_alive).any(|accepted| accepted == name)
+    }
+}
+
+/// Whether the person's choice can be carried out. Each member of which something may be lost must be
+/// named; what is left out is kept on it, and the join rule keeps it from being discarded there.
+///
+/// A member that is named is left out in whatever state it is: whoever waited for it would wait for what that person
+/// has given up.
+pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Result<BootstrapProof, BootstrapRefused> {
+    if let Some(reason) =
+        force.find_invalid_name(evidence.cluster).or_else(|| force.find_unknown_accepted_member(evidence))
+    {
+        return Err(BootstrapRefused::CannotForce(Box::new(reason)));
+    }
+    evidence.check_no_primary_component()?;
+    // What can be proven needs no force.
+    if let Ok(proof) = find_proof(evidence)
+        && proof.member() == force.node
+    {
+        return Ok(proof);
+    }
+    if let Some(reason) = force.find_unfenceable_restore_members(&evidence.reachable) {
+        return Err(BootstrapRefused::CannotForce(Box::new(reason)));
+    }
+    check_live_members_accepted(evidence, force)?;
+    check_no_unfenced_member_starting(evidence, force)?;
+    let node = validate_chosen_member(evidence, force)?;
+    let chosen = node.position_status.upper_bound();
+    let losses = potential_losses(evidence, chosen, force);
+    let is_accepted = |name: &String| {
+        force.accepts_loss_of(name)
+            || force.replaced_by_restore.contains(name) && !has_restored_data(evidence, node, name)
+    };
+    let missing: Vec<(String, MemberBlocker)> = losses.iter().filter(|(name, _)| !is_accepted(name)).cloned().collect();
+    if !missing.is_empty() {
+        return Err(BootstrapRefused::LossNotAccepted(missing));
+    }
+    let peers = peers_not_skipped(evidence, force);
+    let remaining = BootstrapEvidence::new(evidence.cluster, &peers, evidence.fence_check);
+    if let FenceCheck::RequireFencedBy(operation_id) = remaining.fence_check {
+        remaining.check_all_fenced_by(operation_id)?;
+    }
+    let method = match choose_method(&remaining, node) {
+        // A member that lives keeps the name of its group, by which those that are left out could find it.
+        Ok(BootstrapMethod::Promote) if !losses.is_empty() => require_all_stopped(&remaining)?,
+        // Nor is any promoted where several live apart.
+        Err(BootstrapRefused::Partitioned(_)) => require_all_stopped(&remaining)?,
+        method => method?,
+    };
+    // Those that are held are told of it before it begins.
+    let notified_count = evidence
+        .reachable
+        .iter()
+        .filter(|o| !(force.accepts_loss_of(&o.member.name) && fencing_blocker(o).is_some()))
+        .count();
+    Ok(BootstrapProof {
+        rule: ProofRule::Forced,
+        member: force.node.clone(),
+        position: chosen.filter(|_| !force.new_state_uuid),
+        method,
+        epoch_history: epoch_history_for(evidence, node),
+        notes: forced_proof_notes(node, evidence.is_majority(notified_count)),
+        excluded: losses
+            .into_iter()
+            .map(|(member, loss)| ExcludedMember { member, possible_loss: loss.to_string() })
+            .collect(),
+    })
+}
+
+/// Whether this member has had what was restored on `node`: what it has now, no restore gave up.
+fn has_restored_data(evidence: &BootstrapEvidence, node: &Observation, name: &str) -> bool {
+    let member = evidence.reachable.iter().find(|o| o.member.name == name);
+    member.zip(node.member_state.epoch_history.last_backup_restore()).is_some_and(|(o, restored)| {
+        let last_epoch =
+            o.member_state.epoch_history.epochs().iter().find(|epoch| Some(epoch.id) == o.member_state.own_epoch_id);
+        [o.position_status.upper_bound().map(Position::state_uuid), last_epoch.map(|epoch| epoch.state_uuid)]
+            .contains(&Some(restored.state_uuid))
+    })
+}
+
+fn forced_proof_notes(node: &Observation, majority_notified: bool) -> Vec<ProofNote> {
+    let torn = matches!(
+        node.position_status,
+        PositionStatus::Unknown {
+            reason: UnknownPositionReason::SstNotSynced | UnknownPositionReason::JoinInterrupted,
+            ..
+        }
+    );
+    let few = (!majority_notified).then_some(ProofNote::NoMajorityNotified);
+    few.into_iter().chain(torn.then_some(ProofNote::DataMayBeTorn)).collect()
+}
+
+fn unknown_member_error(unknown_name: &str, cluster: &ClusterTopology) -> ForceRefused {
+    ForceRefused::UnknownMember(unknown_name.to_owned(), cluster.members.iter().map(|m| m.name.clone()).collect())
+}
+
+fn peers_not_skipped(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Vec<PeerStatus> {
+    let is_skipped = |v: &PeerStatus| {
+        let is_unfenced = || match (evidence.fence_check, v.observation()) {
+            // When the others were taken in hand this one could not be, and by now it may say where it stands.
+            (FenceCheck::RequireFencedBy(operation_id), Some(o)) => !is_fenced_by(o, operation_id),
+            _ => false,
+        };
+        force.skips_member(v) || force.accepts_loss_of(&v.member.name) && is_unfenced()
+    };
+    evidence.peers.iter().filter(|v| !is_skipped(v)).cloned().collect()
+}
+
+/// A member that lives where nobody sees what it is may be primary, with clients of its own.
+fn check_live_members_accepted(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Result<(), BootstrapRefused> {
+    match evidence.check_unreachable_members_are_down() {
+        Err(BootstrapRefused::MayBeAlive(alive)) => {
+            let unnamed: Vec<_> = alive.into_iter().filter(|(name, _)| !force.accept_alive.contains(name)).collect();
+            if unnamed.is_empty() { Ok(()) } else { Err(BootstrapRefused::MayBeAlive(unnamed)) }
+        }
+        other => other,
+    }
+}
+
+/// A member that is left out may just restore its saved view with others. Held, it is stopped.
+fn check_no_unfenced_member_starting(
+    evidence: &BootstrapEvidence,
+    force: &ForcedBootstrap,
+) -> Result<(), BootstrapRefused> {
+    let FenceCheck::RequireFencedBy(operation_id) = evidence.fence_check else { return Ok(()) };
+    let is_starting_unfenced = |o: &&&Observation| {
+        o.is_server_starting() && !is_fenced_by(o, operation_id) && !force.accept_alive.contains(&o.member.name)
+    };
+    let found: Vec<(String, MemberBlocker)> = evidence
+        .reachable
+        .iter()
+        .filter(is_starting_unfenced)
+        .map(|o| (o.member.name.clone(), MemberBlocker::StartingUnfenced))
+        .collect();
+    if found.is_empty() { Ok(()) } else { Err(BootstrapRefused::MayBeAlive(found)) }
+}
+
+fn validate_chosen_member<'a>(
+    evidence: &BootstrapEvidence<'a>,
+    force: &ForcedBootstrap,
+) -> Result<&'a Observation, BootstrapRefused> {
+    let refuse = |reason| Err(BootstrapRefused::CannotForce(Box::new(reason)));
+    let node = &force.node;
+    let Some(observation) = evidence.reachable.iter().find(|o| o.member.name == *node).copied() else {
+        return refuse(ForceRefused::Unreachable(node.clone()));
+    };
+    // Of this one a memory that cannot be read is no obstacle: the person knows what it is.
+    if let Some(reason) = fencing_blocker(observation).filter(|_| observation.member_state.read_error.is_none()) {
+        return refuse(ForceRefused::ChosenMemberNotReady(node.clone(), reason));
+    }
+    match (observation.position_status.upper_bound(), force.new_state_uuid) {
+        (Some(_), false) => Ok(observation),
+        (Some(position), true) => refuse(ForceRefused::HasPosition(node.clone(), position)),
+        (None, true)
+            if has_usable_datadir(observation)
+                || !evidence.reachable.iter().any(|o| has_usable_datadir(o)) && !observation.disk.has_data() =>
+        {
+            Ok(observation)
+        }
+        (None, _) => {
+            let hint = match (has_usable_datadir(observation), observation.disk.has_data()) {
+                (true, _) => NoPositionHint::UseNewStateUuid,
+                (false, true) => NoPositionHint::IncompleteSst,
+                (false, false) => NoPositionHint::OthersHaveData,
+            };
+            refuse(ForceRefused::NoPosition { node: node.clone(), position: observation.position_status.clone(), hint })
+        }
+    }
+}
+
+/// The past that goes on from this member: as the others tell it, unless its own data is of a branch that parted
+/// before.
+fn epoch_history_for(evidence: &BootstrapEvidence, node: &Observation) -> EpochHistory {
+    let contains_node_data = |history: &EpochHistory| {
+        node.position_status.upper_bound().is_none_or(|at| extra_commits_at(node, at, history) == ExtraCommits::None)
+    };
+    merge_epoch_histories(&evidence.reachable)
+        .ok()
+        .filter(contains_node_data)
+        .unwrap_or_else(|| node.member_state.epoch_history.clone())
+}
+
+/// Whether there is a database in its data directory, whatever nobody knows of it.
+fn has_usable_datadir(observation: &Observation) -> bool {
+    observation.disk.has_data()
+        && !observation.position_status.may_have_lost_all_data()
+        && !observation.position_status.is_partial_sst()
+}
+
+/// What of each other member would not be in the cluster that goes on from the chosen position.
+fn potential_losses(
+    evidence: &BootstrapEvidence,
+    chosen: Option<Position>,
+    force: &ForcedBootstrap,
+) -> Vec<(String, MemberBlocker)> {
+    let node = evidence.reachable.iter().find(|o| o.member.name == force.node);
+    let history = node.map(|o| &o.member_state.epoch_history);
+    // Where somebody made its last component primary, nobody has recorded: what others have may have been committed
+    // beside.
+    let unrecorded = |other: &Observation| {
+        let has_unrecorded_view = node.is_some_and(|o| o.member_state.unrecorded_bootstrap_view.is_some())
+            && other.position_status.upper_bound().is_some();
+        has_unrecorded_view
+            .then(|| MemberBlocker::DivergedAtManualBootstrap(force.node.clone(), other.position_status.clone()))
+    };
+    let others = evidence.cluster.members.iter().filter(|m| m.name != force.node);
+    let losses = others.filter_map(|m| {
+        let loss = match evidence.reachable.iter().find(|o| o.member.name == m.name) {
+            Some(other) => fencing_blocker(other).or_else(|| {
+                let extra_commits =
+                    |position| history.map_or(ExtraCommits::None, |history| extra_commits_at(other, position, history));
+                potential_loss_on(evidence, chosen, other, extra_commits).or_else(|| unrecorded(other))
+            })?,
+            None => MemberBlocker::CommitsUnknownUnreachable,
+        };
+        Some((m.name.clone(), loss))
+    });
+    let mut losses: Vec<(String, MemberBlocker)> = losses.chain(evidence.unaccounted_members()).collect();
+    // Whoever may have begun and is no member any more, or does not remember.
+    for (name, reason) in find_unresolved_intents(&evidence.reachable) {
+        if name != force.node && losses.iter().all(|(known, _)| *known != name) {
+            losses.push((name, reason));
+        }
+    }
+    losses
+}
+
+/// The choice that leaves out least, for the sentence that says what a person may run: the furthest of those
+/// that are seen, and everything that would have to be accepted; a new history only where no other choice is left.
+pub fn suggest_forced_bootstrap(evidence: &BootstrapEvidence) -> Option<ForcedBootstrap> {
+    // Never beside a server that runs and tells nothing: it may be primary.
+    if evidence.reachable.iter().any(|o| is_running_without_wsrep_status(o)) {
+        return None;
+    }
+    // A person went back to a backup: the choice was made, and whoever knows nothing of that has what was given up. Not
+    // where the data that was gone back to is lost since.
+    let history = merge_epoch_histories(&evidence.reachable).unwrap_or_default();
+    let knows_restore = |o: &Observation| {
+        history
+            .last_backup_restore()
+            .is_none_or(|restore_epoch| o.member_state.epoch_history.contains(restore_epoch.id))
+    };
+    let restored_data_exists = evidence.reachable.iter().any(|o| has_usable_datadir(o) && knows_restore(o));
+    let choice = |o: &&Observation, new_state_uuid: bool| {
+        if restored_data_exists && !knows_restore(o) {
+            return None;
+        }
+        let force = ForcedBootstrap { node: o.member.name.clone(), new_state_uuid, ..ForcedBootstrap::default() };
+        match prove_forced(evidence, &force) {
+            Err(BootstrapRefused::LossNotAccepted(missing)) => {
+                Some(ForcedBootstrap { accept_missing: missing.into_iter().map(|(name, _)| name).collect(), ..force })
+            }
+            Ok(_) => Some(force),
+            Err(_) => None,
+        }
+    };
+    let index = |force: &ForcedBootstrap| evidence.cluster.member(&force.node).map_or(u32::MAX, |m| m.index);
+    let observation_of = |force: &ForcedBootstrap| evidence.reachable.iter().find(|o| o.member.name == force.node);
+    let seqno = |force: &ForcedBootstrap| {
+        observation_of(force).and_then(|o| o.position_status.upper_bound()).map_or(0, Position::seqno)
+    };
+    let least_loss = |new_state_uuid: bool| {
+        let choices = evidence.reachable.iter().filter_map(|o| choice(o, new_state_uuid));
+        choices.min_by_key(|force| (force.accept_missing.len(), Reverse(seqno(force)), index(force)))
+    };
+    // It parts from all that anybody has: no answer while somebody's agent or position may be there in a moment.
+    let may_answer_soon = |peer: &PeerStatus| match &peer.poll_result {
+        PollResult::Ok(o) => {
+            o.retries_position_recovery_soon()
+                || matches!(
+                    o.position_status,
+                    PositionStatus::Unknown {
+                        reason: UnknownPositionReason::RecoveryFailed | UnknownPositionReason::NotRecoveredYet,
+                        ..
+                    }
+                )
+        }
+        PollResult::ConnectionRefused | PollResult::WrongInstance(_) | PollResult::InvalidResponse(_) => true,
+        PollResult::NoResponse(_) => false,
+    };
+    let new_state_uuid = || least_loss(true).filter(|_| !evidence.peers.iter().any(may_answer_soon));
+    least_loss(false).or_else(new_state_uuid)
+}
+
+/// What of this member would not be in the cluster that goes on from the chosen position.
+fn potential_loss_on(
+    evidence: &BootstrapEvidence,
+    chosen: Option<Position>,
+    other: &Observation,
+    extra_commits: impl Fn(Position) -> ExtraCommits,
+) -> Option<MemberBlocker> {
+    match (&other.position_status, other.position_status.upper_bound(), chosen) {
+        (_, Some(position), Some(chosen)) if position.state_uuid() == chosen.state_uuid() => {
+            // What an earlier bootstrap left out, and what is beyond the chosen one: whichever is more.
+            let diverged_count = match extra_commits(position) {
+                ExtraCommits::Present { count, .. } => count,
+                ExtraCommits::None => 0,
+            };
+            let transactions = diverged_count.max(position.seqno().saturating_sub(chosen.seqno()));
+            (transactions > 0).then_some(MemberBlocker::ExtraCommits(transactions, position))
+        }
+        (_, Some(position), _) => Some(MemberBlocker::StateUuidMismatch(position)),
+        _ if other.position_status.may_have_lost_all_data() => {
+            (!last_view_covers_all_commits(evidence)).then_some(MemberBlocker::DiskLost)
+        }
+        _ if other.position_status.is_partial_sst() => None,
+        (position @ (PositionStatus::Unknown { .. } | PositionStatus::Known { .. } | PositionStatus::Empty), ..) => {
+            Some(MemberBlocker::PositionInconclusive(position.clone()))
+        }
+    }
+}
+
+fn last_view_covers_all_commits(evidence: &BootstrapEvidence) -> bool {
+    // The last view is not the last one where somebody may have begun another since.
+    evidence.check_no_unresolved_intents().is_ok()
+        && BootstrapAnalysis::from_evidence(evidence).is_ok_and(|analysis| analysis.last_view_covers_all_commits())
+}

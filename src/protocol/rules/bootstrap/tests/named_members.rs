@@ -1,0 +1,199 @@
+//! Whom a refusal names, and what becomes of those whom a person names.
+
+use super::*;
+use crate::rules::bootstrap::evidence::{find_unaccounted_members, find_unresolved_intents};
+use crate::rules::bootstrap::reasons::MemberBlocker;
+use crate::state::BootstrapIntent;
+
+/// From `mysql/0`, without `mysql/2`.
+fn force_without_third() -> ForcedBootstrap {
+    ForcedBootstrap { node: "mysql/0".into(), accept_missing: vec!["mysql/2".into()], ..ForcedBootstrap::default() }
+}
+
+/// `mysql/N`, which was told that this one begins incarnation 2.
+fn with_intent_from(n: u32, by: &str) -> Observation {
+    let (bootstrap_member, epoch_history) = (member_ids(&[by]).remove(0), epoch_history(&[(1, 0), (2, 9)]));
+    let intent = BootstrapIntent {
+        epoch_id: Uuid::from_u128(2),
+        bootstrap_member,
+        promoted_gcomm_uuid: None,
+        epoch_history,
+        joint_bootstrap: None,
+    };
+    down_member(n, 9).with(|o| o.member_state.record_bootstrap_intent(intent))
+}
+
+/// Whom a person must name to go on from `mysql/0`.
+fn losses_to_accept(peers: &[PeerStatus]) -> Vec<(String, MemberBlocker)> {
+    let force = ForcedBootstrap { node: "mysql/0".into(), ..ForcedBootstrap::default() };
+    match prove_forced(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::AssumeFenced), &force) {
+        Ok(_) => Vec::new(),
+        Err(BootstrapRefused::LossNotAccepted(missing)) => missing,
+        Err(refusal) => panic!("{refusal:?}"),
+    }
+}
+
+fn blockers_of_third(reason: Option<MemberBlocker>) -> Vec<(String, MemberBlocker)> {
+    reason.into_iter().map(|reason| ("mysql/2".into(), reason)).collect()
+}
+
+#[test]
+fn refusal_names_the_blocking_members() {
+    let ahead = BootstrapRefused::IneligibleMemberAhead(blockers_of_third(Some(MemberBlocker::AtPosition(
+        down_with_upper_bound(2, 10).position_status,
+    ))));
+    assert_eq!(
+        prove_unfenced(&[down_member(0, 9), down_member(1, 9), down_with_upper_bound(2, 10)].map(reachable)),
+        Err(ahead)
+    );
+    let partitioned = BootstrapRefused::Partitioned(vec!["mysql/0".into(), "mysql/2".into()]);
+    assert_eq!(
+        prove_unfenced(&[live_non_primary(0, 9, &[0]), down_member(1, 9), live_non_primary(2, 9, &[2])].map(reachable)),
+        Err(partitioned)
+    );
+}
+
+#[test]
+fn removed_member_is_unaccounted_unless_it_left_gracefully() {
+    let rows = [
+        ("mysql/2", None, "one saw it leave"),
+        ("mysql/7", Some(MemberBlocker::NotConfigured), "another one left; both expect this one, which is named once"),
+    ];
+    check_all_rows(rows, |(departed, expected, case)| {
+        let witness = down_member(1, 9).with(|o| o.member_state.record_peer_departure(departed));
+        let found =
+            find_unaccounted_members(&[&down_member(0, 9), &witness], &[("mysql/0", "id-0"), ("mysql/1", "id-1")]);
+        assert_eq!(found, blockers_of_third(expected), "{case}");
+    });
+}
+
+#[test]
+fn only_the_announced_member_can_resolve_its_bootstrap_intent() {
+    let bootstrapped = |id| {
+        down_member(2, 9).with(|o| {
+            o.member_state.pending_epoch = epoch_history(&[(1, 0), (id, 9)]).latest().cloned();
+            o.member_state.bootstrap_or_pc_recovery_started = true;
+        })
+    };
+    let unresolved = |outcome_unknown| Some(MemberBlocker::UnresolvedIntent { outcome_unknown });
+    let rows = [
+        (down_member(2, 9), None, "it did not"),
+        (bootstrapped(2), unresolved(true), "it was started for that"),
+        (bootstrapped(3), None, "it was started for something else"),
+        (empty_member(2), unresolved(true), "its disk is lost"),
+        (down_member(2, 9).with(|o| o.member.id = "new".into()), unresolved(false), "another instance has its name"),
+    ];
+    check_all_rows(rows, |(third, expected, case)| {
+        assert_eq!(
+            find_unresolved_intents(&[&with_intent_from(0, "mysql/2"), &with_intent_from(1, "mysql/2"), &third]),
+            blockers_of_third(expected),
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn member_with_unresolved_intent_must_be_accepted_once() {
+    let rows = [
+        ("mysql/2", vec!["mysql/2"], "it is not seen anyway"),
+        ("mysql/7", vec!["mysql/2", "mysql/7"], "it is no member any more"),
+    ];
+    check_all_rows(rows, |(by, expected, case)| {
+        let found =
+            losses_to_accept(&[reachable(down_member(0, 9)), reachable(with_intent_from(1, by)), unreachable_peer(2)]);
+        assert_eq!(found.iter().map(|(name, _)| name).collect::<Vec<_>>(), expected, "{case}");
+    });
+}
+
+#[test]
+fn refusal_reports_the_potential_loss_on_each_member() {
+    let (all, two): (&[u32], &[u32]) = (&[0, 1, 2], &[0, 1]);
+    let other = down_member(2, 9).with_state_uuid(5);
+    let rows = [
+        (all, other.clone(), other.position_status.position().map(MemberBlocker::StateUuidMismatch), "all of its data"),
+        (all, empty_member(2), Some(MemberBlocker::DiskLost), "it was in the last view, and lost its disk"),
+        (two, empty_member(2), None, "it had left before, and the others have all that it had"),
+        (all, down_member(2, 9).with_unknown_position(UnknownPositionReason::SstInterrupted), None, "half of a copy"),
+        (all, down_member(2, 9).without_supervisor(), Some(MemberBlocker::NoSupervisor), "it cannot be held"),
+        (
+            all,
+            running(2, 9).without_supervisor(),
+            Some(MemberBlocker::RunningUnresponsive),
+            "nor stopped, and it may serve",
+        ),
+    ];
+    check_all_rows(rows, |(last, third, expected, case)| {
+        let caught_up = |n| down_member(n, 9).with_saved_view(saved_view(n, 7, last)).caught_up_with_view();
+        // No proof names one of which only a bound is known.
+        assert_eq!(
+            losses_to_accept(&[caught_up(0).with_upper_bound_only(), caught_up(1), third].map(reachable)),
+            blockers_of_third(expected),
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn only_accepted_unfenceable_members_are_skipped() {
+    let hung = running(2, 11).fenced_while_serving();
+    let non_primary = live_non_primary(2, 11, &[2]).fenced_while_serving();
+    let rows = [
+        (down_member(1, 9).fenced(), down_member(2, 11), Ok(Some(position_at(9))), "it could not be held"),
+        (down_member(1, 9).fenced(), hung, Ok(Some(position_at(9))), "it hangs"),
+        (
+            down_member(1, 9).fenced(),
+            non_primary,
+            Err(BootstrapRefused::Running(vec!["mysql/2".into()])),
+            "it can be stopped, and must be",
+        ),
+        (
+            down_member(1, 9),
+            down_member(2, 11),
+            Err(BootstrapRefused::NotFenced(vec!["mysql/1".into()])),
+            "who is not named must be held",
+        ),
+    ];
+    check_all_rows(rows, |(second, third, expected_position, case)| {
+        let peers = [down_member(0, 9).fenced(), second, third].map(reachable);
+        let found = prove_forced(
+            &BootstrapEvidence::new(&cluster_of_size(3), &peers, FenceCheck::RequireFencedBy(OPERATION_ID)),
+            &force_without_third(),
+        );
+        assert_eq!(found.map(|proof| proof.position()), expected_position, "{case}");
+    });
+}
+
+#[test]
+fn suggested_force_picks_a_safe_member_or_none() {
+    let history = epoch_history(&[(1, 0)]);
+    let backup = Epoch {
+        restored_backup: Some("monday".into()),
+        ..history.next_epoch(Uuid::from_u128(2), STATE_UUID, 5, "mysql/0")
+    };
+    let with_restore = |o: Observation| {
+        o.with_member_state(state_with_epochs(&[(1, 0)]))
+            .with(|o| o.member_state.reset_for_backup_restore(history.with_epoch(backup.clone()), None))
+    };
+    let rows = [
+        (with_restore(down_member(0, 5)), down_member(1, 9), Some("mysql/0"), "a person went back to a backup there"),
+        (
+            with_restore(empty_member(0).with_unknown_position(UnknownPositionReason::DatadirEmptied)),
+            down_member(1, 9),
+            Some("mysql/1"),
+            "which is lost since",
+        ),
+        (
+            empty_member(0),
+            down_member(1, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet),
+            None,
+            "no new history before anybody has looked",
+        ),
+        (down_member(0, 9), running(1, 9).without_supervisor(), None, "never beside a server that tells nothing"),
+    ];
+    check_all_rows(rows, |(first, second, expected, case)| {
+        let peers = [reachable(first), reachable(second), unreachable_peer(2)];
+        let found =
+            suggest_forced_bootstrap(&BootstrapEvidence::new(&cluster_of_size(3), &peers, FenceCheck::AssumeFenced));
+        assert_eq!(found.map(|force| force.node).as_deref(), expected, "{case}");
+    });
+}

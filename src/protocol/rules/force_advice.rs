@@ -1,0 +1,309 @@
+//! What may a person decide where nothing is proven? One command, with what it gives up.
+
+use std::fmt;
+
+use super::bootstrap::{
+    BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, ProofNote, prove_forced, suggest_forced_bootstrap,
+};
+use crate::format::{capitalize_sentence, group_by_key};
+use crate::operator_instruction::OperatorInstruction;
+use crate::shell_commands::ShellCommand;
+use crate::types::epoch::ExcludedMember;
+use crate::types::member::{ClusterTopology, join_names};
+use crate::types::observation::{Observation, PeerStatus};
+
+/// What a person may decide.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ForceAdvice {
+    /// It is named once all that run have waited for so many seconds: what does not run may be about to start.
+    Deferred(u64),
+    /// To go on from a member that is named.
+    Force {
+        /// The member, and each of which something may be lost.
+        force: ForcedBootstrap,
+        /// What is given up then.
+        excluded: Vec<ExcludedMember>,
+        /// What should be known besides.
+        notes: Vec<ProofNote>,
+        /// Whether maintenance is on, so that the errand must be told to go on all the same.
+        in_maintenance: bool,
+        /// Whether no rule can tell which member has the right data: the one that is named is no better than another.
+        is_arbitrary_choice: bool,
+    },
+}
+
+impl ForceAdvice {
+    /// The same, where maintenance is on.
+    pub fn with_maintenance(self) -> ForceAdvice {
+        match self {
+            ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, .. } => {
+                ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, in_maintenance: true }
+            }
+            deferred @ ForceAdvice::Deferred(_) => deferred,
+        }
+    }
+}
+
+impl ForceAdvice {
+    /// The command that carries it out; none while it is too soon to name one.
+    pub fn shell_command(&self) -> Option<ShellCommand> {
+        match self {
+            ForceAdvice::Deferred(_) => None,
+            ForceAdvice::Force { force, in_maintenance, .. } => {
+                let override_flag = if *in_maintenance { " --during-maintenance" } else { "" };
+                Some(ShellCommand {
+                    member: None,
+                    command_line: format!("/var/vcap/jobs/bootstrap/bin/run {force}{override_flag}"),
+                })
+            }
+        }
+    }
+}
+
+impl ForceAdvice {
+    /// Where it is `a_choice`, the member that the command names is no better than another.
+    pub fn to_instruction(&self, needs_choice: bool) -> OperatorInstruction {
+        OperatorInstruction::new(capitalize_sentence(&self.describe(needs_choice)), self.shell_command().as_slice())
+    }
+
+    fn describe(&self, needs_choice: bool) -> String {
+        match self {
+            ForceAdvice::Deferred(seconds) => format!(
+                "not yet: members may still be starting. Once all that run have waited for {seconds} s, the command is \
+                 named here"
+            ),
+            ForceAdvice::Force { force, excluded, notes, .. } => {
+                let node = &force.node;
+                let when = match (needs_choice, force.accept_missing.is_empty()) {
+                    (true, _) => format!("{node} is only an example: name the member that you chose. Then "),
+                    (false, true) => String::new(),
+                    (false, false) => "if what is missing cannot be brought back, ".into(),
+                };
+                let lost = match excluded.as_slice() {
+                    [] if needs_choice => ". The cluster loses what only the other members have".into(),
+                    [] => String::new(),
+                    left_out => group_by_key(left_out.iter(), |l| l.possible_loss.clone())
+                        .iter()
+                        .map(|(members, data_loss)| describe_data_loss(members, data_loss))
+                        .collect(),
+                };
+                let notes: String = notes.iter().map(|note| format!(". Note: {note}")).collect();
+                format!("{when}an operator may run this command, as root on the VM of any member{lost}{notes}")
+            }
+        }
+    }
+}
+
+impl fmt::Display for ForceAdvice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(
+            &self.to_instruction(matches!(self, ForceAdvice::Force { is_arbitrary_choice: true, .. })).render_inline(),
+        )
+    }
+}
+
+/// BOSH starts one instance after the other, and monit starts anew what died: what does not run is about to be started,
+/// and nobody is told what to give up before all that run have waited for so many seconds.
+const STARTUP_GRACE_SECS: u64 = 60;
+
+fn is_within_startup_grace(peers: &[PeerStatus], refusal: &BootstrapRefused) -> bool {
+    let about_to_start =
+        matches!(refusal, BootstrapRefused::NoSupervisor(_)) || peers.iter().any(PeerStatus::all_ports_refused);
+    // Whoever looks for its position again and again has waited, although its phase never lasts.
+    let waited = |o: &Observation| {
+        let seconds = o.supervisor.status()?.phase_elapsed_secs;
+        Some(seconds >= STARTUP_GRACE_SECS || o.is_position_recovery_stuck())
+    };
+    let mut all = peers.iter().filter_map(PeerStatus::observation).filter_map(waited).peekable();
+    about_to_start && (all.peek().is_none() || !all.all(|waited| waited))
+}
+
+/// What a person may decide where this is why nothing is proven; none where no choice could be carried out.
+pub fn advise_forced_bootstrap(
+    cluster: &ClusterTopology,
+    peers: &[PeerStatus],
+    refusal: &BootstrapRefused,
+) -> Option<ForceAdvice> {
+    let cannot_force = matches!(
+        refusal,
+        BootstrapRefused::SplitBrain(_)
+            | BootstrapRefused::PrimaryExists(_)
+            | BootstrapRefused::ClusterNameMismatch(_)
+            | BootstrapRefused::MayBeAlive(_)
+    );
+    // Empty disks of members that remember no cluster are a first deploy, which the designated one begins.
+    let knows_cluster =
+        peers.iter().filter_map(PeerStatus::observation).any(|o| o.member_state.has_reliable_epoch_history());
+    if cannot_force || (*refusal == BootstrapRefused::NoData && !knows_cluster) {
+        return None;
+    }
+    let evidence = BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced);
+    let force = suggest_forced_bootstrap(&evidence)?;
+    if is_within_startup_grace(peers, refusal) {
+        return Some(ForceAdvice::Deferred(STARTUP_GRACE_SECS));
+    }
+    let proof = prove_forced(&evidence, &force).ok()?;
+    Some(ForceAdvice::Force {
+        force,
+        excluded: proof.excluded_members().to_vec(),
+        notes: proof.notes().to_vec(),
+        in_maintenance: false,
+        is_arbitrary_choice: matches!(refusal, BootstrapRefused::Diverged(_) | BootstrapRefused::StateUuidMismatch(_)),
+    })
+}
+
+fn describe_data_loss(members: &[&ExcludedMember], data_loss: &str) -> String {
+    let each = if members.len() > 1 { "each of " } else { "" };
+    format!(". The cluster loses from {each}{}: {data_loss}", join_names(members.iter().map(|l| l.member.as_str())))
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+
+    use super::*;
+    use crate::fixtures::*;
+    use crate::rules::startup::{StartDecision, decide_start};
+    use crate::types::auto_recovery::AutoRecovery;
+    use crate::types::observation::{PortProbe, SupervisorPoll};
+    use crate::types::position_status::{PositionStatus, UnknownPositionReason};
+
+    /// For what `mysql/1` waits, and what a person may decide about it.
+    fn wait_message(own: &Observation, others: &[PeerStatus]) -> String {
+        let StartDecision::Wait(wait) =
+            decide_start(&cluster_of_size(3), AutoRecovery::Provable, &member(1), own, others)
+        else {
+            panic!()
+        };
+        let peers: Vec<PeerStatus> = others.iter().cloned().chain([reachable(own.clone())]).collect();
+        let advice = advise_forced_bootstrap(&cluster_of_size(3), &peers, wait.bootstrap_refusal().unwrap());
+        format!("{wait}. {}", advice.map_or(String::new(), |advice| advice.to_string()))
+    }
+
+    #[test]
+    // D8: whoever is started one after the other is not asked what to give up.
+    // Covers: D8
+    fn force_is_not_advised_while_bosh_is_starting_members() {
+        let waiting_for = |seconds| {
+            down_member(1, 9).with(|o| {
+                if let SupervisorPoll::Present(s) = &mut o.supervisor {
+                    s.phase_elapsed_secs = seconds;
+                }
+            })
+        };
+        let idle = |n| PeerStatus { galera_port: Some(PortProbe::Refused), ..refusing_peer(n) };
+        let rows = [
+            (5, idle(2), false, "its VM is there, and BOSH starts it in a moment"),
+            (60, idle(2), true, "it was not started"),
+            (5, unreachable_peer(2), true, "its VM is gone"),
+        ];
+        check_all_rows(rows, |(seconds, other, expected, case)| {
+            let others = [reachable(down_member(0, 8)), other];
+            let actual = wait_message(&waiting_for(seconds), &others);
+            assert_eq!(actual.contains("--accept-missing"), expected, "{case}: {actual}");
+        });
+        let other_state_uuid = |o: Observation| reachable(o.with_state_uuid(5));
+        let rows = [
+            (
+                vec![
+                    reachable(waiting_for(60).without_supervisor()),
+                    other_state_uuid(down_member(2, 9).without_supervisor()),
+                ],
+                false,
+                "all were killed",
+            ),
+            (
+                vec![reachable(waiting_for(5)), other_state_uuid(down_member(2, 9).without_supervisor())],
+                false,
+                "one is back already",
+            ),
+            (
+                vec![reachable(waiting_for(60)), other_state_uuid(down_member(2, 9).without_supervisor())],
+                true,
+                "the other one was not started",
+            ),
+            (
+                vec![
+                    reachable(waiting_for(60)),
+                    reachable(waiting_for(5).with_recovery_failures(1)),
+                    other_state_uuid(down_member(2, 9).without_supervisor()),
+                ],
+                false,
+                "it is looked for again in a moment",
+            ),
+            (
+                vec![
+                    reachable(waiting_for(60)),
+                    reachable(waiting_for(5).with_recovery_failures(9)),
+                    other_state_uuid(down_member(2, 9).without_supervisor()),
+                ],
+                true,
+                "it is looked for again every 30 s, for ever",
+            ),
+        ];
+        check_all_rows(rows, |(peers, expected, case)| {
+            let refusal = BootstrapRefused::NoSupervisor(vec!["mysql/2".into()]);
+            let actual = advise_forced_bootstrap(&cluster_of_size(2), &peers, &refusal);
+            assert_eq!(matches!(actual, Some(ForceAdvice::Force { .. })), expected, "{case}");
+        });
+    }
+
+    #[test]
+    fn force_advice_states_the_data_loss() {
+        let torn = down_member(1, 9).with_upper_bound_only().with(|o| {
+            let upper_bound = o.position_status.upper_bound();
+            o.position_status = PositionStatus::Unknown {
+                reason: UnknownPositionReason::SstNotSynced,
+                detail: "not on disk yet".into(),
+                upper_bound,
+            };
+        });
+        let rows = [
+            (
+                vec![reachable(down_member(0, 8)), reachable(down_member(1, 9)), unreachable_peer(2)],
+                "The cluster loses from mysql/2: whatever it committed",
+                "not seen",
+            ),
+            (
+                vec![reachable(torn), unreachable_peer(0), unreachable_peer(2)],
+                "Note: a full copy (SST) may have left torn files",
+                "torn",
+            ),
+        ];
+        check_all_rows(rows, |(peers, expected, case)| {
+            let actual =
+                advise_forced_bootstrap(&cluster_of_size(3), &peers, &BootstrapRefused::NoData).unwrap().to_string();
+            assert!(actual.contains(expected), "{case}: {actual}");
+        });
+    }
+
+    #[test]
+    fn wait_message_names_missing_members_and_force_command() {
+        let others = [reachable(down_member(0, 8)), unreachable_peer(2)];
+        let actual = wait_message(&down_member(1, 9), &others);
+        for fragment in [
+            "stands at",
+            "not reachable: mysql/2 (its agent does not answer",
+            "; reachable: mysql/0",
+            "bin/run --node mysql/1 --accept-missing mysql/2",
+        ] {
+            assert!(actual.contains(fragment), "{fragment}: {actual}");
+        }
+    }
+
+    #[test]
+    fn force_is_not_advised_on_first_deploy() {
+        let emptied = empty_member(0)
+            .with_member_state(state_with_epochs(&[(1, 0)]))
+            .with_unknown_position(UnknownPositionReason::DatadirEmptied);
+        let rows = [(empty_member(0), false, "the designated one begins"), (emptied, true, "there was a cluster")];
+        check_all_rows(rows, |(first, advised, case)| {
+            let peers = [first, empty_member(1), empty_member(2)].map(reachable);
+            assert_eq!(
+                advise_forced_bootstrap(&cluster_of_size(3), &peers, &BootstrapRefused::NoData).is_some(),
+                advised,
+                "{case}"
+            );
+        });
+    }
+}

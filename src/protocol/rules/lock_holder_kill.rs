@@ -1,0 +1,69 @@
+//! May a session be ended because all members wait for its lock? Galera aborts any transaction that is in an applier's
+//! way, but waits for `LOCK TABLES` without end. An idle session has no commit under way, and its end changes no
+//! membership. Nothing else is as safe: `wsrep_desync` hangs behind the same lock, and a stop takes a vote away.
+
+use std::time::Duration;
+
+use crate::types::observation::Observation;
+
+/// For so long the member has applied nothing, and the session has done nothing.
+pub const IDLE_LOCK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The session to end on this member, whose position has not moved for the time `stood`.
+pub fn lock_holder_to_kill(
+    observation: &Observation,
+    seqno_stalled_for: Duration,
+    in_maintenance: bool,
+) -> Option<u64> {
+    let stall = observation.write_stall.as_ref()?;
+    let cluster_blocked = observation.wsrep.as_ref().is_some_and(|w| w.is_synced() && w.flow_control_requested);
+    let timed_out = seqno_stalled_for >= IDLE_LOCK_TIMEOUT && stall.stalled_secs >= IDLE_LOCK_TIMEOUT.as_secs();
+    stall
+        .idle_lock_session_id
+        .filter(|_| cluster_blocked && timed_out && stall.running_statement.is_none() && !in_maintenance)
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test;
+    use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+
+    use super::*;
+    use crate::fixtures::*;
+    use crate::types::observation::WriteStall;
+
+    // Covers: T6
+    #[test]
+    fn lock_holder_is_killed_only_when_it_blocks_the_whole_cluster() {
+        let stuck = |change: fn(&mut WriteStall)| {
+            let mut stall = WriteStall { stalled_secs: 60, idle_lock_session_id: Some(7), ..WriteStall::default() };
+            change(&mut stall);
+            primary_member(0, 9, &[0, 1])
+                .with_wsrep(|w| w.flow_control_requested = true)
+                .with(|o| o.write_stall = Some(stall))
+        };
+        let rows = [
+            (stuck(|_| ()), 60, false, Some(7), "all wait"),
+            (stuck(|_| ()), 59, false, None, "it is slow, and moves"),
+            (stuck(|_| ()), 60, true, None, "a person is at work"),
+            (stuck(|s| s.stalled_secs = 59), 900, false, None, "the cluster was idle before"),
+            (stuck(|s| s.idle_lock_session_id = None), 60, false, None, "no session is known"),
+            (stuck(|s| s.running_statement = Some("ALTER".into())), 60, false, None, "a long DDL"),
+            (stuck(|_| ()).with_wsrep(|w| w.flow_control_requested = false), 60, false, None, "the others write on"),
+            (
+                stuck(|_| ()).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor),
+                60,
+                false,
+                None,
+                "a backup, or an SST",
+            ),
+        ];
+        table_test::check_all_rows(rows, |(observation, seqno_stalled_for, in_maintenance, expected, case)| {
+            assert_eq!(
+                lock_holder_to_kill(&observation, Duration::from_secs(seqno_stalled_for), in_maintenance),
+                expected,
+                "{case}"
+            );
+        });
+    }
+}

@@ -1,0 +1,259 @@
+//! What the log, the files and a live server are believed.
+
+use galera::fixtures::synced_status;
+use galera::gvwstate::SavedView;
+use galera::log_markers::LogMarkerKind;
+use galera::table_test::check_all_rows;
+use galera::uuid::Uuid;
+use galera::wsrep::{WsrepLocalState, WsrepStatus};
+
+use super::{
+    OTHER_STATE_UUID, STATE_UUID, disk, grastate, position_at, state_from, with_last_position, with_pending_join,
+};
+use crate::fixtures::{epoch_history, running, saved_view, state_with_epochs};
+use crate::rules::position::{
+    DataSuspicion, LastRunEvidence, OfflinePosition, detect_position_regression, determine_position_status,
+    has_unrecorded_bootstrap, is_joint_view_unused, position_from_files,
+};
+use crate::state::{MemberState, MemberStateFields};
+use crate::types::datadir::{DatadirState, FileState};
+use crate::types::observation::PositionRegression;
+use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
+use crate::types::process::ProcessId;
+
+#[test]
+fn only_supervised_run_proves_join_and_clean_shutdown() {
+    let member_state = state_from(MemberStateFields {
+        last_started_process: Some(ProcessId { pid: 77, start_ticks: 1 }),
+        ..MemberStateFields::default()
+    });
+    let nothing = LastRunEvidence::default();
+    let rows = [
+        (
+            77,
+            LogMarkerKind::StateTransferComplete,
+            LastRunEvidence { join_completed: true, ..nothing },
+            "it got its state",
+        ),
+        (76, LogMarkerKind::StateTransferComplete, nothing, "an earlier life did"),
+        (
+            77,
+            LogMarkerKind::InnodbShutdownComplete,
+            LastRunEvidence { clean_shutdown: true, ..nothing },
+            "it ended in order",
+        ),
+        (76, LogMarkerKind::InnodbShutdownComplete, nothing, "an earlier life did"),
+        (
+            76,
+            LogMarkerKind::Inconsistent,
+            LastRunEvidence { inconsistent: true, ..nothing },
+            "a vote counts, whoever started it",
+        ),
+    ];
+    check_all_rows(rows, |(pid, marker, expected, case)| {
+        let process = Some(pid);
+        assert_eq!(
+            LastRunEvidence::from_log_markers(process, |kind| kind == marker, &member_state),
+            LastRunEvidence { pid: process, ran_unsupervised: pid != 77, ..expected },
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn joint_view_is_unused_unless_data_advanced() {
+    let pending_bootstrap = state_from(MemberStateFields {
+        pending_epoch: epoch_history(&[(1, 9)]).latest().cloned(),
+        ..MemberStateFields::default()
+    });
+    let rows = [
+        (true, 9, &pending_bootstrap, true, "it stands where it was to begin"),
+        (true, 12, &pending_bootstrap, false, "it has committed, and the newer view was lost with the power"),
+        (false, 9, &pending_bootstrap, false, "Galera has written another view"),
+        (true, 12, &MemberState::default(), true, "it was to begin nothing"),
+    ];
+    check_all_rows(rows, |(offered, seqno, member_state, expected, case)| {
+        let status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::WsrepRecover };
+        assert_eq!(is_joint_view_unused(offered, &status, member_state), expected, "{case}");
+    });
+}
+
+#[test]
+// Two records of it would be two branches.
+fn only_view_representative_records_manual_promotion() {
+    let rows = [
+        (0, true, true, "the representative"),
+        (1, true, false, "the other one"),
+        (0, false, false, "an ordinary view"),
+    ];
+    check_all_rows(rows, |(me, bootstrap, expected, case)| {
+        let saved = SavedView { bootstrap, ..saved_view(me, 7, &[0, 1]).content().cloned().unwrap() };
+        let disk =
+            DatadirState { saved_view: FileState::Present(saved), ..disk(grastate(STATE_UUID, -1), Some(STATE_UUID)) };
+        assert_eq!(
+            has_unrecorded_bootstrap(&disk, &state_with_epochs(&[(1, 0)]), &LastRunEvidence::default()),
+            expected,
+            "{case}"
+        );
+    });
+}
+
+// Covers: T2
+#[test]
+fn own_bootstrap_does_not_explain_later_process() {
+    let own_process = Some(ProcessId { pid: 7, start_ticks: 1 });
+    let rows = [
+        (own_process, true, true, "another process began alone"),
+        (own_process, false, false, "none did"),
+        (None, true, false, "it may be ours: its number was not written down"),
+    ];
+    check_all_rows(rows, |(started, bootstrap_unrecorded, expected, case)| {
+        let mut member_state = state_with_epochs(&[(1, 0)]);
+        (member_state.bootstrap_or_pc_recovery_started, member_state.last_started_process) = (true, started);
+        let last_run = LastRunEvidence { bootstrap_unrecorded, ..LastRunEvidence::default() };
+        assert_eq!(
+            has_unrecorded_bootstrap(&disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), &member_state, &last_run),
+            expected,
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn recorded_bootstrap_is_not_reported_as_manual() {
+    let mut member_state = MemberState::default();
+    member_state.mark_pid_recorded(Some(7));
+    let last_runs = [7, 8].map(|process| {
+        LastRunEvidence::from_log_markers(
+            Some(process),
+            |kind| kind == LogMarkerKind::StartedAsNewCluster,
+            &member_state,
+        )
+    });
+    assert_eq!(
+        last_runs.map(|last_run| (last_run.bootstrapped, last_run.bootstrap_unrecorded)),
+        [(true, false), (true, true)]
+    );
+}
+
+#[test]
+fn replaced_datadir_is_trusted_only_at_shutdown_position() {
+    let rows = [
+        (13, Some(13), false, "moved away and back"),
+        (9, Some(13), true, "a copy of another day"),
+        (-1, None, true, "after a crash nothing tells"),
+    ];
+    check_all_rows(rows, |(claimed, ended, suspected, case)| {
+        let member_state = state_from(MemberStateFields {
+            clean_shutdown_position: ended.map(position_at),
+            ..MemberStateFields::default()
+        });
+        let actual = position_from_files(
+            &disk(grastate(STATE_UUID, claimed), Some(STATE_UUID)),
+            &member_state,
+            &LastRunEvidence { datadir_replaced: true, ..LastRunEvidence::default() },
+        );
+        assert_eq!(
+            actual == OfflinePosition::NeedsRecovery(DataSuspicion::DatadirReplaced),
+            suspected,
+            "{case}: {actual:?}"
+        );
+    });
+}
+
+#[test]
+fn position_regression_is_detected() {
+    let rows = [
+        (grastate(STATE_UUID, -1), 12, Some(12), "it remembers more"),
+        (grastate(STATE_UUID, 13), 9, Some(13), "Galera's file claims more"),
+        (grastate(STATE_UUID, 9), 9, None, "all is there"),
+        (grastate(STATE_UUID, 5), 5, None, "more is there"),
+        (grastate(OTHER_STATE_UUID, 13), 9, None, "numbers of another history say nothing"),
+    ];
+    check_all_rows(rows, |(claimed, persisted_seqno, had, case)| {
+        let status = PositionStatus::Known { position: position_at(9), source: PositionSource::WsrepRecover };
+        let expected = had.map(|had| PositionRegression { previous: position_at(had), current: position_at(9) });
+        assert_eq!(
+            detect_position_regression(&status, &claimed, &state_from(with_last_position(persisted_seqno))),
+            expected,
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn grastate_is_trusted_before_recovery_unless_sst_may_be_torn() {
+    let after_sst = state_from(MemberStateFields {
+        unsynced_sst_boot_id: Some(Uuid::from_u128(1)),
+        ..MemberStateFields::default()
+    });
+    check_all_rows(
+        [(1, Some(position_at(13)), "the boot of the copy"), (2, None, "another boot")],
+        |(boot, expected, case)| {
+            let actual = determine_position_status(
+                None,
+                None,
+                &disk(grastate(STATE_UUID, 13), Some(STATE_UUID)),
+                &after_sst,
+                None,
+                Some(Uuid::from_u128(boot)),
+            );
+            assert_eq!(actual.position(), expected, "{case}");
+        },
+    );
+}
+
+#[test]
+fn running_server_position_comes_from_wsrep_status() {
+    let live = || synced_status(&STATE_UUID.to_string(), 12);
+    let lost = || WsrepStatus { last_committed: None, local_state_comment: "Initialized".into(), ..live() };
+    let inconsistent = |wsrep| WsrepStatus { local_state: WsrepLocalState::Inconsistent, ..wsrep };
+    let bound = |seqno| {
+        PositionStatus::unknown(UnknownPositionReason::Inconsistent, UnknownPositionDetail::Inconsistent(None))
+            .with_upper_bound(Some(position_at(seqno)))
+    };
+    let no_position = |detail| PositionStatus::unknown(UnknownPositionReason::NoPosition, detail);
+    let rows = [
+        (live(), PositionStatus::Known { position: position_at(12), source: PositionSource::LiveSql }, "where it says"),
+        (inconsistent(live()), bound(12), "voted out: nothing begins there by itself"),
+        (inconsistent(lost()), bound(9), "voted out, and only the memory tells"),
+        (lost(), no_position(UnknownPositionDetail::ServerLocalState("Initialized")), "it knows no position"),
+        (
+            WsrepStatus { wsrep_on: false, ..lost() },
+            no_position(UnknownPositionDetail::WsrepOff),
+            "it runs without Galera",
+        ),
+    ];
+    let (process, member_state) = (running(0, 5).process, state_from(with_last_position(9)));
+    check_all_rows(rows, |(wsrep, expected, case)| {
+        let actual = determine_position_status(
+            process.as_ref(),
+            Some(&wsrep),
+            &disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
+            &member_state,
+            None,
+            None,
+        );
+        assert_eq!(actual, expected, "{case}");
+    });
+}
+
+#[test]
+fn recorded_ist_does_not_apply_to_later_run() {
+    let mut member_state = state_from(with_pending_join(Some(9)));
+    member_state.set_started_process(ProcessId { pid: 7, start_ticks: 1 });
+    member_state.record_ist_start();
+    let rows = [
+        (Some(7), DataSuspicion::JoinInterrupted, "only that has touched the data"),
+        (None, DataSuspicion::JoinInterrupted, "the log went with its VM"),
+        (Some(8), DataSuspicion::PossibleSstOverwrite, "somebody started it since, and a full copy may have come"),
+    ];
+    check_all_rows(rows, |(last, suspicion, case)| {
+        let actual = position_from_files(
+            &disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)),
+            &member_state,
+            &LastRunEvidence::from_log_markers(last, |_| false, &member_state),
+        );
+        assert_eq!(actual, OfflinePosition::NeedsRecovery(suspicion), "{case}");
+    });
+}

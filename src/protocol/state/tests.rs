@@ -1,0 +1,464 @@
+use galera::table_test::check_all_rows;
+
+use super::*;
+use crate::fixtures::{self, OPERATION_ID, epoch_history, gcomm_uuid, member, position_at, running, state_with_epochs};
+use crate::types::joint_view::JointViewMember;
+
+#[test]
+fn any_persisted_state_means_member_has_been_in_cluster() {
+    let known = |change: fn(&mut MemberStateFields)| {
+        let mut fields = MemberStateFields::default();
+        change(&mut fields);
+        fields.has_been_in_cluster()
+    };
+    assert!(!known(|_| {}), "a new disk");
+    assert!(known(|r| r.read_error = Some("torn".into())), "what it was cannot be told");
+    assert!(known(|r| r.epoch_history = epoch_history(&[(1, 0)])));
+    assert!(known(|r| r.last_durable_position = Some(position_at(7))));
+}
+
+// Covers: H13
+#[test]
+fn data_received_during_join_belongs_to_joined_epoch() {
+    let id = |n| Some(Uuid::from_u128(n));
+    let mut state = MemberState::from(MemberStateFields {
+        epoch_history: epoch_history(&[(1, 0)]),
+        own_epoch_id: id(1),
+        ..MemberStateFields::default()
+    });
+    state.record_join_start(Some(position_at(7)), &epoch_history(&[(1, 0), (2, 7)]), None, None);
+    assert_eq!(state.epoch_id_at(position_at(7)), id(1), "nothing came yet");
+    assert_eq!(state.epoch_id_at(position_at(11)), id(2), "it caught up by IST, and was killed");
+    assert_eq!(state.epoch_history.epochs().len(), 2);
+    state.record_join_start(Some(position_at(11)), &epoch_history(&[(1, 0), (2, 7)]), None, None);
+    assert_eq!(state.epoch_id_at(position_at(11)), id(2), "and once more");
+    state.record_join_start(None, &epoch_history(&[(1, 0), (2, 7), (3, 20)]), None, None);
+    assert_eq!(
+        state.pending_join.as_ref().unwrap().start_position,
+        Some(position_at(11)),
+        "a transfer was interrupted"
+    );
+    assert_eq!(state.epoch_id_at(position_at(30)), id(3));
+}
+
+#[test]
+fn torn_sst_marker_is_cleared_only_when_operator_accepts_it() {
+    let torn = || -> MemberState {
+        MemberStateFields { unsynced_sst_boot_id: Some(Uuid::NIL), ..MemberStateFields::default() }.into()
+    };
+    let next = || epoch_history(&[(1, 0)]).latest().cloned().unwrap();
+    check_all_rows(
+        [(true, None, "a person"), (false, Some(Uuid::NIL), "a proof, or a promotion")],
+        |(torn_data_accepted, sst_boot_id, case)| {
+            let mut state = torn();
+            state.set_pending_epoch(next(), EpochHistory::default(), torn_data_accepted);
+            assert_eq!(state.unsynced_sst_boot_id, Some(Uuid::NIL), "{case}: it has not begun");
+            state.commit_pending_epoch_in_view(None, None);
+            assert_eq!(state.unsynced_sst_boot_id, sst_boot_id, "{case}");
+        },
+    );
+}
+
+#[test]
+fn restarted_sst_records_current_boot_id() {
+    let (first_boot, second_boot) = (Some(Uuid::from_u128(1)), Some(Uuid::from_u128(2)));
+    let mut state = MemberState::default();
+    state.record_join_start(None, &epoch_history(&[(1, 0)]), None, first_boot);
+    state.record_sst_overwrite(first_boot);
+    state.record_join_start(None, &epoch_history(&[(1, 0)]), None, second_boot);
+    assert!(state.pending_join.as_ref().unwrap().overwritten_by_sst, "what it had is gone");
+    state.record_sst_overwrite(second_boot);
+    state.record_join_start(Some(position_at(9)), &epoch_history(&[(1, 0)]), None, second_boot);
+    assert!(
+        !state.pending_join.as_ref().unwrap().overwritten_by_sst,
+        "the copy was complete, and what followed it broke off"
+    );
+    state.complete_join();
+    assert_eq!(state.unsynced_sst_boot_id, second_boot);
+    state.record_sst_overwrite(first_boot);
+    assert_eq!(state.unsynced_sst_boot_id, second_boot, "no join, no copy");
+    state.clear_unsynced_sst();
+    assert_eq!(state.unsynced_sst_boot_id, None);
+}
+
+#[test]
+// A12: what was applied before one view says nothing of the next one, whatever its size.
+// Covers: A12
+fn apply_checkpoint_is_recorded_only_for_the_queried_view() {
+    let (queried, next) = (fixtures::saved_view(0, 7, &[0, 1, 2]), fixtures::saved_view(0, 9, &[0, 1, 3]));
+    let (queried, next) = (queried.content().unwrap(), next.content().unwrap());
+    for (current, caught_up) in [(queried, true), (next, false)] {
+        let mut state =
+            MemberState::from(MemberStateFields { unrecorded_member_left: true, ..MemberStateFields::default() });
+        let snapshot = SyncedSnapshot {
+            position: position_at(9),
+            sst_boot_id: None,
+            view: Some(current.clone()),
+            gcomm_uuid: None,
+            pid: None,
+            apply_checkpoint: Some(ApplyCheckpoint { view: queried.id(), position: position_at(7) }),
+            members: Vec::new(),
+            expected_instance_ids: Vec::new(),
+            datadir_identity: None,
+        };
+        state.record_synced(epoch_history(&[(1, 0)]), snapshot);
+        // Where it stood after it was asked, not where it was last looked at.
+        let claims = state.apply_checkpoint.map(|c| (c.view, c.position)) == Some((current.id(), position_at(7)));
+        assert_eq!((claims, state.unrecorded_member_left), (caught_up, !caught_up));
+    }
+}
+
+#[test]
+// What Galera's file claimed outlives the file, and nothing takes it back but a component that the member settles in.
+fn known_position_is_kept_when_disk_is_behind() {
+    let mut state: MemberState =
+        MemberStateFields { last_durable_position: Some(position_at(30)), ..MemberStateFields::default() }.into();
+    assert_eq!(state.known_position_ahead_of(position_at(35)), None);
+    state.raise_durable_position(position_at(39));
+    state.raise_durable_position(position_at(20));
+    assert_eq!(
+        (state.known_position_ahead_of(position_at(35)), state.known_position_ahead_of(position_at(39))),
+        (Some(position_at(39)), None)
+    );
+}
+
+// Covers: Q11
+#[test]
+fn joining_a_forked_history_replaces_own_epoch_history() {
+    let id = |n| Some(Uuid::from_u128(n));
+    for component in [vec![(1, 0), (3, 7)], vec![(1, 0)], vec![(1, 0), (3, 7), (4, 9)]] {
+        let own = epoch_history(&[(1, 0), (2, 7)]);
+        let mut state = MemberState::from(MemberStateFields {
+            epoch_history: own,
+            own_epoch_id: id(2),
+            ..MemberStateFields::default()
+        });
+        let component = epoch_history(&component);
+        state.record_join_start(Some(position_at(7)), &component, None, None);
+        assert_eq!((state.epoch_id_at(position_at(7)), &state.epoch_history), (id(1), &component));
+        assert_eq!(state.epoch_id_at(position_at(8)), component.latest().map(|i| i.id));
+    }
+}
+
+type StateChange = fn(&mut MemberState);
+
+/// What a member of the first incarnation remembers after this.
+fn state_after(change: impl FnOnce(&mut MemberState)) -> MemberState {
+    let mut state = state_with_epochs(&[(1, 0)]);
+    change(&mut state);
+    state
+}
+
+fn saved_view(seq: u32, members: &[u32]) -> SavedView {
+    fixtures::saved_view(0, seq, members).content().cloned().unwrap()
+}
+
+fn promoted_view(members: &[u32]) -> SavedView {
+    SavedView { bootstrap: true, ..saved_view(7, members) }
+}
+
+fn position_with_other_state_uuid(seqno: u64) -> Position {
+    Position::new(Uuid::from_u128(9), seqno).unwrap()
+}
+
+fn set_pending_join(state: &mut MemberState) {
+    state.pending_join = Some(PendingJoin::default());
+}
+
+fn member_ids(members: &[u32]) -> Vec<MemberId> {
+    members.iter().map(|n| MemberId { name: member(*n).name, instance_id: member(*n).id }).collect()
+}
+
+/// `mysql/1` is to begin the second incarnation, together with `mysql/0`.
+fn joint_bootstrap_intent() -> BootstrapIntent {
+    let participants = [0, 1].map(|n| JointViewMember { member: member(n).name, gcomm_uuid: gcomm_uuid(n) }).to_vec();
+    let (joint, bootstrap_member) = (
+        Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: String::new(), view_members: participants }),
+        member_ids(&[1]).remove(0),
+    );
+    BootstrapIntent {
+        epoch_id: Uuid::from_u128(2),
+        bootstrap_member,
+        promoted_gcomm_uuid: None,
+        epoch_history: epoch_history(&[(1, 0), (2, 7)]),
+        joint_bootstrap: joint,
+    }
+}
+
+/// `mysql/1` lives, and is to be promoted to the second incarnation.
+fn promotion_intent() -> BootstrapIntent {
+    let joint =
+        Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: String::new(), view_members: Vec::new() });
+    BootstrapIntent { promoted_gcomm_uuid: Some(gcomm_uuid(1)), joint_bootstrap: joint, ..joint_bootstrap_intent() }
+}
+
+fn start_for_promotion(state: &mut MemberState) {
+    state.prepare_joint_bootstrap_start(&promotion_intent());
+    state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
+}
+
+fn receive_intent_while_running(state: &mut MemberState) {
+    state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
+    state.record_bootstrap_intent(promotion_intent());
+}
+
+/// It settles at 9, sees these members, and is in a view of those.
+fn sync_with_members(state: &mut MemberState, reachable: &[u32], in_view: &[u32], expected: &[u32]) {
+    let (view, members) = (Some(saved_view(7, in_view)), member_ids(reachable));
+    let expected_instance_ids = expected.iter().map(|n| member(*n).id).collect();
+    let (sst_boot_id, gcomm_uuid, pid, apply_checkpoint, datadir_identity) = Default::default();
+    let snapshot = SyncedSnapshot {
+        position: position_at(9),
+        sst_boot_id,
+        view,
+        gcomm_uuid,
+        pid,
+        apply_checkpoint,
+        members,
+        expected_instance_ids,
+        datadir_identity,
+    };
+    state.record_synced(epoch_history(&[(1, 0)]), snapshot);
+}
+
+#[test]
+fn datadir_counts_as_replaced_only_if_state_dir_is_unchanged() {
+    let rows = [(1, 1, false, "untouched"), (2, 1, true, "other files"), (2, 2, false, "the whole disk was copied")];
+    check_all_rows(rows, |(data_file_id, state_dir_id, replaced, case)| {
+        assert_eq!(
+            DatadirIdentity { data_file_id: 1, state_dir_id: 1 }
+                .is_replaced_by(DatadirIdentity { data_file_id, state_dir_id }),
+            replaced,
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn pending_join_explains_any_view_except_a_first_single_member_view() {
+    let process = running(0, 9).process.unwrap();
+    let mut state = state_after(set_pending_join);
+    state.set_started_process(process.id());
+    let rows = [
+        (saved_view(1, &[0]), false, "begun by hand"),
+        (saved_view(1, &[0, 1]), true, "in company"),
+        (saved_view(3, &[0]), true, "the others left"),
+    ];
+    check_all_rows(rows, |(view, known, case)| {
+        assert_eq!(state.knows_origin_of_current_view(Some(&process), Some(&view), None), known, "{case}")
+    });
+}
+
+#[test]
+fn any_recorded_origin_explains_a_saved_view() {
+    let rows: [(StateChange, &[u32], bool, &str); 8] = [
+        (|_| (), &[0, 1], false, "nothing tells"),
+        (|m| m.prepare_server_start(true), &[0], true, "begun from here"),
+        (set_pending_join, &[0, 1], true, "joined from here"),
+        (set_pending_join, &[0], false, "nobody joins alone"),
+        (|m| m.last_recorded_view = Some(saved_view(7, &[0]).id()), &[0], true, "settled in it"),
+        (|m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(0)), &[0], true, "settled on the same connection"),
+        (|m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(5)), &[0], false, "on another one"),
+        (|m| m.record_primary_view(saved_view(6, &[0])), &[0], true, "an older memory tells it by the view"),
+    ];
+    check_all_rows(rows, |(before, members, known, case)| {
+        assert_eq!(state_after(before).knows_origin_of_saved_view(&saved_view(7, members)), known, "{case}")
+    });
+}
+
+#[test]
+fn join_start_position_counts_as_known_position() {
+    let rows = [
+        (position_at(12), position_at(12), "further"),
+        (position_at(5), position_at(9), "never back"),
+        (position_with_other_state_uuid(12), position_at(9), "not comparable"),
+    ];
+    check_all_rows(rows, |(from, highest, case)| {
+        let mut state = state_after(|m| m.set_durable_position(position_at(9)));
+        state.record_join_start(Some(from), &epoch_history(&[(1, 0)]), None, None);
+        assert_eq!(state.highest_known_position(), Some(highest), "{case}");
+    });
+}
+
+#[test]
+fn clean_shutdown_never_lowers_durable_position() {
+    let rows: [(StateChange, _, _, _); 4] = [
+        (|_| (), position_at(12), position_at(12), "further"),
+        (|_| (), position_at(5), position_at(9), "it never caught up, and does not forget what it had"),
+        (|_| (), position_with_other_state_uuid(5), position_with_other_state_uuid(5), "another history counts anew"),
+        (set_pending_join, position_at(12), position_at(9), "what a join brought is not settled"),
+    ];
+    check_all_rows(rows, |(before, position, last, case)| {
+        let mut state = state_after(before);
+        state.set_durable_position(position_at(9));
+        state.record_clean_shutdown(CleanShutdown { position, was_last_member: false, exited_cleanly: true });
+        assert_eq!(
+            (state.last_durable_position, state.last_to_leave_position, state.clean_shutdown_position),
+            (Some(last), None, Some(position)),
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn joined_view_is_recorded_only_after_a_join_or_bootstrap_intent() {
+    let rows: [(StateChange, _, _, _, _); 11] = [
+        (set_pending_join, saved_view(7, &[0, 1]), true, 1, "by its join"),
+        (set_pending_join, saved_view(7, &[0]), false, 1, "by nobody"),
+        (set_pending_join, promoted_view(&[0, 1]), false, 1, "by somebody's hand"),
+        (|_| (), saved_view(7, &[0, 1]), false, 1, "no join was judged"),
+        (
+            |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
+            saved_view(1, &[0, 1]),
+            true,
+            2,
+            "they began together",
+        ),
+        (
+            |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
+            saved_view(2, &[0]),
+            true,
+            2,
+            "and who began is gone",
+        ),
+        (
+            |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
+            saved_view(2, &[0, 2]),
+            false,
+            1,
+            "a component of others",
+        ),
+        (start_for_promotion, saved_view(8, &[0, 1]), true, 2, "it came after the promotion"),
+        (
+            |m| m.prepare_joint_bootstrap_start(&promotion_intent()),
+            saved_view(6, &[0, 1]),
+            false,
+            1,
+            "it was not started: its view from before",
+        ),
+        (start_for_promotion, saved_view(8, &[0, 2]), false, 1, "others have taken it in"),
+        (receive_intent_while_running, saved_view(8, &[0, 1]), false, 1, "it was only told, and Galera merged them"),
+    ];
+    check_all_rows(rows, |(before, view, known, epoch, case)| {
+        let mut state = state_after(before);
+        state.record_joined_view(&view);
+        assert_eq!(
+            (state.last_recorded_gcomm_uuid.is_some(), state.own_epoch_id),
+            (known, Some(Uuid::from_u128(epoch))),
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn joint_bootstrap_operation_is_single_use() {
+    assert_eq!(
+        state_after(|m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent())).bootstrap_intents[0]
+            .joint_bootstrap
+            .as_ref()
+            .unwrap()
+            .operation_id,
+        Uuid::NIL
+    );
+}
+
+#[test]
+fn sync_drops_a_durable_position_that_the_cluster_lacks() {
+    let rows = [
+        (position_at(5), Some(position_at(5)), "9 may not be on disk yet"),
+        (position_at(12), None, "given up"),
+        (position_with_other_state_uuid(5), None, "replaced"),
+    ];
+    check_all_rows(rows, |(before, last, case)| {
+        let mut state = state_after(|m| m.set_durable_position(before));
+        sync_with_members(&mut state, &[0], &[0], &[0]);
+        assert_eq!(state.last_durable_position, last, "{case}");
+    });
+}
+
+#[test]
+fn single_node_flag_holds_until_another_member_joins() {
+    let rows = [
+        (false, vec![0], vec![0], vec![0], true, "a cluster of one"),
+        (false, vec![0], vec![0], vec![0, 1], false, "the other one is only away"),
+        (true, vec![0], vec![0], vec![0, 1], true, "scaled up, and nobody has come yet"),
+        (true, vec![0], vec![0, 1], vec![0, 1], false, "somebody has come, unseen"),
+        (true, vec![0, 1], vec![0], vec![0, 1], false, "or before Galera's file tells"),
+    ];
+    check_all_rows(rows, |(before, seen, in_view, expected, single_node, case)| {
+        let mut state = state_after(|m| m.always_single_node = before);
+        sync_with_members(&mut state, &seen, &in_view, &expected);
+        assert_eq!(state.always_single_node, single_node, "{case}");
+        state.record_primary_view(saved_view(8, &[0, 1]));
+        assert!(!state.always_single_node, "{case}: a view with another one ends it");
+    });
+}
+
+#[test]
+fn sync_keeps_absent_members_and_clears_bootstrap_blockers() {
+    let mut state = state_after(|m| m.last_known_members = member_ids(&[0, 1, 2, 3]));
+    ["mysql/1", "mysql/2", "mysql/2"].into_iter().for_each(|name| state.record_peer_departure(name));
+    state.mark_inconsistent();
+    state.mark_diverged(Some(position_at(5)));
+    sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2]);
+    assert_eq!(state.gracefully_departed_members, ["mysql/2"], "1 is back");
+    assert_eq!(state.last_known_members, member_ids(&[0, 1, 2]), "3 is expected no more");
+    assert_eq!((state.inconsistent, state.diverged, state.diverged_at), (false, false, None));
+}
+
+#[test]
+fn member_that_leaves_before_being_recorded_is_flagged() {
+    let rows: [(&[u32], &[u32], bool, &str); 3] = [
+        (&[0, 1], &[0, 1], true, "it came and went"),
+        (&[0, 1, 2], &[0, 1], false, "it is known"),
+        (&[0, 1], &[0, 1, 2], false, "the view still tells of it"),
+    ];
+    check_all_rows(rows, |(known_members, next_members, lost, case)| {
+        let mut state = state_after(|m| m.last_known_members = member_ids(known_members));
+        [saved_view(7, &[0, 1, 2]), saved_view(8, next_members), saved_view(9, next_members)]
+            .into_iter()
+            .for_each(|view| state.record_primary_view(view));
+        assert_eq!(state.unrecorded_member_left, lost, "{case}");
+    });
+    let mut state = state_after(|m| m.last_known_members = member_ids(&[0, 1, 2]));
+    sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2, 3]);
+    [saved_view(8, &[0, 1, 3]), saved_view(9, &[0, 1])].into_iter().for_each(|view| state.record_primary_view(view));
+    assert!(state.unrecorded_member_left, "it is not taken for a companion that is away");
+}
+
+#[test]
+fn cluster_facts_survive_abandon_and_rebuild() {
+    let (epoch_history, bootstrap_intents, known_members) =
+        (epoch_history(&[(1, 0)]), vec![joint_bootstrap_intent()], member_ids(&[0, 1]));
+    let cluster_fields = MemberStateFields {
+        epoch_history,
+        bootstrap_intents,
+        last_known_members: known_members,
+        ..MemberStateFields::default()
+    };
+    let history_fields = MemberStateFields {
+        own_epoch_id: Some(Uuid::from_u128(1)),
+        last_durable_position: Some(position_at(9)),
+        last_started_process: Some(ProcessId { pid: 9, start_ticks: 1 }),
+        last_recorded_pid: Some(9),
+        last_recorded_view: Some(saved_view(6, &[0]).id()),
+        last_recorded_gcomm_uuid: Some(gcomm_uuid(0)),
+        unsynced_sst_boot_id: Some(Uuid::NIL),
+        unrecorded_bootstrap_view: Some(saved_view(7, &[0]).id()),
+        unrecorded_member_left: true,
+        ..cluster_fields.clone()
+    };
+    let mut all = MemberState(MemberStateFields {
+        last_to_leave_position: Some(position_at(9)),
+        always_single_node: true,
+        ..history_fields.clone()
+    });
+    assert_eq!(
+        *MemberState::rebuild(Some(&all)),
+        MemberStateFields { left_gracefully: true, ..history_fields },
+        "no claim to be the last one"
+    );
+    assert!(MemberState::rebuild(None).epoch_history_lost);
+    all.forget_local_data();
+    assert_eq!(*all, cluster_fields, "it stays a witness");
+}

@@ -1,0 +1,4 @@
+pub mod running;
+pub mod status;
+pub mod stopped;
+pub mod transitions;

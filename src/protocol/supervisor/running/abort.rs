@@ -1,0 +1,123 @@
+//! Will this life of `mariadbd` ever serve? Galera leaves processes behind that wait for ever, or are in no group any
+//! more; we do not (K2).
+
+use std::time::{Duration, Instant};
+
+use galera::log_markers::{
+    find_fatal_gcomm_error, find_quorum_failure, find_restart_required_error, is_in_primary_component, was_ever_primary,
+};
+use galera::wsrep::WsrepStatus;
+
+use super::startup_watchdog::{AbortReason, JoinTargetStatus, ServerTimeouts};
+use super::{RunContext, RunningState};
+use crate::rules::leave::is_primary_with_data;
+use crate::rules::pc_recovery::pc_recovery_abort_reason;
+use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
+use crate::state::MemberState;
+use crate::types::observation::{Observation, PeerStatus, StartMode, TransferStall};
+
+/// In no group for so long, a member does not come back automatically.
+pub(super) const DISCONNECTED_TIMEOUT: Duration = Duration::from_secs(15);
+/// One look at the others, a second each, may miss an answer, and a view that is about to be primary is not given up
+/// for that.
+const MAX_BLOCKED_PC_RECOVERY_POLLS: u32 = 3;
+
+impl RunningState {
+    /// Why it will never serve, as far as it shows that by itself. `log` has the error log's lines of this life.
+    pub fn abort_reason(
+        &self,
+        log: impl FnOnce() -> String,
+        context: &RunContext,
+        now: Instant,
+    ) -> Option<AbortReason> {
+        let log = || if self.start_mode == StartMode::Adopted { String::new() } else { log() };
+        if self.isolated_for_shutdown {
+            return Some(AbortReason::IsolatedForShutdown);
+        }
+        if let Some(since) = self.disconnected_since {
+            // Galera itself may say that it does not come back: after a transfer that failed at its end, say.
+            let logged_fatal =
+                |log: String| find_fatal_gcomm_error(&log).or(find_restart_required_error(&log)).is_some();
+            return (now > since + DISCONNECTED_TIMEOUT || logged_fatal(log())).then_some(AbortReason::Disconnected);
+        }
+        if !self.is_starting() {
+            return None;
+        }
+        if let Some(line) = find_restart_required_error(&log()) {
+            return Some(AbortReason::FatalLogLine(line.to_owned()));
+        }
+        // Whoever has them begin together sees to it that nobody waits in vain: one of them may have much to read.
+        let coordinated = self.start_mode == StartMode::PcRecovery && context.operation_id.is_some();
+        let timeouts = if coordinated {
+            ServerTimeouts { pc_recovery: context.timeouts.stall, ..context.timeouts }
+        } else {
+            context.timeouts
+        };
+        self.startup_watchdog.abort_reason(self.start_mode, timeouts, now)
+    }
+
+    /// Whether it was never primary with anybody. `saved`: whether Galera's file has a view. One that is torn or gone
+    /// tells nothing; then the `log` of this life does.
+    pub fn was_never_primary(&self, has_saved_view: bool, log: impl FnOnce() -> String) -> bool {
+        !has_saved_view && !self.sql_was_open && !was_ever_primary(&log())
+    }
+
+    /// It is on its way up, and this is what the others say.
+    pub fn record_peer_statuses(&mut self, peers: &[PeerStatus], member_state: &MemberState, now: Instant) {
+        let reachable = || peers.iter().filter_map(PeerStatus::observation);
+        if self.start_mode == StartMode::Join {
+            self.startup_watchdog.record_join_target(join_target_status(peers, member_state), now);
+        }
+        let children = || reachable().filter_map(|observation| observation.supervisor.status()?.child.as_ref());
+        let is_sending = |stall: &TransferStall| stall.stalled_secs < stall.timeout_secs;
+        let runs_ddl = |observation: &Observation| {
+            observation.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) && observation.disk.is_ddl_in_progress()
+        };
+        self.startup_watchdog.sst_total_bytes = children().find_map(|child| child.donor_sst_bytes);
+        self.startup_watchdog.peer_is_running_ddl = reachable().any(runs_ddl);
+        self.startup_watchdog.peer_is_donating =
+            children().any(|child| child.donor_stall.as_ref().is_some_and(is_sending));
+    }
+
+    /// Whoever is on its way up, and primary with nobody that has the state, waits for ever, or takes it from the first
+    /// older member that comes: it begins anew. So does who waits in vain for the others of its saved view, and is not
+    /// `held`.
+    pub fn abort_reason_from_peers(
+        &mut self,
+        own: &Observation,
+        peers: &[PeerStatus],
+        log: &str,
+        fenced: bool,
+    ) -> Option<AbortReason> {
+        // What clients write may get into the log, so it is not believed where a member is seen with the state.
+        if peers.iter().any(is_primary_with_data) {
+            return None;
+        }
+        let in_pc_recovery =
+            self.start_mode == StartMode::PcRecovery && !fenced && is_in_primary_component(log) != Some(true);
+        let blocked = pc_recovery_abort_reason(own, peers).filter(|_| in_pc_recovery);
+        self.blocked_pc_recovery_polls = blocked.as_ref().map_or(0, |_| self.blocked_pc_recovery_polls + 1);
+        let logged_fatal = find_quorum_failure(log).map(|line| AbortReason::FatalLogLine(line.to_owned()));
+        logged_fatal.or(blocked
+            .filter(|_| self.blocked_pc_recovery_polls >= MAX_BLOCKED_PC_RECOVERY_POLLS)
+            .map(AbortReason::PcRecoveryBlocked))
+    }
+}
+
+/// What has become of the component that a member was started to join. Another one than was judged is none to join.
+fn join_target_status(peers: &[PeerStatus], member_state: &MemberState) -> JoinTargetStatus {
+    let reachable = || peers.iter().filter_map(PeerStatus::observation);
+    let target_epoch_id = member_state.pending_join.as_ref().and_then(|joining| joining.target_epoch_id);
+    let all_down =
+        || peers.iter().all(|view| view.observation().is_some_and(|observation| observation.process.is_none()));
+    match find_primary_components(reachable()) {
+        PrimaryComponents::One(component)
+            if target_epoch_id.is_none_or(|id| component.epochs.latest().is_none_or(|i| i.id == id)) =>
+        {
+            JoinTargetStatus::Primary
+        }
+        PrimaryComponents::Split(_) => JoinTargetStatus::Primary,
+        PrimaryComponents::None if reachable().any(Observation::is_non_primary) || all_down() => JoinTargetStatus::Lost,
+        PrimaryComponents::One(_) | PrimaryComponents::None => JoinTargetStatus::Unreachable,
+    }
+}

@@ -1,0 +1,623 @@
+//! What happens at which second of a life, and what is to be done then.
+
+use galera::log_markers::StateTransferKind;
+use galera::table_test::check_all_rows;
+
+use super::RunningCommand::*;
+use super::RunningEvent::{EpochCommitted, PcBootstrapReturned, PeersPolled, PromotionRequested, SqlProbed, Tick};
+use super::shutdown_watchdog::KillReason;
+use super::startup_watchdog::{AbortReason, JoinTargetStatus, StartupSample, TransferPhase};
+use super::*;
+use crate::fixtures::{
+    OPERATION_ID, down_member, epoch_history, instant_at_secs, non_primary_member, position_at, primary_member,
+    reachable, running, saved_view, state_with_epochs, unreachable_peer,
+};
+use crate::state::PendingJoin;
+use crate::supervisor::status::PendingPostSync;
+use crate::supervisor::transitions::stop::StopReason;
+use crate::types::datadir::FileState;
+use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, PcRecovery};
+use crate::types::observation::{Observation, SstProgress, SupervisedServer, SupervisorPoll, TransferStall};
+
+const TIMEOUTS: ServerTimeouts =
+    ServerTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
+
+/// The second from which something is so.
+fn first_second_when(predicate: impl Fn(Instant) -> bool) -> Option<u32> {
+    (0..700).find(|n| predicate(instant_at_secs(*n)))
+}
+
+fn run_context(member_state: &MemberState, fenced: bool) -> RunContext<'_> {
+    RunContext { member_state, operation_id: fenced.then_some(OPERATION_ID), timeouts: TIMEOUTS }
+}
+
+/// A life in whose first moment all this has happened.
+fn state_after(mode: StartMode, events: &[RunningEvent]) -> RunningState {
+    let mut server = RunningState::new(mode, instant_at_secs(0));
+    for event in events {
+        server.on_event(event.clone(), &run_context(&MemberState::default(), true), instant_at_secs(0));
+    }
+    server
+}
+
+fn probe_event(status: WsrepClusterStatus, state: WsrepLocalState) -> RunningEvent {
+    SqlProbed(true, primary_member(0, 9, &[0, 1]).with_wsrep_state(status, state).wsrep.map(Box::new))
+}
+
+fn synced_probe_in_view(view: u64, seqno: u64) -> RunningEvent {
+    SqlProbed(
+        true,
+        primary_member(0, seqno, &[0, 1]).with_wsrep(|w| w.cluster_conf_id = Some(view)).wsrep.map(Box::new),
+    )
+}
+
+fn synced_probe() -> RunningEvent {
+    synced_probe_in_view(3, 9)
+}
+
+fn joining_probe() -> RunningEvent {
+    probe_event(WsrepClusterStatus::Primary, WsrepLocalState::Joining)
+}
+
+fn non_primary_probe() -> RunningEvent {
+    probe_event(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized)
+}
+
+fn disconnected_probe() -> RunningEvent {
+    probe_event(WsrepClusterStatus::Disconnected, WsrepLocalState::Initialized)
+}
+
+fn inconsistent_probe() -> RunningEvent {
+    probe_event(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent)
+}
+
+fn origin_recorded(view: u64, complete: bool) -> RunningEvent {
+    RunningEvent::PostSyncFinished(PostSyncResult::OriginRecorded { conf_id: Some(view), complete })
+}
+
+fn joining_state() -> MemberState {
+    let mut member_state = MemberState::default();
+    member_state.pending_join =
+        Some(PendingJoin { target_epoch_id: Some(Uuid::from_u128(1)), ..PendingJoin::default() });
+    member_state
+}
+
+fn pending_epoch_state() -> MemberState {
+    let mut member_state = MemberState::default();
+    member_state.pending_epoch = epoch_history(&[(1, 0)]).latest().cloned();
+    member_state
+}
+
+/// Without what is done at any look.
+fn without_routine_commands(mut commands: Vec<RunningCommand>) -> Vec<RunningCommand> {
+    commands.retain(|command| {
+        !matches!(
+            command,
+            ProbeSql | PollPeers | CheckProgress | SaveView | SaveDurablePosition(_) | ResetFailureCounts
+        )
+    });
+    commands.retain(|command| !matches!(command, Log(RunningLogEvent::SqlOpen | RunningLogEvent::ViewChanged)));
+    commands
+}
+
+#[test]
+fn polling_is_fast_after_a_change_and_never_overlaps() {
+    let (mut server, member_state) = (state_after(Join, &[]), MemberState::default());
+    for (now, event, commands, due, case) in [
+        (0.0, Tick, vec![ProbeSql, PollPeers], 1.0, "at once"),
+        (0.1, SqlProbed(false, None), vec![], 0.25, "closely after a start"),
+        (0.25, Tick, vec![ProbeSql], 1.0, "again"),
+        (1.0, Tick, vec![CheckProgress], 2.0, "what hangs is not doubled, and holds nothing up"),
+        (1.5, PeersPolled, vec![], 1.0, "the pause counts from the question"),
+        (10.0, SqlProbed(false, None), vec![], 0.5, "overdue"),
+        (10.0, Tick, vec![ProbeSql, PollPeers, CheckProgress], 11.0, "all of it"),
+        (10.1, SqlProbed(true, None), vec![Log(RunningLogEvent::SqlOpen)], 11.0, "the start is long ago"),
+        (10.5, non_primary_probe(), vec![Log(RunningLogEvent::ViewChanged), SaveView], 11.0, "a view"),
+        (11.0, Tick, vec![ProbeSql, CheckProgress], 12.0, "the others have not answered"),
+        (11.1, non_primary_probe(), vec![], 11.25, "closely after a change of view"),
+        (
+            11.5,
+            synced_probe(),
+            vec![Log(RunningLogEvent::ViewChanged), SaveView, ResetFailureCounts, ResolveOrigin],
+            11.25,
+            "the view first",
+        ),
+        (12.0, Tick, vec![ProbeSql, CheckProgress], 13.0, "it serves"),
+        (12.1, synced_probe(), vec![ResetFailureCounts], 13.0, "nothing more is about to happen"),
+    ] {
+        assert_eq!(
+            (server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)), server.next_wakeup()),
+            (commands, instant_at_secs(due)),
+            "{case}"
+        );
+    }
+    assert_eq!(server.view_age_secs(instant_at_secs(20)), Some(8));
+}
+
+#[test]
+fn transfer_is_checked_rapidly_until_its_kind_is_known() {
+    check_all_rows(
+        [(None, None, 2.0), (Some(0), None, 1.25), (Some(0), Some(StateTransferKind::Sst), 2.0)],
+        |(received_bytes, transfer_kind, due)| {
+            let mut server = state_after(Join, &[]);
+            server.startup_watchdog.record_sample(
+                StartupSample { received_bytes, transfer_kind, ..StartupSample::default() },
+                instant_at_secs(0),
+            );
+            server.on_event(Tick, &run_context(&joining_state(), false), instant_at_secs(1));
+            assert_eq!(server.next_wakeup(), instant_at_secs(due), "{received_bytes:?} {transfer_kind:?}");
+        },
+    );
+}
+
+#[test]
+fn peers_are_polled_only_while_joining_or_non_primary() {
+    let rows = [
+        (state_after(Bootstrap, &[]), false, "it begins alone"),
+        (state_after(Bootstrap, &[non_primary_probe()]), true, "it has lost its quorum"),
+        (state_after(Join, &[joining_probe()]), true, "its state still comes in"),
+        (state_after(Join, &[synced_probe()]), false, "it serves"),
+    ];
+    check_all_rows(rows, |(mut server, polls, case)| {
+        assert_eq!(
+            server.on_event(Tick, &run_context(&joining_state(), false), instant_at_secs(1)).contains(&PollPeers),
+            polls,
+            "{case}"
+        );
+    });
+}
+
+#[test]
+// A disk that is full takes it later.
+fn view_is_saved_on_every_probe_while_join_or_epoch_is_pending() {
+    let saves_view = |member_state| {
+        state_after(Join, &[synced_probe()])
+            .on_event(synced_probe(), &run_context(&member_state, false), instant_at_secs(1))
+            .contains(&SaveView)
+    };
+    assert_eq!([joining_state(), pending_epoch_state(), MemberState::default()].map(saves_view), [true, true, false]);
+}
+
+#[test]
+fn promotion_is_retried_until_primary_or_operation_ends() {
+    let (mut server, member_state) = (state_after(Join, &[non_primary_probe()]), pending_epoch_state());
+    let refused = || PcBootstrapReturned(Err("1210".into()));
+    for (now, fenced, event, commands, case) in [
+        (
+            0,
+            true,
+            Tick,
+            vec![Log(RunningLogEvent::PromotionAborted(None)), EndPromotion],
+            "an earlier supervisor left one open",
+        ),
+        (0, true, PromotionRequested(OPERATION_ID), vec![], "ordered"),
+        (0, true, Tick, vec![Promote], "at once"),
+        (0, true, refused(), vec![Log(RunningLogEvent::PromotionRefused("1210".into()))], "told"),
+        (1, true, Tick, vec![], "a pause"),
+        (2, true, Tick, vec![Promote], "again"),
+        (2, true, refused(), vec![], "the same is told once"),
+        (
+            3,
+            false,
+            Tick,
+            vec![Log(RunningLogEvent::PromotionAborted(Some("1210".into()))), EndPromotion],
+            "the order is over",
+        ),
+        (4, true, PromotionRequested(OPERATION_ID), vec![], "ordered anew"),
+        (4, false, Tick, vec![EndPromotion], "never refused: it may have come about"),
+        (5, true, PromotionRequested(OPERATION_ID), vec![], "and anew"),
+        (5, true, Tick, vec![Promote], "at once"),
+        (5, true, PcBootstrapReturned(Ok(())), vec![], "OK is no promise"),
+        (7, true, Tick, vec![Promote], "so again"),
+        (7, true, EpochCommitted, vec![Log(RunningLogEvent::Promoted)], "it is so"),
+    ] {
+        assert_eq!(
+            without_routine_commands(server.on_event(event, &run_context(&member_state, fenced), instant_at_secs(now))),
+            commands,
+            "{now}: {case}"
+        );
+    }
+}
+
+#[test]
+fn post_sync_steps_run_in_sequence_and_are_retried() {
+    let (mut server, member_state) = (state_after(Join, &[]), MemberState::default());
+    let (finished, no) = (RunningEvent::PostSyncFinished, || "no".to_owned());
+    let (failed, serving) = (|| Some(PendingPostSync::Failed(no())), || Log(RunningLogEvent::Synced(vec![])));
+    for (now, event, commands, pending_work, case) in [
+        (0, joining_probe(), vec![], Some(PendingPostSync::AllSteps), "not before it is Synced"),
+        (1, synced_probe(), vec![ResolveOrigin], Some(PendingPostSync::AllSteps), "the past first"),
+        (2, synced_probe(), vec![], Some(PendingPostSync::AllSteps), "one at a time"),
+        (
+            2,
+            finished(PostSyncResult::OriginFailed(no())),
+            vec![Log(RunningLogEvent::PostSyncFailed(no()))],
+            failed(),
+            "told",
+        ),
+        (4, synced_probe(), vec![], failed(), "a pause"),
+        (5, synced_probe(), vec![ResolveOrigin], failed(), "again"),
+        (5, origin_recorded(3, true), vec![SeedDatabases], Some(PendingPostSync::SeedDatabasesAndUsers), "then users"),
+        (6, finished(PostSyncResult::Seeded(Err(no()))), vec![], failed(), "the same is told once"),
+        (9, synced_probe(), vec![ResolveOrigin], failed(), "again, in the same view"),
+        (9, origin_recorded(3, true), vec![SeedDatabases], Some(PendingPostSync::SeedDatabasesAndUsers), "users again"),
+        (
+            10,
+            synced_probe_in_view(4, 9),
+            vec![ResolveOrigin],
+            Some(PendingPostSync::SeedDatabasesAndUsers),
+            "a new view does not wait for them",
+        ),
+        (10, origin_recorded(4, false), vec![], Some(PendingPostSync::SeedDatabasesAndUsers), "nor makes them twice"),
+        (
+            11,
+            finished(PostSyncResult::Seeded(Ok(vec![]))),
+            vec![serving(), UpgradeSystemTables],
+            Some(PendingPostSync::UpgradeSystemTables),
+            "then tables",
+        ),
+        (
+            12,
+            finished(PostSyncResult::Upgraded(Err(no()))),
+            vec![Log(RunningLogEvent::UpgradeFailed(no()))],
+            failed(),
+            "told",
+        ),
+        (19, synced_probe_in_view(4, 9), vec![], failed(), "still good"),
+        (20, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "soon: not all were seen"),
+        (20, origin_recorded(4, true), vec![], failed(), "too early for another upgrade"),
+        (79, synced_probe_in_view(4, 9), vec![], failed(), "good for a minute"),
+        (80, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "and no longer"),
+        (
+            80,
+            origin_recorded(4, true),
+            vec![UpgradeSystemTables],
+            Some(PendingPostSync::UpgradeSystemTables),
+            "tables again",
+        ),
+        (81, finished(PostSyncResult::Upgraded(Ok(()))), vec![], None, "done"),
+        (82, synced_probe_in_view(5, 9), vec![ResolveOrigin], None, "each view"),
+        (82, finished(PostSyncResult::ViewOutdated), vec![], None, "that one is over"),
+        (82, synced_probe_in_view(6, 9), vec![ResolveOrigin], None, "the next one at once"),
+        (83, origin_recorded(6, true), vec![serving()], None, "users and tables once in a life"),
+    ] {
+        let done =
+            without_routine_commands(server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)));
+        assert_eq!((done, server.post_sync.pending_work()), (commands, pending_work), "{now}: {case}");
+    }
+}
+
+#[test]
+fn post_sync_resumes_after_quorum_loss_during_seeding() {
+    let mut server = state_after(Join, &[synced_probe(), origin_recorded(3, true), non_primary_probe()]);
+    for (event, commands, non_primary_position) in [
+        (
+            RunningEvent::PostSyncFinished(PostSyncResult::Seeded(Ok(vec![]))),
+            vec![Log(RunningLogEvent::Seeded(vec![]))],
+            Some(position_at(9)),
+        ),
+        (synced_probe_in_view(3, 12), vec![ResolveOrigin], Some(position_at(9))),
+        (origin_recorded(3, true), vec![Log(RunningLogEvent::Synced(vec![])), UpgradeSystemTables], None),
+    ] {
+        let done = without_routine_commands(server.on_event(
+            event,
+            &run_context(&MemberState::default(), false),
+            instant_at_secs(1),
+        ));
+        assert_eq!((done, server.post_sync.last_non_primary_position), (commands, non_primary_position));
+    }
+}
+
+#[test]
+fn position_is_saved_only_when_durable_and_in_a_recorded_view() {
+    let (mut server, mut member_state) =
+        (state_after(Join, &[synced_probe(), origin_recorded(3, true)]), MemberState::default());
+    // One commit a second.
+    for (now, view, saved, case) in [
+        (1u32, 3, None, "just committed"),
+        (4, 3, None, "it may not be on disk"),
+        (5, 3, Some(1), "what was then, not what is now"),
+        (14, 3, None, "less often from then on"),
+        (15, 3, Some(5), "again"),
+        (25, 4, None, "somebody may have begun this view by hand"),
+    ] {
+        for command in server.on_event(
+            synced_probe_in_view(view, now.into()),
+            &run_context(&member_state, false),
+            instant_at_secs(now),
+        ) {
+            if let SaveDurablePosition(position) = command {
+                assert!(saved.is_some(), "{case}");
+                member_state.set_durable_position(position);
+            }
+        }
+        assert!(saved.is_none_or(|seqno| member_state.last_durable_position == Some(position_at(seqno))), "{case}");
+    }
+}
+
+#[test]
+fn activity_reflects_server_state() {
+    let rows = [
+        (Join, Tick, false, ServerActivity::Starting(Join)),
+        (Join, Tick, true, ServerActivity::Joining(Some(TransferPhase::WaitingForDonor))),
+        (Bootstrap, Tick, true, ServerActivity::Starting(Bootstrap)),
+        (Join, SqlProbed(true, None), false, ServerActivity::Unresponsive),
+        (Join, synced_probe(), false, ServerActivity::Synced(2)),
+        (Join, joining_probe(), false, ServerActivity::PrimaryNotSynced("Joining".into())),
+        (Join, inconsistent_probe(), false, ServerActivity::Inconsistent),
+        (Join, disconnected_probe(), false, ServerActivity::Disconnected(15)),
+        (
+            Join,
+            probe_event(WsrepClusterStatus::NonPrimary, WsrepLocalState::Joining),
+            false,
+            ServerActivity::Joining(None),
+        ),
+        (Join, non_primary_probe(), false, ServerActivity::NonPrimary("Initialized".into(), None)),
+    ];
+    check_all_rows(rows, |(mode, event, waiting_for_donor, expected)| {
+        let mut server = state_after(mode, &[event]);
+        server
+            .startup_watchdog
+            .record_sample(StartupSample { waiting_for_donor, ..StartupSample::default() }, instant_at_secs(0));
+        assert_eq!(server.activity(None, instant_at_secs(1)), expected);
+    });
+}
+
+// Covers: K2
+#[test]
+fn server_is_aborted_after_the_applicable_timeout() {
+    let (restart, gone) = ("[ERROR] node restart required", "[ERROR] backend must be restarted");
+    let waiting = |mode| {
+        let mut server = state_after(mode, &[]);
+        server.startup_watchdog.record_sample(
+            StartupSample { logged_primary: Some(false), ..StartupSample::default() },
+            instant_at_secs(0),
+        );
+        server
+    };
+    let rows = [
+        (state_after(Join, &[synced_probe()]), restart, false, None, "it serves, whatever is in its log"),
+        (state_after(Join, &[non_primary_probe()]), "", false, None, "its quorum may come back"),
+        (state_after(Join, &[inconsistent_probe()]), "", false, None, "it stays for whoever looks into it"),
+        (state_after(Join, &[disconnected_probe()]), "", false, Some(16), "it does not come back"),
+        (state_after(Join, &[disconnected_probe()]), gone, false, Some(0), "Galera says so"),
+        (state_after(Join, &[disconnected_probe(), synced_probe()]), "", false, None, "it did come back"),
+        (state_after(Join, &[]), restart, false, Some(0), "its transfer failed"),
+        (state_after(Join, &[]), "", false, Some(601), "nothing comes of it"),
+        (state_after(Adopted, &[]), restart, false, None, "that may be of an earlier life"),
+        (
+            RunningState { isolated_for_shutdown: true, ..state_after(Adopted, &[]) },
+            "",
+            false,
+            Some(0),
+            "it was about to end",
+        ),
+        (waiting(PcRecovery), "", false, Some(61), "the others of its view do not come"),
+        (waiting(PcRecovery), "", true, Some(601), "whoever leads sees to that"),
+        (waiting(Join), "", true, Some(61), "but not for a joiner"),
+    ];
+    check_all_rows(rows, |(server, log, fenced, from, case)| {
+        let member_state = MemberState::default();
+        assert_eq!(
+            first_second_when(|now| server
+                .abort_reason(|| log.into(), &run_context(&member_state, fenced), now)
+                .is_some()),
+            from,
+            "{case}"
+        );
+    });
+}
+
+// Covers: R3
+#[test]
+fn joiner_aborts_quickly_when_target_component_is_gone() {
+    let alone = |n| primary_member(n, 9, &[n]);
+    let rows = [
+        ([reachable(alone(1)), unreachable_peer(2)], 601, "it stands"),
+        ([reachable(alone(1)), reachable(alone(2))], 601, "it may be one of both"),
+        (
+            [reachable(alone(1).with_member_state(state_with_epochs(&[(1, 0), (2, 5)]))), unreachable_peer(2)],
+            6,
+            "another one was not judged",
+        ),
+        ([reachable(down_member(1, 9)), unreachable_peer(2)], 6, "an agent may be away"),
+        ([reachable(non_primary_member(1, 9, 1)), unreachable_peer(2)], 2, "it has lost its quorum"),
+        ([reachable(down_member(1, 9)), reachable(down_member(2, 9))], 2, "all are down"),
+    ];
+    check_all_rows(rows, |(peers, from, case)| {
+        let mut server = state_after(Join, &[]);
+        server.record_peer_statuses(&peers, &joining_state(), instant_at_secs(0));
+        assert_eq!(
+            first_second_when(|now| server.startup_watchdog.abort_reason(Join, TIMEOUTS, now).is_some()),
+            Some(from),
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn joiner_learns_why_its_donor_is_busy() {
+    let donor = || primary_member(1, 9, &[1]);
+    let run_ddl = |observation: &mut Observation| {
+        let FileState::Present(grastate) = &mut observation.disk.grastate else { return };
+        grastate.uuid = Uuid::NIL;
+    };
+    let gives = |uptime_secs| {
+        donor().with(|observation| {
+            let SupervisorPoll::Present(status) = &mut observation.supervisor else { return };
+            let (donor_stall, donor_sst_bytes) =
+                (Some(TransferStall { stalled_secs: uptime_secs, timeout_secs: 600, is_sst: None }), Some(99));
+            status.child = Some(SupervisedServer {
+                pid: 9,
+                start_mode: Join,
+                uptime_secs,
+                startup_progress: 0,
+                joiner_stall: None,
+                donor_stall,
+                donor_sst_bytes,
+                sst_progress: None,
+            });
+        })
+    };
+    let rows = [
+        (donor(), (false, false, None), "nothing"),
+        (donor().with(run_ddl), (true, false, None), "a DDL"),
+        (down_member(1, 9).with(run_ddl), (false, false, None), "it died in one"),
+        (gives(599), (false, true, Some(99)), "a copy"),
+        (gives(600), (false, false, Some(99)), "one that stands still is not waited for"),
+    ];
+    check_all_rows(rows, |(other, expected, case)| {
+        let mut server = state_after(Join, &[]);
+        server.record_peer_statuses(&[reachable(other)], &joining_state(), instant_at_secs(0));
+        assert_eq!(
+            (
+                server.startup_watchdog.peer_is_running_ddl,
+                server.startup_watchdog.peer_is_donating,
+                server.startup_watchdog.sst_total_bytes
+            ),
+            expected,
+            "{case}"
+        );
+    });
+}
+
+#[test]
+fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
+    let own = running(0, 9).with_saved_view(saved_view(0, 7, &[0, 1]));
+    let peer_aborted = [
+        reachable(down_member(1, 9).with(|observation| {
+            observation.member_state.last_primary_view = saved_view(1, 7, &[0, 1]).content().cloned()
+        })),
+        unreachable_peer(2),
+    ];
+    let (unreachable, serving) =
+        ([unreachable_peer(1), unreachable_peer(2)], [reachable(primary_member(1, 9, &[1])), unreachable_peer(2)]);
+    let primary_log = "New COMPONENT: primary = yes";
+    let stateless = "New COMPONENT: primary = yes\n[ERROR] Failed to establish quorum";
+    let rows = [
+        (PcRecovery, [&peer_aborted; 4], "", false, Some(3), "the other one will not come"),
+        (PcRecovery, [&peer_aborted, &peer_aborted, &unreachable, &peer_aborted], "", false, None, "not in a row"),
+        (PcRecovery, [&peer_aborted; 4], "", true, None, "whoever holds it decides"),
+        (PcRecovery, [&peer_aborted; 4], primary_log, false, None, "it is primary by now"),
+        (Join, [&peer_aborted; 4], "", false, None, "it waits for no view"),
+        (Join, [&unreachable; 4], stateless, false, Some(1), "primary, and nobody has the state"),
+        (Join, [&serving; 4], stateless, false, None, "a client may have written that"),
+    ];
+    check_all_rows(rows, |(mode, polls, log, fenced, expected, case)| {
+        let mut server = state_after(mode, &[]);
+        let found =
+            polls.into_iter().position(|peers| server.abort_reason_from_peers(&own, peers, log, fenced).is_some());
+        assert_eq!(found.map(|before| before + 1), expected, "{case}");
+    });
+}
+
+#[test]
+fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
+    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(AbortReason::NoPrimaryToJoin));
+    let rows = [
+        (state_after(Join, &[joining_probe()]), &leave, 10, (100, false), "counted from when it was asked to"),
+        (state_after(Join, &[synced_probe()]), &leave, 99, (104, false), "a moment at least"),
+        (state_after(Join, &[synced_probe(), non_primary_probe()]), &aborted, 10, (100, false), "it has served"),
+        (state_after(Adopted, &[non_primary_probe()]), &aborted, 10, (100, false), "it may have"),
+        (state_after(Join, &[joining_probe()]), &aborted, 10, (15, false), "it never had its state"),
+        (
+            state_after(Join, &[synced_probe(), disconnected_probe()]),
+            &aborted,
+            10,
+            (15, false),
+            "it often hears nothing then",
+        ),
+        (state_after(Join, &[]), &aborted, 10, (15, true), "SIGTERM is ignored before SQL is open"),
+    ];
+    check_all_rows(rows, |(server, reason, now, (deadline, killed), case)| {
+        let watchdog =
+            server.shutdown_watchdog(reason, Duration::from_secs(100), instant_at_secs(0), instant_at_secs(now));
+        assert_eq!((watchdog.deadline, watchdog.killed), (instant_at_secs(deadline), killed), "{case}");
+    });
+}
+
+// Covers: T8
+#[test]
+fn hung_shutdown_is_killed_once() {
+    let rows = [
+        (200, (100, KillReason::DeadlineExceeded), "it writes to the last"),
+        (10, (70, KillReason::IoStalled(Duration::from_secs(60))), "it waits for a joiner that is gone"),
+        (0, (100, KillReason::DeadlineExceeded), "what cannot be read says nothing"),
+    ];
+    check_all_rows(rows, |(writes_until, expected, case)| {
+        let mut watchdog = state_after(Join, &[synced_probe()]).shutdown_watchdog(
+            &StopReason::AbortJointBootstrap,
+            Duration::from_secs(100),
+            instant_at_secs(0),
+            instant_at_secs(0),
+        );
+        let kills = (0..200u32).filter_map(|now| {
+            Some((now, watchdog.check_for_kill(now.min(writes_until).into(), instant_at_secs(now))?))
+        });
+        assert_eq!(kills.collect::<Vec<_>>(), [expected], "{case}");
+    });
+}
+
+// Covers: T5
+#[test]
+fn startup_evidence_survives_log_rotation() {
+    let mut waiting = StartupWatchdog::new(instant_at_secs(0));
+    waiting
+        .record_sample(StartupSample { logged_primary: Some(false), ..StartupSample::default() }, instant_at_secs(10));
+    waiting.record_sample(StartupSample::default(), instant_at_secs(30));
+    assert_eq!(first_second_when(|now| waiting.abort_reason(PcRecovery, TIMEOUTS, now).is_some()), Some(71));
+
+    let mut in_sst = StartupWatchdog::new(instant_at_secs(0));
+    let receiving = |bytes, has_donor, transfer_kind| StartupSample {
+        received_bytes: Some(bytes),
+        has_donor,
+        transfer_kind,
+        ..StartupSample::default()
+    };
+    in_sst.record_sample(receiving(0, false, None), instant_at_secs(1));
+    assert_eq!(in_sst.transfer_phase(instant_at_secs(1)), Some(TransferPhase::Requesting));
+    in_sst.record_sample(receiving(5, true, Some(StateTransferKind::Sst)), instant_at_secs(10));
+    in_sst.record_sample(receiving(8, true, None), instant_at_secs(30));
+    assert_eq!(
+        in_sst.sst_progress(instant_at_secs(40)),
+        Some(SstProgress { received_bytes: 8, total_bytes: None, elapsed_secs: 30 })
+    );
+    assert_eq!(
+        in_sst.transfer_stall(TIMEOUTS, instant_at_secs(40)),
+        Some(TransferStall { stalled_secs: 10, timeout_secs: 600, is_sst: Some(true) })
+    );
+    assert_eq!(first_second_when(|now| in_sst.abort_reason(Join, TIMEOUTS, now).is_some()), Some(631));
+    in_sst.record_join_target(JoinTargetStatus::Lost, instant_at_secs(40));
+    assert_eq!(
+        first_second_when(|now| in_sst.abort_reason(Join, TIMEOUTS, now).is_some()),
+        Some(46),
+        "a copy gets longer"
+    );
+}
+
+#[test]
+fn catch_up_counts_as_progress_only_while_seqno_advances() {
+    let mut watchdog = StartupWatchdog::new(instant_at_secs(0));
+    for (applied, progress_count) in [(5, 1), (5, 1), (9, 2)] {
+        watchdog.record_applied_seqno(applied);
+        assert_eq!(watchdog.progress_count, progress_count);
+    }
+}
+
+#[test]
+fn never_primary_requires_no_view_no_sql_and_no_log_evidence() {
+    let primary = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
+    let rows = [
+        (false, false, "", true, "nothing tells of a view"),
+        (true, false, "", false, "Galera has saved one"),
+        (false, true, "", false, "SQL was open"),
+        (false, false, primary, false, "its log tells of one"),
+    ];
+    check_all_rows(rows, |(saved_view, open, log, never_primary, case)| {
+        assert_eq!(
+            state_after(PcRecovery, &[SqlProbed(open, None)]).was_never_primary(saved_view, || log.into()),
+            never_primary,
+            "{case}"
+        );
+    });
+}

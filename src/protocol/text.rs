@@ -1,0 +1,134 @@
+//! Text for a terminal of 80 columns.
+
+/// How wide a terminal is, in columns.
+pub const TERMINAL_WIDTH: usize = 80;
+
+/// The text without what commands a terminal, but for ends of lines and the colours of pages. Clients choose the names
+/// of databases and tables, and logs repeat them.
+pub fn sanitize_for_terminal(text: &str) -> String {
+    const COLOR_CODES: [&str; 5] = ["\x1b[0m", "\x1b[1m", "\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m"];
+    let is_color_code =
+        |at: usize| text.get(at..).is_some_and(|rest| COLOR_CODES.iter().any(|code| rest.starts_with(code)));
+    text.char_indices().map(|(at, c)| if c.is_control() && c != '\n' && !is_color_code(at) { ' ' } else { c }).collect()
+}
+
+/// The text in lines of at most [`TERMINAL_WIDTH`] columns; the lines after the first are indented further. A word or a
+/// command that is longer than a line stays whole, so that it can be copied.
+pub fn wrap_indented(indent: &str, text: &str) -> String {
+    wrap_with_hanging_indent(indent, indent.chars().count() + 2, text)
+}
+
+/// The same after `lead`, as in a table: the lines after the first begin where the text began.
+pub fn wrap_after_prefix(prefix: &str, text: &str) -> String {
+    wrap_with_hanging_indent(prefix, prefix.chars().count(), text)
+}
+
+fn wrap_with_hanging_indent(prefix: &str, indent: usize, text: &str) -> String {
+    let mut out = prefix.to_owned();
+    let (mut column, mut at_line_start) = (prefix.chars().count(), true);
+    for piece in split_unbreakable(text) {
+        let width = piece.chars().count();
+        if !at_line_start && column + 1 + width > TERMINAL_WIDTH {
+            out.push('\n');
+            out.push_str(&" ".repeat(indent));
+            (column, at_line_start) = (indent, true);
+        }
+        if !at_line_start {
+            out.push(' ');
+            column += 1;
+        }
+        out.push_str(&piece);
+        (column, at_line_start) = (column + width, false);
+    }
+    out
+}
+
+/// What is not broken: words, and what stands between backticks, as each command in a sentence does.
+fn split_unbreakable(text: &str) -> Vec<String> {
+    let words: Vec<&str> = text.split_whitespace().collect();
+    let mut rest = words.as_slice();
+    let mut pieces = Vec::new();
+    while let Some((first, others)) = rest.split_first() {
+        let more = if first.starts_with('`') && !first.trim_start_matches('`').contains('`') {
+            others.iter().position(|w| w.contains('`')).filter(|at| *at < MAX_QUOTED_WORDS).map_or(0, |at| at + 1)
+        } else {
+            0
+        };
+        let (piece, after) = rest.split_at(more + 1);
+        pieces.push(piece.join(" "));
+        rest = after;
+    }
+    pieces
+}
+
+/// Of more words than this, what stands between backticks is no command.
+const MAX_QUOTED_WORDS: usize = 16;
+
+/// Each line that is wider than a terminal folded: a row of a table goes on under its second column, anything else
+/// under its beginning.
+pub fn wrap_long_lines(text: &str) -> String {
+    let fold = |line: &str| {
+        if line.chars().count() <= TERMINAL_WIDTH {
+            return line.to_owned();
+        }
+        let indent = line.len() - line.trim_start().len();
+        let (_, row) = line.split_at_checked(indent).unwrap_or(("", line));
+        let column =
+            row.split_once("  ").map(|(first, rest)| indent + first.len() + 2 + rest.len() - rest.trim_start().len());
+        let (prefix, rest) = line.split_at_checked(column.unwrap_or(indent)).unwrap_or(("", line));
+        wrap_after_prefix(prefix, rest)
+    };
+    let mut out: String = text.lines().map(fold).collect::<Vec<_>>().join("\n");
+    if text.ends_with('\n') {
+        out.push('\n');
+    }
+    out
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn control_sequences_are_removed_except_colors() {
+        assert_eq!(
+            sanitize_for_terminal("\x1b[1;31mDown\x1b[0m\na\x1b[2J\r\u{9b}b"),
+            "\x1b[1;31mDown\x1b[0m\na [2J  b"
+        );
+    }
+
+    #[test]
+    fn no_line_is_wider_than_a_terminal() {
+        let text = wrap_indented("  ", &"a word and another ".repeat(20));
+        assert!(text.lines().all(|l| l.len() <= TERMINAL_WIDTH && l.starts_with("  ")), "{text}");
+        assert_eq!(text.split_whitespace().count(), 80);
+        let long = "x".repeat(100);
+        assert!(wrap_indented("", &format!("a {long} b")).contains(&long));
+    }
+
+    #[test]
+    fn quoted_command_is_never_wrapped() {
+        let force =
+            "`/var/vcap/jobs/bootstrap/bin/run --node mysql/1 --accept-missing mysql/0 --accept-missing mysql/2`.";
+        for command in [force, "`monit start mariadb`"] {
+            for before in 0..78 {
+                let text = wrap_indented("  ", &format!("{} {command} Then more.", "x".repeat(before)));
+                assert!(text.lines().any(|l| l.contains(command)), "{text}");
+                assert!(text.lines().all(|l| l.len() <= TERMINAL_WIDTH || l.trim() == command), "{text}");
+            }
+        }
+        let open = wrap_indented("", &format!("an ` that {}", "is not closed ".repeat(9)));
+        assert!(open.lines().all(|l| l.len() <= TERMINAL_WIDTH), "{open}");
+    }
+
+    #[test]
+    fn table_row_wraps_under_its_second_column() {
+        let description = "a word and another ".repeat(9);
+        let help = wrap_long_lines(&format!("Usage: it\n\n  diagnose  {description}\n          {description}\n"));
+        assert!(help.lines().all(|l| l.len() <= TERMINAL_WIDTH), "{help}");
+        assert!(help.starts_with("Usage: it\n\n  diagnose  a word"), "{help}");
+        let indent_of = |l: &str| l.len() - l.trim_start().len();
+        assert!(help.lines().skip(3).all(|l| indent_of(l) == 12 || indent_of(l) == 10), "{help}");
+        assert!(help.ends_with('\n'), "{help}");
+    }
+}

@@ -1,0 +1,405 @@
+//! What members keep of maintenance: one notice for each scope, numbered, so that whoever was away can tell
+//! the newer word from the older.
+
+use std::fmt;
+use std::time::{Duration, UNIX_EPOCH};
+
+use serde::{Deserialize, Serialize};
+
+/// How far ahead a maintenance may be set to end, in seconds.
+pub const MAX_MAINTENANCE_SECS: u64 = 31 * 24 * 3600;
+/// No clock and no person gets there; a notice beyond could never be replaced.
+const MAX_REVISION: u64 = 1 << 40;
+
+/// What a maintenance covers.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(from = "String", into = "String")]
+pub enum MaintenanceScope {
+    /// All members.
+    Cluster,
+    /// The member of this name.
+    Member(String),
+}
+
+impl From<String> for MaintenanceScope {
+    fn from(name: String) -> MaintenanceScope {
+        if name == "cluster" { MaintenanceScope::Cluster } else { MaintenanceScope::Member(name) }
+    }
+}
+
+impl MaintenanceScope {
+    /// The command that ends a maintenance of this scope.
+    pub fn end_command(&self) -> String {
+        match self {
+            MaintenanceScope::Cluster => "/var/vcap/jobs/maintenance/bin/run off".into(),
+            MaintenanceScope::Member(name) => format!("/var/vcap/jobs/maintenance/bin/run off --member {name}"),
+        }
+    }
+}
+
+impl fmt::Display for MaintenanceScope {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            MaintenanceScope::Cluster => f.write_str("the whole cluster"),
+            MaintenanceScope::Member(name) => f.write_str(name),
+        }
+    }
+}
+
+impl From<MaintenanceScope> for String {
+    fn from(scope: MaintenanceScope) -> String {
+        match scope {
+            MaintenanceScope::Cluster => "cluster".into(),
+            MaintenanceScope::Member(name) => name,
+        }
+    }
+}
+
+/// What a notice says. Between two of the same epoch, which two persons wrote at the same moment, the greater
+/// one holds everywhere: ON before OFF.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(tag = "is", rename_all = "snake_case", deny_unknown_fields)]
+pub enum MaintenanceSetting {
+    /// It is over.
+    Off {
+        /// Who ended it, in words.
+        ended_by: String,
+        /// When, in seconds since the epoch.
+        ended_at: u64,
+    },
+    /// It is on, until somebody ends it.
+    On {
+        /// Who works on the cluster.
+        owner: String,
+        /// Why.
+        reason: String,
+        /// When it began, in seconds since the epoch.
+        since: u64,
+        /// When it should be over; then it ends by itself only if all is well.
+        until: u64,
+    },
+}
+
+/// Something that was under way when maintenance was forced on, and that is left to a person.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct UnfinishedOperation {
+    /// The member.
+    pub member: String,
+    /// What it was at.
+    pub description: String,
+}
+
+impl fmt::Display for UnfinishedOperation {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.member, self.description)
+    }
+}
+
+/// The last word on one scope.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct MaintenanceRecord {
+    /// Grows with every change: the newer word holds.
+    pub revision: u64,
+    /// The word.
+    #[serde(flatten)]
+    pub setting: MaintenanceSetting,
+    /// What it covers.
+    pub scope: MaintenanceScope,
+    /// What was left undone when it was forced on, and is still.
+    #[serde(default)]
+    pub unfinished: Vec<UnfinishedOperation>,
+}
+
+impl MaintenanceRecord {
+    /// Whether it says ON.
+    pub fn is_on(&self) -> bool {
+        matches!(self.setting, MaintenanceSetting::On { .. })
+    }
+
+    /// Who says so.
+    pub fn owner(&self) -> &str {
+        match &self.setting {
+            MaintenanceSetting::On { owner, .. } => owner,
+            MaintenanceSetting::Off { ended_by, .. } => ended_by,
+        }
+    }
+
+    /// Whether it should have ended by now.
+    pub fn is_expired(&self, now: u64) -> bool {
+        matches!(self.setting, MaintenanceSetting::On { until, .. } if until <= now)
+    }
+
+    /// What is wrong with a notice that somebody sends, if anything.
+    pub fn validation_error(&self, now: u64) -> Option<String> {
+        let text = |name: &str, text: &str, max_chars: usize| {
+            let length = text.chars().count();
+            if text.trim().is_empty() {
+                Some(format!("{name}: expected some words, found none"))
+            } else if length > max_chars {
+                Some(format!("{name}: expected at most {max_chars} characters, found {length}"))
+            } else {
+                text.chars().any(char::is_control).then(|| format!("{name}: expected one line of text"))
+            }
+        };
+        if !(1..MAX_REVISION).contains(&self.revision) {
+            return Some(format!("epoch: expected 1 to {MAX_REVISION}, found {}", self.revision));
+        }
+        let unfinished_error = self
+            .unfinished
+            .iter()
+            .find_map(|u| text("undone", &u.member, 200).or(text("undone", &u.description, 4000)));
+        unfinished_error.or_else(|| match &self.setting {
+            MaintenanceSetting::Off { ended_by, .. } => text("by", ended_by, 200),
+            MaintenanceSetting::On { owner, reason, since, until } => {
+                text("owner", owner, 200).or_else(|| text("reason", reason, 1000)).or_else(|| {
+                    let duration_secs = until.saturating_sub(*since.max(&now));
+                    (until <= since || duration_secs > MAX_MAINTENANCE_SECS).then(|| {
+                        format!(
+                            "until: expected a moment after the beginning, at most {} days ahead",
+                            MAX_MAINTENANCE_SECS / 86400
+                        )
+                    })
+                })
+            }
+        })
+    }
+}
+
+impl fmt::Display for MaintenanceRecord {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let scope = &self.scope;
+        match &self.setting {
+            MaintenanceSetting::On { owner, reason, since, until } => write!(
+                f,
+                "maintenance of {scope} is on, by {owner}: {reason} (since {}, until {})",
+                format_unix_secs(*since),
+                format_unix_secs(*until)
+            ),
+            MaintenanceSetting::Off { ended_by, ended_at } => {
+                write!(f, "maintenance of {scope} is off, by {ended_by} (since {})", format_unix_secs(*ended_at))
+            }
+        }
+    }
+}
+
+/// Seconds since the epoch as people read them, in UTC.
+pub fn format_unix_secs(seconds: u64) -> String {
+    /// The last second of the year 9999; the library takes none beyond.
+    const MAX_UNIX_SECS: u64 = 253_402_300_799;
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds.min(MAX_UNIX_SECS))).to_string()
+}
+
+/// The notices that a member has: the last word on each scope.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(from = "Vec<MaintenanceRecord>", into = "Vec<MaintenanceRecord>")]
+pub struct MaintenanceRecords(Vec<MaintenanceRecord>);
+
+impl From<Vec<MaintenanceRecord>> for MaintenanceRecords {
+    fn from(records: Vec<MaintenanceRecord>) -> MaintenanceRecords {
+        records.into_iter().fold(MaintenanceRecords::default(), MaintenanceRecords::with_record)
+    }
+}
+
+impl From<MaintenanceRecords> for Vec<MaintenanceRecord> {
+    fn from(records: MaintenanceRecords) -> Vec<MaintenanceRecord> {
+        records.0
+    }
+}
+
+impl MaintenanceRecords {
+    /// All of them, in the order of their scopes.
+    pub fn iter(&self) -> impl Iterator<Item = &MaintenanceRecord> {
+        self.0.iter()
+    }
+
+    /// The last word on this scope.
+    pub fn for_scope(&self, scope: &MaintenanceScope) -> Option<&MaintenanceRecord> {
+        self.0.iter().find(|record| record.scope == *scope)
+    }
+
+    /// What this scope's next notice must be numbered.
+    pub fn next_revision(&self, scope: &MaintenanceScope) -> u64 {
+        self.for_scope(scope).map_or(1, |record| record.revision.saturating_add(1))
+    }
+
+    /// The same with this notice, unless there is a newer word on its scope.
+    #[must_use]
+    pub fn with_record(mut self, record: MaintenanceRecord) -> MaintenanceRecords {
+        match self.0.iter_mut().find(|n| n.scope == record.scope) {
+            Some(known) if *known >= record => {}
+            Some(known) => *known = record,
+            None => self.0.push(record),
+        }
+        self.0.sort_by(|a, b| a.scope.cmp(&b.scope));
+        self
+    }
+
+    /// The last words that either knows. In whatever order members hear of each other, they end up the same.
+    #[must_use]
+    pub fn merged_with(self, other: &MaintenanceRecords) -> MaintenanceRecords {
+        other.0.iter().cloned().fold(self, MaintenanceRecords::with_record)
+    }
+
+    /// The same, of the scopes that there are in this cluster.
+    #[must_use]
+    pub fn retain_members(mut self, is_member: impl Fn(&str) -> bool) -> MaintenanceRecords {
+        self.0.retain(|record| match &record.scope {
+            MaintenanceScope::Cluster => true,
+            MaintenanceScope::Member(name) => is_member(name),
+        });
+        self
+    }
+}
+
+/// What a member keeps of maintenance. No file is no notice: it was never switched on.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LocalMaintenance {
+    /// Its notices.
+    pub records: MaintenanceRecords,
+    /// Why they cannot be read, if so. What they said is not known, so they count as ON.
+    pub read_error: Option<String>,
+    /// When they were read, in seconds since the epoch.
+    pub read_at_unix_secs: u64,
+}
+
+/// What maintenance means to a supervisor at this moment.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MaintenanceGateStatus {
+    /// By whom this member was let start all the same: by name, for one time.
+    pub override_owner: Option<String>,
+    /// How often it still looks before it does anything by itself, because maintenance has just ended.
+    pub cooldown_polls_left: u8,
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::fixtures::{maintenance_off_record, maintenance_on_record};
+
+    fn any_records() -> impl Strategy<Value = MaintenanceRecords> {
+        let record = (1..4_u64, any::<bool>(), 0..2_u32, 0..3_u64).prop_map(|(revision, on, scope, ended_at)| {
+            let scope = if scope == 0 { MaintenanceScope::Cluster } else { MaintenanceScope::Member("mysql/1".into()) };
+            let record =
+                if on { maintenance_on_record(scope, revision) } else { maintenance_off_record(scope, revision) };
+            match record.setting {
+                MaintenanceSetting::Off { ended_by, .. } => {
+                    MaintenanceRecord { setting: MaintenanceSetting::Off { ended_by, ended_at }, ..record }
+                }
+                on => MaintenanceRecord { setting: on, ..record },
+            }
+        });
+        proptest::collection::vec(record, 0..6).prop_map(MaintenanceRecords::from)
+    }
+
+    proptest! {
+        #[test]
+        fn merge_is_commutative_associative_and_idempotent(a in any_records(), b in any_records(), c in any_records()) {
+            let merged = a.clone().merged_with(&b).merged_with(&c);
+            prop_assert_eq!(&merged, &c.clone().merged_with(&a).merged_with(&b));
+            prop_assert_eq!(&merged, &a.clone().merged_with(&b.clone().merged_with(&c)));
+            prop_assert_eq!(&merged, &merged.clone().merged_with(&a));
+        }
+    }
+
+    #[test]
+    fn higher_revision_wins_and_on_wins_a_tie() {
+        let on = |revision| maintenance_on_record(MaintenanceScope::Cluster, revision);
+        let off = |revision| maintenance_off_record(MaintenanceScope::Cluster, revision);
+        let rows = [
+            (on(1), off(2), false, "it was away when maintenance ended"),
+            (off(2), on(1), false, "the other one was"),
+            (off(2), on(3), true, "switched on again"),
+            (off(2), on(2), true, "two persons at once"),
+            (on(2), off(2), true, "two persons at once"),
+        ];
+        check_all_rows(rows, |(known, received, expected, case)| {
+            let both = MaintenanceRecords::from(vec![known, received]);
+            assert_eq!(
+                both.for_scope(&MaintenanceScope::Cluster).map(MaintenanceRecord::is_on),
+                Some(expected),
+                "{case}"
+            );
+            assert_eq!(both.for_scope(&MaintenanceScope::Member("mysql/1".into())), None);
+        });
+    }
+
+    #[test]
+    fn record_needs_owner_reason_and_end_time() {
+        let error_after = |change: fn(&mut String, &mut String, &mut u64)| {
+            let MaintenanceSetting::On { mut owner, mut reason, since, mut until } =
+                maintenance_on_record(MaintenanceScope::Cluster, 1).setting
+            else {
+                return None;
+            };
+            change(&mut owner, &mut reason, &mut until);
+            MaintenanceRecord {
+                setting: MaintenanceSetting::On { owner, reason, since, until },
+                ..maintenance_on_record(MaintenanceScope::Cluster, 1)
+            }
+            .validation_error(since)
+        };
+        assert_eq!(error_after(|_, _, _| {}), None);
+        assert_eq!(error_after(|_, reason, _| *reason = "x".repeat(1000)), None, "the longest reason");
+        assert_eq!(error_after(|_, _, until| *until = 1000 + MAX_MAINTENANCE_SECS), None, "the longest time");
+        assert_eq!(
+            [
+                maintenance_on_record(MaintenanceScope::Cluster, 1).owner(),
+                maintenance_off_record(MaintenanceScope::Cluster, 2).owner()
+            ],
+            ["alice"; 2]
+        );
+        assert!(error_after(|owner, _, _| owner.clear()).is_some_and(|f| f.contains("owner: expected some words")));
+        assert!(error_after(|_, reason, _| *reason = " ".into()).is_some_and(|f| f.contains("reason")));
+        assert!(error_after(|_, reason, _| reason.push('\n')).is_some_and(|f| f.contains("one line")));
+        assert!(error_after(|_, reason, _| *reason = "x".repeat(1001)).is_some_and(|f| f.contains("at most 1000")));
+        assert!(error_after(|_, _, until| *until = 0).is_some_and(|f| f.contains("until")));
+        assert!(error_after(|_, _, until| *until = u64::MAX).is_some_and(|f| f.contains("31 days")));
+        for revision in [0, u64::MAX] {
+            assert!(
+                MaintenanceRecord { revision, ..maintenance_on_record(MaintenanceScope::Cluster, 1) }
+                    .validation_error(0)
+                    .is_some()
+            );
+        }
+        assert!(
+            MaintenanceRecord {
+                setting: MaintenanceSetting::Off { ended_by: "a".into(), ended_at: u64::MAX },
+                ..maintenance_on_record(MaintenanceScope::Cluster, 1)
+            }
+            .to_string()
+            .contains("9999")
+        );
+    }
+
+    #[test]
+    fn records_round_trip_as_json_and_reject_unknown_keys() {
+        let records = MaintenanceRecords::from(vec![
+            maintenance_on_record(MaintenanceScope::Member("mysql/1".into()), 3),
+            maintenance_off_record(MaintenanceScope::Cluster, 2),
+        ]);
+        let json = serde_json::to_value(&records).unwrap();
+        assert_eq!((&json[0]["scope"], &json[0]["is"]), (&"cluster".into(), &"off".into()));
+        assert_eq!((&json[1]["scope"], &json[1]["owner"]), (&"mysql/1".into(), &"alice".into()));
+        assert_eq!(serde_json::from_value::<MaintenanceRecords>(json.clone()).unwrap(), records);
+        let mut more = json;
+        more[1]["untill"] = 5.into();
+        assert!(serde_json::from_value::<MaintenanceRecords>(more).is_err(), "a misspelt key changes nothing silently");
+    }
+
+    #[test]
+    fn only_records_of_removed_members_are_dropped() {
+        let on = |scopes: &[&str]| {
+            MaintenanceRecords::from(
+                scopes.iter().map(|s| maintenance_on_record((*s).to_owned().into(), 1)).collect::<Vec<_>>(),
+            )
+        };
+        assert_eq!(
+            on(&["cluster", "mysql/1", "mysql/7"]).retain_members(|name| name == "mysql/1"),
+            on(&["cluster", "mysql/1"])
+        );
+    }
+}

@@ -1,0 +1,14 @@
+pub mod arbitrator;
+pub mod auto_recovery;
+pub mod capacity;
+pub mod datadir;
+pub mod epoch;
+pub mod fence;
+pub mod joint_view;
+pub mod journal_stats;
+pub mod maintenance;
+pub mod member;
+pub mod observation;
+pub mod position_status;
+pub mod process;
+pub mod schema;

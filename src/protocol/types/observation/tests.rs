@@ -1,0 +1,130 @@
+//! What an observation says of its member, before any decision.
+
+use galera::table_test::check_all_rows;
+use galera::uuid::Uuid;
+
+use super::peer_status::{PollResult, total_position_recovery_progress, verify_identity};
+use super::*;
+use crate::fixtures::*;
+use crate::types::datadir::FileState;
+
+#[test]
+fn datadir_is_uninspected_only_without_a_supervisor() {
+    let rows = [
+        (
+            down_member(0, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor(),
+            true,
+            "nobody looks",
+        ),
+        (
+            down_member(0, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet),
+            false,
+            "its supervisor is about to",
+        ),
+        (down_member(0, 9).without_supervisor(), false, "its position is known"),
+    ];
+    check_all_rows(rows, |(observation, expected, case)| {
+        assert_eq!(observation.is_datadir_uninspected(), expected, "{case}")
+    });
+}
+
+#[test]
+// Whoever waits as long as this grows would wait for ever.
+fn stuck_position_recovery_is_not_progress() {
+    let with_progress = |mut observation: Observation, progress| {
+        if let SupervisorPoll::Present(supervisor) = &mut observation.supervisor {
+            supervisor.position_recovery_progress = progress;
+        }
+        reachable(observation)
+    };
+    let total = |failures| {
+        total_position_recovery_progress(&[
+            with_progress(down_member(0, 9), 5),
+            with_progress(down_member(1, 9).with_recovery_failures(failures), 20),
+            unreachable_peer(2),
+        ])
+    };
+    assert_eq!([total(MAX_FAST_RECOVERY_RETRIES), total(MAX_FAST_RECOVERY_RETRIES + 1)], [25, 5]);
+}
+
+#[test]
+fn server_is_starting_until_sql_opens_and_live_afterwards() {
+    let rows = [
+        (down_member(0, 9).with_phase(SupervisorPhase::Starting), false, false, "it has ended"),
+        (running(0, 9), true, false, "SQL is closed"),
+        (primary_member(0, 9, &[0]).with_phase(SupervisorPhase::Serving), false, true, "it serves"),
+        (
+            running(0, 9).with_phase(SupervisorPhase::Serving).with(|o| o.sql = SqlProbe::TimedOut),
+            false,
+            true,
+            "it hangs, and may be primary",
+        ),
+    ];
+    check_all_rows(rows, |(observation, is_starting, is_live, case)| {
+        assert_eq!((observation.is_server_starting(), observation.is_server_live()), (is_starting, is_live), "{case}")
+    });
+}
+
+#[test]
+fn crash_loop_needs_three_consecutive_crashes() {
+    assert_eq!(
+        [2, 3].map(|consecutive| CrashStats { consecutive, ..CrashStats::default() }.is_crash_loop()),
+        [false, true]
+    );
+}
+
+#[test]
+fn server_that_rejects_the_login_accepts_connections() {
+    assert!(
+        [SqlProbe::Open { latency_ms: 1 }, SqlProbe::AccessDenied, SqlProbe::TooManyConnections]
+            .iter()
+            .all(SqlProbe::accepts_connections)
+    );
+    assert!(![SqlProbe::TimedOut, down_member(0, 9).sql].iter().any(SqlProbe::accepts_connections));
+}
+
+#[test]
+fn nil_grastate_uuid_indicates_ddl_in_progress() {
+    let in_ddl = down_member(0, 9).with(|o| {
+        if let FileState::Present(grastate) = &mut o.disk.grastate {
+            grastate.uuid = Uuid::NIL;
+        }
+    });
+    assert_eq!([in_ddl, down_member(0, 9), empty_member(0)].map(|o| o.disk.is_ddl_in_progress()), [true, false, false]);
+}
+
+#[test]
+fn earliest_certificate_expiry_is_reported_in_whole_days() {
+    let (ca, server) = ("ca".to_owned(), "server".to_owned());
+    check_all_rows([(0, 10), (1, 9), (864_000, 0), (864_001, -1)], |(now, days_left)| {
+        let first = CertificateExpiry::earliest([(&ca, &9_000_000), (&server, &864_000)], now);
+        assert_eq!(first, Some(CertificateExpiry { property: server.clone(), days_left }));
+    });
+}
+
+// Covers: S18
+#[test]
+fn observation_from_wrong_instance_is_rejected() {
+    assert!(matches!(verify_identity(&member(0), down_member(0, 9)), PollResult::Ok(_)));
+    let namesake = down_member(0, 9).with(|o| o.member.id = "another".into());
+    assert!(matches!(verify_identity(&member(0), namesake), PollResult::WrongInstance(_)));
+}
+
+#[test]
+// K16: how far a copy is, and how long it takes, is what is asked first at night.
+// Covers: K16
+fn sst_progress_shows_percent_and_time_remaining() {
+    const GIB: u64 = 1 << 30;
+    let rows = [
+        (14 * GIB, Some(40 * GIB), 600, "35 % of 40 GiB, about 19 min more"),
+        (13 * GIB, Some(40 * GIB), 5, "30 % of 40 GiB"),
+        (41 * GIB, Some(40 * GIB), 600, "95 % of 40 GiB, about 1 min more"),
+        (0, Some(40 * GIB), 600, "0 % of 40 GiB"),
+        (300 << 20, None, 600, "300 MiB so far"),
+        (300 << 20, Some(0), 600, "300 MiB so far"),
+        (u64::MAX, Some(u64::MAX), u64::MAX, "95 % of 17179869183 GiB, about 1 min more"),
+    ];
+    check_all_rows(rows, |(received_bytes, total_bytes, elapsed_secs, expected)| {
+        assert_eq!(SstProgress { received_bytes, total_bytes, elapsed_secs }.to_string(), expected);
+    });
+}

@@ -1,0 +1,347 @@
+//! The lines of a log, and of what was rotated away from it, that lie in a window of time.
+
+use std::fs::{self, File};
+use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
+use std::path::{Path, PathBuf};
+
+use flate2::read::MultiGzDecoder;
+use galera::log_markers::strip_client_query;
+use galera::timestamp::Timestamp;
+
+use super::{CHUNK_BYTES, ChunkEmitter, CollectionStopped, ReportScope};
+use crate::output::ReportGap;
+
+/// A longer line is cut.
+const MAX_LINE_BYTES: u64 = 16 * 1024;
+/// So much of a compressed log is read at most.
+const MAX_DECOMPRESSED_BYTES: u64 = 512 * 1024 * 1024;
+
+/// Tells the lines of a log in the window, at most so many bytes: where that is not enough, the newest.
+pub(super) fn collect_log(
+    emitter: &mut ChunkEmitter,
+    name: &str,
+    path: &Path,
+    scope: &ReportScope,
+    max_bytes: u64,
+) -> Result<(), CollectionStopped> {
+    let mut remaining_bytes = max_bytes;
+    // Newest first: what does not fit is the oldest.
+    let mut parts: Vec<(PathBuf, u64, u64)> = Vec::new();
+    let mut truncated = false;
+    for (file, compressed) in list_rotated_files(path) {
+        let changed = fs::metadata(&file).and_then(|m| m.modified()).map(Timestamp::from);
+        match changed {
+            Ok(changed) if changed < scope.from => continue,
+            Ok(_) => {}
+            // One that nothing was ever written into; the server always writes.
+            Err(e) if e.kind() == io::ErrorKind::NotFound && !name.ends_with(".err.log") => continue,
+            Err(e) if e.kind() == io::ErrorKind::NotFound => {
+                emitter.emit_missing(name, &ReportGap::FileMissing.to_string())?;
+                continue;
+            }
+            Err(e) => {
+                emitter.emit_missing(name, &e.to_string())?;
+                continue;
+            }
+        }
+        if compressed {
+            parts.push((file, 0, remaining_bytes));
+            remaining_bytes = 0;
+            continue;
+        }
+        match find_byte_range(&file, scope) {
+            Ok((from, end)) if end > from => {
+                let begin = from.max(end.saturating_sub(remaining_bytes));
+                truncated |= begin > from;
+                remaining_bytes = remaining_bytes.saturating_sub(end - begin);
+                parts.push((file, begin, end));
+            }
+            Ok(_) => {}
+            Err(e) => emitter.emit_missing(name, &e.to_string())?,
+        }
+    }
+    if truncated {
+        emitter.emit_missing(name, &ReportGap::LogTruncated(&max_bytes).to_string())?;
+    }
+    for (file, begin, end) in parts.into_iter().rev() {
+        let compressed = file.extension().is_some_and(|e| e == "gz");
+        let result = if compressed {
+            emit_gzipped_log(emitter, name, &file, scope, end)
+        } else {
+            emit_byte_range(emitter, name, &file, begin, end, scope)
+        };
+        match result {
+            Ok(result) => result?,
+            Err(e) => emitter.emit_missing(name, &format!("{}: {e}", file.display()))?,
+        }
+    }
+    Ok(())
+}
+
+/// The log itself and what was rotated away from it, newest first; whether it is compressed.
+fn list_rotated_files(path: &Path) -> Vec<(PathBuf, bool)> {
+    const MAX_ROTATIONS: u32 = 14;
+    let mut files = vec![(path.to_owned(), false)];
+    for number in 1..=MAX_ROTATIONS {
+        for (suffix, compressed) in [("", false), (".gz", true)] {
+            let mut name = path.as_os_str().to_owned();
+            name.push(format!(".{number}{suffix}"));
+            if Path::new(&name).exists() {
+                files.push((name.into(), compressed));
+            }
+        }
+    }
+    files
+}
+
+/// From which byte to which the window goes. Logs grow in time, so this is looked for by halves.
+fn find_byte_range(path: &Path, scope: &ReportScope) -> io::Result<(u64, u64)> {
+    let mut file = File::open(path)?;
+    let length = file.metadata()?.len();
+    let from = find_offset_at_or_after(&mut file, length, scope.from)?;
+    let to = find_offset_at_or_after(&mut file, length, Timestamp(scope.to.0.saturating_add(1)))?;
+    Ok((from, to))
+}
+
+/// The byte at which the first line begins whose time is this or later; the length where there is none.
+fn find_offset_at_or_after(file: &mut File, length: u64, timestamp: Timestamp) -> io::Result<u64> {
+    let (mut low, mut high) = (0, length);
+    while low < high {
+        let middle = low + (high - low) / 2;
+        match next_timestamped_line(file, middle, high)? {
+            // All the rest has no time of its own: it belongs to what is before.
+            None => high = middle,
+            Some((offset, at)) if at < timestamp => low = offset + 1,
+            Some(_) => high = middle,
+        }
+    }
+    // The line itself begins at or after `low`.
+    Ok(next_timestamped_line(file, low, length)?.map_or(length, |(offset, _)| offset))
+}
+
+/// The first line with a time that begins at or after this byte, and before that one.
+fn next_timestamped_line(file: &mut File, from: u64, before: u64) -> io::Result<Option<(u64, Timestamp)>> {
+    let start = from.saturating_sub(1);
+    file.seek(SeekFrom::Start(start))?;
+    let mut reader = BufReader::with_capacity(CHUNK_BYTES, file);
+    let (mut at, mut line) = (start, Vec::new());
+    if from > 0 {
+        // What is left of the line before; nothing but its end, if a line begins exactly here.
+        at += u64::try_from(reader.read_until(b'\n', &mut line)?).unwrap_or_default();
+    }
+    while at < before {
+        line.clear();
+        let read = reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line)?;
+        if read == 0 {
+            return Ok(None);
+        }
+        if let Some(time) = line_timestamp(&String::from_utf8_lossy(&line)) {
+            return Ok(Some((at, time)));
+        }
+        at += u64::try_from(read).unwrap_or_default();
+    }
+    Ok(None)
+}
+
+/// The time of a line of a log, or of a journal.
+fn line_timestamp(line: &str) -> Option<Timestamp> {
+    match line.strip_prefix("{\"at\":\"") {
+        Some(rest) => Timestamp::parse(rest.split('"').next()?),
+        None => Timestamp::parse_log_prefix(line).map(|(at, _)| at),
+    }
+}
+
+fn emit_byte_range(
+    emitter: &mut ChunkEmitter,
+    name: &str,
+    path: &Path,
+    begin: u64,
+    end: u64,
+    _: &ReportScope,
+) -> io::Result<Result<(), CollectionStopped>> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(begin))?;
+    let mut lines = RedactingLineReader { reader: BufReader::new(file.take(end - begin)), in_statement: false };
+    Ok(emitter.emit_lines(name, std::iter::from_fn(|| lines.next_redacted_line())))
+}
+
+fn emit_gzipped_log(
+    emitter: &mut ChunkEmitter,
+    name: &str,
+    path: &Path,
+    scope: &ReportScope,
+    max_bytes: u64,
+) -> io::Result<Result<(), CollectionStopped>> {
+    let unpacked = MultiGzDecoder::new(File::open(path)?).take(MAX_DECOMPRESSED_BYTES);
+    let (mut lines, mut remaining_bytes, mut in_range) =
+        (RedactingLineReader { reader: BufReader::new(unpacked), in_statement: false }, max_bytes, false);
+    let result = emitter.emit_lines(
+        name,
+        std::iter::from_fn(|| {
+            loop {
+                let line = lines.next_redacted_line()?;
+                if let Some(at) = line_timestamp(&line) {
+                    in_range = at >= scope.from && at <= scope.to;
+                }
+                let size = u64::try_from(line.len()).unwrap_or(u64::MAX);
+                if in_range {
+                    remaining_bytes = remaining_bytes.checked_sub(size)?;
+                    return Some(line);
+                }
+            }
+        }),
+    );
+    if result.is_ok() && remaining_bytes < MAX_LINE_BYTES {
+        return Ok(emitter.emit_missing(name, &ReportGap::FileTruncated(path).to_string()));
+    }
+    Ok(result)
+}
+
+/// Lines of bytes that may be no text, each cut where it is too long.
+struct RedactingLineReader<R> {
+    reader: BufReader<R>,
+    /// Within the statement that a crash printed.
+    in_statement: bool,
+}
+
+impl<R: Read> RedactingLineReader<R> {
+    fn next_redacted_line(&mut self) -> Option<String> {
+        loop {
+            let line = self.read_raw_line()?;
+            // A server that crashes prints the statement that it was at, of however many lines, and that may hold data.
+            if line.starts_with("Query (") {
+                self.in_statement = true;
+                return Some("Query: (left out: it may hold data)".into());
+            }
+            // The server tells the statement of a DDL that failed, and the password of a user may be in it.
+            if let Some((before, statement)) = split_failed_ddl(&line) {
+                self.in_statement = !STATEMENT_TERMINATORS.iter().any(|end| statement.contains(end));
+                return Some(format!("{before} Query: (left out: it may hold data)"));
+            }
+            self.in_statement &= !line.starts_with("Connection ID (thread ID)") && line_timestamp(&line).is_none();
+            if !self.in_statement {
+                return Some(line);
+            }
+        }
+    }
+
+    /// The rest of a line that is too long is left out: nobody could tell what it belongs to.
+    fn read_raw_line(&mut self) -> Option<String> {
+        let mut line = Vec::new();
+        let read = self.reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()?;
+        if read == 0 {
+            return None;
+        }
+        if line.last() == Some(&b'\n') {
+            line.pop();
+        } else {
+            self.reader.skip_until(b'\n').ok()?;
+        }
+        Some(String::from_utf8_lossy(&line).into_owned())
+    }
+}
+
+/// What stands behind the statement of a DDL: as Galera tells that it ignores its failure, and as the applier told it
+/// before.
+const STATEMENT_TERMINATORS: [&str; 2] = ["', Error_code: ", "', Internal MariaDB error code: "];
+
+/// What is before the statement of a DDL that failed, and the statement.
+fn split_failed_ddl(line: &str) -> Option<(&str, &str)> {
+    let before = strip_client_query(line);
+    (before.len() < line.len() && before.contains(" on query.")).then(|| line.split_at(before.len()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+
+    use super::*;
+    use crate::member::ReportChunk;
+    use crate::member::masking::SecretMasker;
+
+    fn log_entry(minute: u64) -> String {
+        format!("2020-11-21 10:{minute:02}:00 0 [Note] line {minute}\n  more of {minute}\n")
+    }
+
+    fn collect_range(path: &Path, from: &str, to: &str, max_bytes: u64) -> (String, Vec<String>) {
+        let (mut text, mut missing) = (String::new(), Vec::new());
+        let mut take = |chunk| {
+            match chunk {
+                ReportChunk::Text { text: more, .. } => text.push_str(&more),
+                ReportChunk::Missing { reason, .. } => missing.push(reason),
+                ReportChunk::End => {}
+            }
+            Ok(())
+        };
+        let scope = ReportScope {
+            from: Timestamp::parse(from).unwrap(),
+            to: Timestamp::parse(to).unwrap(),
+            max_bytes: 1 << 20,
+        };
+        let mut emitter = ChunkEmitter { masker: SecretMasker::default(), remaining_bytes: 1 << 20, sink: &mut take };
+        collect_log(&mut emitter, "x.err.log", path, &scope, max_bytes).unwrap();
+        (text, missing)
+    }
+
+    #[test]
+    fn collects_only_the_time_range_including_rotated_files() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("x.log");
+        std::fs::write(&path, (30..60).map(log_entry).collect::<String>()).unwrap();
+        let compressed = File::create(dir.path().join("x.log.1.gz")).unwrap();
+        let mut compressed = flate2::write::GzEncoder::new(compressed, flate2::Compression::fast());
+        compressed.write_all((0..30).map(log_entry).collect::<String>().as_bytes()).unwrap();
+        compressed.finish().unwrap();
+        let (text, missing) = collect_range(&path, "2020-11-21 10:28:00", "2020-11-21 10:31:30", 100_000);
+        assert_eq!((text, missing), ((28..32).map(log_entry).collect(), vec![]));
+        for (from, to, lines) in [(40, 40, 40..41), (0, 10, 0..11), (58, 59, 58..60), (31, 30, 0..0)] {
+            let at = |minute: u64| format!("2020-11-21 10:{minute:02}:00");
+            assert_eq!(
+                collect_range(&path, &at(from), &at(to), 100_000).0,
+                lines.map(log_entry).collect::<String>(),
+                "{from} to {to}"
+            );
+        }
+        let (text, missing) = collect_range(&path, "2020-11-21 10:40:00", "2020-11-21 10:50:00", 90);
+        assert!(
+            text.ends_with(&log_entry(50)) && text.len() <= 91 && missing[0].contains("newest 90 bytes"),
+            "{text} {missing:?}"
+        );
+        assert_eq!(
+            collect_range(&dir.path().join("none.log"), "2020-11-21", "2026-11-22", 9).1,
+            ["there is no such file"]
+        );
+    }
+
+    // Covers: C4
+    #[test]
+    fn failed_ddl_statements_are_redacted() {
+        let ddl_line = |statement: &str| {
+            format!(
+                "2026-12-01 12:56:21 9 [Warning] WSREP: Ignoring error 'Operation CREATE USER failed for 'app'@'%'' on query. Default database: ''. Query: '{statement}', Error_code: 1396\n"
+            )
+        };
+        let log = ddl_line("create user app@'%' identified by 'secret1'")
+            + &ddl_line("create user app@'%'\nidentified by 'secret2'")
+            + "2026-12-01 12:56:22 9 [ERROR] Slave SQL: Error 'x' on query. Default database: ''. Query: 'create user a identified by\n'secret3'', Internal MariaDB error code: 1396\n"
+            + "2026-12-01 12:56:22 0 [Note] WSREP: x\n";
+        let mut lines = RedactingLineReader { reader: BufReader::new(log.as_bytes()), in_statement: false };
+        let redacted: Vec<String> = std::iter::from_fn(|| lines.next_redacted_line()).collect();
+        assert!(redacted.iter().all(|line| !line.contains("secret")), "{redacted:?}");
+        assert!(redacted.len() == 4 && redacted[0].contains("Operation CREATE USER failed"), "{redacted:?}");
+    }
+
+    #[test]
+    fn crash_dump_statements_are_redacted() {
+        let long = "x".repeat(usize::try_from(MAX_LINE_BYTES).unwrap()) + "secret3";
+        let log = format!(
+            "a line\nQuery (0x7f): SELECT 'secret1',\n'secret2'\n\nConnection ID (thread ID): 9\n{long}\nthe last\n"
+        );
+        let mut lines = RedactingLineReader { reader: BufReader::new(log.as_bytes()), in_statement: false };
+        let redacted: Vec<String> = std::iter::from_fn(|| lines.next_redacted_line()).collect();
+        assert!(redacted.iter().all(|line| !line.contains("secret")), "{redacted:?}");
+        let whole = redacted.iter().filter(|line| !line.starts_with('x')).map(String::as_str);
+        let expected = ["a line", "Query: (left out: it may hold data)", "Connection ID (thread ID): 9", "the last"];
+        assert_eq!(whole.collect::<Vec<_>>(), expected);
+    }
+}

@@ -26,7 +26,7 @@ class Lab
         install(target, files, gid) unless Dir.exist?(target)
         File.unlink(@vm.vcap('jobs', job)) if File.symlink?(@vm.vcap('jobs', job))
         File.symlink("/var/vcap/data/jobs/#{job}/#{hash}", @vm.vcap('jobs', job))
-        %w[sys/log sys/run].each { |d| @vm.exec('install', '-d', '-m', '0770', '-o', 'root', '-g', 'vcap', "/var/vcap/#{d}/#{job}") }
+        %w[sys/log sys/run].each { |d| make_job_dir("/var/vcap/#{d}/#{job}", gid) }
         job
       end
       Dir.children(@vm.vcap('jobs')).reject { |j| current.include?(j) }.each { |j| File.unlink(@vm.vcap('jobs', j)) }
@@ -96,9 +96,16 @@ class Lab
 
     def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, limit: SCRIPT_TIMEOUT)
 
-    def script?(job, kind) = @vm.exec('test', '-f', "/var/vcap/jobs/#{job}/bin/#{kind}").ok?
+    def script?(job, kind) = File.file?(@vm.path("#{File.readlink(@vm.vcap('jobs', job))}/bin/#{kind}"))
 
     private
+
+    def make_job_dir(inside, gid)
+      dir = @vm.path(inside)
+      FileUtils.mkdir_p(dir)
+      File.chown(0, gid, dir)
+      File.chmod(0o770, dir)
+    end
 
     # Returns the last warnings and errors in this VM's logs. On CI, the error message is all that remains of a failed
     # lab.
@@ -146,8 +153,8 @@ class Lab
     def restart_monit
       File.write(@vm.vcap('monit', 'monitrc'), monitrc, perm: 0o600)
       File.chmod(0o600, @vm.vcap('monit', 'monitrc'))
-      @vm.exec('pkill', '-KILL', '-x', 'monit')
-      Lab.wait("#{@vm.name}: the old monit to exit", 5) { !@vm.exec('pgrep', '-x', 'monit').ok? }
+      @vm.exec('pkill', '-KILL', '-x', 'monit') if @vm.command_lines('monit').any?
+      Lab.wait("#{@vm.name}: the old monit to exit", 5) { @vm.command_lines('monit').empty? }
       # Same priority as on a stemcell.
       started = @vm.exec('nice', '-n', '-10', *MONIT)
       raise Error, "#{@vm.name}: monit failed to start: #{started}" unless started.ok?

@@ -83,17 +83,17 @@ class Lab
       agent.unmonitor
       agent.stop
       agent.run_script('post-stop')
-      # BOSH unmounts the disk before it deletes a VM, which flushes it.
-      vm.exec('sync', '-f', '/var/vcap/store')
+      # BOSH unmounts the disk before it deletes a VM, which flushes it. Only an image can lose writes; for a directory,
+      # this would flush the host's whole file system.
+      vm.exec('sync', '-f', '/var/vcap/store') if File.exist?(vm.disk)
     end
 
     def render(instance)
       group = @manifest.groups.find { |g| g['name'] == instance['group'] }
       group.fetch('jobs').to_h do |job|
-        renderer = JobTemplates::Job.new(Lab::RELEASE, job.fetch('name'))
-        files = renderer.destinations.to_h do |file|
-          [file, renderer.render(file, properties: properties(job), links: links(renderer), spec: spec(instance))]
-        end
+        renderer = job_templates(job.fetch('name'))
+        context = { properties: properties(job), links: links(renderer), spec: spec(instance) }
+        files = renderer.destinations.to_h { |file| [file, renderer.render(file, **context)] }
         [job['name'], files]
       end
     rescue StandardError => e
@@ -101,6 +101,9 @@ class Lab
     end
 
     private
+
+    # Cached, because resolving each link consults the spec of every job.
+    def job_templates(name) = (@job_templates ||= {})[name] ||= JobTemplates::Job.new(RELEASE, name)
 
     # `--nodes` sets the size of the group that runs mariadb. Other groups keep the size in the manifest.
     def expected_instances
@@ -160,7 +163,7 @@ class Lab
     def link(name)
       @manifest.groups.each do |group|
         group['jobs'].each do |job|
-          provider = JobTemplates::Job.new(Lab::RELEASE, job['name'])
+          provider = job_templates(job['name'])
           declared = provider.provides[name] or next
           # Same order as the director.
           members = instances.select { |i| i['group'] == group['name'] }.sort_by { |i| [i['bootstrap'] ? 0 : 1, i['az'], i['index']] }

@@ -16,7 +16,8 @@ class Lab
   HOME = ENV.fetch('LAB_HOME', '/var/tmp/mariadb-galera-lab')
   # Network number of the client namespace. VMs are numbered from 0.
   CLIENT_HOST = 200
-  SOCKET_CLIENT = %w[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock
+  SOCKET = '/var/vcap/sys/run/mariadb/mysqld.sock'
+  SOCKET_CLIENT = %W[setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=#{SOCKET}
                      --connect-timeout=5 --batch --skip-column-names].freeze
 
   attr_reader :name, :dir
@@ -159,8 +160,7 @@ class Lab
   # Returns the server's PID inside the VM, or nil. Ignores `--wsrep-recover` and `--version` runs, and exited
   # processes, which have no command line.
   def mariadbd(instance)
-    serving = vm(instance).exec('pgrep', '-a', '-x', 'mariadbd').out.lines.find { |l| l.include?(' --') && !l.match?(/--wsrep-recover|--version/) }
-    serving&.to_i
+    vm(instance).command_lines('mariadbd').find { |_, line| line.include?(' --') && !line.match?(/--wsrep-recover|--version/) }&.first
   end
 
   def kill(instance, signal = 'KILL')

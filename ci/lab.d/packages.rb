@@ -67,10 +67,21 @@ class Lab
       raise Error, "#{source} not found: run `cargo build --release`, or set LAB_PROFILE=debug" unless File.executable?(source)
       bin = File.join(@dir, name, 'bin')
       FileUtils.mkdir_p(bin)
-      # A running executable cannot be overwritten, but it can be replaced by a rename.
-      FileUtils.cp(source, "#{bin}/.new")
-      File.rename("#{bin}/.new", File.join(bin, name))
+      replace_file(source, File.join(bin, name)) unless File.identical?(source, File.join(bin, name))
       bin
+    end
+
+    # Uses a rename, because a running executable cannot be overwritten. A hard link lets all labs share one copy in the
+    # page cache. It is safe because Cargo replaces its output files instead of rewriting them.
+    def replace_file(source, target)
+      staged = "#{target}.new"
+      FileUtils.rm_f(staged)
+      begin
+        File.link(source, staged)
+      rescue Errno::EXDEV, Errno::EPERM
+        FileUtils.cp(source, staged)
+      end
+      File.rename(staged, target)
     end
 
     def debian_packages = DEBIAN.merge(Series::ALL.select(&:installed?).to_h { |series| [series.package, mariadb_links(series)] })

@@ -37,6 +37,8 @@ class Lab
     private
 
     def execute(statement, limit = TIMEOUT)
+      # Specs poll servers that are down for minutes. Do not start a client for each poll.
+      return unless @client || @vm.socket_bound?(SOCKET)
       connect unless @client
       @input.puts("#{statement}; SELECT 'end of result';")
       lines, deadline = [], now + limit

@@ -3,13 +3,15 @@
 require 'fileutils'
 require 'open3'
 require_relative 'network'
+require_relative 'posix_spawn'
 
 class Lab
   # A simulated VM: its own network, mount, PID, IPC and UTS namespaces, and its own /var/vcap.
   class Vm
     PATH = '/usr/sbin:/usr/bin:/sbin:/bin'
     # The open-file limit is a stemcell's. monit closes every descriptor up to the limit each time it starts a program.
-    SPAWN_OPTIONS = { unsetenv_others: true, rlimit_nofile: [1024, Process.getrlimit(:NOFILE).last] }.freeze
+    OPEN_FILES = 1024
+    SPAWN_OPTIONS = { unsetenv_others: true, rlimit_nofile: [OPEN_FILES, Process.getrlimit(:NOFILE).last] }.freeze
 
     attr_reader :instance, :root
 
@@ -33,7 +35,7 @@ class Lab
       Process.detach(outer)
       pid = Lab.wait("#{name} to boot", 15) { File.read("/proc/#{outer}/task/#{outer}/children").split.first rescue nil }
       File.write(File.join(root, 'init.pid'), "#{pid} #{start_time(pid)}")
-      Lab.wait("#{name} to boot", 15) { up? && test('-e', '/var/vcap/sys/run/.booted') }
+      Lab.wait("#{name} to boot", 15) { up? && File.exist?(path('/var/vcap/sys/run/.booted')) }
     end
 
     # Kills every process at once. A disk image loses its unsynced writes; a directory-backed disk keeps them.
@@ -55,7 +57,8 @@ class Lab
     # Runs a command in the VM as root, with BOSH's PATH and a timeout of `limit` seconds. Returns a Result.
     def exec(*command, env: {}, limit: 120, chdir: '/var/vcap/bosh', stdin: '')
       entered = nsenter_command('timeout', '-k', '5', (limit * TIMEOUT_FACTOR).to_s, *command, chdir: chdir)
-      out, err, status = Open3.capture3({ 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env), *entered, stdin_data: stdin, **SPAWN_OPTIONS)
+      env = { 'PATH' => PATH, 'HOME' => '/root', 'LANG' => 'C' }.merge(env).compact
+      out, err, status = PosixSpawn.capture(env, ['prlimit', "--nofile=#{OPEN_FILES}:", *entered], stdin: stdin)
       Result.new(out, err, status.exitstatus || (128 + status.termsig))
     end
 
@@ -92,6 +95,23 @@ class Lab
       program ? pids.select { |p| File.read("/proc/#{p}/comm").chomp == program rescue false } : pids
     end
 
+    # Like `pgrep -a -x`, without starting a process. Maps each PID inside the VM to its command line.
+    def command_lines(program)
+      proc_dir = path('/proc')
+      Dir.children(proc_dir).grep(/\A\d+\z/).map(&:to_i).sort.filter_map do |pid|
+        next unless File.read("#{proc_dir}/#{pid}/comm").chomp == program
+        [pid, File.binread("#{proc_dir}/#{pid}/cmdline").tr("\0", ' ')]
+      rescue SystemCallError
+        nil
+      end.to_h
+    rescue SystemCallError
+      # The VM has just lost power.
+      {}
+    end
+
+    # True if a process in the VM has this Unix socket open. A killed server leaves the socket file behind.
+    def socket_bound?(socket) = File.binread(path('/proc/1/net/unix')).include?(" #{socket}\n")
+
     # Deletes the VM and keeps its persistent disk.
     def remove
       power_off
@@ -127,8 +147,6 @@ class Lab
     end
 
     def parent(pid) = File.read("/proc/#{pid}/stat").rpartition(')').last.split[1]
-
-    def test(*condition) = exec('test', *condition, chdir: '/').ok?
 
     # Returns a process's start time, or nil if it is dead or a zombie. PIDs are reused; PID and start time together are
     # unique.

@@ -1,32 +1,39 @@
-//! Moments as logs write them.
+//! Timestamps in the formats of log files and command-line arguments.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// A moment, in milliseconds since 1970 in UTC. MariaDB writes its error log in the VM's local time; BOSH's
-/// VMs have UTC.
+/// A point in time, in milliseconds since the Unix epoch.
+///
+/// MariaDB writes its error log in the VM's local time, which is UTC on BOSH stemcells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Timestamp(pub u64);
 
 impl Timestamp {
-    /// From a text such as `2026-11-21T08:39:15.123Z` or `2026-11-21 08:39`.
+    /// Parses an RFC 3339 time such as `2026-11-21T08:39:15.123+02:00`. A space may replace the `T`, and the seconds
+    /// or the whole time of day may be omitted. A time without an offset is UTC.
+    ///
+    /// Returns `None` for any other text, and for times before 1970.
     pub fn parse(text: &str) -> Option<Timestamp> {
-        let text = text.trim();
-        let digits = text.bytes().filter(u8::is_ascii_digit).count();
-        // People leave the seconds out, or the time of day.
-        let padded = match digits {
-            8 => format!("{text} 00:00:00"),
-            12 => format!("{}:00", text.trim_end_matches('Z')),
-            _ => text.to_owned(),
+        let (local, offset_millis) = split_utc_offset(text.trim())?;
+        let padded = match local.bytes().filter(u8::is_ascii_digit).count() {
+            8 => format!("{local} 00:00:00"),
+            12 => format!("{local}:00"),
+            _ => local.to_owned(),
         };
-        Some(Timestamp::from(humantime::parse_rfc3339_weak(&padded).ok()?))
+        // humantime ignores whatever follows the fraction, which would silently drop a time zone.
+        if padded.split_once('.').is_some_and(|(_, fraction)| !fraction.bytes().all(|b| b.is_ascii_digit())) {
+            return None;
+        }
+        let local = Timestamp::from(humantime::parse_rfc3339_weak(&padded).ok()?);
+        local.0.checked_add_signed(-offset_millis).map(Timestamp)
     }
 
-    /// The time at the beginning of a line, and what follows it: `2017-10-21 21:57:32 1 [Note] ...`,
-    /// `171021 21:56:54 mysqld_safe ...`, or as our own logs write it. MariaDB pads the hour with a space.
+    /// Splits a log line into its leading timestamp and the rest. Accepts `2017-10-21 21:57:32 1 [Note] ...`,
+    /// `171021 21:56:54 mysqld_safe ...` and this release's RFC 3339 format. MariaDB pads the hour with a space.
     pub fn parse_log_prefix(line: &str) -> Option<(Timestamp, &str)> {
         let short = |line: &'_ str| -> Option<(String, usize)> {
             let (date, clock) = (line.get(..6)?, line.get(7..15)?);
@@ -51,25 +58,38 @@ impl Timestamp {
         Some((timestamp, rest.strip_prefix('Z').unwrap_or(rest).trim_start()))
     }
 
-    /// So much before.
     pub fn saturating_sub(self, duration: Duration) -> Timestamp {
         Timestamp(self.0.saturating_sub(u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)))
     }
 
-    /// How long after another one, in milliseconds; 0 if it is not after it.
+    /// Returns the milliseconds from `earlier` to this timestamp, or 0 if `earlier` is later.
     pub fn millis_since(self, earlier: Timestamp) -> u64 {
         self.0.saturating_sub(earlier.0)
     }
 
-    /// The time of day.
+    /// Formats the time of day as `HH:MM:SS` in UTC.
     pub fn time_of_day(self) -> String {
         self.to_string().split_off(11)
     }
 
-    /// As other programs read it.
+    /// Formats the timestamp as RFC 3339 in UTC, with milliseconds.
     pub fn to_rfc3339(self) -> String {
         humantime::format_rfc3339_millis(SystemTime::from(self)).to_string()
     }
+}
+
+/// Splits a trailing `Z`, `+HH:MM` or `-HH:MM` off a time, and returns the rest with the offset east of UTC in
+/// milliseconds. Returns `None` if the offset is malformed.
+fn split_utc_offset(text: &str) -> Option<(&str, i64)> {
+    const DATE_LEN: usize = "2026-11-21".len();
+    let Some(sign_at) = text.rfind(['+', '-']).filter(|at| *at >= DATE_LEN) else {
+        return Some((text.strip_suffix('Z').unwrap_or(text), 0));
+    };
+    let (local, offset) = text.split_at(sign_at);
+    let (hours, minutes) = offset.get(1..)?.split_once(':')?;
+    let two_digits = |field: &str, max: i64| field.parse::<i64>().ok().filter(|n| field.len() == 2 && *n <= max);
+    let millis = (two_digits(hours, 23)? * 60 + two_digits(minutes, 59)?) * 60_000;
+    (!local.ends_with('Z')).then_some((local, if offset.starts_with('-') { -millis } else { millis }))
 }
 
 impl From<SystemTime> for Timestamp {
@@ -81,7 +101,7 @@ impl From<SystemTime> for Timestamp {
 
 impl From<Timestamp> for SystemTime {
     fn from(timestamp: Timestamp) -> SystemTime {
-        // The last second that a time of four-digit years can show.
+        // The last second of the year 9999; humantime cannot format later times.
         const MAX_MILLIS: u64 = 253_402_300_799_000;
         UNIX_EPOCH + Duration::from_millis(timestamp.0.min(MAX_MILLIS))
     }
@@ -94,7 +114,7 @@ impl fmt::Display for Timestamp {
     }
 }
 
-/// A duration as people say it: `37 s`, `2 min 5 s`, `1 d 23 h`.
+/// Formats a duration with at most two units: `37 s`, `2 min 5 s`, `1 d 23 h`.
 pub fn format_duration_ms(milliseconds: u64) -> String {
     let seconds = milliseconds / 1000;
     match seconds {
@@ -111,6 +131,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+    use crate::table_test::check_all_rows;
 
     #[test]
     fn all_log_timestamp_formats_are_parsed() {
@@ -139,6 +160,27 @@ mod tests {
     }
 
     #[test]
+    fn utc_offset_is_applied_or_the_time_is_rejected() {
+        let rows = [
+            ("2026-12-26T12:25:03.120Z", Some("2026-12-26T12:25:03.120Z")),
+            ("2026-12-26T14:25:03.120+02:00", Some("2026-12-26T12:25:03.120Z")),
+            ("2026-12-26T14:25:03+02:00", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26 23:25-05:30", Some("2026-12-27T04:55:00.000Z")),
+            ("2026-12-26T12:25:03-00:00", Some("2026-12-26T12:25:03.000Z")),
+            ("2026-12-26T14:25:03.120+0200", None),
+            ("2026-12-26T14:25:03.120+02", None),
+            ("2026-12-26T14:25:03.120+24:00", None),
+            ("2026-12-26T14:25:03.120+02:60", None),
+            ("2026-12-26T14:25:03.120Z+02:00", None),
+            ("2026-12-26T14:25:03.120 CET", None),
+            ("1970-01-01T00:00:00+01:00", None),
+        ];
+        check_all_rows(rows, |(text, expected)| {
+            assert_eq!(Timestamp::parse(text).map(Timestamp::to_rfc3339).as_deref(), expected, "{text}");
+        });
+    }
+
+    #[test]
     fn durations_are_formatted_with_two_units() {
         let formatted = [5, 37_000, 125_000, 7_500_000, 169_200_000].map(format_duration_ms);
         assert_eq!(formatted, ["5 ms", "37 s", "2 min 5 s", "2 h 5 min", "1 d 23 h"]);
@@ -146,8 +188,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn arbitrary_line_does_not_panic(line in "[0-9 :.TZ-]{0,30}\\PC{0,6}") {
+        fn arbitrary_line_does_not_panic(line in "[0-9 :.TZ+-]{0,30}\\PC{0,6}") {
             let _ = Timestamp::parse_log_prefix(&line);
+            let _ = Timestamp::parse(&line);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! An agent in this process, on a loopback port, with a supervisor that only counts what it is told, and no database.
+//! Runs an agent in this process on a loopback port, with a fake supervisor and no database.
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
@@ -6,119 +6,118 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use mariadb_galera::agent::server;
-use mariadb_galera::config::{AgentConfig, MemberConfig};
-use mariadb_galera::host::socket::{self, Reply, Request};
+use app::agent::server;
+use host::config::{AgentConfig, MemberConfig};
+use host::control_socket::{self, ControlReply, ControlRequest};
 use serde_json::json;
 
-use crate::disk::{self, member};
+use crate::disk;
 
-/// `fuzz:` and a password that no input can guess.
-const BASIC: &str = "authorization: Basic ZnV6ejpuby1pbnB1dC1ndWVzc2VzLXRoaXM=";
+/// Basic authentication for user `fuzz` with `PASSWORD`.
+const AUTH_HEADER: &str = "authorization: Basic ZnV6ejpuby1pbnB1dC1ndWVzc2VzLXRoaXM=";
 const PASSWORD: &str = "no-input-guesses-this";
-/// An answer takes longer only where the agent waits for more of the request.
-const PATIENCE: Duration = Duration::from_millis(300);
-/// No connection of a stranger lasts longer: the agent's own limit is 10 s.
-pub const LONGEST: Duration = Duration::from_secs(13);
+/// If a response takes longer than this, the agent is waiting for the rest of the request.
+const READ_TIMEOUT: Duration = Duration::from_millis(300);
+/// Upper bound on the lifetime of an unauthenticated connection. The agent's own timeout is 10 s.
+pub const MAX_CONNECTION_TIME: Duration = Duration::from_secs(13);
 
-/// How often the supervisor was told to do something.
-static TOLD: AtomicUsize = AtomicUsize::new(0);
+static SUPERVISOR_COMMANDS: AtomicUsize = AtomicUsize::new(0);
 
-/// How often the supervisor was told to do something.
-pub fn told() -> usize {
-    TOLD.load(Ordering::SeqCst)
+/// Returns the number of control requests, other than status queries, that the fake supervisor has received.
+pub fn supervisor_command_count() -> usize {
+    SUPERVISOR_COMMANDS.load(Ordering::SeqCst)
 }
 
-/// The agent's address; it begins with the first call.
+/// Returns the agent's address. The first call starts the agent.
 pub fn address() -> SocketAddr {
     static ADDRESS: OnceLock<SocketAddr> = OnceLock::new();
     *ADDRESS.get_or_init(|| {
-        let free = TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("find a free port");
-        let answer = |request: Request| {
-            if request != Request::Status {
-                TOLD.fetch_add(1, Ordering::SeqCst);
-                return Reply::done("it is so");
+        let address = TcpListener::bind("127.0.0.1:0").and_then(|l| l.local_addr()).expect("find an unused port");
+        let handler = |request: ControlRequest| {
+            if request != ControlRequest::Status {
+                SUPERVISOR_COMMANDS.fetch_add(1, Ordering::SeqCst);
+                return ControlReply::done("ok");
             }
-            Reply::refused("it only counts")
+            ControlReply::refused("the fake supervisor has no status")
         };
-        socket::serve(disk::folder(), answer).expect("serve as the supervisor");
-        let (agent, member) = configs(free.port());
-        std::thread::spawn(move || server::serve(&agent, member, Vec::new()).expect("serve"));
-        let begun = Instant::now();
-        while TcpStream::connect(free).is_err() {
-            assert!(begun.elapsed() < Duration::from_secs(10), "the agent does not listen");
+        control_socket::spawn_server(disk::scratch_dir(), handler).expect("start the fake supervisor");
+        let (agent, member) = build_configs(address.port());
+        std::thread::spawn(move || server::serve(&agent, member, Vec::new()).expect("run the agent"));
+        let started = Instant::now();
+        while TcpStream::connect(address).is_err() {
+            assert!(started.elapsed() < Duration::from_secs(10), "the agent did not start listening");
             std::thread::sleep(Duration::from_millis(20));
         }
-        free
+        address
     })
 }
 
-fn configs(port: u16) -> (AgentConfig, MemberConfig) {
-    let folder = disk::folder();
+fn build_configs(port: u16) -> (AgentConfig, MemberConfig) {
+    let dir = disk::scratch_dir();
     let agent = json!({
         "member": "/none", "listen": { "address": "127.0.0.1", "port": port }, "username": "fuzz",
-        "password": PASSWORD, "available_when_donor": true, "available_when_read_only": true, "run_dir": folder,
-        "log_dir": folder, "private_files": [], "user": "root",
+        "password": PASSWORD, "available_when_donor": true, "available_when_read_only": true, "run_dir": dir,
+        "log_dir": dir, "private_files": [], "user": "root",
     });
-    (serde_json::from_value(agent).expect("an agent's"), member(port, PASSWORD))
+    (serde_json::from_value(agent).expect("parse the agent configuration"), disk::member_config(port, PASSWORD))
 }
 
-/// Sends these bytes. With `ends`, nothing follows them.
-pub fn sent(bytes: &[u8], ends: bool) -> TcpStream {
+/// Connects to the agent and sends `bytes`. With `close_write`, shuts down the write side afterwards.
+pub fn send(bytes: &[u8], close_write: bool) -> TcpStream {
     let mut stream = TcpStream::connect(address()).expect("connect");
-    stream.set_read_timeout(Some(PATIENCE)).expect("set a limit");
-    stream.set_write_timeout(Some(LONGEST)).expect("set a limit");
-    // It may have heard enough before all is sent.
+    stream.set_read_timeout(Some(READ_TIMEOUT)).expect("set a timeout");
+    stream.set_write_timeout(Some(MAX_CONNECTION_TIME)).expect("set a timeout");
+    // The agent may close the connection before it has read everything.
     let _ = stream.write_all(bytes);
-    if ends {
+    if close_write {
         let _ = stream.shutdown(Shutdown::Write);
     }
     stream
 }
 
-/// What the agent answers until it ends the connection; where it waits for more, it is told that nothing comes.
-pub fn answer(mut stream: TcpStream) -> Vec<u8> {
-    let (mut all, mut buffer, begun) = (Vec::new(), [0; 4096], Instant::now());
+/// Reads until the agent closes the connection. Shuts down the write side if the agent waits for more input.
+pub fn read_response(mut stream: TcpStream) -> Vec<u8> {
+    let (mut response, mut buffer, started) = (Vec::new(), [0; 4096], Instant::now());
     loop {
         match stream.read(&mut buffer) {
-            Ok(0) => return all,
-            Ok(some) => all.extend_from_slice(&buffer[..some]),
+            Ok(0) => return response,
+            Ok(count) => response.extend_from_slice(&buffer[..count]),
             Err(e) if matches!(e.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut) => {
                 let _ = stream.shutdown(Shutdown::Write);
-                assert!(begun.elapsed() < LONGEST, "the agent keeps a connection beyond its limits");
+                assert!(started.elapsed() < MAX_CONNECTION_TIME, "the agent kept a connection open past its timeout");
             }
-            // Reset, where it has closed with something of ours unread.
-            Err(_) => return all,
+            // The connection is reset if the agent closes it with unread input.
+            Err(_) => return response,
         }
     }
 }
 
-/// A request out of a text: method and path, headers, an empty line, the body. Its length is added.
-pub fn request(text: &[u8], known: bool) -> Vec<u8> {
-    let (head, body) = match text.windows(2).position(|two| two == b"\n\n") {
+/// Builds an HTTP/1.1 request from a method and path, header lines, an empty line and a body. Adds `content-length`.
+pub fn build_request(text: &[u8], authenticated: bool) -> Vec<u8> {
+    let (head, body) = match text.windows(2).position(|pair| pair == b"\n\n") {
         Some(at) => (&text[..at], &text[at + 2..]),
         None => (text, &b""[..]),
     };
     let mut lines = head.split(|b| *b == b'\n');
-    let mut made = lines.next().unwrap_or_default().to_owned();
-    made.extend_from_slice(b" HTTP/1.1\r\nhost: x\r\n");
+    let mut request = lines.next().unwrap_or_default().to_owned();
+    request.extend_from_slice(b" HTTP/1.1\r\nhost: x\r\n");
     for line in lines {
-        made.extend_from_slice(line);
-        made.extend_from_slice(b"\r\n");
+        request.extend_from_slice(line);
+        request.extend_from_slice(b"\r\n");
     }
     if !body.is_empty() {
-        made.extend_from_slice(format!("content-length: {}\r\n", body.len()).as_bytes());
+        request.extend_from_slice(format!("content-length: {}\r\n", body.len()).as_bytes());
     }
-    if known {
-        made.extend_from_slice(format!("{BASIC}\r\nconnection: close\r\n").as_bytes());
+    if authenticated {
+        request.extend_from_slice(format!("{AUTH_HEADER}\r\nconnection: close\r\n").as_bytes());
     }
-    made.extend_from_slice(b"\r\n");
-    made.extend_from_slice(body);
-    made
+    request.extend_from_slice(b"\r\n");
+    request.extend_from_slice(body);
+    request
 }
 
-/// The status of an answer, if it is one.
-pub fn status(answer: &[u8]) -> Option<u16> {
-    let rest = answer.strip_prefix(b"HTTP/1.1 ").or_else(|| answer.strip_prefix(b"HTTP/1.0 "))?;
+/// Returns the status code of an HTTP response, or `None` if the bytes are not one.
+pub fn status_code(response: &[u8]) -> Option<u16> {
+    let rest = response.strip_prefix(b"HTTP/1.1 ").or_else(|| response.strip_prefix(b"HTTP/1.0 "))?;
     std::str::from_utf8(rest.get(..3)?).ok()?.parse().ok()
 }

@@ -1,29 +1,31 @@
-//! A cluster as one observer sees it, out of what agents sent, and everything that production concludes from that.
+//! Builds a cluster from fuzzed agent responses, and runs the diagnosis and the decision rules on it.
 
 use std::time::{Duration, UNIX_EPOCH};
 
-use mariadb_galera::cluster::arbitration::arbitrate;
-use mariadb_galera::cluster::bootstrap::{Evidence, Fence, proof, suggested_force};
-use mariadb_galera::cluster::diagnosis::diagnose;
-use mariadb_galera::cluster::donors::donors;
-use mariadb_galera::cluster::health::{Fitness, health, monit_word};
-use mariadb_galera::cluster::hold::COMPATIBLE;
-use mariadb_galera::cluster::join::may_join;
-use mariadb_galera::cluster::leave::{Intent, Others, may_leave};
-use mariadb_galera::cluster::maintenance::{Mode, Notices, Scope};
-use mariadb_galera::cluster::member::{Cluster, Member};
-use mariadb_galera::cluster::observation::{MemberView, Observation, PortAnswer, Sight, identified};
-use mariadb_galera::cluster::origin::{company, origin};
-use mariadb_galera::cluster::primary::{Primaries, primaries};
-use mariadb_galera::cluster::recovery::{joiners, recovery};
-use mariadb_galera::cluster::restore::{may_restore, restorable};
-use mariadb_galera::cluster::start::{AutoRecovery, decide};
-use mariadb_galera::cluster::started::{progress, started};
-use mariadb_galera::words::page::{Document, Page, Paint};
+use diagnostics::diagnosis::diagnose;
+use diagnostics::status_page::{ColorMode, StatusDocument, StatusPage};
+use protocol::maintenance::ClusterMaintenance;
+use protocol::rules::arbitrator::decide_arbitrator_action;
+use protocol::rules::bootstrap::plan::{expected_joiners, plan_bootstrap};
+use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof, suggest_forced_bootstrap};
+use protocol::rules::donors::select_donors;
+use protocol::rules::health::{HealthPolicy, evaluate_health, monit_status};
+use protocol::rules::join::check_join;
+use protocol::rules::leave::{LeaveIntent, PeerSummary, check_leave};
+use protocol::rules::pc_recovery::{check_pc_recovery, pc_recovery_members};
+use protocol::rules::post_start::{check_post_start, progress_marker};
+use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::rules::primary_origin::{component_member_ids, determine_primary_origin};
+use protocol::rules::startup::decide_start;
+use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::fence::CF_COMPAT_OPERATION_ID;
+use protocol::types::maintenance::{MaintenanceRecords, MaintenanceScope};
+use protocol::types::member::{ClusterTopology, Member};
+use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, verify_identity};
 use serde_json::Value;
 
-/// The expected members: so many.
-pub fn expected(count: usize) -> Cluster {
+/// Returns a topology with `count` members and refusal arbitrators.
+pub fn topology(count: usize) -> ClusterTopology {
     let member = |(n, index): (usize, u32)| Member {
         name: format!("mysql/{n}"),
         id: format!("id-{n}"),
@@ -32,72 +34,106 @@ pub fn expected(count: usize) -> Cluster {
         address: format!("10.0.0.{n}"),
         bootstrap: n == 0,
     };
-    Cluster { name: "galera".into(), members: (0..count).zip(0..).map(member).collect(), arbitrators: Vec::new() }
+    ClusterTopology {
+        name: "galera".into(),
+        members: (0..count).zip(0..).map(member).collect(),
+        arbitrators: Vec::new(),
+    }
 }
 
-/// What came of asking each: an observation, or a word where there is none.
-pub fn views(cluster: &Cluster, told: &[Value]) -> Vec<MemberView> {
-    let view = |(member, told): (&Member, &Value)| {
-        let (sight, galera_port) = match told {
-            Value::String(word) if word == "refused" => (Sight::Refused, Some(PortAnswer::Refused)),
-            Value::String(word) if word == "open" => (Sight::Silent("timed out".into()), Some(PortAnswer::Open)),
-            Value::Null => (Sight::Silent("timed out".into()), Some(PortAnswer::Silent)),
-            told => match serde_json::from_value::<Observation>(told.clone()) {
-                Ok(observation) => (identified(member, observation), None),
-                Err(e) => (Sight::Unusable(e.to_string()), Some(PortAnswer::Open)),
+/// Converts one JSON value per member to a poll result. A value is an observation, `"refused"` (connection refused),
+/// `"open"` (the agent times out but the Galera port is open) or `null` (both time out).
+pub fn peer_statuses(cluster: &ClusterTopology, responses: &[Value]) -> Vec<PeerStatus> {
+    let peer = |(member, response): (&Member, &Value)| {
+        let (poll_result, galera_port) = match response {
+            Value::String(keyword) if keyword == "refused" => (PollResult::ConnectionRefused, Some(PortProbe::Refused)),
+            Value::String(keyword) if keyword == "open" => {
+                (PollResult::NoResponse("timed out".into()), Some(PortProbe::Open))
+            }
+            Value::Null => (PollResult::NoResponse("timed out".into()), Some(PortProbe::NoResponse)),
+            response => match serde_json::from_value::<Observation>(response.clone()) {
+                Ok(observation) => (verify_identity(member, observation), None),
+                Err(e) => (PollResult::InvalidResponse(e.to_string()), Some(PortProbe::Open)),
             },
         };
-        MemberView { member: member.clone(), sight, galera_port, relayed_by: None }
+        PeerStatus { member: member.clone(), poll_result, galera_port, relayed_by: None }
     };
-    cluster.members.iter().zip(told).map(view).collect()
+    cluster.members.iter().zip(responses).map(peer).collect()
 }
 
-/// Everything that is concluded, by every member and by whoever only looks. Nothing may panic, and whoever concludes
-/// twice concludes the same.
-pub fn conclude(cluster: &Cluster, views: &[MemberView]) {
-    let found = diagnose(cluster, views);
-    assert_eq!(found, diagnose(cluster, views));
-    let _ = found.to_string();
-    let at = UNIX_EPOCH + Duration::from_secs(1_800_000_000);
-    let page = Page { cluster: &cluster.name, from: "here", at, diagnosis: &found, views };
-    let _ = (page.text(Paint::Plain), page.text(Paint::Colour), serde_json::to_string(&Document::of(&page)));
-    let (_, _) = (recovery(cluster, views), joiners(cluster, views));
-    let (_, _, _) = (donors(None, views), restorable(views), arbitrate(cluster, views, None).to_string());
-    for fence in [Fence::HeldBy(COMPATIBLE)] {
-        let evidence = Evidence::of(cluster, views, fence);
-        match proof(&evidence) {
+/// Runs the cluster-wide rules and the rules of each reachable member. Nothing may panic, and the diagnosis must be
+/// deterministic.
+pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
+    let diagnosis = diagnose(cluster, peers);
+    assert_eq!(diagnosis, diagnose(cluster, peers));
+    let _ = diagnosis.to_string();
+    let observed_at = UNIX_EPOCH + Duration::from_secs(1_800_000_000);
+    let page = StatusPage { cluster: &cluster.name, observer: "here", observed_at, diagnosis: &diagnosis, peers };
+    let _ = (
+        page.render(ColorMode::Plain),
+        page.render(ColorMode::Ansi),
+        serde_json::to_string(&StatusDocument::from_page(&page)),
+    );
+    let (_, _) = (plan_bootstrap(cluster, peers), expected_joiners(cluster, peers));
+    let (_, _, _) = (
+        select_donors(None, peers),
+        pc_recovery_members(peers),
+        decide_arbitrator_action(cluster, peers, None).to_string(),
+    );
+    for fence in [FenceCheck::RequireFencedBy(CF_COMPAT_OPERATION_ID)] {
+        let evidence = BootstrapEvidence::new(cluster, peers, fence);
+        match find_proof(&evidence) {
             Ok(proof) => drop(proof.to_string()),
-            Err(no) => drop(no.to_string()),
+            Err(refusal) => drop(refusal.to_string()),
         }
-        let _ = suggested_force(&evidence);
+        let _ = suggest_forced_bootstrap(&evidence);
     }
-    let seen: Vec<&Observation> = views.iter().filter_map(MemberView::seen).collect();
-    let mode = Mode::of(seen.iter().copied());
-    let _ = (mode.reason_for("mysql/0"), Notices::default().merged(mode.notices()), Scope::Cluster);
-    for view in views {
-        if let Some(own) = view.seen() {
-            of_itself(cluster, &view.member, own, views, &seen);
+    let observations: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
+    let maintenance = ClusterMaintenance::from_observations(observations.iter().copied());
+    let _ = (
+        maintenance.active_for_member("mysql/0"),
+        MaintenanceRecords::default().merged_with(maintenance.records()),
+        MaintenanceScope::Cluster,
+    );
+    for peer in peers {
+        if let Some(own) = peer.observation() {
+            run_member_rules(cluster, &peer.member, own, peers, &observations);
         }
     }
 }
 
-/// What a member concludes that is this one.
-fn of_itself(cluster: &Cluster, me: &Member, own: &Observation, views: &[MemberView], seen: &[&Observation]) {
-    let others: Vec<MemberView> = views.iter().filter(|v| v.member.name != me.name).cloned().collect();
-    let fitness = Fitness { when_donor: false, when_read_only: true };
-    let _ = (health(own, fitness).to_string(), monit_word(own), may_restore(own, &others));
+/// Runs the rules that member `me` applies to itself.
+fn run_member_rules(
+    cluster: &ClusterTopology,
+    me: &Member,
+    own: &Observation,
+    peers: &[PeerStatus],
+    observations: &[&Observation],
+) {
+    let others: Vec<PeerStatus> = peers.iter().filter(|v| v.member.name != me.name).cloned().collect();
+    let policy = HealthPolicy { available_when_donor: false, available_when_read_only: true };
+    let _ = (evaluate_health(own, policy).to_string(), monit_status(own), check_pc_recovery(own, &others));
     for auto in [AutoRecovery::Provable, AutoRecovery::Errand] {
-        let _ = decide(cluster, auto, me, own, &others).to_string();
+        let _ = decide_start(cluster, auto, me, own, &others).to_string();
     }
     for deleted in [false, true] {
-        let intent = Intent { deployment_deleted: false, instance_deleted: deleted };
-        if let Err(no) = may_leave(own, &others, intent) {
-            let _ = (no.to_string(), no.passes());
+        let intent = LeaveIntent { deployment_deleted: false, instance_deleted: deleted };
+        if let Err(refusal) = check_leave(own, &others, intent) {
+            let _ = (refusal.to_string(), refusal.is_transient());
         }
     }
-    let _ = (started(own, &others, Duration::ZERO, Duration::MAX), Others::seen_by(own, &others).well());
-    let _ = (progress(own, Duration::ZERO), origin(&me.name, seen), company(&me.name, seen));
-    if let Primaries::One(primary) = primaries(others.iter().filter_map(MemberView::seen)) {
-        let _ = (may_join(&own.position, &own.memory, &primary), primary.about_to_fall(&others, |_| true));
+    let _ = (
+        check_post_start(own, &others, Duration::ZERO, Duration::MAX),
+        PeerSummary::from_peers(own, &others).all_healthy(),
+    );
+    let _ = (
+        progress_marker(own, Duration::ZERO),
+        determine_primary_origin(&me.name, observations),
+        component_member_ids(&me.name, observations),
+    );
+    if let PrimaryComponents::One(primary) = find_primary_components(others.iter().filter_map(PeerStatus::observation))
+    {
+        let _ =
+            (check_join(&own.position_status, &own.member_state, &primary), primary.quorum_at_risk(&others, |_| true));
     }
 }

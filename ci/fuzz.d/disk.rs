@@ -1,59 +1,61 @@
-//! Files for those parts that read them by their path: in memory where the system has such a folder.
+//! Scratch files for code that reads its input from a path.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
-use mariadb_galera::config::MemberConfig;
+use host::config::MemberConfig;
 use serde_json::{Value, json};
 
-/// A folder of this process alone. Nobody else may write it: root believes no configuration elsewhere.
-pub fn folder() -> &'static Path {
-    static FOLDER: OnceLock<PathBuf> = OnceLock::new();
-    FOLDER.get_or_init(|| {
-        // `ci/fuzz` names one, and removes it.
-        let own = || std::env::temp_dir().join(format!("galera-fuzz.{}", std::process::id()));
-        let folder = std::env::var_os("FUZZ_DIR").map_or_else(own, PathBuf::from);
-        fs::create_dir_all(&folder).expect("make a folder");
-        folder
+/// Returns this process's scratch directory. Other users must not have write access to it, because the programs refuse
+/// such a configuration when they run as root.
+pub fn scratch_dir() -> &'static Path {
+    static DIR: OnceLock<PathBuf> = OnceLock::new();
+    DIR.get_or_init(|| {
+        // `ci/fuzz` sets FUZZ_DIR, on tmpfs if possible, and removes the directory afterwards.
+        let default_dir = || std::env::temp_dir().join(format!("galera-fuzz.{}", std::process::id()));
+        let dir = std::env::var_os("FUZZ_DIR").map_or_else(default_dir, PathBuf::from);
+        fs::create_dir_all(&dir).expect("create a directory");
+        dir
     })
 }
 
-/// A file in it with this content.
-pub fn file(name: &str, content: &[u8]) -> PathBuf {
-    let path = folder().join(name);
+/// Writes a file in the scratch directory and returns its path.
+pub fn write_file(name: &str, content: &[u8]) -> PathBuf {
+    let path = scratch_dir().join(name);
     fs::write(&path, content).expect("write a file");
     path
 }
 
-/// It is not there any more.
-pub fn without(name: &str) {
-    let _ = fs::remove_file(folder().join(name));
+pub fn remove_file(name: &str) {
+    let _ = fs::remove_file(scratch_dir().join(name));
 }
 
-/// A member all of whose files lie there, with agents on this port that know this password.
-pub fn member(port: u16, password: &str) -> MemberConfig {
+/// Returns the configuration of member `mysql/0`, with fields paths in the scratch directory and the given agent port
+/// and password.
+pub fn member_config(port: u16, password: &str) -> MemberConfig {
     let mut member: Value =
         serde_json::from_str(include_str!("../../spec/golden/member.json")).expect("the golden file is JSON");
     member["instance"] = json!("mysql/0");
-    // Nobody listens at the other members' addresses, so they refuse at once.
-    for (n, other) in member["cluster"]["members"].as_array_mut().into_iter().flatten().enumerate() {
-        other["address"] = json!(format!("127.0.0.{}", n + 1));
+    // Nothing listens on the peers' loopback addresses, so connections to them fail immediately.
+    for (n, entry) in member["cluster"]["members"].as_array_mut().into_iter().flatten().enumerate() {
+        entry["address"] = json!(format!("127.0.0.{}", n + 1));
     }
     member["agents"] = json!({ "port": port, "username": "fuzz", "password": password });
-    for (part, name) in [("mariadb", "data_dir"), ("paths", "state_dir"), ("paths", "tmp_dir"), ("paths", "log_dir")] {
-        let path = folder().join(name);
-        fs::create_dir_all(&path).expect("make a folder");
-        member[part][name] = json!(path);
+    for (section, name) in [("mariadb", "data_dir"), ("paths", "state_dir"), ("paths", "tmp_dir"), ("paths", "log_dir")]
+    {
+        let path = scratch_dir().join(name);
+        fs::create_dir_all(&path).expect("create a directory");
+        member[section][name] = json!(path);
     }
-    let config = folder().join("config");
-    fs::create_dir_all(&config).expect("make a folder");
-    member["paths"]["run_dir"] = json!(folder());
+    let config = scratch_dir().join("config");
+    fs::create_dir_all(&config).expect("create a directory");
+    member["paths"]["run_dir"] = json!(scratch_dir());
     for (name, file) in [("socket", "none.sock"), ("error_log", "error.log"), ("defaults_file", "config/my.cnf")] {
-        member["mariadb"][name] = json!(folder().join(file));
+        member["mariadb"][name] = json!(scratch_dir().join(file));
     }
-    if let Some(all) = member.as_object_mut() {
-        all.remove("hooks");
+    if let Some(fields) = member.as_object_mut() {
+        fields.remove("hooks");
     }
-    serde_json::from_value(member).expect("a member's configuration")
+    serde_json::from_value(member).expect("parse the member configuration")
 }

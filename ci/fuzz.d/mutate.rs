@@ -1,132 +1,133 @@
-//! Changes an input. libFuzzer's own changes break JSON mostly, and then nothing behind the parser is reached; so
-//! half of the changes here are of JSON's values, and of lines.
+//! A structure-aware mutator. libFuzzer's byte mutations usually produce invalid JSON, which never reaches the code
+//! behind the parser, so half of the mutations here change JSON values or whole lines instead.
 
 use libfuzzer_sys::fuzzer_mutate;
 use serde_json::{Map, Value, json};
 
-/// Luck that is the same for the same seed.
-struct Dice(u64);
+/// A xorshift generator. libFuzzer requires the same mutation for the same seed.
+struct Rng(u64);
 
-impl Dice {
-    fn roll(&mut self, sides: usize) -> usize {
+impl Rng {
+    fn below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
-        usize::try_from(self.0 >> 11).unwrap_or_default() % sides.max(1)
+        usize::try_from(self.0 >> 11).unwrap_or_default() % bound.max(1)
     }
 }
 
-/// Changes an input in place, of which `size` bytes are used, and returns its new size.
-pub fn mutate(data: &mut [u8], size: usize, most: usize, seed: u32, kinds: &[&str]) -> usize {
-    let mut dice = Dice((u64::from(seed) << 20) | 0x9e37_79b9);
+/// Mutates the first `size` bytes of `data` in target and returns the new size. The kind flag kept in 49 of 50 calls, and flag
+/// otherwise drawn from `kinds`.
+pub fn mutate(data: &mut [u8], size: usize, max_size: usize, seed: u32, kinds: &[&str]) -> usize {
+    let mut rng = Rng((u64::from(seed) << 20) | 0x9e37_79b9);
     let input = data.get(..size).unwrap_or_default();
-    let (kind, content) = crate::parts(input).unwrap_or(("", input));
-    let known = kinds.iter().find(|k| **k == kind).filter(|_| dice.roll(50) > 0).copied();
-    let kind = known.unwrap_or_else(|| kinds[dice.roll(kinds.len())]).as_bytes().to_owned();
-    let room = most.saturating_sub(kind.len() + 1);
-    let mut changed = changed(&mut dice, content, room);
-    changed.truncate(room);
-    let new = [&kind[..], b"\n", &changed].concat();
+    let (kind, content) = crate::split_input(input).unwrap_or(("", input));
+    let current_kind = kinds.iter().find(|k| **k == kind).filter(|_| rng.below(50) > 0).copied();
+    let kind = current_kind.unwrap_or_else(|| kinds[rng.below(kinds.len())]).as_bytes().to_owned();
+    let max_len = max_size.saturating_sub(kind.len() + 1);
+    let mut mutated = mutate_content(&mut rng, content, max_len);
+    mutated.truncate(max_len);
+    let new = [&kind[..], b"\n", &mutated].concat();
     match data.get_mut(..new.len()) {
-        Some(place) => place.copy_from_slice(&new),
+        Some(target) => target.copy_from_slice(&new),
         None => return size,
     }
     new.len()
 }
 
-fn changed(dice: &mut Dice, content: &[u8], room: usize) -> Vec<u8> {
-    if dice.roll(2) == 0 {
-        return bytes(content, room);
+fn mutate_content(rng: &mut Rng, content: &[u8], max_len: usize) -> Vec<u8> {
+    if rng.below(2) == 0 {
+        return mutate_bytes(content, max_len);
     }
     if let Ok(mut tree) = serde_json::from_slice::<Value>(content) {
-        for _ in 0..=dice.roll(3) {
-            edit(dice, &mut tree);
+        for _ in 0..=rng.below(3) {
+            mutate_json(rng, &mut tree);
         }
-        let written = serde_json::to_vec(&tree).unwrap_or_default();
-        return if written.len() <= room { written } else { content.to_owned() };
+        let serialized = serde_json::to_vec(&tree).unwrap_or_default();
+        return if serialized.len() <= max_len { serialized } else { content.to_owned() };
     }
-    lines(dice, content, room)
+    mutate_lines(rng, content, max_len)
 }
 
-/// libFuzzer's own way, which knows the dictionary.
-fn bytes(content: &[u8], room: usize) -> Vec<u8> {
+/// Applies libFuzzer's built-in mutator, which uses the dictionary.
+fn mutate_bytes(content: &[u8], max_len: usize) -> Vec<u8> {
     let mut buffer = content.to_owned();
-    buffer.resize(room.max(content.len()).max(1), 0);
-    let size = fuzzer_mutate(&mut buffer, content.len(), room.max(1));
+    buffer.resize(max_len.max(content.len()).max(1), 0);
+    let size = fuzzer_mutate(&mut buffer, content.len(), max_len.max(1));
     buffer.truncate(size);
     buffer
 }
 
-/// A line goes, comes twice, changes its place or its content.
-fn lines(dice: &mut Dice, content: &[u8], room: usize) -> Vec<u8> {
-    let mut all: Vec<Vec<u8>> = content.split(|b| *b == b'\n').map(<[u8]>::to_owned).collect();
-    let (at, other) = (dice.roll(all.len()), dice.roll(all.len()));
-    match dice.roll(5) {
-        0 => drop(all.remove(at)),
-        1 => all.insert(other, all[at].clone()),
-        2 => all.swap(at, other),
-        3 => all[at] = bytes(&all[at], 400.min(room)),
-        _ => match serde_json::from_slice::<Value>(&all[at]) {
+/// Deletes, duplicates, swaps or mutates a line.
+fn mutate_lines(rng: &mut Rng, content: &[u8], max_len: usize) -> Vec<u8> {
+    let mut lines: Vec<Vec<u8>> = content.split(|b| *b == b'\n').map(<[u8]>::to_owned).collect();
+    let (index, other) = (rng.below(lines.len()), rng.below(lines.len()));
+    match rng.below(5) {
+        0 => drop(lines.remove(index)),
+        1 => lines.insert(other, lines[index].clone()),
+        2 => lines.swap(index, other),
+        3 => lines[index] = mutate_bytes(&lines[index], 400.min(max_len)),
+        _ => match serde_json::from_slice::<Value>(&lines[index]) {
             Ok(mut tree) => {
-                edit(dice, &mut tree);
-                all[at] = serde_json::to_vec(&tree).unwrap_or_default();
+                mutate_json(rng, &mut tree);
+                lines[index] = serde_json::to_vec(&tree).unwrap_or_default();
             }
-            Err(_) => all[at] = bytes(&all[at], 400.min(room)),
+            Err(_) => lines[index] = mutate_bytes(&lines[index], 400.min(max_len)),
         },
     }
-    all.join(&b'\n')
+    lines.join(&b'\n')
 }
 
-/// Changes one value somewhere in the tree.
-fn edit(dice: &mut Dice, tree: &mut Value) {
+/// Mutates one randomly chosen value in a JSON tree.
+fn mutate_json(rng: &mut Rng, tree: &mut Value) {
     let mut paths = Vec::new();
-    pointers(tree, String::new(), &mut paths);
-    let taken = tree.pointer(&paths[dice.roll(paths.len())]).cloned().unwrap_or_default();
-    let Some(place) = tree.pointer_mut(&paths[dice.roll(paths.len())]) else { return };
-    match dice.roll(6) {
-        // What stands elsewhere has the right form more often than what is made up.
-        0 | 1 => *place = taken,
-        2 => *place = odd(dice),
-        3 => match place {
+    collect_pointers(tree, String::new(), &mut paths);
+    let copied = tree.pointer(&paths[rng.below(paths.len())]).cloned().unwrap_or_default();
+    let Some(target) = tree.pointer_mut(&paths[rng.below(paths.len())]) else { return };
+    match rng.below(6) {
+        // A value copied from elsewhere in the tree flag more likely to be well-formed than a generated one.
+        0 | 1 => *target = copied,
+        2 => *target = boundary_value(rng),
+        3 => match target {
             Value::String(text) => {
-                *text = String::from_utf8_lossy(&bytes(text.as_bytes(), 300)).into_owned();
+                *text = String::from_utf8_lossy(&mutate_bytes(text.as_bytes(), 300)).into_owned();
             }
             Value::Number(number) => {
-                let near = number.as_u64().unwrap_or_default();
-                *place = json!(if dice.roll(2) == 0 { near.wrapping_sub(1) } else { near.wrapping_add(1) });
+                let current = number.as_u64().unwrap_or_default();
+                *target = json!(if rng.below(2) == 0 { current.wrapping_sub(1) } else { current.wrapping_add(1) });
             }
-            Value::Bool(is) => *is = !*is,
-            other => *other = odd(dice),
+            Value::Bool(flag) => *flag = !*flag,
+            other => *other = boundary_value(rng),
         },
-        4 => less(dice, place),
-        _ => more(dice, place, taken),
+        4 => remove_element(rng, target),
+        _ => add_element(rng, target, copied),
     }
 }
 
-fn less(dice: &mut Dice, place: &mut Value) {
-    match place {
-        Value::Array(items) if !items.is_empty() => drop(items.remove(dice.roll(items.len()))),
-        Value::Object(members) if !members.is_empty() => {
-            let name = members.keys().nth(dice.roll(members.len())).cloned().unwrap_or_default();
-            members.remove(&name);
+fn remove_element(rng: &mut Rng, target: &mut Value) {
+    match target {
+        Value::Array(items) if !items.is_empty() => drop(items.remove(rng.below(items.len()))),
+        Value::Object(fields) if !fields.is_empty() => {
+            let name = fields.keys().nth(rng.below(fields.len())).cloned().unwrap_or_default();
+            fields.remove(&name);
         }
         other => *other = Value::Null,
     }
 }
 
-fn more(dice: &mut Dice, place: &mut Value, what: Value) {
-    match place {
+fn add_element(rng: &mut Rng, target: &mut Value, value: Value) {
+    match target {
         Value::Array(items) if items.len() < 40 => {
-            let again = items.get(dice.roll(items.len())).cloned().unwrap_or(what);
-            items.push(again);
+            let duplicate = items.get(rng.below(items.len())).cloned().unwrap_or(value);
+            items.push(duplicate);
         }
-        Value::Object(members) => drop(members.insert(format!("k{}", dice.roll(9)), what)),
-        other => *other = what,
+        Value::Object(fields) => drop(fields.insert(format!("k{}", rng.below(9)), value)),
+        other => *other = value,
     }
 }
 
-/// Values at the ends of their kinds.
-fn odd(dice: &mut Dice) -> Value {
+/// Returns a random extreme or unusual JSON value.
+fn boundary_value(rng: &mut Rng) -> Value {
     let values = [
         Value::Null,
         json!(0),
@@ -152,18 +153,21 @@ fn odd(dice: &mut Dice) -> Value {
         json!([]),
         Value::Object(Map::new()),
     ];
-    values[dice.roll(values.len())].clone()
+    values[rng.below(values.len())].clone()
 }
 
-fn pointers(tree: &Value, here: String, found: &mut Vec<String>) {
+fn collect_pointers(tree: &Value, pointer: String, pointers: &mut Vec<String>) {
     match tree {
         Value::Array(items) => {
-            items.iter().enumerate().for_each(|(at, inner)| pointers(inner, format!("{here}/{at}"), found));
+            items
+                .iter()
+                .enumerate()
+                .for_each(|(index, inner)| collect_pointers(inner, format!("{pointer}/{index}"), pointers));
         }
-        Value::Object(members) => members.iter().for_each(|(name, inner)| {
-            pointers(inner, format!("{here}/{}", name.replace('~', "~0").replace('/', "~1")), found);
+        Value::Object(fields) => fields.iter().for_each(|(name, inner)| {
+            collect_pointers(inner, format!("{pointer}/{}", name.replace('~', "~0").replace('/', "~1")), pointers);
         }),
         _ => {}
     }
-    found.push(here);
+    pointers.push(pointer);
 }

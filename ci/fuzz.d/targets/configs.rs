@@ -1,79 +1,81 @@
-//! Configuration files. What is wrong with one is an error that names the place, and shows no password.
+//! Fuzzes the configuration loaders. An error must name the file and must not reveal a password.
 
 #![no_main]
 
-use fuzz::{SECRET, disk, mutate, parts};
-use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use mariadb_galera::arbitrator::config::ArbitratorConfig;
-use mariadb_galera::config::{
-    AgentConfig, BadConfig, BootstrapConfig, Config, MemberConfig, SeedConfig, has_key, load,
+use app::arbitrator::config::ArbitratorConfig;
+use app::proxy::config::ProxyConfig;
+use fuzz::{SECRET, disk, mutate, split_input};
+use host::config::{
+    AgentConfig, BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, has_top_level_key, load, standalone,
 };
-use mariadb_galera::proxy::config::ProxyConfig;
-use mariadb_galera::config::small;
+use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 
-const KINDS: &[&str] = &["member", "agent", "proxy", "small", "arbitrator", "seed", "bootstrap"];
+const KINDS: &[&str] = &["member", "agent", "proxy", "standalone", "arbitrator", "seed", "bootstrap"];
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
     mutate::mutate(data, size, max_size, seed, KINDS)
 });
 
 fuzz_target!(|data: &[u8]| -> Corpus {
-    let Some((kind, content)) = parts(data) else { return Corpus::Reject };
+    let Some((kind, content)) = split_input(data) else { return Corpus::Reject };
     match kind {
-        "member" => drop(of::<MemberConfig>(content).map(|config| member(&config))),
-        "agent" => drop(of::<AgentConfig>(content)),
-        "proxy" => drop(of::<ProxyConfig>(content).map(|c| (c.writer_file(), c.name_of(1).len()))),
-        "small" => small(content),
+        "member" => drop(load_config::<MemberConfig>(content).map(|config| check_member(&config))),
+        "agent" => drop(load_config::<AgentConfig>(content)),
+        "proxy" => drop(load_config::<ProxyConfig>(content).map(|c| (c.writer_map_path(), c.member_name(1).len()))),
+        "standalone" => check_standalone(content),
         "arbitrator" => {
-            if let Some(config) = of::<ArbitratorConfig>(content) {
-                assert!(config.me().is_some());
+            if let Some(config) = load_config::<ArbitratorConfig>(content) {
+                assert!(config.own_arbitrator().is_some());
             }
         }
-        "seed" => drop(of::<SeedConfig>(content)),
-        "bootstrap" => drop(of::<BootstrapConfig>(content)),
+        "seed" => drop(load_config::<SeedConfig>(content)),
+        "bootstrap" => drop(load_config::<BootstrapConfig>(content)),
         _ => return Corpus::Reject,
     }
     Corpus::Keep
 });
 
-/// Reads it as the programs do.
-fn of<C: Config>(content: &[u8]) -> Option<C> {
-    let path = disk::file("config.yml", content);
-    load::<C>(&path).map_err(|e| told(&e)).ok()
+/// Writes `content` to a file and loads it the way the programs do.
+fn load_config<C: Config>(content: &[u8]) -> Option<C> {
+    let path = disk::write_file("config.yml", content);
+    load::<C>(&path).map_err(|e| check_error(&e)).ok()
 }
 
-/// Where every password of the seeds is the planted one, an error that shows it shows a password.
-fn told(error: &BadConfig) {
+/// Every password in the seeds is `SECRET`, so a leak is easy to detect.
+fn check_error(error: &ConfigError) {
     let error = error.to_string();
-    let file = format!("configuration {}: ", disk::folder().join("config.yml").display());
-    let what = error.strip_prefix(&file).filter(|what| !what.trim().is_empty());
-    assert!(what.is_some_and(|what| !shows(what)), "an error without a place, or one that shows a secret: {error}");
+    let file = format!("configuration {}: ", disk::scratch_dir().join("config.yml").display());
+    let detail = error.strip_prefix(&file).filter(|detail| !detail.trim().is_empty());
+    assert!(
+        detail.is_some_and(|detail| !reveals_password(detail)),
+        "the error lacks the file name or reveals a secret: {error}"
+    );
 }
 
-/// A wrong value is told. Only what stood at a password's key, or in a file that is no YAML at all, must not be.
-fn shows(what: &str) -> bool {
-    let (place, words) = what.split_once(": ").unwrap_or(("", what));
-    let value = words.contains(SECRET) || (words.starts_with("invalid type: ") && words.contains('`'));
-    value && (place.ends_with("password") || place == "is not YAML")
+/// An error may quote an invalid value, unless the value is a password or the file is not valid YAML.
+fn reveals_password(detail: &str) -> bool {
+    let (key, message) = detail.split_once(": ").unwrap_or(("", detail));
+    let has_value = message.contains(SECRET) || (message.starts_with("invalid type: ") && message.contains('`'));
+    has_value && (key.ends_with("password") || key.contains("YAML"))
 }
 
-fn member(config: &MemberConfig) {
-    let (me, others) = config.split().expect("a checked configuration has this member");
+fn check_member(config: &MemberConfig) {
+    let (me, others) = config.self_and_peers().expect("a valid configuration lists its own instance");
     assert!(me.name == config.instance && others.len() + 1 == config.cluster.members.len());
-    let _ = config.timeouts.of_recovery();
-    // What a program prints of its configuration, if it ever does.
+    let _ = config.timeouts.for_bootstrap();
+    // Debug output must mask passwords.
     assert!(format!("{config:?}").contains("password: (secret)"));
 }
 
-fn small(content: &[u8]) {
-    let path = disk::file("config.yml", content);
-    let _ = has_key(&path, "paths").map_err(|e| told(&e));
-    let Ok(known) = small::load(&path).map_err(|e| told(&e)) else { return };
-    let _ = (known.user(), known.private_files().len());
-    if let Ok(whom) = known.whom() {
-        assert!(!whom.cluster.members.is_empty());
+fn check_standalone(content: &[u8]) {
+    let path = disk::write_file("config.yml", content);
+    let _ = has_top_level_key(&path, "paths").map_err(|e| check_error(&e));
+    let Ok(ctl_config) = standalone::load_ctl_config(&path).map_err(|e| check_error(&e)) else { return };
+    let _ = (ctl_config.run_as_user(), ctl_config.private_files().len());
+    if let Ok(client) = ctl_config.client_config() {
+        assert!(!client.cluster.members.is_empty());
     }
-    if let Ok(config) = known.member() {
-        member(&config);
+    if let Ok(config) = ctl_config.into_member_config() {
+        check_member(&config);
     }
 }

@@ -1,41 +1,42 @@
-//! Files that somebody else wrote, or that a crash cut: Galera's, our own state, what HAProxy and the server tell.
+//! Fuzzes the parsers for files that can be corrupt or truncated: Galera's files, the member's state files, and the
+//! status output of HAProxy and MariaDB.
 
 #![no_main]
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use fuzz::{disk, mutate, parts, same_again, text};
+use app::proxy::writer;
+use fuzz::{assert_json_round_trip, disk, lossy_text, mutate, split_input};
+use galera::grastate::Grastate;
+use galera::gvwstate::SavedView;
+use galera::position::Position;
+use galera::timestamp::{Timestamp, format_duration_ms};
+use galera::uuid::Uuid;
+use galera::wsrep::WsrepStatus;
+use galera::wsrep_recover::{RecoveredPosition, parse_gcache_state_uuid, parse_recovered_position};
+use host::bosh_next_state::BoshNextState;
+use host::clock::BootInstant;
+use host::config::MemberPaths;
+use host::datadir::DataDir;
+use host::journal::Journal;
+use host::state_store::StateStore;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use mariadb_galera::config::Paths;
-use mariadb_galera::galera::grastate::Grastate;
-use mariadb_galera::galera::gvwstate::SavedView;
-use mariadb_galera::galera::moment::{Moment, in_words};
-use mariadb_galera::galera::position::Position;
-use mariadb_galera::galera::recovery::{Recovered, cache_history, recovered_position};
-use mariadb_galera::galera::uuid::Uuid;
-use mariadb_galera::galera::wsrep::Wsrep;
-use mariadb_galera::host::clock::Uptime;
-use mariadb_galera::host::datadir::DataDir;
-use mariadb_galera::host::journal::Journal;
-use mariadb_galera::host::next_state::NextState;
-use mariadb_galera::host::store::Store;
-use mariadb_galera::proxy::writer;
 
 const KINDS: &[&str] = &[
     "grastate",
     "gvwstate",
     "recover",
-    "cache",
+    "gcache",
     "uuid",
     "position",
-    "moment",
-    "memory",
-    "hold",
+    "timestamp",
+    "member_state",
+    "fence",
     "maintenance",
     "outcome",
     "journal",
-    "next",
+    "next_state",
     "haproxy",
     "status",
 ];
@@ -45,143 +46,161 @@ fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
 });
 
 fuzz_target!(|data: &[u8]| -> Corpus {
-    let Some((kind, content)) = parts(data) else { return Corpus::Reject };
+    let Some((kind, content)) = split_input(data) else { return Corpus::Reject };
     match kind {
-        "grastate" => grastate(content),
-        "gvwstate" => gvwstate(&text(content)),
-        "recover" => recovered(&text(content)),
-        "cache" => drop(cache_history(content)),
-        "uuid" => drop(text(content).parse().map(|uuid: Uuid| assert_eq!(Ok(uuid), uuid.to_string().parse()))),
-        "position" => drop(text(content).parse().map(position)),
-        "moment" => moment(&text(content)),
-        "memory" => memory(content),
-        "hold" => hold(content),
-        "maintenance" => maintenance(content),
-        "outcome" => outcome(content),
-        "journal" => journal(content),
-        "next" => next_state(content),
-        "haproxy" => haproxy(&text(content)),
-        "status" => status(content),
+        "grastate" => check_grastate(content),
+        "gvwstate" => check_gvwstate(&lossy_text(content)),
+        "recover" => check_wsrep_recover(&lossy_text(content)),
+        "gcache" => drop(parse_gcache_state_uuid(content)),
+        "uuid" => drop(lossy_text(content).parse().map(|uuid: Uuid| assert_eq!(Ok(uuid), uuid.to_string().parse()))),
+        "position" => drop(lossy_text(content).parse().map(check_position)),
+        "timestamp" => check_timestamp(&lossy_text(content)),
+        "member_state" => check_member_state(content),
+        "fence" => check_fence(content),
+        "maintenance" => check_maintenance(content),
+        "outcome" => check_outcome(content),
+        "journal" => check_journal(content),
+        "next_state" => check_next_state(content),
+        "haproxy" => check_haproxy(&lossy_text(content)),
+        "status" => check_wsrep_status(content),
         _ => return Corpus::Reject,
     }
     Corpus::Keep
 });
 
-fn position(position: Position) {
+fn check_position(position: Position) {
     assert_eq!(Ok(position), position.to_string().parse());
-    assert!(!position.history().is_nil());
+    assert!(!position.state_uuid().is_nil());
 }
 
-/// By the folder, as production reads it, with the one change that production makes to the file.
-fn grastate(content: &[u8]) {
-    if let Ok(state) = Grastate::parse(&text(content)) {
+/// Checks the parser, and that setting `safe_to_bootstrap` in the file changes no other field.
+fn check_grastate(content: &[u8]) {
+    if let Ok(state) = Grastate::parse(&lossy_text(content)) {
         assert_eq!(Grastate::parse(&state.render()), Ok(state.clone()));
-        same_again(&state);
-        if state.validly_safe() {
-            position(state.clean_position().expect("whoever is safe has a position"));
+        assert_json_round_trip(&state);
+        if state.has_valid_safe_to_bootstrap() {
+            check_position(state.clean_shutdown_position().expect("safe_to_bootstrap implies a position"));
         }
     }
-    disk::file("grastate.dat", content);
-    let folder = DataDir::at(disk::folder());
-    let before = folder.look().grastate;
-    if folder.allow_bootstrap().is_ok() {
-        let (before, after) = (before.present().cloned(), folder.look().grastate.present().cloned());
+    disk::write_file("grastate.dat", content);
+    let datadir = DataDir::new(disk::scratch_dir());
+    let before = datadir.inspect().grastate;
+    if datadir.set_safe_to_bootstrap().is_ok() {
+        let (before, after) = (before.content().cloned(), datadir.inspect().grastate.content().cloned());
         assert_eq!(after, before.map(|before| Grastate { safe_to_bootstrap: true, ..before }));
     }
-    disk::without("grastate.dat");
+    disk::remove_file("grastate.dat");
 }
 
-fn gvwstate(text: &str) {
+fn check_gvwstate(text: &str) {
     if let Ok(view) = SavedView::parse(text) {
-        assert!(view.has(view.my_uuid) && !view.my_uuid.is_nil() && view.same_view(&view));
-        let _ = (view.id(), view.represented_here());
-        same_again(&view);
+        assert!(view.contains_member(view.my_uuid) && !view.my_uuid.is_nil() && view.is_same_view(&view));
+        let _ = (view.id(), view.is_own_member_representative());
+        assert_json_round_trip(&view);
     }
 }
 
-fn recovered(text: &str) {
-    if let Some(Recovered::At(at)) = recovered_position(text) {
-        position(at);
+fn check_wsrep_recover(text: &str) {
+    if let Some(RecoveredPosition::Known(position)) = parse_recovered_position(text) {
+        check_position(position);
     }
 }
 
-fn moment(text: &str) {
-    /// The last one that a text of four-digit years shows.
-    const LAST: Moment = Moment(253_402_300_799_000);
-    if let Some(moment) = Moment::parse(text).filter(|moment| *moment <= LAST) {
-        assert_eq!(Moment::parse(&moment.rfc3339()), Some(moment));
-        let _ = (moment.to_string(), moment.clock(), in_words(moment.0), moment.before(Duration::MAX));
+fn check_timestamp(text: &str) {
+    /// The latest timestamp with a four-digit year.
+    const MAX: Timestamp = Timestamp(253_402_300_799_000);
+    if let Some(timestamp) = Timestamp::parse(text).filter(|timestamp| *timestamp <= MAX) {
+        assert_eq!(Timestamp::parse(&timestamp.to_rfc3339()), Some(timestamp));
+        let _ = (
+            timestamp.to_string(),
+            timestamp.time_of_day(),
+            format_duration_ms(timestamp.0),
+            timestamp.saturating_sub(Duration::MAX),
+        );
     }
-    if let Some((moment, rest)) = Moment::of_line(text) {
+    if let Some((timestamp, rest)) = Timestamp::parse_log_prefix(text) {
         assert!(text.ends_with(rest));
-        let _ = moment.to_string();
+        let _ = timestamp.to_string();
     }
 }
 
-/// Written over, it tells the same; and what cannot be read is kept.
-fn memory(content: &[u8]) {
-    disk::file("memory.json", content);
-    let store = Store::in_dir(disk::folder());
-    let memory = store.memory();
-    same_again(&memory);
-    if memory.damaged.is_none() {
-        let _ = (memory.furthest(), memory.knows_a_cluster(), memory.is_witness(), memory.lineage_as_primary());
-        store.keep_memory(&memory).expect("keep it");
-        assert_eq!(store.memory(), memory);
-        assert_eq!(store.earlier_memory(), Some(memory));
+/// A readable state must survive a save and load. A corrupt state file must never be overwritten.
+fn check_member_state(content: &[u8]) {
+    disk::write_file("member-state.json", content);
+    let store = StateStore::in_dir(disk::scratch_dir());
+    let state = store.load_member_state();
+    assert_json_round_trip(&state);
+    if state.read_error.is_none() {
+        let _ = (
+            state.highest_known_position(),
+            state.has_been_in_cluster(),
+            state.has_reliable_epoch_history(),
+            state.epoch_history_with_pending(),
+        );
+        store.save_member_state(&state).expect("save");
+        assert_eq!(store.load_member_state(), state);
+        assert_eq!(store.load_previous_member_state(), Some(state));
     } else {
-        assert!(store.keep_memory(&memory).is_err());
+        assert!(store.save_member_state(&state).is_err());
     }
-    disk::without("memory.json");
-    disk::without("memory.json.earlier");
+    disk::remove_file("member-state.json");
+    disk::remove_file("member-state.json.previous");
 }
 
-fn hold(content: &[u8]) {
-    disk::file("hold.json", content);
-    let (store, now) = (Store::in_dir(disk::folder()), Uptime::now());
-    if let Ok(Some(hold)) = store.hold(&now) {
-        store.keep_hold(&hold, now.clone()).expect("keep it");
-        assert_eq!(store.hold(&now).ok().flatten(), Some(hold));
+fn check_fence(content: &[u8]) {
+    disk::write_file("fence.json", content);
+    let (store, now) = (StateStore::in_dir(disk::scratch_dir()), BootInstant::now());
+    if let Ok(Some(fence)) = store.load_active_fence(&now) {
+        store.save_fence(&fence, now.clone()).expect("save");
+        assert_eq!(store.load_active_fence(&now).ok().flatten(), Some(fence));
     }
-    disk::without("hold.json");
+    disk::remove_file("fence.json");
 }
 
-fn maintenance(content: &[u8]) {
-    disk::file("maintenance.json", content);
-    let store = Store::in_dir(disk::folder());
-    let kept = store.maintenance(1_800_000_000, &fuzz::cluster::expected(3));
-    for notice in kept.notices.all() {
-        let _ = (notice.to_string(), notice.fault(kept.now), notice.expired(kept.now));
+fn check_maintenance(content: &[u8]) {
+    disk::write_file("maintenance.json", content);
+    let store = StateStore::in_dir(disk::scratch_dir());
+    let local = store.load_maintenance(1_800_000_000, &fuzz::cluster::topology(3));
+    for record in local.records.iter() {
+        let _ = (
+            record.to_string(),
+            record.validation_error(local.read_at_unix_secs),
+            record.is_expired(local.read_at_unix_secs),
+        );
     }
-    assert_eq!(kept.notices.clone().merged(&kept.notices), kept.notices);
-    if kept.unreadable.is_none() {
-        store.keep_maintenance(&kept.notices).expect("keep them");
-        assert_eq!(store.maintenance(kept.now, &fuzz::cluster::expected(3)), kept);
+    assert_eq!(local.records.clone().merged_with(&local.records), local.records);
+    if local.read_error.is_none() {
+        store.save_maintenance(&local.records).expect("save");
+        assert_eq!(store.load_maintenance(local.read_at_unix_secs, &fuzz::cluster::topology(3)), local);
     }
-    disk::without("maintenance.json");
+    disk::remove_file("maintenance.json");
 }
 
-fn outcome(content: &[u8]) {
-    disk::file("outcome.json", content);
-    let store = Store::in_dir(disk::folder());
-    if let Some(outcome) = store.outcome() {
-        store.keep_outcome(&outcome).expect("keep it");
-        assert_eq!(store.outcome(), Some(outcome));
+fn check_outcome(content: &[u8]) {
+    disk::write_file("outcome.json", content);
+    let store = StateStore::in_dir(disk::scratch_dir());
+    if let Some(outcome) = store.load_last_outcome() {
+        store.save_last_outcome(&outcome).expect("save");
+        assert_eq!(store.load_last_outcome(), Some(outcome));
     }
-    disk::without("outcome.json");
+    disk::remove_file("outcome.json");
 }
 
-fn journal(content: &[u8]) {
-    disk::file("journal.jsonl", content);
-    let journal = Journal::in_dir(disk::folder());
-    let _ = (journal.deaths(Moment(1_800_000_000_000)), journal.deaths(Moment(0)), journal.last_leave());
-    disk::without("journal.jsonl");
+fn check_journal(content: &[u8]) {
+    disk::write_file("journal.jsonl", content);
+    let journal = Journal::in_dir(disk::scratch_dir());
+    let _ = (
+        journal.crash_history(Timestamp(1_800_000_000_000)),
+        journal.crash_history(Timestamp(0)),
+        journal.last_shutdown_duration(),
+    );
+    disk::remove_file("journal.jsonl");
 }
 
-fn next_state(content: &[u8]) {
-    disk::file("next-state.json", content);
-    let dir = disk::folder().to_owned();
-    let paths = Paths {
+fn check_next_state(content: &[u8]) {
+    disk::write_file("next-state.json", content);
+    let dir = disk::scratch_dir().to_owned();
+    let paths = MemberPaths {
         state_dir: dir.clone(),
         run_dir: dir.clone(),
         log_dir: dir.clone(),
@@ -190,28 +209,29 @@ fn next_state(content: &[u8]) {
         private_files: Vec::new(),
         persistent_disk: None,
     };
-    let left = NextState::left(&paths);
-    let _ = left.intent();
-    left.leave(&paths).expect("leave it");
-    assert_eq!(NextState::left(&paths), left);
-    NextState::forget(&paths);
+    let saved = BoshNextState::load_saved(&paths);
+    let _ = saved.leave_intent();
+    saved.save_for_drain(&paths).expect("save");
+    assert_eq!(BoshNextState::load_saved(&paths), saved);
+    BoshNextState::remove_saved(&paths);
 }
 
-/// The answers to both questions, with an empty line between them; and what was remembered.
-fn haproxy(text: &str) {
+/// Parses the input as HAProxy's stick table and statistics, separated by an empty line, and as the writer map file.
+fn check_haproxy(text: &str) {
     let (table, statistics) = text.split_once("\n\n").unwrap_or((text, ""));
-    let _ = writer::read(table, statistics).misplaced();
-    if let Some(remembered) = writer::remembered(text) {
-        assert_eq!(writer::remembered(&writer::file_of(Some(remembered))), Some(remembered));
+    let _ = writer::parse_snapshot(table, statistics).misrouted_servers();
+    if let Some(saved) = writer::parse_writer_map(text) {
+        assert_eq!(writer::parse_writer_map(&writer::render_writer_map(Some(saved))), Some(saved));
     }
 }
 
-/// The rows of the server's status, as JSON.
-fn status(content: &[u8]) {
+/// The input is the result of `SHOW GLOBAL STATUS` as a JSON object.
+fn check_wsrep_status(content: &[u8]) {
     let Ok(rows) = serde_json::from_slice::<BTreeMap<String, String>>(content) else { return };
-    if let Some(wsrep) = Wsrep::from_rows(&rows, false) {
-        let _ = (wsrep.members_with_data(), wsrep.lists_all(), wsrep.local_state_number(), wsrep.position());
-        assert_ne!(wsrep.same_view(&wsrep), Some(false));
-        same_again(&wsrep);
+    if let Some(wsrep) = WsrepStatus::from_rows(&rows, false) {
+        let _ =
+            (wsrep.data_member_count(), wsrep.is_address_list_current(), wsrep.local_state_number(), wsrep.position());
+        assert_ne!(wsrep.is_same_view(&wsrep), Some(false));
+        assert_json_round_trip(&wsrep);
     }
 }

@@ -1,5 +1,5 @@
-//! The agent's server as a whole: whatever comes on a connection, it neither panics nor hangs, goes on to answer, and
-//! does nothing for whoever does not show the password.
+//! Fuzzes the agent's HTTP server. It must not panic or hang, must keep serving, and must not act on an unauthenticated
+//! request.
 
 #![no_main]
 
@@ -8,79 +8,84 @@ use std::net::TcpStream;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use fuzz::{agent, mutate, parts};
+use fuzz::{agent, mutate, split_input};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 
-/// Bytes as they are; the same from somebody who stays; a request without the password; one with it.
-const KINDS: &[&str] = &["raw", "stays", "stranger", "stranger", "known", "known", "known"];
-/// So many who stay at the same time: of one address the agent lets 16 in.
-const STAY: usize = 6;
-/// These wait for a database that there is none of, for minutes.
-const SLOW: &[&str] = &["_mysql", "/v1/report"];
+/// `raw` sends the bytes unchanged, and `idle` then keeps the connection open. The other two kinds build a request
+/// without and with credentials. Repeating a kind makes it more likely.
+const KINDS: &[&str] = &["raw", "idle", "anonymous", "anonymous", "authenticated", "authenticated", "authenticated"];
+/// Must be below the limit of 16 connections that the agent allows per address.
+const MAX_IDLE_CONNECTIONS: usize = 6;
+/// Routes that would wait minutes for the missing database.
+const SLOW_ROUTES: &[&str] = &["_mysql", "/v1/report"];
 
-static STAYING: Mutex<VecDeque<(Instant, TcpStream)>> = Mutex::new(VecDeque::new());
+static IDLE_CONNECTIONS: Mutex<VecDeque<(Instant, TcpStream)>> = Mutex::new(VecDeque::new());
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
     mutate::mutate(data, size, max_size, seed, KINDS)
 });
 
 fuzz_target!(|data: &[u8]| -> Corpus {
-    let Some((kind, content)) = parts(data) else { return Corpus::Reject };
+    let Some((kind, content)) = split_input(data) else { return Corpus::Reject };
     match kind {
-        "raw" => refused(content, true),
-        "stays" => stays(content),
-        "stranger" => refused(&agent::request(content, false), false),
-        "known" => {
+        "raw" => check_rejected(content, true),
+        "idle" => check_idle_timeout(content),
+        "anonymous" => check_rejected(&agent::build_request(content, false), false),
+        "authenticated" => {
             let first = content.split(|b| *b == b'\n').next().unwrap_or_default();
-            if SLOW.iter().any(|slow| String::from_utf8_lossy(first).contains(slow)) {
+            if SLOW_ROUTES.iter().any(|route| String::from_utf8_lossy(first).contains(route)) {
                 return Corpus::Reject;
             }
-            known(content);
+            check_authenticated(content);
         }
         _ => return Corpus::Reject,
     }
-    assert!(matches!(agent::status(&good()), Some(200 | 503)), "the next one gets no answer");
+    assert!(matches!(agent::status_code(&request_health()), Some(200 | 503)), "the agent stopped serving");
     Corpus::Keep
 });
 
-fn good() -> Vec<u8> {
-    agent::answer(agent::sent(&agent::request(b"GET /", false), false))
+fn request_health() -> Vec<u8> {
+    agent::read_response(agent::send(&agent::build_request(b"GET /", false), false))
 }
 
-/// Without a database nobody is well, so that there is nothing that a stranger gets 2xx for.
-fn refused(bytes: &[u8], ends: bool) {
-    let before = agent::told();
-    let answer = agent::answer(agent::sent(bytes, ends));
-    let status = agent::status(&answer);
-    assert!(answer.is_empty() || status.is_some(), "no HTTP: {}", String::from_utf8_lossy(&answer));
-    assert!(!status.is_some_and(|s| (200..300).contains(&s)), "a stranger gets {status:?}");
-    assert_eq!(before, agent::told(), "a stranger tells the supervisor something");
+/// Without a database the member is unhealthy, so no unauthenticated request may return 2xx.
+fn check_rejected(bytes: &[u8], close_write: bool) {
+    let before = agent::supervisor_command_count();
+    let response = agent::read_response(agent::send(bytes, close_write));
+    let status = agent::status_code(&response);
+    assert!(response.is_empty() || status.is_some(), "not an HTTP response: {}", String::from_utf8_lossy(&response));
+    assert!(!status.is_some_and(|s| (200..300).contains(&s)), "an unauthenticated request returned {status:?}");
+    assert_eq!(before, agent::supervisor_command_count(), "an unauthenticated request reached the supervisor");
 }
 
-/// Somebody who neither says more nor goes is sent away in time.
-fn stays(bytes: &[u8]) {
-    let mut staying = STAYING.lock().unwrap_or_else(PoisonError::into_inner);
-    if staying.front().is_some_and(|(since, _)| since.elapsed() > agent::LONGEST)
-        && let Some((_, stream)) = staying.pop_front()
+/// Checks that the agent closes a connection that stays open without sending more data.
+fn check_idle_timeout(bytes: &[u8]) {
+    let mut connections = IDLE_CONNECTIONS.lock().unwrap_or_else(PoisonError::into_inner);
+    if connections.front().is_some_and(|(since, _)| since.elapsed() > agent::MAX_CONNECTION_TIME)
+        && let Some((_, stream)) = connections.pop_front()
     {
         let _ = stream.set_nonblocking(true);
-        let mut all = Vec::new();
-        let read = std::io::Read::read_to_end(&mut &stream, &mut all);
-        let still = read.is_err_and(|e| e.kind() == std::io::ErrorKind::WouldBlock);
-        assert!(!still, "a stranger has had a connection for longer than allowed");
+        let mut response = Vec::new();
+        let read = std::io::Read::read_to_end(&mut &stream, &mut response);
+        let is_open = read.is_err_and(|e| e.kind() == std::io::ErrorKind::WouldBlock);
+        assert!(!is_open, "an idle connection outlived its timeout");
     }
-    if staying.len() < STAY {
-        staying.push_back((Instant::now(), agent::sent(bytes, false)));
+    if connections.len() < MAX_IDLE_CONNECTIONS {
+        connections.push_back((Instant::now(), agent::send(bytes, false)));
     }
 }
 
-/// With the password everything is answered, and what is under way ends before the next request.
-fn known(content: &[u8]) {
-    let begun = Instant::now();
-    let answer = agent::answer(agent::sent(&agent::request(content, true), false));
-    assert!(answer.is_empty() || agent::status(&answer).is_some(), "no HTTP: {}", String::from_utf8_lossy(&answer));
-    // One that had to be told that nothing more comes may still be at it.
-    if begun.elapsed() > Duration::from_millis(250) {
+/// Checks that an authenticated request gets a valid response, or none.
+fn check_authenticated(content: &[u8]) {
+    let started = Instant::now();
+    let response = agent::read_response(agent::send(&agent::build_request(content, true), false));
+    assert!(
+        response.is_empty() || agent::status_code(&response).is_some(),
+        "not an HTTP response: {}",
+        String::from_utf8_lossy(&response)
+    );
+    // If the read timed out, the handler may is_open be running. Let it finish before the next input.
+    if started.elapsed() > Duration::from_millis(250) {
         std::thread::sleep(Duration::from_millis(50));
     }
 }

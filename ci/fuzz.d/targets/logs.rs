@@ -1,124 +1,135 @@
-//! Logs and journals, whoever wrote them; and what an incident report makes of them: no secret may show there.
+//! Fuzzes the error log and journal parsers, the timeline, and the secret masking of incident reports.
 
 #![no_main]
 
-use fuzz::{SECRET, mutate, parts, text};
+use diagnostics::timeline::journal::parse_journal_line;
+use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
+use fuzz::{SECRET, lossy_text, mutate, split_input};
+use galera::garbd_log::GarbdComponent;
+use galera::log_events::parse_error_log;
+use galera::log_markers::*;
+use galera::log_node_ids::parse_uuid_prefix;
+use galera::timestamp::Timestamp;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use mariadb_galera::galera::garbd_log::Component;
-use mariadb_galera::timeline::journal::entry;
-use mariadb_galera::timeline::{Known, Source, SourceKind, Timeline};
-use mariadb_galera::galera::log_events::log_events;
-use mariadb_galera::galera::log_identities::prefix;
-use mariadb_galera::galera::log_lines::*;
-use mariadb_galera::galera::moment::Moment;
-use mariadb_galera::report::part::Masking;
+use report::member::SecretMasker;
 
-const KINDS: &[&str] = &["log", "several", "journal", "by_heart", "by_name"];
+const KINDS: &[&str] = &["log", "multiple", "journal", "known_secret", "named_secret"];
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
     mutate::mutate(data, size, max_size, seed, KINDS)
 });
 
 fuzz_target!(|data: &[u8]| -> Corpus {
-    let Some((kind, content)) = parts(data) else { return Corpus::Reject };
-    let content = text(content);
+    let Some((kind, content)) = split_input(data) else { return Corpus::Reject };
+    let content = lossy_text(content);
     match kind {
-        "log" => log(&content),
-        "several" => several(&content),
-        "journal" => journal(&content),
-        "by_heart" => by_heart(&content),
-        "by_name" => by_name(&content),
+        "log" => check_error_log(&content),
+        "multiple" => check_multiple_sources(&content),
+        "journal" => check_journal(&content),
+        "known_secret" => check_known_secret(&content),
+        "named_secret" => check_named_secret(&content),
         _ => return Corpus::Reject,
     }
     Corpus::Keep
 });
 
-fn log(content: &str) {
-    let _ = (in_primary_component(content), must_restart(content), donor_found(content), queues_for_donor(content));
-    let _ = (transfer_kind(content, 0), ist_progress(content), begun_at(content), missing_tables(content));
-    let found = evidence(content);
-    let _ = (last_process(&found), last_component(&found), Component::last(content));
-    // One entry a kind, so that an agent's answer stays small whatever the log is.
-    assert!(found.len() <= 24 && found.iter().all(|e| e.text.chars().count() <= 240));
-    let (events, _) = log_events(content);
-    assert!(events.iter().all(|e| e.evidence.chars().count() <= 300));
-    let _ = content.lines().filter_map(prefix).count();
-    timeline(&[source("mysql/0", SourceKind::ErrorLog, content)]);
+fn check_error_log(content: &str) {
+    let _ = (
+        is_in_primary_component(content),
+        find_restart_required_error(content),
+        is_donor_selected(content),
+        is_waiting_for_donor(content),
+    );
+    let _ = (
+        detect_transfer_kind(content, 0),
+        ist_progress_counter(content),
+        last_bootstrap_position(content),
+        tables_with_missing_tablespace(content),
+    );
+    let markers = scan_last_run(content);
+    let _ = (last_started_pid(&markers), last_component(&markers), GarbdComponent::last_in_log(content));
+    // There is at most one marker per kind, which bounds the size of an agent's response.
+    assert!(markers.len() <= 24 && markers.iter().all(|e| e.last_line.chars().count() <= 240));
+    let (events, _) = parse_error_log(content);
+    assert!(events.iter().all(|e| e.raw_line.chars().count() <= 300));
+    let _ = content.lines().filter_map(parse_uuid_prefix).count();
+    check_timeline(&[source("mysql/0", LogSourceKind::ErrorLog, content)]);
 }
 
-fn source(member: &str, kind: SourceKind, text: &str) -> Source {
-    Source { member: member.into(), file: format!("{member}/log"), kind, text: text.into() }
+fn source(member: &str, kind: LogSourceKind, text: &str) -> LogSource {
+    LogSource { member: member.into(), file: format!("{member}/log"), kind, text: text.into() }
 }
 
-/// Logs and journals in turn, with a line `--` between them.
-fn several(content: &str) {
-    let kinds = [SourceKind::ErrorLog, SourceKind::Journal].into_iter().cycle();
+/// The input alternates error logs and journals, separated by lines that contain only `--`.
+fn check_multiple_sources(content: &str) {
+    let kinds = [LogSourceKind::ErrorLog, LogSourceKind::Journal].into_iter().cycle();
     let texts = content.split("\n--\n").take(6).zip(kinds).enumerate();
-    let sources: Vec<Source> = texts.map(|(n, (text, kind))| source(&format!("mysql/{}", n / 2), kind, text)).collect();
-    timeline(&sources);
+    let sources: Vec<LogSource> =
+        texts.map(|(n, (text, kind))| source(&format!("mysql/{}", n / 2), kind, text)).collect();
+    check_timeline(&sources);
 }
 
-fn journal(content: &str) {
+fn check_journal(content: &str) {
     for line in content.lines() {
-        let _ = entry(line);
+        let _ = parse_journal_line(line);
     }
-    timeline(&[source("mysql/0", SourceKind::Journal, content)]);
+    check_timeline(&[source("mysql/0", LogSourceKind::Journal, content)]);
 }
 
-/// Whatever a log says, the page that shows it has no markup of the log's making.
-fn timeline(sources: &[Source]) {
-    let marked: Vec<Source> =
-        sources.iter().map(|s| Source { text: s.text.replace('@', "<fuzz>"), ..s.clone() }).collect();
-    for (from, to) in [(None, None), (Some(Moment(1_400_000_000_000)), Some(Moment(1_500_000_000_000)))] {
-        let timeline = Timeline::of(&marked, Known { from, to, ..Known::default() });
-        let _ = (timeline.text(), timeline.is_empty());
+/// Checks that the timeline renders, and that its HTML page escapes log text.
+fn check_timeline(sources: &[LogSource]) {
+    let marked: Vec<LogSource> =
+        sources.iter().map(|s| LogSource { text: s.text.replace('@', "<fuzz>"), ..s.clone() }).collect();
+    for (from, to) in [(None, None), (Some(Timestamp(1_400_000_000_000)), Some(Timestamp(1_500_000_000_000)))] {
+        let timeline = Timeline::from_sources(&marked, TimelineContext { from, to, ..TimelineContext::default() });
+        let _ = (timeline.render_text(), timeline.is_empty());
         assert!(timeline.events.iter().all(|e| e.lane < timeline.lanes.len()));
-        assert!(!timeline.html().contains("<fuzz>"), "the page has markup of the log's making");
+        assert!(!timeline.render_html().contains("<fuzz>"), "log text was not escaped in the HTML page");
     }
 }
 
-/// A secret that the member knows shows nowhere, whatever stands around it.
-fn by_heart(content: &str) {
+/// A configured secret must be masked in any context. Each `@` in the input is replaced by the secret.
+fn check_known_secret(content: &str) {
     let content = content.replace('@', SECRET);
-    let masking = Masking::of([SECRET].into_iter());
-    let mut shown = vec![masking.lines(&content), masking.configuration(&content), masking.line(&content)];
-    shown.push(masking.command(&content.split('\n').map(str::to_owned).collect::<Vec<_>>()));
+    let masker = SecretMasker::from_secrets([SECRET].into_iter());
+    let mut outputs = vec![masker.mask_text(&content), masker.mask_config_file(&content), masker.mask_line(&content)];
+    outputs.push(masker.mask_command_line(&content.split('\n').map(str::to_owned).collect::<Vec<_>>()));
     if let Ok(tree) = serde_json::from_str(&content) {
-        shown.push(masking.json(tree).to_string());
+        outputs.push(masker.mask_json(tree).to_string());
     }
-    if let Some(text) = shown.iter().find(|text| text.contains(SECRET)) {
-        panic!("a secret that is known shows: {text:?}");
+    if let Some(text) = outputs.iter().find(|text| text.contains(SECRET)) {
+        panic!("a known secret was not masked: {text:?}");
     }
 }
 
-/// A secret that nobody knows by heart, behind a name that says what it is. The content has the name's rest, and
-/// what stands before and behind: a line each.
-fn by_name(content: &str) {
+/// An unknown secret must be masked if its key name identifies it. The three input lines are an affix for the key name,
+/// the text before the key, and the text after the value.
+fn check_named_secret(content: &str) {
     let mut parts = content.split('\n');
-    let (rest, before, behind) = (parts.next().unwrap_or(""), parts.next().unwrap_or(""), parts.next().unwrap_or(""));
-    // Quotes that do not match, and names of secrets before the one that is meant, make a line of which nobody can
-    // say where the value is.
-    let plain = |text: &str| {
+    let (affix, before, after) = (parts.next().unwrap_or(""), parts.next().unwrap_or(""), parts.next().unwrap_or(""));
+    // Skip contexts with quotes or other secret key names, because they make the extent of the value ambiguous.
+    let is_plain = |text: &str| {
         let text = text.to_ascii_lowercase();
-        let named = ["passw", "secret", "key", "token", "auth", "sekret"].iter().any(|name| text.contains(name));
-        !named && !text.contains(['"', '\'', '`', '\\'])
+        let names_secret = ["passw", "secret", "key", "token", "auth", "sekret"].iter().any(|name| text.contains(name));
+        !names_secret && !text.contains(['"', '\'', '`', '\\'])
     };
-    let word = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
-    if !plain(before) || !plain(behind) || !word(rest) {
+    let is_identifier = |text: &str| text.chars().all(|c| c.is_ascii_alphanumeric() || "_-.".contains(c));
+    if !is_plain(before) || !is_plain(after) || !is_identifier(affix) {
         return;
     }
-    let masking = Masking::default();
-    for name in [format!("{rest}password"), format!("Secret{rest}"), format!("api_key{rest}")] {
-        for (sign, end) in [("=", ""), (" = ", ""), (": ", ""), ("\": \"", "\""), ("='", "'"), (": \\\"", "\\\"")] {
-            // Where no quote ends it, a value ends at a space.
+    let masker = SecretMasker::default();
+    for name in [format!("{affix}password"), format!("Secret{affix}"), format!("api_key{affix}")] {
+        for (separator, end) in [("=", ""), (" = ", ""), (": ", ""), ("\": \"", "\""), ("='", "'"), (": \\\"", "\\\"")]
+        {
+            // An unquoted value ends at a space.
             let space = if end.is_empty() { " " } else { "" };
-            let line = format!("{before} {name}{sign}{SECRET}{end}{space}{behind}");
-            let shown = [masking.line(&line), masking.configuration(&line)];
-            assert!(shown.iter().all(|text| !text.contains(SECRET)), "a secret shows in {shown:?}");
+            let line = format!("{before} {name}{separator}{SECRET}{end}{space}{after}");
+            let outputs = [masker.mask_line(&line), masker.mask_config_file(&line)];
+            assert!(outputs.iter().all(|text| !text.contains(SECRET)), "a secret was not masked in {outputs:?}");
         }
     }
-    let command = ["mysql".into(), before.to_owned(), format!("-p{SECRET}"), format!("--{rest}password={SECRET}")];
-    assert!(!masking.command(&command).contains(SECRET), "a secret shows in a command");
-    let tree = serde_json::json!({ "a": [{ format!("x{rest}Password"): SECRET }, before] });
-    assert!(!masking.json(tree).to_string().contains(SECRET), "a secret shows in JSON");
+    let command = ["mysql".into(), before.to_owned(), format!("-p{SECRET}"), format!("--{affix}password={SECRET}")];
+    assert!(!masker.mask_command_line(&command).contains(SECRET), "a secret was not masked in a command");
+    let tree = serde_json::json!({ "a": [{ format!("x{affix}Password"): SECRET }, before] });
+    assert!(!masker.mask_json(tree).to_string().contains(SECRET), "a secret was not masked in JSON");
 }

@@ -1,4 +1,4 @@
-//! What another agent, a client of the API, or somebody at the supervisor's socket sends; and what is made of it.
+//! Fuzzes the messages of the agent API and the supervisor's control socket, and the rules that consume them.
 
 #![no_main]
 
@@ -7,14 +7,14 @@ use std::os::unix::net::UnixStream;
 use std::sync::Once;
 use std::time::Duration;
 
-use fuzz::{cluster, disk, mutate, parts, same_again, text};
+use fuzz::{assert_json_round_trip, cluster, disk, lossy_text, mutate, split_input};
+use host::agent_api::routes;
+use host::control_socket::{self, ControlReply, ControlRequest};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use mariadb_galera::peers::api;
-use mariadb_galera::cluster::arbitration::ArbitratorSeen;
-use mariadb_galera::cluster::maintenance::Kept;
-use mariadb_galera::cluster::observation::Observation;
-use mariadb_galera::report::part::Piece;
-use mariadb_galera::host::socket::{self, Reply, Request};
+use protocol::types::arbitrator::ArbitratorStatus;
+use protocol::types::maintenance::LocalMaintenance;
+use protocol::types::observation::Observation;
+use report::member::ReportChunk;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -25,19 +25,19 @@ const KINDS: &[&str] = &[
     "observation",
     "cluster",
     "cluster",
-    "hold",
-    "release",
+    "fence",
+    "unfence",
     "start",
-    "announce",
+    "intent",
     "stop",
     "departed",
-    "check",
+    "write_check",
     "maintenance",
-    "permit",
-    "kept",
+    "override",
+    "local_maintenance",
     "arbitrator",
-    "piece",
-    "problem",
+    "chunk",
+    "error",
     "socket",
 ];
 
@@ -46,94 +46,96 @@ fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
 });
 
 fuzz_target!(|data: &[u8]| -> Corpus {
-    let Some((kind, content)) = parts(data) else { return Corpus::Reject };
+    let Some((kind, content)) = split_input(data) else { return Corpus::Reject };
     match kind {
-        "request" => read::<Request>(content),
-        "reply" => read::<Reply>(content),
-        "observation" => observation(content),
-        "cluster" => concluded(content),
-        "hold" => read::<api::HoldBody>(content),
-        "release" => release(content),
-        "start" => read::<api::StartBody>(content),
-        "announce" => read::<api::AnnounceBody>(content),
-        "stop" => read::<api::StopBody>(content),
-        "departed" => read::<api::DepartedBody>(content),
-        "check" => read::<api::CheckBody>(content),
-        "maintenance" => maintenance(content),
-        "permit" => read::<api::PermitBody>(content),
-        "kept" => read::<Kept>(content),
-        "arbitrator" => read::<ArbitratorSeen>(content),
-        "piece" => read::<Piece>(content),
-        "problem" => read::<api::Problem>(content),
-        "socket" => answered(content),
+        "request" => check_round_trip::<ControlRequest>(content),
+        "reply" => check_round_trip::<ControlReply>(content),
+        "observation" => check_observation(content),
+        "cluster" => check_cluster(content),
+        "fence" => check_round_trip::<routes::FenceBody>(content),
+        "unfence" => check_unfence(content),
+        "start" => check_round_trip::<routes::StartBody>(content),
+        "intent" => check_round_trip::<routes::BootstrapIntentBody>(content),
+        "stop" => check_round_trip::<routes::StopBody>(content),
+        "departed" => check_round_trip::<routes::DepartedBody>(content),
+        "write_check" => check_round_trip::<routes::WriteCheckBody>(content),
+        "maintenance" => check_maintenance(content),
+        "override" => check_round_trip::<routes::MaintenanceOverrideBody>(content),
+        "local_maintenance" => check_round_trip::<LocalMaintenance>(content),
+        "arbitrator" => check_round_trip::<ArbitratorStatus>(content),
+        "chunk" => check_round_trip::<ReportChunk>(content),
+        "error" => check_round_trip::<routes::ErrorResponse>(content),
+        "socket" => check_control_socket(content),
         _ => return Corpus::Reject,
     }
     Corpus::Keep
 });
 
-fn read<T: Serialize + DeserializeOwned>(content: &[u8]) {
+fn check_round_trip<T: Serialize + DeserializeOwned>(content: &[u8]) {
     if let Ok(message) = serde_json::from_slice::<T>(content) {
-        same_again(&message);
+        assert_json_round_trip(&message);
     }
 }
 
-fn release(content: &[u8]) {
-    if let Ok(body) = serde_json::from_slice::<api::ReleaseBody>(content) {
-        assert_eq!(body.kept().is_some(), body.outcome.is_some());
+fn check_unfence(content: &[u8]) {
+    if let Ok(body) = serde_json::from_slice::<routes::UnfenceBody>(content) {
+        assert_eq!(body.to_stored_outcome().is_some(), body.outcome.is_some());
     }
 }
 
-/// Checked as the agent checks what a person sends.
-fn maintenance(content: &[u8]) {
-    let Ok(body) = serde_json::from_slice::<api::MaintenanceBody>(content) else { return };
-    for notice in body.notices.all() {
-        let _ = (notice.fault(1_800_000_000), notice.to_string(), notice.owner());
+/// Runs the validation that the agent applies to an operator's maintenance request.
+fn check_maintenance(content: &[u8]) {
+    let Ok(body) = serde_json::from_slice::<routes::MaintenanceBody>(content) else { return };
+    for record in body.records.iter() {
+        let _ = (record.validation_error(1_800_000_000), record.to_string(), record.owner());
     }
-    let merged = body.notices.clone().merged(&body.notices);
-    assert_eq!(merged, body.notices);
-    same_again(&body);
+    let merged = body.records.clone().merged_with(&body.records);
+    assert_eq!(merged, body.records);
+    assert_json_round_trip(&body);
 }
 
-/// One member's word, as whoever asked for it takes it.
-fn observation(content: &[u8]) {
+/// The input is one agent's response in a cluster of three.
+fn check_observation(content: &[u8]) {
     let Ok(value) = serde_json::from_slice::<Value>(content) else { return };
-    if let Ok(seen) = serde_json::from_value::<Observation>(value.clone()) {
-        same_again(&seen);
-        // Only an observation of the member that was asked is concluded from.
-        let asked = cluster::expected(3);
-        let views = cluster::views(&asked, &[value, Value::Null, Value::String("refused".into())]);
-        assert_eq!(views[0].seen().is_some(), seen.member.id == "id-0");
-        cluster::conclude(&asked, &views);
+    if let Ok(observation) = serde_json::from_value::<Observation>(value.clone()) {
+        assert_json_round_trip(&observation);
+        // An observation counts only if it comes from the member that was polled.
+        let topology = cluster::topology(3);
+        let peers = cluster::peer_statuses(&topology, &[value, Value::Null, Value::String("refused".into())]);
+        assert_eq!(peers[0].observation().is_some(), observation.member.id == "id-0");
+        cluster::run_all_rules(&topology, &peers);
     }
 }
 
-/// The words of all members.
-fn concluded(content: &[u8]) {
-    let Ok(told) = serde_json::from_slice::<Vec<Value>>(content) else { return };
-    let told = told.get(..told.len().min(5)).unwrap_or_default();
-    let expected = cluster::expected(told.len());
-    cluster::conclude(&expected, &cluster::views(&expected, told));
+/// The input is a JSON array with the responses of up to five agents.
+fn check_cluster(content: &[u8]) {
+    let Ok(responses) = serde_json::from_slice::<Vec<Value>>(content) else { return };
+    let responses = responses.get(..responses.len().min(5)).unwrap_or_default();
+    let topology = cluster::topology(responses.len());
+    cluster::run_all_rules(&topology, &cluster::peer_statuses(&topology, responses));
 }
 
-/// The socket gives every line one answer, and lives on.
-fn answered(content: &[u8]) {
+/// The control socket must refuse an invalid request and keep serving.
+fn check_control_socket(content: &[u8]) {
     static SERVING: Once = Once::new();
-    SERVING.call_once(|| socket::serve(disk::folder(), |_| Reply::done("it is so")).expect("listen"));
-    let mut stream = UnixStream::connect(socket::path_in(disk::folder())).expect("connect");
-    stream.set_read_timeout(Some(Duration::from_secs(8))).expect("set a limit");
-    // It may have heard enough before all is sent.
+    SERVING
+        .call_once(|| control_socket::spawn_server(disk::scratch_dir(), |_| ControlReply::done("ok")).expect("listen"));
+    let mut stream = UnixStream::connect(control_socket::socket_path(disk::scratch_dir())).expect("connect");
+    stream.set_read_timeout(Some(Duration::from_secs(8))).expect("set a timeout");
+    // The server may close the connection before it has read everything.
     let _ = stream.write_all(content);
     let _ = stream.shutdown(std::net::Shutdown::Write);
-    let mut answer = Vec::new();
-    if let Err(e) = stream.read_to_end(&mut answer) {
-        assert_eq!(e.kind(), std::io::ErrorKind::ConnectionReset, "the socket hangs");
+    let mut response = Vec::new();
+    if let Err(e) = stream.read_to_end(&mut response) {
+        assert_eq!(e.kind(), std::io::ErrorKind::ConnectionReset, "the control socket hangs");
     }
-    if !answer.is_empty() {
-        let reply: Reply = serde_json::from_slice(&answer).expect("an answer");
+    if !response.is_empty() {
+        let reply: ControlReply = serde_json::from_slice(&response).expect("parse the reply");
         let line = content.split(|b| *b == b'\n').next().unwrap_or_default();
-        let fine = serde_json::from_str::<Request>(&text(line)).is_ok();
-        assert!(fine || matches!(reply, Reply::Refused { .. }), "{reply:?}");
+        let is_valid = serde_json::from_str::<ControlRequest>(&lossy_text(line)).is_ok();
+        assert!(is_valid || matches!(reply, ControlReply::Refused { .. }), "{reply:?}");
     }
-    let good = socket::ask(disk::folder(), &Request::Status).expect("the next one is answered");
-    assert_eq!(good, Reply::done("it is so"));
+    let next_reply =
+        control_socket::send_request(disk::scratch_dir(), &ControlRequest::Status).expect("the socket still serves");
+    assert_eq!(next_reply, ControlReply::done("ok"));
 }

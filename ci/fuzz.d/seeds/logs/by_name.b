@@ -1,3 +1,0 @@
-by_name
-
-IDENTIFIED BY

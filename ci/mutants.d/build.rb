@@ -4,22 +4,26 @@ require 'fileutils'
 require_relative 'mutant'
 
 module Mutants
-  # Builds one unit test executable that contains all mutants. Each function starts with a `match` that selects a mutated
+  # Builds the unit test executables once, with all mutants. Each function starts with a `match` that selects a mutated
   # copy of its body. One build per mutant, as in cargo-mutants, would take a day.
   class Build
     TREE = File.join(OUT, 'tree')
-    CARGO = %w[cargo test --locked --lib --no-run --quiet --message-format json --config profile.dev.package.mariadb-galera.opt-level=0
-               --config profile.dev.package.mariadb-galera.debug=false].freeze
+    # The packages whose tests run. Each executable also exercises the mutants in the crates that it depends on.
+    PACKAGES = %w[galera protocol diagnostics galera-backup].freeze
+    CARGO = %w[cargo test --locked --lib --no-run --quiet --message-format json] + PACKAGES.flat_map do |name|
+      ['--package', name, '--config', "profile.dev.package.#{name}.opt-level=0", '--config', "profile.dev.package.#{name}.debug=false"]
+    end
     MARKER = %r{/\*mutant (\d+)\*/}
 
-    # The path of the test executable, and the mutants that compiled.
-    attr_reader :tests, :mutants
+    # The path of each crate's test executable by the crate's directory, and the mutants that compiled.
+    attr_reader :executables, :mutants
 
     def initialize(mutants)
       @mutants = mutants
       FileUtils.mkdir_p(TREE)
-      # rustc checks types before borrows, so it can take several rounds to remove all mutants that do not compile.
-      compile until @tests
+      # rustc checks types before borrows, and a crate only after its dependencies, so it takes several rounds to remove all
+      # mutants that do not compile.
+      compile until @executables
     end
 
     private
@@ -27,9 +31,12 @@ module Mutants
     def compile
       write_tree
       warn "compiling #{mutants.size} mutants"
-      output, = Open3.capture2({ 'CARGO_TARGET_DIR' => File.dirname(OUT) }, *CARGO, chdir: TREE, err: File.join(OUT, 'build.log'))
+      output, status = Open3.capture2({ 'CARGO_TARGET_DIR' => File.dirname(OUT) }, *CARGO, chdir: TREE, err: File.join(OUT, 'build.log'))
       messages = output.lines.map { |line| JSON.parse(line) }
-      @tests = messages.filter_map { |message| message['executable'] }.last and return
+      if status.success?
+        @executables = messages.select { |message| message['executable'] }.to_h { |message| [File.dirname(message['manifest_path']), message['executable']] }
+        return
+      end
       errors = messages.filter_map { |message| message['message'] }.select { |message| message['level'] == 'error' && message['spans'].any? }
       errors_by_mutant = errors.group_by { |error| mutant_number_at(error['spans'].find { |span| span['is_primary'] }) }
       Mutants.fail!("the build failed; see #{OUT}/build.log\n#{errors_by_mutant[0]&.map { |e| e['rendered'] }&.join}") if errors_by_mutant.empty? || errors_by_mutant[0]
@@ -44,13 +51,17 @@ module Mutants
 
     def write_tree
       system('rsync', '-rlc', '--delete', *%w[Cargo.toml Cargo.lock README.md src spec docs jobs], TREE, exception: true)
-      File.write(File.join(TREE, 'src/lib.rs'), "#![allow(warnings, unconditional_panic, arithmetic_overflow)]\n" \
-                                                "#{File.read('src/lib.rs')}#{File.read(File.join(__dir__, 'switch.rs'))}")
       mutants.group_by(&:file).each do |file, all|
         text = all.first.text.dup
         all.group_by(&:body).values.flat_map { |function_mutants| insertions(function_mutants) }.sort.reverse_each { |offset, code| text.insert(offset, code) }
         File.write(File.join(TREE, file), text)
       end
+      mutants.map { |mutant| mutant.file[%r{\Asrc/[^/]+}] }.uniq.each { |dir| add_switch(File.join(TREE, dir, 'lib.rs')) }
+    end
+
+    def add_switch(crate_root)
+      File.write(crate_root, "#![allow(warnings, unconditional_panic, arithmetic_overflow)]\n" \
+                             "#{File.read(crate_root)}/*mutant 0*/\n#{File.read(File.join(__dir__, 'switch.rs'))}")
     end
 
     def insertions(function_mutants)

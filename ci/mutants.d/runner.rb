@@ -6,17 +6,19 @@ require_relative 'build'
 module Mutants
   # Runs each mutant against the tests that reach its function, fastest first.
   class Runner
-    Test = Struct.new(:name, :seconds, :reached_functions)
-    # Only deterministic tests of pure code. The model and property tests take minutes, and every rule should be covered
-    # by a table-driven test case.
-    TESTS = %w[galera:: cluster:: words:: timeline:: --skip cluster::model --skip cluster::anything].freeze
+    Test = Struct.new(:crate_dir, :name, :seconds, :reached_functions)
+    # Only deterministic tests of pure code run, which in the backup crate are those of its rules. The `model` crate is left
+    # out: its tests take minutes, and every rule should be covered by a table-driven test case.
+    FILTERS = { 'backup' => %w[rules::] }.freeze
     ENVIRONMENT = { 'PROPTEST_RNG_SEED' => '1', 'PROPTEST_CASES' => '32', 'PROPTEST_MAX_SHRINK_ITERS' => '0',
                     'PROPTEST_DISABLE_FAILURE_PERSISTENCE' => '1', 'RUST_MIN_STACK' => (64 << 20).to_s, 'RUST_BACKTRACE' => '0' }.freeze
 
-    def initialize(executable)
-      @executable = executable
-      names = run('--list', *TESTS).first.scan(/^(\S+): test$/).flatten
-      @tests = parallel_map(names) { |name| run_baseline(name) }.sort_by(&:seconds)
+    def initialize(executables)
+      @executables = executables
+      names = executables.keys.flat_map do |dir|
+        [dir].product(run(dir, '--list', *FILTERS[File.basename(dir)]).first.scan(/^(\S+): test$/).flatten)
+      end
+      @tests = parallel_map(names) { |dir, name| run_baseline(dir, name) }.sort_by(&:seconds)
     end
 
     def survivors(mutants)
@@ -26,25 +28,25 @@ module Mutants
 
     private
 
-    def run_baseline(name)
-      output, status = run('--exact', '--nocapture', name)
+    def run_baseline(crate_dir, name)
+      output, status = run(crate_dir, '--exact', '--nocapture', name)
       Mutants.fail!("#{name} fails on unmutated code:\n#{output.lines.grep_v(/\A(reached |$)/).join}") unless status.success?
-      Test.new(name, output[/finished in ([\d.]+)s/, 1].to_f, output.scan(/^reached (\S+)$/).flatten)
+      Test.new(crate_dir, name, output[/finished in ([\d.]+)s/, 1].to_f, output.scan(/^reached (\S+)$/).flatten)
     end
 
     def survives?(mutant)
       function = mutant.function
       quick, slow = @tests.select { |test| test.reached_functions.include?(function) }.partition { |test| test.seconds < 0.03 }
-      [quick, *slow.each_slice(1)].reject(&:empty?).all? do |tests|
-        run('--exact', *tests.map(&:name), mutant: mutant.number, seconds: 3 + (5 * tests.sum(&:seconds)).ceil).last.success?
+      [*quick.group_by(&:crate_dir).values, *slow.each_slice(1)].all? do |tests|
+        run(tests.first.crate_dir, '--exact', *tests.map(&:name), mutant: mutant.number, seconds: 3 + (5 * tests.sum(&:seconds)).ceil).last.success?
       end
     end
 
     # A mutant may loop or allocate endlessly, which counts as killed. The limit is on CPU time, so that other load on the
     # machine does not affect it.
-    def run(*args, mutant: 0, seconds: 600)
-      Open3.capture2e(ENVIRONMENT.merge('MUTANT' => mutant.to_s), @executable, '--test-threads=1', *args,
-                      chdir: File.join(Build::TREE, 'src'), rlimit_cpu: seconds, rlimit_as: 4 << 30, rlimit_core: 0)
+    def run(crate_dir, *args, mutant: 0, seconds: 600)
+      Open3.capture2e(ENVIRONMENT.merge('MUTANT' => mutant.to_s), @executables.fetch(crate_dir), '--test-threads=1', *args,
+                      chdir: crate_dir, rlimit_cpu: seconds, rlimit_as: 4 << 30, rlimit_core: 0)
     end
 
     def parallel_map(items, &block)

@@ -70,7 +70,7 @@ jobs:
           ci/setup all
           ci/unpack ../blobstore/blobstore.tar blobs
           ci/blobs
-          ci/compile galera-4 haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
+          ci/compile galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera rsync socat
           ci/test-packages
           LAB_SERIES=11.8 ci/test --only compiled_packages
 
@@ -123,7 +123,7 @@ jobs:
         - -euc
         - |
           ci/setup packages
-          version=$(grep -m 1 '^version' src/Cargo.toml | cut -d '"' -f 2)
+          version=$(grep -m 1 '^version' src/workspace.toml | cut -d '"' -f 2)
           ci/unpack ../blobstore/blobstore.tar blobs .blobstore
           ci/release --final "$version" "../artifacts/mariadb-galera-$version.tgz"
           tar cf ../artifacts/blobstore.tar --hard-dereference .blobstore blobs

@@ -59,8 +59,8 @@ module Release
 
     # Members report the Cargo version to each other, and `galera-ctl status` shows it to operators.
     def check_cargo_version
-      cargo_version = File.read('src/Cargo.toml')[/^version = "(.*)"/, 1]
-      raise Error, "the executables would report version #{cargo_version}: set #{@version} in src/Cargo.toml, build, and commit" unless cargo_version == @version
+      cargo_version = File.read('src/workspace.toml')[/^version = "(.*)"/, 1]
+      raise Error, "the executables would report version #{cargo_version}: set #{@version} in src/workspace.toml, build, and commit" unless cargo_version == @version
     end
 
     def build(dir)

@@ -9,6 +9,7 @@ module Release
   module Licenses
     DOCUMENT = 'docs/licenses.md'
     PLATFORM = 'x86_64-unknown-linux-gnu'
+    EXECUTABLES = %w[mariadb-galera galera-backup].freeze
     # Licenses that allow linking a crate into Apache-2.0 executables.
     ACCEPTED = ['0BSD', 'Apache-2.0', 'Apache-2.0 WITH LLVM-exception', 'BSD-2-Clause', 'BSD-3-Clause', 'BSL-1.0', 'CC0-1.0',
                 'CDLA-Permissive-2.0', 'ISC', 'MIT', 'MPL-2.0', 'Unicode-3.0', 'Unlicense', 'Zlib'].freeze
@@ -55,21 +56,18 @@ module Release
     def row(*cells) = "|#{cells.map { |cell| cell ? " #{cell} |" : ' |' }.join}"
 
     def crates(root = ROOT)
-      found = metadata(root)['packages'].select { |p| p['source'] }.sort_by { |p| [p['name'], p['version']] }
+      packages = JSON.parse(cargo(root, 'metadata', '--format-version', '1'))['packages']
+      found = packages.select { |p| p['source'] }.sort_by { |p| [p['name'], p['version']] }
       found.map { |p| { 'license' => OVERRIDES["#{p['name']} #{p['version']}"] }.merge(p.compact) }
     end
 
     # Returns the IDs of the crates linked into the executables on PLATFORM: the transitive normal dependencies.
     # Procedural macros and their dependencies are excluded, because they run only in the compiler.
+    # This uses `cargo tree`, because `cargo metadata` also enables the features that only tests use.
     def linked(root = ROOT)
-      found = metadata(root, '--filter-platform', PLATFORM)
-      macros = found['packages'].select { |p| p['targets'].any? { |t| t['kind'].include?('proc-macro') } }.map { |p| p['id'] }
-      dependencies = found['resolve']['nodes'].to_h do |node|
-        [node['id'], node['deps'].select { |d| d['dep_kinds'].any? { |k| k['kind'].nil? } }.map { |d| d['pkg'] } - macros]
-      end
-      reachable = found['workspace_members'].dup
-      reachable.each { |id| reachable.concat(dependencies.fetch(id) - reachable) }
-      reachable - found['workspace_members']
+      tree = cargo(root, 'tree', *EXECUTABLES.flat_map { |name| ['--package', name] }, '--target', PLATFORM,
+                   '--edges', 'normal,no-proc-macro', '--prefix', 'none').scan(/^(\S+) v(\S+)/)
+      crates(root).select { |crate| tree.include?(crate.values_at('name', 'version')) }.map { |crate| crate['id'] }
     end
 
     # Returns whether ACCEPTED licenses satisfy an SPDX expression such as 'MIT OR (Apache-2.0 AND ISC)'.
@@ -81,10 +79,10 @@ module Release
 
     def any_alternative_accepted?(text) = text.split('|').any? { |all| all.split(/\bAND\b/).all? { |one| ACCEPTED.include?(one.strip) } }
 
-    def metadata(root, *options)
-      out, err, status = Open3.capture3('cargo', 'metadata', '--locked', '--format-version', '1', *options, chdir: root)
-      raise Error, "`cargo metadata` failed: #{err.strip}" unless status.success?
-      JSON.parse(out)
+    def cargo(root, command, *options)
+      out, err, status = Open3.capture3('cargo', command, '--locked', *options, chdir: root)
+      raise Error, "`cargo #{command}` failed: #{err.strip}" unless status.success?
+      out
     end
   end
 end

@@ -56,7 +56,7 @@ RSpec.describe 'The release', type: :rendering do
         templates.grep(%r{\Abin/}).each do |file|
           lines = read('jobs', job, 'templates', file).lines
           expect(lines.size).to be <= 10
-          expect(lines.last).to match(%r{\Aexec /var/vcap/packages/mariadb-galera/bin/galera-[a-z]+ --config /var/vcap/jobs/\S+\.yml})
+          expect(lines.last).to match(%r{\Aexec /var/vcap/packages/(mariadb-galera|galera-backup)/bin/galera-[a-z]+ --config /var/vcap/jobs/\S+\.yml})
           config = lines.last[%r{--config /var/vcap/jobs/(\S+)}, 1]
           owner, path = config.split('/', 2)
           expect(jobs.fetch(owner)['templates'].values).to include(path)
@@ -113,16 +113,16 @@ RSpec.describe 'The release', type: :rendering do
 
   describe 'packages' do
     it 'take in everything that Cargo builds from' do
-      globs = YAML.load_file(File.join(RELEASE_DIR, 'packages/mariadb-galera/spec'))['files'].reject { |g| g.end_with?('.tar') }
+      globs = %w[mariadb-galera galera-backup].flat_map { |name| YAML.safe_load(read('packages', name, 'spec'))['files'] }
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
       there = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
       # What only tests read stays out; the toolchain is a package of its own.
-      expect(there.reject { |f| f.end_with?('.md') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/') } - packed).to eq([])
+      expect(there.reject { |f| f.end_with?('.md') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/') } - packed).to eq([])
       expect(packed.select { |f| File.symlink?(File.join(RELEASE_DIR, 'src', f)) }).to eq([])
     end
 
     it 'contain every program that a script or a configuration names' do
-      bins = read('src/main.rs').scan(/^    \("(galera-[a-z]+)", /).flatten
+      bins = read('src/app/main.rs').scan(/^    \("(galera-[a-z]+)", /).flatten
       named = jobs.keys.flat_map { |job| files_of(job).values.join.scan(%r{/var/vcap/packages/mariadb-galera/bin/([\w-]+)}).flatten }
       expect(named.uniq - bins).to eq([])
       packaging = read('packages/mariadb/packaging')

@@ -8,7 +8,7 @@ require_relative '../../ci/release.d/compile'
 # that must already be fetched. The large ones take longer than all other tests together, so they are skipped unless
 # `ci/compile` has built them.
 RSpec.describe 'Package', :packages do
-  small = %w[rust-1-linux mariadb-galera socat rsync haproxy galera-4]
+  small = %w[rust-1-linux mariadb-galera galera-backup socat rsync haproxy galera-4]
   large = %w[mariadb mariadb-11-8]
 
   # Returns the ELF files in a compiled package.
@@ -82,11 +82,18 @@ RSpec.describe 'Package', :packages do
         end
       when 'mariadb-galera'
         it 'contains only the executable, a working link for each program, man pages and completions' do
-          programs = File.read(File.join(RELEASE_DIR, 'src/main.rs')).scan(/^    \("(galera-[a-z]+)", /).flatten
+          programs = File.read(File.join(RELEASE_DIR, 'src/app/main.rs')).scan(/^    \("(galera-[a-z]+)", /).flatten
           manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh)\b}) }
           expect(manuals).to include('share/man/man1/galera-ctl.1', 'share/bash-completion/completions/galera-ctl.bash')
           expect(rest).to match_array(['share', 'bin', 'bin/mariadb-galera', *programs.map { |b| "bin/#{b}" }])
           programs.each { |b| expect(run(directory, name, "/var/vcap/packages/#{name}/bin/#{b}", '--help')).to include('Usage') }
+        end
+      when 'galera-backup'
+        it 'contains only the executable, man pages and completions' do
+          manuals, rest = Dir.glob('**/*', base: directory).partition { |path| path.match?(%r{\Ashare/(man|bash-completion|zsh)\b}) }
+          expect(manuals).to include('share/man/man1/galera-backup.1', 'share/bash-completion/completions/galera-backup.bash')
+          expect(rest).to match_array(%w[share bin bin/galera-backup])
+          expect(run(directory, name, "/var/vcap/packages/#{name}/bin/galera-backup", '--help')).to include('Usage')
         end
       when 'socat'
         it 'supports TLS for SST' do

@@ -1,5 +1,6 @@
 # frozen_string_literal: true
 
+require 'open3'
 require_relative '../../ci/release.d/crates'
 
 # Compares each package's spec with what its packaging script uses. Blob names come from config/blobs.yml, so the
@@ -18,10 +19,15 @@ RSpec.describe 'The packages' do
     blobs + Dir.glob(glob, File::FNM_DOTMATCH, base: File.join(RELEASE_DIR, 'src'))
   end
 
+  # Returns the packaging script, followed by the files from src/ that it sources.
+  def full_script(package)
+    [package.packaging, *package.packaging.scan(%r{^source \./(\S+)}).flatten.map { |path| File.read(package.files.fetch(path)) }].join
+  end
+
   # Returns the package paths that the packaging script mentions, such as 'socat/socat-*.tar.bz2', with braces expanded.
   def referenced_paths(package)
     folders = package.globs.filter_map { |g| g[%r{\A[\w-]+/}] }.uniq
-    script = package.packaging.lines.grep_v(/^\s*#/).join
+    script = full_script(package).lines.grep_v(/^\s*#/).join
     script.scan(/(?<![\w\/"}.-])(?:#{folders.map { |f| Regexp.escape(f) }.join('|')})[^\s"';]+/).flat_map do |path|
       alternatives = path[/\{([^}]+)\}/, 1] or next [path]
       alternatives.split(',').map { |one| path.sub(/\{[^}]+\}/, one) }
@@ -59,7 +65,7 @@ RSpec.describe 'The packages' do
       end
 
       it 'uses neither the network nor host-specific paths' do
-        expect(package.packaging).not_to match(%r{https?://|\b(?:curl|wget|git|apt(?:-get)?|rustup)\s|/usr/local|\$HOME|/root})
+        expect(full_script(package)).not_to match(%r{https?://|\b(?:curl|wget|git|apt(?:-get)?|rustup)\s|/usr/local|\$HOME|/root})
       end
     end
   end
@@ -67,6 +73,15 @@ RSpec.describe 'The packages' do
   it 'compile both MariaDB series identically, except for the archive and the line editing library' do
     scripts = %w[mariadb mariadb-11-8].map { |name| Release::Package.new(name).packaging.lines.grep_v(%r{^$|mariadb/mariadb-|readline|libedit}i) }
     expect(scripts.last).to eq(scripts.first)
+  end
+
+  %w[mariadb-galera galera-backup].each do |name|
+    it "include in #{name} the sources of exactly the workspace crates that it builds" do
+      tree, status = Open3.capture2(*%W[cargo tree --locked --package #{name} --edges normal,build --prefix none], chdir: RELEASE_DIR)
+      expect(status).to be_success
+      built = tree.scan(%r{\(/.*/src/([\w-]+)\)}).flatten.uniq
+      expect(Release::Package.new(name).globs.grep(/\.rs\z/)).to match_array(built.map { |dir| "#{dir}/**/*.rs" })
+    end
   end
 
   it 'are each used by a job or as a compile dependency' do

@@ -14,7 +14,7 @@ RSpec.describe 'ci/release --final' do
   def run(*command) = Open3.capture2e({ 'HOME' => home, 'PATH' => "#{home}/bin:#{ENV.fetch('PATH')}" }, *command, chdir: root)
   def run!(*command) = run(*command).then { |out, status| status.success? ? out : raise(out) }
   def commit = run!('git add -A && git -c user.name=a -c user.email=a@example.com commit -qm change')
-  def set_cargo_version(version) = write('src/Cargo.toml', %(version = "#{version}"\n)) && commit
+  def set_cargo_version(version) = write('src/workspace.toml', %([workspace.package]\nversion = "#{version}"\n)) && commit
   def release_final(version) = set_cargo_version(version) && run!('ci/release', '--final', version) && commit
   def add_changelog_entry(text) = write('CHANGELOG.md', read('CHANGELOG.md').sub("Unreleased\n", "Unreleased\n\n#{text}\n")) && commit
   def files = run!('find . -name .git -prune -o -type f -exec sha256sum {} + | sort')

@@ -20,10 +20,10 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
   end
 
   def touch(path) = write(path, "#{File.read(File.join(@root, path))}\n")
-  def fingerprint = Release::Package.new('mariadb-galera', @root).fingerprint
+  def fingerprint(name = 'mariadb-galera') = Release::Package.new(name, @root).fingerprint
 
-  %w[src/Cargo.toml src/Cargo.lock src/lib.rs src/main.rs packages/mariadb-galera/packaging
-     blobs/mariadb-galera/crates.tar].each do |file|
+  %w[src/workspace.toml src/Cargo.lock src/cargo-build.sh src/app/Cargo.toml src/app/main.rs src/protocol/lib.rs
+     packages/mariadb-galera/packaging blobs/mariadb-galera/crates.tar].each do |file|
     it "changes when #{file} is modified" do
       expect { touch(file) }.to(change { fingerprint })
     end
@@ -31,10 +31,15 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
 
   it 'changes when a source file is added, and reverts when the file is removed' do
     before = fingerprint
-    write('src/cluster/new.rs', '')
+    write('src/protocol/rules/new.rs', '')
     expect(fingerprint).not_to eq(before)
-    FileUtils.rm(File.join(@root, 'src/cluster/new.rs'))
+    FileUtils.rm(File.join(@root, 'src/protocol/rules/new.rs'))
     expect(fingerprint).to eq(before)
+  end
+
+  it 'ignores the backup sources and the model checker' do
+    expect { %w[src/backup/main.rs src/model/lib.rs].each { |file| touch(file) } }.not_to(change { fingerprint })
+    expect { touch('src/backup/main.rs') }.to(change { fingerprint('galera-backup') })
   end
 
   it 'changes when the dependencies change' do
@@ -51,8 +56,9 @@ RSpec.describe 'The fingerprint of mariadb-galera' do
     expect { fingerprint }.to raise_error(Release::Error, /nothing matches mariadb-galera.crates.tar; .*`ci.vendor`/)
   end
 
-  it 'covers the lock file that the workspace Cargo.lock links to' do
+  it 'covers the files that Cargo.toml and Cargo.lock in the repository root link to' do
+    expect(File.readlink(File.join(RELEASE_DIR, 'Cargo.toml'))).to eq('src/workspace.toml')
     expect(File.readlink(File.join(RELEASE_DIR, 'Cargo.lock'))).to eq('src/Cargo.lock')
-    expect(Release::Package.new('mariadb-galera', @root).files.keys).to include('Cargo.toml', 'Cargo.lock')
+    expect(Release::Package.new('mariadb-galera', @root).files.keys).to include('workspace.toml', 'Cargo.lock')
   end
 end

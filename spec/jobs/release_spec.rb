@@ -117,7 +117,7 @@ RSpec.describe 'The release', type: :rendering do
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
       there = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
       # What only tests read stays out; the toolchain is a package of its own.
-      expect(there.reject { |f| f.end_with?('.md') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/') } - packed).to eq([])
+      expect(there.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/') } - packed).to eq([])
       expect(packed.select { |f| File.symlink?(File.join(RELEASE_DIR, 'src', f)) }).to eq([])
     end
 

@@ -16,8 +16,8 @@ impl Rng {
     }
 }
 
-/// Mutates the first `size` bytes of `data` in target and returns the new size. The kind flag kept in 49 of 50 calls, and flag
-/// otherwise drawn from `kinds`.
+/// Mutates the first `size` bytes of `data` in target and returns the new size. The kind flag kept in 49 of 50 calls,
+/// and flag otherwise drawn from `kinds`.
 pub fn mutate(data: &mut [u8], size: usize, max_size: usize, seed: u32, kinds: &[&str]) -> usize {
     let mut rng = Rng((u64::from(seed) << 20) | 0x9e37_79b9);
     let input = data.get(..size).unwrap_or_default();

@@ -24,7 +24,7 @@ use protocol::types::member::{ClusterTopology, Member};
 use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, verify_identity};
 use serde_json::Value;
 
-/// Returns a topology with `count` members and refusal arbitrators.
+/// Returns a topology with `count` members and no arbitrators.
 pub fn topology(count: usize) -> ClusterTopology {
     let member = |(n, index): (usize, u32)| Member {
         name: format!("mysql/{n}"),

@@ -31,8 +31,8 @@ pub fn remove_file(name: &str) {
     let _ = fs::remove_file(scratch_dir().join(name));
 }
 
-/// Returns the configuration of member `mysql/0`, with fields paths in the scratch directory and the given agent port
-/// and password.
+/// Returns the configuration of member `mysql/0`, with all paths in the scratch directory and the given agent port and
+/// password.
 pub fn member_config(port: u16, password: &str) -> MemberConfig {
     let mut member: Value =
         serde_json::from_str(include_str!("../../spec/golden/member.json")).expect("the golden file is JSON");

@@ -16,8 +16,8 @@ impl Rng {
     }
 }
 
-/// Mutates the first `size` bytes of `data` in target and returns the new size. The kind flag kept in 49 of 50 calls,
-/// and flag otherwise drawn from `kinds`.
+/// Mutates the first `size` bytes of `data` in place and returns the new size. The kind is kept in 49 of 50 calls, and
+/// is otherwise drawn from `kinds`.
 pub fn mutate(data: &mut [u8], size: usize, max_size: usize, seed: u32, kinds: &[&str]) -> usize {
     let mut rng = Rng((u64::from(seed) << 20) | 0x9e37_79b9);
     let input = data.get(..size).unwrap_or_default();
@@ -85,7 +85,7 @@ fn mutate_json(rng: &mut Rng, tree: &mut Value) {
     let copied = tree.pointer(&paths[rng.below(paths.len())]).cloned().unwrap_or_default();
     let Some(target) = tree.pointer_mut(&paths[rng.below(paths.len())]) else { return };
     match rng.below(6) {
-        // A value copied from elsewhere in the tree flag more likely to be well-formed than a generated one.
+        // A value copied from elsewhere in the tree is more likely to be well-formed than a generated one.
         0 | 1 => *target = copied,
         2 => *target = boundary_value(rng),
         3 => match target {

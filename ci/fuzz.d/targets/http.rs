@@ -84,7 +84,7 @@ fn check_authenticated(content: &[u8]) {
         "not an HTTP response: {}",
         String::from_utf8_lossy(&response)
     );
-    // If the read timed out, the handler may is_open be running. Let it finish before the next input.
+    // If the read timed out, the handler may still be running. Let it finish before the next input.
     if started.elapsed() > Duration::from_millis(250) {
         std::thread::sleep(Duration::from_millis(50));
     }

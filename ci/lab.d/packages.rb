@@ -13,7 +13,8 @@ class Lab
   class Packages
     MARIADB = %w[mariadb mariadb-install-db mariadb-backup mariabackup mbstream mariadb-upgrade mariadb-check my_print_defaults
                  resolveip mariadb-dump].freeze
-    COMPILED = %w[galera-4 galera-backup haproxy mariadb mariadb-11-8 mariadb-galera rsync socat].freeze
+    # Every package of the release except the Rust toolchain, which only compilation VMs use.
+    COMPILED = Dir.children(File.expand_path('../../packages', __dir__)).grep_v(/\Arust-/).sort.freeze
     # Debian's versions of these differ from the release's. `ci/test-packages` compiles them.
     PREFER_COMPILED = %w[galera-4 haproxy rsync socat].freeze
     # socat and rsync are found by PATH.

@@ -3,31 +3,50 @@ info:
   title: galera-agent
   version: "1"
   description: >
-    How one member of a MariaDB Galera cluster is, and orders for it. Every request is answered within a
-    bound, also when mariadbd hangs.
+    Status, health checks and control of one member of a MariaDB Galera cluster. The agent forwards commands to the
+    member's supervisor (galera-start). Every request has a timeout, so the agent answers even if mariadbd hangs.
+    Every route that needs credentials returns 403 if the request has an Origin header.
   license: {name: Apache-2.0}
 security:
 - basic: []
 paths:
   /:
     get: &health
-      summary: Whether clients may be sent to this member
+      summary: Check whether this member can take clients
+      description: >
+        The body is a health code. If the request has valid credentials and there is more detail, the body is
+        `code: message`.
       security: []
       parameters:
-      - {name: current, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: "For readers: 503 `behind` where it is not Synced, and has transactions to apply"}
+      - name: current
+        in: query
+        required: false
+        allowEmptyValue: true
+        schema: {type: string}
+        description: For read traffic. Returns 503 `behind` if the member is not Synced and has write sets to apply
       responses:
-        "200": {description: "`synced`: it serves; `out`, `writes-stalled` or `disk-fault`: so does it, where no other member serves without such a fault; with `: sentence` for whoever shows the password, where there is more to say", content: {text/plain: {schema: {type: string, pattern: "^(synced|out|writes-stalled|disk-fault)(: .+)?$"}}}}
-        "404": {description: "It stands aside; only with the headers X-Galera-Proxy and X-Galera-Proxy-Key", content: {text/plain: {schema: {type: string}}}}
-        "503": {description: "It does not serve: a word, and `word: sentence` for whoever shows the password", content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}}
+        "200":
+          description: >
+            The member can take clients. The code is normally `synced`. A member with the code `out-of-rotation`,
+            `writes-stalled` or `disk-fault` passes only as a last resort, if no unimpaired member is serving.
+          content: {text/plain: {schema: {type: string, pattern: "^(synced|out-of-rotation|writes-stalled|disk-fault)(: .+)?$"}}}
+        "404":
+          description: >
+            The member is draining: keep existing connections and send no new ones. Returned only to proxies, which
+            send the headers X-Galera-Proxy and X-Galera-Proxy-Key.
+          content: {text/plain: {schema: {type: string}}}
+        "503":
+          description: The member cannot take clients. The health code gives the reason
+          content: {text/plain: {schema: {type: string, pattern: "^[a-z -]+(: .+)?$"}}}
   /galera_status:
     get: *health
   /api/v1/status:
     get:
-      summary: The same, as proxies of Cloud Foundry ask
+      summary: Get the member's health in the format that Cloud Foundry's proxy expects
       security: []
       responses:
         "200":
-          description: Galera's words, and whether the member is fit for clients
+          description: The member's wsrep state and health check result
           content:
             application/json:
               schema:
@@ -37,63 +56,113 @@ paths:
                   wsrep_local_state: {type: integer}
                   wsrep_local_state_comment: {type: string}
                   wsrep_local_index: {type: integer}
-                  healthy: {type: boolean}
-                  maintenance: {type: boolean, description: Whether this member is in maintenance}
-        "500": {description: SQL does not answer; a word, content: {text/plain: {schema: {type: string}}}}
+                  healthy: {type: boolean, description: Whether the member can take clients}
+                  maintenance: {type: boolean, description: Whether the member is in maintenance mode}
+        "500": {description: The wsrep status is unavailable. The body is the health code, content: {text/plain: {schema: {type: string}}}}
   /v1/observation:
     get:
-      summary: Everything that this agent can see of its member, looked at for this request; with ?latest, looked at last
+      summary: Get everything that the agent can observe about its member
+      description: By default the agent takes a fresh observation. Use at most one of the query parameters.
+      parameters:
+      - name: latest
+        in: query
+        required: false
+        allowEmptyValue: true
+        schema: {type: string}
+        description: Return the most recent observation instead of waiting for a fresh one
+      - name: applied
+        in: query
+        required: false
+        allowEmptyValue: true
+        schema: {type: string}
+        description: First wait briefly until the member has applied all write sets delivered so far
       responses:
         "200":
-          description: Facts with their source, no opinion
+          description: Raw facts about the member, without a diagnosis
           content:
             application/json:
               schema:
                 type: object
-                required: [member, at, supervisor, process, process_seconds, deaths, log, ports, sql, wsrep, disk, host, peers, arbitrators, memory, maintenance, position]
+                required: [member, observed_at, supervisor, process, process_uptime_secs, crashes, log_findings, listening_ports, sql, wsrep, disk, host, peer_ports, arbitrators, member_state, maintenance, position_status]
                 properties:
-                  member: {type: object, required: [name, id, az, cluster, expects, version, boot_id, auto_recovery, series]}
-                  at: {type: string, format: date-time}
-                  supervisor: {type: object, required: [is]}
-                  process: {type: object, nullable: true}
-                  process_seconds: {type: integer, nullable: true}
-                  deaths: {type: object, required: [in_a_row, last_end, last_hour, within_seconds, counted]}
-                  log: {type: array, items: {type: object, required: [kind, text, times]}}
-                  ports: {type: object, required: [sql, galera, ist, sst]}
-                  sql: {type: object, required: [is]}
-                  stalled: {type: object, nullable: true, required: [seconds, waits, behind, before, sure, forgotten]}
-                  held_down: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did within 45 s"}
-                  schema: {type: object, nullable: true, required: [print, server, from, to, odd]}
+                  member:
+                    type: object
+                    description: The member's identity and the cluster configuration that it was deployed with
+                    required: [name, id, az, cluster_name, expected_members, version, boot_id, auto_recovery, mariadb_series]
+                  observed_at: {type: string, format: date-time}
+                  supervisor: {type: object, required: [type], description: "The supervisor's status. `type` is `present` or `absent`"}
+                  process: {type: object, nullable: true, description: "The mariadbd process, or null if none is running"}
+                  process_uptime_secs: {type: integer, nullable: true}
+                  crashes:
+                    type: object
+                    description: Counts of unexpected mariadbd exits
+                    required: [consecutive, last_exit, last_was_sigkill, last_hour_count, last_hour_span_secs, total]
+                  log_findings:
+                    type: array
+                    description: Known messages found in the MariaDB error log
+                    items: {type: object, required: [kind, last_line, count]}
+                  listening_ports: {type: object, required: [sql, galera, ist, sst]}
+                  sql: {type: object, required: [type], description: The result of opening a new SQL connection}
+                  write_stall:
+                    type: object
+                    nullable: true
+                    description: Write statements that are blocked although Galera reports the member as healthy
+                    required: [stalled_secs, blocked_statement, running_statement, lock_holders, lock_holders_confirmed, idle_lock_session_id]
+                  stall_damping_active: {type: boolean, description: "Whether clients are kept away because writes hang or fail, or did so in the last 45 s"}
+                  schema:
+                    type: object
+                    nullable: true
+                    description: A fingerprint of the table definitions, for comparing members
+                    required: [fingerprint, server_version, first_seqno, last_seqno, unsupported_tables]
                   missing_tables: {type: array, items: {type: string}}
-                  kept_aside: {type: array, items: {type: string}}
-                  wsrep: {type: object, nullable: true}
-                  disk: {type: object, required: [unreadable, initialised, user_databases, grastate, saved_view, cache_history]}
-                  host: {type: object, required: [free_bytes, free_inodes, write_milliseconds, write_fault, write_fault_seconds, tmp_fault, tmp_fault_seconds, log_fault, ephemeral_free_bytes, swapped_bytes, clock, load]}
-                  reserves: {type: object, required: [syncs_commits, gcache_bytes, written, data_bytes]}
-                  past: {type: object, required: [last_sst, deaths, oom_kills, longest_absence, events]}
-                  peers: {type: array, items: {type: object, required: [name, agent, galera]}}
-                  arbitrators: {type: array, items: {type: object, required: [name, seen, why_unseen]}}
-                  memory: {type: object, required: [lineage, incarnation, last_position, joining, founding, started, departed, damaged]}
-                  going_for_good: {type: boolean, description: "Whether BOSH is about to delete this instance, and its disk"}
-                  out: {type: boolean, description: Whether an operator has taken it out of service for clients}
-                  applied_all: {type: boolean, description: "With ?applied: whether all that its group had delivered when it was asked is applied in it"}
-                  maintenance: {type: object, required: [notices, unreadable, now]}
-                  position: {type: object, required: [is]}
-        "401": &denied {description: User name and password are needed, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "503": &unable {description: It cannot be done now, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+                  quarantined_dirs: {type: array, items: {type: string}, description: Quarantined data directories on this VM}
+                  wsrep: {type: object, nullable: true, description: "The wsrep status, or null if mariadbd does not answer SQL"}
+                  disk:
+                    type: object
+                    description: The state of the data directory
+                    required: [read_error, initialized, has_user_databases, grastate, saved_view, gcache_state_uuid]
+                  host:
+                    type: object
+                    description: "The health of the VM: disks, swap, clock and load"
+                    required: [free_bytes, free_inodes, write_latency_ms, datadir_write_error, datadir_write_error_secs, tmpdir_write_error, tmpdir_write_error_secs, logdir_write_error, ephemeral_free_bytes, swapped_bytes, clock_unix_secs, load_average]
+                  capacity:
+                    type: object
+                    description: Settings and sizes that the failure forecast uses
+                    required: [flushes_log_at_commit, gcache_bytes, write_rate, datadir_bytes]
+                  journal_stats:
+                    type: object
+                    description: Statistics and recent events from the member's journal
+                    required: [last_sst, crashes_last_day, oom_kills_last_day, longest_peer_absence_secs, recent_events]
+                  peer_ports:
+                    type: array
+                    description: Results of TCP connects from this VM to each peer's agent port and Galera port
+                    items: {type: object, required: [name, agent, galera]}
+                  arbitrators: {type: array, items: {type: object, required: [name, status, unreachable_reason]}}
+                  member_state:
+                    type: object
+                    description: The state that the member persists outside its data directory
+                    required: [epoch_history, own_epoch_id, last_durable_position, pending_join, first_bootstrap_pending, last_started_process, gracefully_departed_members, read_error]
+                  being_deleted: {type: boolean, description: Whether BOSH is about to delete this instance and its disk}
+                  out_of_rotation: {type: boolean, description: Whether an operator has taken the member out of client rotation}
+                  applied_all_delivered: {type: boolean, description: "With ?applied: whether the member had applied all write sets delivered before the request"}
+                  maintenance: {type: object, required: [records, read_error, read_at_unix_secs], description: Same as GET /v1/maintenance}
+                  position_status: {type: object, required: [type], description: "The member's Galera position. `type` is `known`, `empty` or `unknown`"}
+        "401": &unauthorized {description: The credentials are missing or wrong, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "503": &unavailable {description: The agent cannot serve the request now. The body gives the reason, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
   /v1/relay:
     get:
-      summary: What the agent of another member saw last, asked from here, for an observer that does not reach it
+      summary: Get another member's latest observation through this agent
+      description: For clients that cannot reach that member directly. Requests are relayed for one hop only.
       parameters:
-      - {name: member, in: query, required: true, schema: {type: string}, description: "That member's instance id"}
+      - {name: member, in: query, required: true, schema: {type: string}, description: The other member's BOSH instance ID}
       responses:
-        "200": {description: "As GET /v1/observation of that member", content: {application/json: {schema: {type: object}}}}
-        "400": {description: There is no such other member, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "401": *denied
-        "503": *unable
-  /v1/hold:
+        "200": {description: "The other member's response to GET /v1/observation?latest", content: {application/json: {schema: {type: object}}}}
+        "400": {description: No other member has that instance ID, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "401": *unauthorized
+        "503": *unavailable
+  /v1/fence:
     post:
-      summary: The member promises not to start mariadbd except by this order
+      summary: Fence the member, so that only this operation can start mariadbd
       requestBody:
         required: true
         content:
@@ -101,24 +170,24 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [order, owner, reason, seconds]
+              required: [operation_id, owner, reason, lease_secs]
               properties:
-                order: &order {type: string, format: uuid}
-                owner: {type: string}
-                leads: {type: boolean, description: Whether the owner brings the cluster back; others who would do the same follow it}
-                reason: {type: string}
-                seconds: {type: integer, minimum: 1, maximum: 3600}
-                renews: {type: boolean, description: Whether it only renews the hold that the order has; one that has ended is refused}
-      responses: &acting
-        "200": &accepted {description: It is so, content: {application/json: {schema: {$ref: "#/components/schemas/Accepted"}}}}
-        "202": {description: It is under way, content: {application/json: {schema: {$ref: "#/components/schemas/Accepted"}}}}
-        "400": {description: The request is not understood; nothing was changed, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "401": *denied
-        "409": {description: "Refused, and why", content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "503": *unable
-  /v1/release:
+                operation_id: &operation_id {type: string, format: uuid, description: The operation that holds the fence}
+                owner: {type: string, description: "The program or person that holds the fence, for status output"}
+                is_coordinator: {type: boolean, default: false, description: Whether the owner coordinates a cluster recovery. Other coordinators wait for its result}
+                reason: {type: string, description: "The reason for the fence, for status output"}
+                lease_secs: {type: integer, minimum: 1, maximum: 3600, description: Seconds until the fence expires unless it is renewed}
+                is_renewal: {type: boolean, default: false, description: Only extend this operation's existing fence. Refused if the fence has expired or was released}
+      responses: &command_responses
+        "200": {description: The command was carried out, content: {application/json: {schema: {$ref: "#/components/schemas/AcceptedResponse"}}}}
+        "202": {description: The command was accepted and is in progress, content: {application/json: {schema: {$ref: "#/components/schemas/AcceptedResponse"}}}}
+        "400": &invalid {description: The request is invalid. Nothing was changed, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "401": *unauthorized
+        "409": {description: The command was refused. The body gives the reason, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "503": *unavailable
+  /v1/unfence:
     post:
-      summary: The order is over
+      summary: Release this operation's fence
       requestBody:
         required: true
         content:
@@ -126,21 +195,22 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [order]
+              required: [operation_id]
               properties:
-                order: *order
+                operation_id: *operation_id
                 outcome:
                   type: object
                   nullable: true
+                  description: The operation's result, stored for other coordinators that are waiting for it
                   additionalProperties: false
-                  required: [exit, text]
+                  required: [exit_code, message]
                   properties:
-                    exit: {type: integer}
-                    text: {type: string}
-      responses: *acting
+                    exit_code: {type: integer}
+                    message: {type: string}
+      responses: *command_responses
   /v1/start:
     post:
-      summary: Start mariadbd by this order
+      summary: Start mariadbd on a fenced member, or promote a running one to Primary
       requestBody:
         required: true
         content:
@@ -148,28 +218,36 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [order, mode]
+              required: [operation_id, mode]
               properties:
-                order: *order
-                mode: {type: string, enum: [join, bootstrap, promote]}
-                begin:
+                operation_id: *operation_id
+                mode:
+                  type: string
+                  enum: [join, bootstrap, promote]
+                  description: "`join` the primary component, `bootstrap` a new one, or `promote` a running non-primary member with pc.bootstrap"
+                bootstrap:
                   type: object
                   nullable: true
-                  description: "For a new incarnation (bootstrap, promote): from where, and why that is allowed"
+                  description: "For `bootstrap` and `promote`: the new epoch and the proof that allows it"
                   additionalProperties: false
-                  required: [id, expect, proof, forced, left_out, past]
+                  required: [epoch_id, proof, forced, excluded, epochs]
                   properties:
-                    id: {type: string, format: uuid, description: What makes this beginning different from any other}
-                    expect: {type: string, nullable: true, description: "Where the member must stand, uuid:seqno; null where a new history begins"}
-                    proof: {type: string, description: The proof in words}
-                    forced: {type: boolean, description: "Whether a person named the member"}
-                    left_out: {type: array, items: {type: string}, description: What that person left out knowingly}
-                    past: {type: array, items: {type: object}, description: "The incarnations that it goes on from, as those tell them that were seen"}
-                    together: {type: object, description: "Who begins with it, and the UUID of each in their group"}
-      responses: *acting
-  /v1/announce:
+                    epoch_id: {type: string, format: uuid, description: Unique ID of the new epoch}
+                    expected_position: {type: string, nullable: true, description: "The position (uuid:seqno) that the member must have. Null if the bootstrap creates a new state UUID"}
+                    proof: {type: string, description: Human-readable description of the proof}
+                    forced: {type: boolean, description: Whether an operator forced the bootstrap by naming the member}
+                    excluded: {type: array, items: {type: string}, description: "The members that the operator excluded, each with the possible data loss"}
+                    epochs: {type: array, items: {type: object}, description: "The epoch history that the new epoch continues, as reported by the reachable members"}
+                    joint_bootstrap: &joint_bootstrap
+                      type: object
+                      nullable: true
+                      description: "For a joint bootstrap: the participating members and their gcomm UUIDs"
+                      required: [operation_id, decided_at, view_members]
+      responses: *command_responses
+  /v1/bootstrap-intent:
     post:
-      summary: Another member is about to begin by this order, and may be lost before anybody joins it
+      summary: Record that this operation is about to bootstrap another member
+      description: The record lets this member account for the new epoch if the bootstrapped member is lost before anyone joins it.
       requestBody:
         required: true
         content:
@@ -177,28 +255,28 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [order, beginning]
+              required: [operation_id, intent]
               properties:
-                order: *order
-                beginning:
+                operation_id: *operation_id
+                intent:
                   type: object
-                  required: [id, by]
+                  required: [epoch_id, bootstrap_member]
                   properties:
-                    id: {type: string, format: uuid, description: The incarnation}
-                    by:
+                    epoch_id: {type: string, format: uuid, description: ID of the new epoch}
+                    bootstrap_member:
                       type: object
-                      description: The member
-                      required: [name, id]
+                      description: The member that will be bootstrapped
+                      required: [name, instance_id]
                       properties:
                         name: {type: string}
-                        id: {type: string, description: Its instance id}
-                    known_as: {type: string, format: uuid, nullable: true, description: "The UUID by which its group knows it, where it is promoted in place"}
-                    lineage: {type: array, items: {type: object}, description: "The past of what it begins, with that"}
-                    together: {type: object, nullable: true, description: "Who begins with it, and the UUID of each in their group"}
-      responses: *acting
+                        instance_id: {type: string, description: BOSH instance ID}
+                    promoted_gcomm_uuid: {type: string, format: uuid, nullable: true, description: "That member's gcomm UUID, if it is promoted in place"}
+                    epoch_history: {type: array, items: {type: object}, description: "The epoch history, including the new epoch"}
+                    joint_bootstrap: *joint_bootstrap
+      responses: *command_responses
   /v1/stop:
     post:
-      summary: Stop mariadbd; the member stays held by this order
+      summary: Stop mariadbd on a fenced member. The member stays fenced
       requestBody:
         required: true
         content:
@@ -206,45 +284,49 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [order]
+              required: [operation_id]
               properties:
-                order: *order
-                unless_found: {type: boolean, default: false, description: "Only where it has not found those with which it was to begin"}
-      responses: *acting
+                operation_id: *operation_id
+                only_if_non_primary: {type: boolean, default: false, description: Skip the stop if the member's joint bootstrap has reached Primary in the meantime}
+      responses: *command_responses
   /v1/maintenance:
     get:
-      summary: What this member keeps of maintenance
+      summary: Get this member's maintenance records
       responses:
         "200":
-          description: The newest notice on each scope. What cannot be read counts as on
+          description: The newest record for each scope
           content:
             application/json:
               schema:
                 type: object
-                required: [notices, unreadable, now]
+                required: [records, read_error, read_at_unix_secs]
                 properties:
-                  notices: &notices
+                  records: &records
                     type: array
                     items:
                       type: object
-                      required: [scope, epoch, is]
+                      required: [scope, revision, type]
                       properties:
                         scope: {type: string, description: "`cluster`, or the name of a member"}
-                        epoch: {type: integer, minimum: 1, description: The newer word holds}
-                        is: {type: string, enum: ["on", "off"]}
-                        owner: {type: string, description: "For on: who works on it"}
-                        reason: {type: string, description: "For on: why"}
-                        since: {type: integer, description: "For on: seconds since the epoch"}
-                        until: {type: integer, description: "For on: when it should be over"}
-                        by: {type: string, description: "For off: who ended it"}
-                        at: {type: integer, description: "For off: when"}
-                        undone: {type: array, items: {type: object, required: [member, what]}}
-                  unreadable: {type: string, nullable: true}
-                  now: {type: integer}
-        "401": *denied
-        "503": *unable
+                        revision: {type: integer, minimum: 1, description: "Of two records for the same scope, the higher revision wins"}
+                        type: {type: string, enum: ["on", "off"]}
+                        owner: {type: string, description: "For `on`: the person responsible for the maintenance"}
+                        reason: {type: string, description: "For `on`: the reason for the maintenance"}
+                        since: {type: integer, description: "For `on`: the start time, in Unix seconds"}
+                        until: {type: integer, description: "For `on`: the expected end time, in Unix seconds"}
+                        ended_by: {type: string, description: "For `off`: who ended the maintenance"}
+                        ended_at: {type: integer, description: "For `off`: the end time, in Unix seconds"}
+                        unfinished:
+                          type: array
+                          description: Operations that turning maintenance mode on interrupted
+                          items: {type: object, required: [member, description]}
+                  read_error: {type: string, nullable: true, description: Set if the records are unreadable. Maintenance mode then counts as on}
+                  read_at_unix_secs: {type: integer, description: The member's clock when it read the records}
+        "401": *unauthorized
+        "503": *unavailable
     post:
-      summary: Newer notices, all taken or none
+      summary: Store maintenance records, either all or none
+      description: Refused if the member already has a newer record for one of the scopes.
       requestBody:
         required: true
         content:
@@ -252,14 +334,14 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [notices]
+              required: [records]
               properties:
-                notices: *notices
-                set_unreadable_aside: {type: boolean, description: Whether a file that cannot be read is set aside for them}
-      responses: *acting
-  /v1/permit:
+                records: *records
+                replace_unreadable: {type: boolean, default: false, description: "If the stored records are unreadable, quarantine their file instead of refusing"}
+      responses: *command_responses
+  /v1/maintenance/override:
     post:
-      summary: The member may start, or obey an order, once, although maintenance is on
+      summary: Allow the member to start once, automatically or by command, while maintenance mode is on
       requestBody:
         required: true
         content:
@@ -267,15 +349,15 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [by, reason, seconds]
+              required: [owner, reason, lease_secs]
               properties:
-                by: {type: string}
+                owner: {type: string, description: The person or program that grants the override}
                 reason: {type: string}
-                seconds: {type: integer, minimum: 1, maximum: 3600}
-      responses: *acting
+                lease_secs: {type: integer, minimum: 1, maximum: 3600, description: Seconds until an unused override expires}
+      responses: *command_responses
   /v1/departed:
     post:
-      summary: Another member has left in order, and must not be taken for one that is lost
+      summary: Record that another member has left gracefully, so that it is not treated as lost
       requestBody:
         required: true
         content:
@@ -285,11 +367,11 @@ paths:
               additionalProperties: false
               required: [member]
               properties:
-                member: {type: string, description: Its name}
-      responses: *acting
+                member: {type: string, description: Name of the member that left}
+      responses: *command_responses
   /v1/proxies:
     get:
-      summary: What the proxies said that checked this member in the last 5 s
+      summary: List the proxies that have health-checked this member in the last 5 s
       responses:
         "200": &proxies
           description: One entry for each proxy
@@ -299,15 +381,18 @@ paths:
                 type: array
                 items:
                   type: object
-                  required: [name, writer, avoids]
+                  required: [name, writer_index, is_draining_member]
                   properties:
                     name: {type: string}
-                    writer: {type: integer, nullable: true, description: The index of its writer}
-                    avoids: {type: boolean, description: Whether it was told to send no new clients here}
-        "401": *denied
-  /v1/aside:
+                    writer_index: {type: integer, nullable: true, description: "Instance index of the proxy's writer, or null if it has none"}
+                    is_draining_member: {type: boolean, description: Whether the last health check response made the proxy stop sending new clients here}
+        "401": *unauthorized
+  /v1/drain-clients:
     post:
-      summary: Proxies keep this member's clients and send no new ones, for 10 s
+      summary: Start or stop draining this member's clients
+      description: >
+        While the member is draining, proxies keep its existing connections and send it no new ones. A drain request
+        expires after 10 s unless it is repeated.
       requestBody:
         required: true
         content:
@@ -315,17 +400,17 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: ["on"]
+              required: [draining]
               properties:
-                "on": {type: boolean}
-                order: {type: string, description: "A UUID of whoever asks; nobody ends what another one has asked for"}
+                draining: {type: boolean}
+                operation_id: {type: string, format: uuid, nullable: true, description: Identifies the requester. An operation can cancel only its own drain request}
       responses:
         "200": *proxies
-        "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "401": *denied
-  /v1/close:
+        "400": *invalid
+        "401": *unauthorized
+  /v1/close-sessions:
     post:
-      summary: Close TCP sessions that are between two transactions
+      summary: Close idle TCP sessions that have no open transaction
       requestBody:
         required: true
         content:
@@ -333,17 +418,17 @@ paths:
             schema:
               type: object
               additionalProperties: false
-              required: [up_to]
+              required: [max_session_id]
               properties:
-                up_to: {type: integer, description: The number of the last session that may be closed}
+                max_session_id: {type: integer, description: Sessions with a higher ID are left open}
       responses:
-        "200": {description: "The numbers of all TCP sessions, also of those that it has just closed", content: {application/json: {schema: {type: array, items: {type: integer}}}}}
-        "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "401": *denied
-        "409": {description: SQL refuses, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-  /v1/check:
+        "200": {description: "The IDs of all TCP sessions, including those that were just closed", content: {application/json: {schema: {type: array, items: {type: integer}}}}}
+        "400": *invalid
+        "401": *unauthorized
+        "409": &sql_failed {description: The SQL connection or statement failed, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+  /v1/write-check:
     post:
-      summary: Write a token, or look for it, to see that writes reach every member
+      summary: Write or look up a token, to verify that writes replicate to every member
       requestBody:
         required: true
         content:
@@ -353,84 +438,94 @@ paths:
               additionalProperties: false
               required: [token, write]
               properties:
-                token: *order
-                write: {type: boolean}
+                token: {type: string, format: uuid}
+                write: {type: boolean, description: Whether to write the token before looking it up}
       responses:
-        "200": {description: Whether the token is there, content: {application/json: {schema: {type: object, required: [there], properties: {there: {type: boolean}}}}}}
-        "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "401": *denied
-        "409": {description: SQL refuses, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
+        "200": {description: Whether this member has the token, content: {application/json: {schema: {type: object, required: [found], properties: {found: {type: boolean}}}}}}
+        "400": *invalid
+        "401": *unauthorized
+        "409": *sql_failed
   /v1/report:
     get:
-      summary: This member's part of an incident report, in pieces; secrets are masked
+      summary: Stream this member's part of an incident report, with secrets masked
       parameters:
-      - {name: from, in: query, description: "Milliseconds since 1970; two hours before `to` if not given", schema: {type: integer}}
-      - {name: to, in: query, description: "Milliseconds since 1970; now if not given", schema: {type: integer}}
-      - {name: largest, in: query, description: "Bytes at most; never more than 64 MiB", schema: {type: integer}}
+      - {name: from, in: query, description: "Start of the time window, in Unix milliseconds. Defaults to two hours before `to`", schema: {type: integer}}
+      - {name: to, in: query, description: "End of the time window, in Unix milliseconds. Defaults to now", schema: {type: integer}}
+      - {name: max_bytes, in: query, description: Size limit for the report. The default and maximum is 64 MiB, schema: {type: integer}}
       responses:
         "200":
-          description: One JSON object a line; the last one is `end`, and where it is missing the part broke off
+          description: One JSON object per line. The report is complete only if the last one has the type `end`
           content:
             application/x-ndjson:
               schema:
                 type: object
-                required: [is]
+                required: [type]
                 properties:
-                  is: {type: string, enum: [text, missing, end]}
-                  file: {type: string}
-                  text: {type: string}
-                  why: {type: string}
-        "400": {description: The request is not understood, content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "401": *denied
-        "503": *unable
+                  type: {type: string, enum: [text, missing, end]}
+                  file: {type: string, description: "For `text` and `missing`: the file's name in the report"}
+                  text: {type: string, description: "For `text`: the next chunk of the file"}
+                  reason: {type: string, description: "For `missing`: why the file is absent or incomplete"}
+        "400": *invalid
+        "401": *unauthorized
+        "503": *unavailable
   /metrics:
     get:
-      summary: What monitoring should know, in the text format of Prometheus
+      summary: Get metrics in the Prometheus text format
       responses:
         "200":
-          description: Samples; docs/interface.md lists them
+          description: The metrics that docs/interface.md lists
           content: {text/plain: {schema: {type: string, pattern: "^# HELP mariadb_galera_observed"}}}
-        "401": *denied
+        "401": *unauthorized
   /page:
     get:
-      summary: Diagnosis and forecast for a browser, as this agent last saw the cluster
+      summary: Get an HTML status page with the agent's latest diagnosis and forecast
       parameters:
-      - {name: live, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: It reloads every 10 s}
+      - {name: live, in: query, required: false, allowEmptyValue: true, schema: {type: string}, description: Reload the page every 10 s}
       responses:
-        "200": {description: One document that loads nothing, content: {text/html: {schema: {type: string, pattern: "^<!DOCTYPE html>"}}}}
-        "401": *denied
-        "403": {description: "The request has the header Origin; so on every route behind the password", content: {application/json: {schema: {$ref: "#/components/schemas/Problem"}}}}
-        "503": *unable
+        "200": {description: A self-contained HTML document without scripts, content: {text/html: {schema: {type: string, pattern: "^<!DOCTYPE html>"}}}}
+        "401": *unauthorized
+        "403": {description: The request has an Origin header, content: {application/json: {schema: {$ref: "#/components/schemas/ErrorResponse"}}}}
+        "503": *unavailable
   /mysql_status:
     get:
-      summary: The state in monit's words
+      summary: Get mariadbd's state in monit's terms (Cloud Foundry compatibility)
       responses:
-        "200": {description: A word, content: {text/plain: {schema: {type: string, enum: [running, stopped, initializing, pending, failing]}}}}
-        "401": *denied
-        "500": &failed {description: "It failed, and why", content: {text/plain: {schema: {type: string}}}}
+        "200": {description: The state, content: {text/plain: {schema: {type: string, enum: [running, stopped, initializing, pending, failing]}}}}
+        "401": *unauthorized
+        "500": &failed {description: The request failed or was refused. The body gives the reason, content: {text/plain: {schema: {type: string}}}}
   /sequence_number:
     get:
-      summary: The seqno of a stopped member
+      summary: Get the seqno of a stopped member (Cloud Foundry compatibility)
       responses:
-        "200": {description: The number, content: {text/plain: {schema: {type: string, pattern: "^[0-9]+$"}}}}
-        "401": *denied
+        "200": {description: The seqno, content: {text/plain: {schema: {type: string, pattern: "^[0-9]+$"}}}}
+        "401": *unauthorized
         "500": *failed
   /stop_mysql:
-    post: &slow
-      summary: Stop mariadbd, or start it; answers when it is done
-      responses:
-        "200": {description: Done, content: {text/plain: {schema: {type: string}}}}
-        "401": *denied
+    post:
+      summary: Fence the member and stop mariadbd (Cloud Foundry compatibility)
+      description: Blocks until mariadbd has stopped. The fence expires 45 s after the client's last request.
+      responses: &blocking_responses
+        "200": {description: The operation has finished, content: {text/plain: {schema: {type: string}}}}
+        "401": *unauthorized
         "500": *failed
   /start_mysql_bootstrap:
-    post: *slow
+    post:
+      summary: Bootstrap the cluster from this member's position (Cloud Foundry compatibility)
+      description: Refused without a proof that no commits would be lost. Blocks until the member is Synced.
+      responses: *blocking_responses
   /start_mysql_join:
-    post: *slow
+    post:
+      summary: Start mariadbd and join the cluster (Cloud Foundry compatibility)
+      description: Blocks until the member is Synced.
+      responses: *blocking_responses
   /start_mysql_single_node:
-    post: *slow
+    post:
+      summary: Start a single-member cluster (Cloud Foundry compatibility)
+      description: Refused if the deployment has more than one member. Blocks until the member is Synced.
+      responses: *blocking_responses
 components:
   securitySchemes:
     basic: {type: http, scheme: basic}
   schemas:
-    Accepted: {type: object, required: [text], properties: {text: {type: string}}}
-    Problem: {type: object, required: [error], properties: {error: {type: string}}}
+    AcceptedResponse: {type: object, required: [message], properties: {message: {type: string}}}
+    ErrorResponse: {type: object, required: [error], properties: {error: {type: string}}}

@@ -1,3 +1,18 @@
+//! The programs that run on the VMs of a mariadb-galera deployment. All are built into one executable,
+//! `mariadb-galera`; only `galera-backup` is separate.
+//!
+//! This is the top layer of the workspace: command lines, HTTP servers and operator commands. The decision rules are in
+//! `protocol` and `diagnostics`, the supervisor and the bootstrap coordinator in `node`, and shared I/O in `host`.
+//!
+//! - [`bin`]: argument parsing and `main` of each program. Start here to follow what a program does.
+//! - [`agent`]: `galera-agent`, the HTTP(S) API for member status, health checks, metrics and commands.
+//! - [`ctl`]: the subcommands of the operator tool `galera-ctl`.
+//! - [`proxy`]: `galera-proxy`, which supervises HAProxy and keeps all clients on a single writer.
+//! - [`arbitrator`]: `galera-arbitrator`, which supervises `garbd`.
+//! - [`smoke`]: `galera-smoke`, the smoke test errand.
+//! - [`post_deploy`]: the BOSH `post-deploy` hook. The other hooks are in `node::bosh_hooks`; this one needs
+//!   `diagnostics`, on which `node` must not depend.
+
 pub mod agent;
 pub mod arbitrator;
 pub mod bin;

@@ -1,13 +1,12 @@
-//! All programs of this release are one executable, which does what the name says that it was started with:
-//! `galera-start`, `galera-ctl` and so on are links to it. So it is optimised and packed once and not for each, and a
-//! VM that runs several has its code in memory once.
+//! Multi-call executable: `galera-start`, `galera-ctl` and the other programs are links to it, and `argv[0]` selects
+//! the program. The shared code is therefore compiled and packaged once, and is in memory once per VM.
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, ExitCode};
 
 use app::bin::{agent, arbitrator, bootstrap, ctl, drain, hook, manuals, proxy, smoke, start, stream};
-use host::{cli, say};
+use host::{cli, print_line};
 
 type ProgramMain = fn() -> ExitCode;
 
@@ -30,7 +29,7 @@ fn main() -> ExitCode {
     if let Some((_, main)) = PROGRAMS.iter().find(|(program, _)| name.is_some_and(|name| name == *program)) {
         return main();
     }
-    // `cargo run -- galera-ctl status`: the first word says which.
+    // Otherwise the first argument names the program, as in `cargo run -- galera-ctl status`.
     let mut args = std::env::args_os().skip(1);
     if let Some(program) = args.next() {
         if program == "manuals" {
@@ -39,9 +38,10 @@ fn main() -> ExitCode {
         let error = Command::new("/proc/self/exe").arg0(program).args(args).exec();
         return cli::report_exit(env!("CARGO_PKG_NAME"), Err(error.into()));
     }
-    // By no name at all it tells which links to make: packages/mariadb-galera/packaging and the lab ask.
+    // Without arguments, list the program names. packages/mariadb-galera/packaging and the test lab create the links
+    // from this list.
     for (program, _) in PROGRAMS {
-        say!("{program}");
+        print_line!("{program}");
     }
     ExitCode::SUCCESS
 }

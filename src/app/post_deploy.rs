@@ -1,12 +1,11 @@
-//! `post-deploy`: whether the whole cluster is well. It runs on all instances at once.
+//! BOSH `post-deploy` hook: checks that the whole cluster is healthy. BOSH runs it on all instances at once.
 
 use anyhow::{Context, Result, bail};
 use diagnostics::diagnosis::diagnose;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use host::{log, observe, say};
-use node::bosh_hooks::output::{HookExitMessage, HookProgressMessage};
+use host::{log, observe, print_line};
 use node::bosh_hooks::{ClusterProgress, POLL_INTERVAL, WaitLogger};
 use node::coordinator::check_write_replicates;
 use protocol::exit::ProgramExit;
@@ -15,8 +14,8 @@ use protocol::rules::leave::PeerSummary;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::types::observation::PeerStatus;
 
-/// Waits until every member serves, but for those that were stopped in order; then one writes, and all
-/// must show it.
+/// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
+/// all of them. Fails if no member makes progress for `timeouts.post_deploy`.
 pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
     let (mut progress, mut logger) = (ClusterProgress::new(), WaitLogger::new());
     let client = AgentClient::from_config(config);
@@ -29,36 +28,39 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
         let peers: Vec<PeerStatus> = std::iter::once(PeerStatus::from_observation(me, own)).chain(others).collect();
         if is_serving && peer_summary.all_healthy() {
             verify_cluster(config, &client, &peers)?;
-            say!("{} {}", log::now_rfc3339(), HookProgressMessage::AllServing(&config.instance, &peer_summary));
+            print_line!("{} {} is serving; {peer_summary}", log::now_rfc3339(), config.instance);
             return Ok(ProgramExit::Done);
         }
         progress.on_poll(peers.iter().filter_map(PeerStatus::observation));
         if progress.stalled_for() >= config.timeouts.post_deploy {
             let diagnosis = diagnose(&config.cluster, &peers);
-            say!("{}\n{diagnosis}", member_table::render_member_table(&peers));
-            bail!("{}", HookExitMessage::ClusterIncomplete(config.timeouts.post_deploy, &diagnosis.code))
+            print_line!("{}\n{diagnosis}", member_table::render_member_table(&peers));
+            bail!(
+                "the cluster is incomplete and no member has made progress for {} s: {}",
+                config.timeouts.post_deploy.as_secs(),
+                diagnosis.code
+            )
         }
-        logger.log_throttled(&config.instance, HookProgressMessage::NotAllServing(is_serving, &peer_summary));
+        let own_state = if is_serving { "" } else { "this member is not serving; " };
+        logger.log_throttled(&config.instance, format!("waiting: {own_state}{peer_summary}"));
         std::thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// One primary component of one history; and the first of its members writes what all must show.
+/// Checks that there is exactly one primary component, that its members share a state UUID, and that a test write
+/// reaches all of its Synced members.
 fn verify_cluster(config: &MemberConfig, client: &AgentClient, peers: &[PeerStatus]) -> Result<()> {
     let PrimaryComponents::One(primary) = find_primary_components(peers.iter().filter_map(PeerStatus::observation))
     else {
-        bail!("{}", HookExitMessage::NoSinglePrimary);
+        bail!("there is not exactly one primary component; for advice: bosh run-errand diagnose");
     };
-    primary.state_uuid.context(HookExitMessage::StateUuidMismatch.to_string())?;
-    // They would overwrite each other's.
+    primary.state_uuid.context("the members have different state UUIDs; for advice: bosh run-errand diagnose")?;
+    // Only the first Synced member writes. Concurrent checks would overwrite each other's token.
     if primary.synced_members.first() == Some(&config.instance) {
         let members: Vec<_> = primary.synced_members.iter().filter_map(|name| config.cluster.member(name)).collect();
         check_write_replicates(client, &members)?;
-        say!(
-            "{} {}",
-            log::now_rfc3339(),
-            HookProgressMessage::WriteReplicated(&config.instance, &primary.synced_members)
-        );
+        let readers = primary.synced_members.join(", ");
+        print_line!("{} a write on {} was seen on {readers}", log::now_rfc3339(), config.instance);
     }
     Ok(())
 }

@@ -1,13 +1,14 @@
-//! The scripts of BOSH Backup and Restore. It runs them on all members, and one acts: the others' files are empty.
+//! The BOSH Backup and Restore (BBR) scripts. BBR runs them on all members, but only one acts; the artifacts of the
+//! others are empty.
 //!
-//! A backup is consistent without a lock, so nothing is locked: the scripts before look whether it can be done, and
-//! those after it wait until the member is Synced.
+//! A backup is consistent without locking. The lock scripts therefore only check preconditions, and the unlock scripts
+//! wait until the acting member is Synced.
 
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use clap::ValueEnum;
-use host::say;
+use host::print_line;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
 use protocol::exit::ProgramExit;
@@ -17,40 +18,41 @@ use crate::create;
 use crate::restore::{print_refusal, restore_cluster};
 use crate::restore_point::RestorePointArgs;
 
-/// A script, by its name.
+/// The name of a BOSH Backup and Restore script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum BbrScript {
-    /// Whether the others are to be run on this instance
+    /// Report whether BBR should skip the other scripts on this instance
     Metadata,
-    /// The member that takes the backup is Synced
+    /// Wait until the member that takes the backup is Synced
     PreBackupLock,
     /// Take a backup into BBR_ARTIFACT_DIRECTORY
     Backup,
-    /// This member is Synced again
+    /// Wait until the member that took the backup is Synced again
     PostBackupUnlock,
-    /// All members can be given orders
+    /// Check that all members accept commands and that a restore is allowed
     PreRestoreLock,
-    /// Take the cluster back to the backup in BBR_ARTIFACT_DIRECTORY
+    /// Restore the cluster from the backup in BBR_ARTIFACT_DIRECTORY
     Restore,
-    /// This member is Synced again
+    /// Wait until the restored member is Synced
     PostRestoreUnlock,
 }
 
-/// Runs it.
+/// Runs one BOSH Backup and Restore script on this member.
 pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<ProgramExit> {
-    // bbr brings a file back to the index that it came from. The order of the link may differ in another deployment.
+    // BBR restores an artifact to the instance index that it came from. The link order may differ between deployments.
     let highest = context.member.cluster.members.iter().max_by_key(|member| member.index);
     let acting_member = highest.map_or(&context.member.instance, |member| &member.name);
-    // `bbr deployment restore` names deployment and artifact: that is the person's word.
+    // Running `bbr deployment restore` with a deployment and an artifact counts as the operator's confirmation.
     let consent = RestoreConsent { stop_cluster: true, ..RestoreConsent::default() };
     match script {
         BbrScript::Metadata => {
-            // The same on all members: bbr leaves an instance group at the first instance that skips.
-            say!("{}", serde_json::json!({ "skip_bbr_scripts": !context.config.bbr }));
+            // All members must give the same answer: BBR skips the rest of an instance group after one instance skips.
+            print_line!("{}", serde_json::json!({ "skip_bbr_scripts": !context.config.bbr }));
             Ok(ProgramExit::Done)
         }
         _ if !context.config.bbr => Ok(ProgramExit::Done),
-        // All look beforehand: bbr does not visit an instance without a VM, and would call empty files a success.
+        // Every member runs the lock checks: BBR skips an instance without a VM, and would report empty artifacts as a
+        // success.
         _ if *acting_member != context.member.instance
             && !matches!(script, BbrScript::PreBackupLock | BbrScript::PreRestoreLock) =>
         {

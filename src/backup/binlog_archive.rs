@@ -1,4 +1,4 @@
-//! Ships this member's binary log: continues the line of the newest backup.
+//! Archives this member's binlog by appending segments to the binlog chain of the newest backup.
 
 use anyhow::{Context, Result};
 use galera::binlog::CommitId;
@@ -12,27 +12,28 @@ use crate::context::BackupContext;
 use crate::local_binlog::{BinlogRange, LocalBinlog};
 use crate::repository::segment_key;
 
-/// A segment ends with the first commit beyond so many bytes.
+/// Target size of an archived binlog segment. A segment ends with the first commit beyond this size.
 const SEGMENT_BYTES: u64 = 64 << 20;
 
-/// The end of a line, and where that is in this member's log.
+/// The last archived commit of a binlog chain, and its location in this member's binlog if known.
 pub(crate) struct ArchiveCursor {
     chain: String,
     last_commit: CommitId,
     local_range: Option<BinlogRange>,
 }
 
-/// What follows the last segment that could be made.
+/// Describes what remains in the local binlog after a segment was archived.
 #[derive(PartialEq, Eq)]
 enum SegmentRemainder {
     Nothing,
     More,
-    /// Transactions without a mark, with which no segment can end.
+    /// Only transactions without a seqno remain. A segment must end with a commit that has one.
     WithoutSeqno,
     ChainBroken(ChainBreak),
 }
 
-/// Ships all that there is. `known` is what the round before left, so that the store need not be asked.
+/// Archives all transactions that are not yet in the repository. `saved_cursor` carries the end of the chain from one
+/// call to the next, so that the segments need not be listed every time.
 pub(crate) fn archive_pending_binlogs(
     context: &BackupContext,
     backups: &[StoredBackup],
@@ -62,7 +63,7 @@ pub(crate) fn archive_pending_binlogs(
             }
             SegmentRemainder::More => {}
             SegmentRemainder::WithoutSeqno if !marked => {
-                seed::commit_marker_transaction(&mut server).context("commit a mark")?;
+                seed::commit_marker_transaction(&mut server).context("commit a marker transaction")?;
                 (log, marked) = (require_local_binlog(&mut server)?, true);
             }
             SegmentRemainder::Nothing | SegmentRemainder::WithoutSeqno => break,
@@ -74,7 +75,7 @@ pub(crate) fn archive_pending_binlogs(
 
 fn require_local_binlog(server: &mut Conn) -> Result<LocalBinlog> {
     LocalBinlog::from_server(server)?
-        .context("the server writes no binary log as binlog.enabled and binlog.gtid_mode of job mariadb set it up")
+        .context("the server's binlog is off or unusable: set binlog.enabled and binlog.gtid_mode in job mariadb")
 }
 
 fn archive_next_segment(
@@ -86,34 +87,34 @@ fn archive_next_segment(
     let Some(from) = log.find_commit(cursor.last_commit, cursor.local_range.as_ref()) else {
         return Ok(SegmentRemainder::ChainBroken(ChainBreak::Gap));
     };
-    let (mut ranges, mut unmarked) = (Vec::<BinlogRange>::new(), Vec::new());
+    let (mut ranges, mut pending) = (Vec::<BinlogRange>::new(), Vec::new());
     let (mut last, mut bytes, mut remainder) = ((cursor.last_commit, from.clone()), 0, SegmentRemainder::Nothing);
     let chain_break = log.scan_until_break(&from, |entry, range| {
         if range == from {
             return true;
         }
         bytes += range.bytes.end - range.bytes.start;
-        unmarked.push(range.clone());
-        let Some(mark) = entry.commit_id() else {
+        pending.push(range.clone());
+        let Some(commit) = entry.commit_id() else {
             remainder = SegmentRemainder::WithoutSeqno;
             return true;
         };
-        // The newest backup is of another branch: what is shipped from here on could not be applied to it.
+        // The newest backup is on a diverged branch, so later transactions from this binlog could not be applied to it.
         if last.0.seqno < newest.last_commit.seqno
-            && newest.last_commit.seqno <= mark.seqno
-            && mark != newest.last_commit
+            && newest.last_commit.seqno <= commit.seqno
+            && commit != newest.last_commit
         {
             remainder = SegmentRemainder::ChainBroken(ChainBreak::Gap);
             return false;
         }
-        for next in unmarked.drain(..) {
+        for next in pending.drain(..) {
             match ranges.last_mut().filter(|entry| entry.file == next.file && entry.bytes.end == next.bytes.start) {
                 Some(adjoining) => adjoining.bytes.end = next.bytes.end,
                 None => ranges.push(next),
             }
         }
         (last, remainder) =
-            ((mark, range), if bytes < SEGMENT_BYTES { SegmentRemainder::Nothing } else { SegmentRemainder::More });
+            ((commit, range), if bytes < SEGMENT_BYTES { SegmentRemainder::Nothing } else { SegmentRemainder::More });
         remainder == SegmentRemainder::Nothing
     });
     if !ranges.is_empty() {

@@ -1,23 +1,23 @@
-//! Reads a binary log event by event. However large one is, little of it is in memory.
+//! Streaming binlog reader. Memory use is bounded regardless of the size of an event.
 
 use std::io::{self, BufReader, Read, Write};
 
 use anyhow::{Context, Result, ensure};
 use galera::binlog::{BINLOG_MAGIC, BinlogEventHeader, BinlogEventRole, EVENT_HEADER_BYTES, TransactionAssembler};
 
-/// So many bytes of an event tell what it is.
+/// Number of bytes of a binlog event's body that are buffered to classify the event.
 const EVENT_PREFIX_BYTES: u64 = 4096;
 
 pub(crate) struct BinlogReader<R> {
     reader: BufReader<R>,
     parser: TransactionAssembler,
     event_prefix: Vec<u8>,
-    /// Where the next event begins.
+    /// Byte offset of the next event in the binlog file.
     pub offset: u64,
 }
 
 impl<R: Read> BinlogReader<R> {
-    /// Of a log that is read from this offset on, where a transaction begins.
+    /// Creates a reader for a stream that is already positioned at `offset`, which must be the start of a transaction.
     pub fn at_offset(reader: R, offset: u64) -> BinlogReader<R> {
         BinlogReader {
             reader: BufReader::with_capacity(1 << 16, reader),
@@ -27,27 +27,28 @@ impl<R: Read> BinlogReader<R> {
         }
     }
 
-    /// Of a whole log.
+    /// Creates a reader for a whole binlog file. Fails if the file does not start with the binlog magic number.
     pub fn from_start(mut reader: R) -> Result<BinlogReader<R>> {
         let mut magic = [0; BINLOG_MAGIC.len()];
         reader.read_exact(&mut magic)?;
-        ensure!(magic == BINLOG_MAGIC, "that is no binary log");
+        ensure!(magic == BINLOG_MAGIC, "not a binary log file");
         Ok(BinlogReader::at_offset(reader, BINLOG_MAGIC.len() as u64))
     }
 
-    /// The next one; none at the end, which a crash may have left within an event.
+    /// Reads the next binlog event. Returns `None` at the end of the file, even if a crash truncated the last event.
     pub fn next_event(&mut self) -> Result<Option<BinlogEventRole>> {
         self.copy_next_event_if(&mut io::sink(), |_| false)
     }
 
-    /// The same, and it is written on where it is `wanted`.
+    /// Reads the next event like [`Self::next_event`], and copies its bytes to `writer` if `should_copy` accepts it.
     pub fn copy_next_event_if(
         &mut self,
         writer: &mut dyn Write,
         should_copy: impl FnOnce(&BinlogEventRole) -> bool,
     ) -> Result<Option<BinlogEventRole>> {
         let offset = self.offset;
-        let unreadable = || format!("the binary log is encrypted, garbled or tells of an incident at byte {offset}");
+        let unreadable =
+            || format!("the binary log is encrypted, is corrupt or has an incident event at byte {offset}");
         self.event_prefix.clear();
         if !self.read_into_prefix(EVENT_HEADER_BYTES as u64)? {
             return Ok(None);

@@ -1,6 +1,7 @@
-//! Sums of some small tables, which a restored backup must have too.
+//! Checksums of a sample of small tables, which verification compares with the restored backup.
 //!
-//! Nobody is held up for them. They are read before and after the copy, and only those count that nobody changed.
+//! Sampling does not block clients. The checksums are computed before and after the backup, and only tables that did
+//! not change in between are kept.
 
 use anyhow::Result;
 use host::sql::{LossyText, quote_identifier, quote_literal};
@@ -8,12 +9,13 @@ use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::backup::manifest::TableChecksum;
 
-/// The largest of those with up to 1000 pages. From InnoDB's statistics, which name no view: a look at a view runs a
-/// client's functions with our rights.
-const SAMPLE_TABLES_QUERY: &str = "SELECT database_name, table_name FROM mysql.innodb_table_stats WHERE clustered_index_size <= \
-    1000 AND database_name NOT IN ('mysql', 'mariadb_galera') ORDER BY clustered_index_size DESC LIMIT 20";
+/// Selects the 20 largest tables of at most 1000 pages. Uses InnoDB's statistics because they list no views: inspecting
+/// a view could run a client's stored functions with administrator privileges.
+const SAMPLE_TABLES_QUERY: &str = "SELECT database_name, table_name FROM mysql.innodb_table_stats \
+    WHERE clustered_index_size <= 1000 AND database_name NOT IN ('mysql', 'mariadb_galera') \
+    ORDER BY clustered_index_size DESC LIMIT 20";
 
-/// Tables, each with the times of its last changes.
+/// Table checksums from before a backup, each with the table's `CREATE_TIME` and `UPDATE_TIME`.
 pub(crate) struct ChecksumSample(Vec<(TableChecksum, String)>);
 
 impl ChecksumSample {
@@ -26,7 +28,9 @@ impl ChecksumSample {
         Ok(ChecksumSample(tables.iter().filter_map(read).collect()))
     }
 
-    /// The same sum alone proves nothing: a queue is empty before and after.
+    /// Returns the checksums of the tables that have not changed since the sample was collected. Also compares the
+    /// change times, because equal checksums are not enough: a queue table may be empty both before and after the
+    /// backup.
     pub fn into_unchanged(self, server: &mut Conn) -> Vec<TableChecksum> {
         let same = |(checksum, changed): &(TableChecksum, String)| {
             checksum_table(server, &checksum.database, &checksum.table).ok().flatten().as_ref() == Some(checksum)
@@ -36,7 +40,8 @@ impl ChecksumSample {
     }
 }
 
-/// None where that is so short ago that another change could have the same second.
+/// Returns a table's `CREATE_TIME` and `UPDATE_TIME` as one string. Returns `None` if the query fails, or if the table
+/// changed so recently that another change could get the same one-second timestamp.
 fn table_change_times(server: &mut Conn, database: &str, table: &str) -> Option<String> {
     let found = server.query_first(format!(
         "SET STATEMENT max_statement_time = 10 FOR SELECT CONCAT_WS(' ', CREATE_TIME, UPDATE_TIME) FROM \
@@ -48,10 +53,10 @@ fn table_change_times(server: &mut Conn, database: &str, table: &str) -> Option<
     found.ok()?
 }
 
-/// None where there is no such table.
+/// Returns a table's row count and checksum, or `None` if the table does not exist.
 pub(crate) fn checksum_table(server: &mut Conn, database: &str, table: &str) -> Result<Option<TableChecksum>> {
     let name = format!("{}.{}", quote_identifier(database), quote_identifier(table));
-    // Should it have become a view meanwhile, its functions can write nothing.
+    // Read-only, so that stored functions cannot write if the table has been replaced by a view.
     let mut transaction =
         server.start_transaction(mysql::TxOpts::default().set_access_mode(Some(mysql::AccessMode::ReadOnly)))?;
     let summed: Option<(Vec<u8>, Option<u64>)> = transaction.query_first(format!("CHECKSUM TABLE {name}"))?;

@@ -1,4 +1,4 @@
-//! `galera-backup`: run by monit, by errands, by BOSH Backup and Restore, and by a person on a VM.
+//! Command line of `galera-backup`, which is run by monit, errands, BOSH Backup and Restore, and operators.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -11,7 +11,7 @@ use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
 use host::prepare::{self, RequiredPaths};
-use host::{log, open_files, say};
+use host::{log, open_files};
 use protocol::backup::status::BackupTask;
 use protocol::exit::ProgramExit;
 
@@ -19,14 +19,15 @@ use crate::bbr::{self, BbrScript};
 use crate::codec::EncryptionKeys;
 use crate::config::{BackupConfig, RestoreErrandConfig};
 use crate::context::BackupContext;
-use crate::output::BackupMessage;
+use crate::output::print_assigned_elsewhere;
 use crate::restore::RestoreArgs;
 use crate::restore_point::RestorePointArgs;
 use crate::{create, daemon, extract, list, verify};
 
-/// Takes backups of the cluster, proves that they can be restored, and goes back to a moment.
+/// Takes, verifies and restores backups of the cluster, with point-in-time recovery.
 ///
-/// Without a command it takes one, if this is the member that is to; that can be run on all at once.
+/// Without a command, takes a backup if this member is the selected backup source. This is safe to run on all members
+/// at once.
 ///
 /// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration; 3 refused, nothing was changed.
 #[derive(Parser)]
@@ -34,10 +35,10 @@ use crate::{create, daemon, extract, list, verify};
 pub struct Args {
     #[command(flatten)]
     daemon: DaemonArgs,
-    /// Private keys, as age-keygen writes them; /dev/stdin keeps them off this VM's disks
+    /// File of private keys from age-keygen; use /dev/stdin to keep the keys off this VM's disks
     #[arg(long, value_name = "FILE", global = true)]
     identity: Option<PathBuf>,
-    /// Read the backups of this other deployment, in the same store
+    /// Read the backups of another deployment that uses the same storage
     #[arg(long, value_name = "DEPLOYMENT", global = true)]
     from_deployment: Option<String>,
     #[command(subcommand)]
@@ -48,51 +49,51 @@ pub struct Args {
 enum BackupSubcommand {
     /// Take a backup from this member
     Take,
-    /// The backups that there are
+    /// List the backups in the repository
     List,
-    /// The shipped transactions, with their times and GTIDs
+    /// List the archived transactions with their times and GTIDs
     Transactions {
-        /// Those after this backup; after the newest that fits where none is given
+        /// List the transactions after this backup; defaults to the newest suitable backup
         backup: Option<String>,
-        /// Those from this time on, in UTC
+        /// List only transactions from this time on; accepts an RFC 3339 offset such as +02:00, and defaults to UTC
         #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp)]
         since: Option<Timestamp>,
     },
-    /// Restore a backup beside this member's data, check every table, apply its logs, and remove it again
+    /// Test a backup: restore it into a scratch directory, check every table, and apply its binlogs
     Verify {
-        /// Its name; the newest where none is given
+        /// Name of the backup; defaults to the newest
         backup: Option<String>,
-        /// Only if this is the member that is to
+        /// Do nothing unless this member is the one selected for verification
         #[arg(long, conflicts_with = "backup")]
         if_assigned: bool,
     },
-    /// Take the whole cluster back; tells what that discards, and changes nothing without your word
+    /// Restore the whole cluster; without confirmation, only shows the plan and the data that would be discarded
     Restore(RestoreArgs),
-    /// Write a database or some tables as SQL, as they were then
+    /// Dump a database or some tables from a backup as SQL, optionally at a point in time
     Dump {
         #[command(flatten)]
         target: RestorePointArgs,
-        /// The database
+        /// Database to dump
         #[arg(long, value_name = "NAME")]
         database: String,
-        /// Only this table of it
+        /// Dump only this table; may be repeated
         #[arg(long, value_name = "NAME")]
         table: Vec<String>,
     },
-    /// Make a data directory beside the member's, for a replica
+    /// Unpack a backup into a new data directory next to the member's, for example to seed a replica
     Unpack(RestorePointArgs),
-    /// Delete a backup, and the logs that only it needs
+    /// Delete a backup and the archived binlogs that no other backup needs
     Remove {
-        /// Its name
+        /// Name of the backup
         backup: String,
     },
-    /// For errand restore: restore as this file says
+    /// Run the restore described in a configuration file (used by the restore errand)
     RestoreErrand { file: PathBuf },
-    /// For monit: keep the schedules, and ship logs
+    /// Run scheduled backups and verifications, and archive binlogs (used by monit)
     Daemon,
-    /// For BOSH: wait for a backup that is being taken here
+    /// Wait for a backup or restore that is running on this VM (used by BOSH)
     PreStop,
-    /// For BOSH Backup and Restore
+    /// Run a BOSH Backup and Restore script
     Bbr { script: BbrScript },
 }
 
@@ -101,7 +102,7 @@ pub fn main() -> ExitCode {
         "galera-backup",
         |arguments: &Args| &arguments.daemon,
         |arguments| match run(arguments) {
-            // Or a wrong property would keep BOSH from the deployment that mends it.
+            // pre-stop must succeed, or an invalid property would block the deployment that fixes it.
             Err(e) if matches!(arguments.command, Some(BackupSubcommand::PreStop)) => {
                 cli::print_error("galera-backup", format!("{e:#}"));
                 Ok(ProgramExit::Done)
@@ -124,8 +125,8 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         prepare::drop_privileges(&member.mariadb.user)?;
         return daemon.stop(Duration::from_secs(20)).map(|()| ProgramExit::Done);
     }
-    if let Some(BackupSubcommand::RestoreErrand { file: decision }) = &arguments.command {
-        return run_restore_errand(file, &config::load(decision)?, &member);
+    if let Some(BackupSubcommand::RestoreErrand { file: errand_file }) = &arguments.command {
+        return run_restore_errand(file, &config::load(errand_file)?, &member);
     }
     let context = prepare_context(arguments, config, member)?;
     match &arguments.command {
@@ -142,7 +143,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             restore.run(
                 &context,
                 &identity
-                    .chain(arguments.from_deployment.iter().map(|deployment| format!("--of {deployment}")))
+                    .chain(arguments.from_deployment.iter().map(|deployment| format!("--from-deployment {deployment}")))
                     .collect::<Vec<_>>(),
             )
         }
@@ -153,26 +154,26 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         Some(BackupSubcommand::Remove { backup }) => list::remove_backup(&context, backup),
         Some(BackupSubcommand::Daemon) if *detach => daemon.spawn_detached().map(|()| ProgramExit::Done),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
-        // That was read as root, and is done.
+        // Handled above, because its file must be read as root.
         Some(BackupSubcommand::RestoreErrand { .. }) => Ok(ProgramExit::Done),
         Some(BackupSubcommand::PreStop) => Ok(context.wait_for_running_task()),
         Some(BackupSubcommand::Bbr { script }) => bbr::run_bbr_script(&context, *script),
     }
 }
 
-/// An errand runs on all instances, and one restores.
-fn run_restore_errand(config: &Path, decision: &RestoreErrandConfig, member: &MemberConfig) -> Result<ProgramExit> {
-    let chosen = decision.instance.as_ref().map_or(member.cluster.members.last(), |name| member.cluster.member(name));
+/// Runs the restore errand. BOSH runs an errand on all instances, so all but the configured member do nothing.
+fn run_restore_errand(config: &Path, errand: &RestoreErrandConfig, member: &MemberConfig) -> Result<ProgramExit> {
+    let chosen = errand.instance.as_ref().map_or(member.cluster.members.last(), |name| member.cluster.member(name));
     let chosen = chosen.ok_or_else(|| ConfigError::new("instance: expected the name of a member, such as mysql/0"))?;
     if chosen.name != member.instance {
-        say!("{}", BackupMessage::AssignedToOtherMember(&chosen.name, BackupTask::Restore));
+        print_assigned_elsewhere(&chosen.name, BackupTask::Restore);
         return Ok(ProgramExit::Done);
     }
     let base_args = ["galera-backup".into(), format!("--config={}", config.display()), "restore".into()];
-    run(&Args::try_parse_from(base_args.iter().chain(&decision.args)).map_err(|e| ConfigError::new(e.to_string()))?)
+    run(&Args::try_parse_from(base_args.iter().chain(&errand.args)).map_err(|e| ConfigError::new(e.to_string()))?)
 }
 
-/// Reads what only root may, makes the folders, and gives root up.
+/// Reads the files that need root, creates the job's directories, and drops root privileges.
 fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberConfig) -> Result<BackupContext> {
     let read = |file: &PathBuf| std::fs::read_to_string(file).map_err(|e| ConfigError::new(format!("--identity: {e}")));
     let given = arguments.identity.as_ref().map(read).transpose()?;
@@ -194,12 +195,14 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
         ) => {
             config.deployment = deployment.clone().unwrap_or(config.deployment);
         }
-        (_, Some(_)) => return Err(ConfigError::new("--of: the backups of another deployment are only read").into()),
+        (_, Some(_)) => {
+            return Err(ConfigError::new("--from-deployment: the backups of another deployment are read-only").into());
+        }
         (Some(BackupSubcommand::Bbr { script: BbrScript::Backup | BbrScript::Restore }), _) => {
             let folder = std::env::var_os("BBR_ARTIFACT_DIRECTORY");
             work_dir = folder.ok_or_else(|| ConfigError::new("BBR_ARTIFACT_DIRECTORY is not set"))?.into();
             prepare::create_dir_for_user(user, &work_dir);
-            // Only root may pass the folders above it.
+            // Use a relative path, because only root may traverse the parent directories.
             artifact = Some(Path::new("."));
         }
         (None | Some(BackupSubcommand::Take | BackupSubcommand::Daemon), _)

@@ -1,4 +1,4 @@
-//! What is stored is compressed by zstd, and encrypted by age where there are keys: `age -d | zstd -d` reads it.
+//! Compresses stored data with zstd, and encrypts it with age if keys are configured. `age -d | zstd -d` decodes it.
 
 use std::io::{BufRead, Read, Write};
 use std::sync::Arc;
@@ -6,10 +6,10 @@ use std::sync::Arc;
 use age::{DecryptError, Decryptor, Encryptor, Identity, Recipient, pq, x25519};
 use anyhow::{Context, Result};
 
-/// How hard the data is compressed: this keeps up with most disks.
+/// A zstd compression level that is fast enough to keep up with most disks.
 const ZSTD_LEVEL: i32 = 3;
 
-/// To whom is encrypted, and with what is decrypted.
+/// The age public keys (recipients) used to encrypt backups, and the private keys (identities) used to decrypt them.
 #[derive(Clone)]
 pub struct EncryptionKeys {
     recipients: Vec<Arc<dyn Recipient + Send + Sync>>,
@@ -17,19 +17,19 @@ pub struct EncryptionKeys {
 }
 
 impl EncryptionKeys {
-    /// From public keys, and from a text as `age-keygen` writes it. An error never repeats a key: a private one may
-    /// have been given in the wrong place.
+    /// Parses age public keys, and private keys in the file format of `age-keygen`. Errors never quote a key, because a
+    /// private key may have been given in place of a public one.
     pub fn new(recipients: &[String], identity: Option<&str>) -> Result<EncryptionKeys> {
         let public = |text: &String| {
-            #[expect(deprecated, reason = "age-keygen makes these, unless it is asked for post-quantum keys")]
+            #[expect(deprecated, reason = "age-keygen creates X25519 keys unless asked for post-quantum keys")]
             let classic = text.parse::<x25519::Recipient>().ok().map(|key| Arc::new(key) as _);
             let any = classic.or_else(|| Some(Arc::new(text.parse::<pq::Recipient>().ok()?) as _));
-            any.context("encryption.recipients: expected public keys of age, which begin with age1")
+            any.context("encryption.recipients: expected age public keys, which begin with age1")
         };
         let private = |text: &str| {
             let classic = text.parse::<x25519::Identity>().ok().map(|key| Arc::new(key) as _);
             let any = classic.or_else(|| Some(Arc::new(text.parse::<pq::Identity>().ok()?) as _));
-            any.context("encryption.identity: expected private keys of age, which begin with AGE-SECRET-KEY")
+            any.context("encryption.identity: expected age private keys, which begin with AGE-SECRET-KEY")
         };
         let lines = identity.unwrap_or_default().lines().map(str::trim);
         Ok(EncryptionKeys {
@@ -41,12 +41,11 @@ impl EncryptionKeys {
         })
     }
 
-    /// Whether what is packed is encrypted.
     pub(crate) fn is_encryption_enabled(&self) -> bool {
         !self.recipients.is_empty()
     }
 
-    /// Packs what `fill` writes.
+    /// Compresses the output of `write_content` into `writer`, and encrypts it if any recipients are configured.
     pub(crate) fn compress_and_encrypt<T>(
         &self,
         writer: &mut dyn Write,
@@ -62,7 +61,8 @@ impl EncryptionKeys {
         Ok(result)
     }
 
-    /// What was packed; none where no private key fits. Only its end proves that all of it was right.
+    /// Returns a reader of the original data, or `None` if no private key matches. The data's integrity is confirmed
+    /// only once it has been read to the end.
     pub(crate) fn decrypt_and_decompress<'a>(
         &self,
         reader: &'a mut dyn BufRead,
@@ -81,7 +81,7 @@ impl EncryptionKeys {
 fn compress<T>(writer: &mut dyn Write, write_content: impl FnOnce(&mut dyn Write) -> Result<T>) -> Result<T> {
     let mut encoder = zstd::Encoder::new(writer, ZSTD_LEVEL)?;
     encoder.include_checksum(true)?;
-    // On a thread of its own, while this one reads, encrypts and writes.
+    // Compress on a separate thread while this one reads, encrypts and writes.
     encoder.multithread(1)?;
     let result = write_content(&mut encoder)?;
     encoder.finish()?;

@@ -1,4 +1,4 @@
-//! `galera-backup.yml`.
+//! Configuration files of the `backup` job (`galera-backup.yml`) and of the `restore` errand.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,87 +11,83 @@ use serde::Deserialize;
 
 use crate::codec::EncryptionKeys;
 
-/// What `galera-backup` is told.
+/// Contents of `galera-backup.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BackupConfig {
-    /// `member.yml` of this VM's member.
+    /// Path of the local member's `member.yml`.
     pub member: PathBuf,
-    /// The deployment, which has a folder of its name in the store.
+    /// Name of the BOSH deployment. Each deployment stores its backups under a directory of this name.
     pub deployment: String,
-    /// Where backups are kept, unless that is `s3`.
+    /// Directory in which backups are stored if `s3` is not set.
     pub directory: PathBuf,
-    /// What must be mounted there.
+    /// Mount point that contains `directory`. The directory is not used unless this is mounted.
     pub mounted_at: PathBuf,
-    /// A bucket.
     pub s3: Option<S3Config>,
-    /// How long the store has for one step: a request, or the next piece of a stream.
+    /// Timeout for one storage operation: a request, or the next chunk of a stream.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub store_timeout: Duration,
-    /// Public keys of age.
+    /// The age public keys to which backups are encrypted. Empty disables encryption.
     pub recipients: Vec<String>,
-    /// Private keys of age, one a line.
+    /// The age private keys for decrypting backups, one per line.
     pub identity: Option<Secret>,
-    /// So many backups stay.
+    /// Minimum number of backups to retain.
     pub keep: usize,
-    /// And all that are younger than this.
+    /// Backups younger than this are retained regardless of their number.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub keep_for: Duration,
-    /// So many MiB of data are read in a second at most; 0 is no limit.
+    /// Maximum rate at which a backup reads data, in MiB per second; 0 means unlimited.
     pub speed_limit: u32,
-    /// When backups are taken.
+    /// Schedule for taking backups.
     pub schedule: Option<CronSchedule>,
-    /// When the newest is verified.
+    /// Schedule for verifying the newest backup.
     pub verify_schedule: Option<CronSchedule>,
-    /// Whether binary logs are shipped.
     pub archive_binlogs: bool,
-    /// How often they are, and the store is looked at.
+    /// Interval at which the daemon archives binlogs and polls the repository.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub interval: Duration,
-    /// A proven backup is to be no older.
+    /// Maximum age of the newest verified backup before a warning is raised.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub verified_within: Duration,
-    /// Logs are to be shipped within this.
+    /// Maximum delay of binlog archiving before a warning is raised.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub archived_within: Duration,
-    /// How long BOSH waits for a run before it stops the member.
+    /// Maximum time that BOSH's `pre-stop` waits for a running backup or restore.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub stop_timeout: Duration,
-    /// Whether BOSH Backup and Restore is to use this job.
+    /// Enables the BOSH Backup and Restore scripts.
     pub bbr: bool,
-    /// Further arguments of a server on a backup.
+    /// Extra `mariadbd` arguments for the temporary server that runs on a restored backup.
     pub server_options: Vec<String>,
-    /// Galera's library.
+    /// Path of the Galera provider library.
     pub provider: PathBuf,
-    /// For temporary files of a server on a backup. A server that starts removes those of any other in its folder.
+    /// The `tmpdir` of the temporary server that runs on a restored backup. Must not be shared with the member, because
+    /// a starting `mariadbd` deletes any other server's temporary files there.
     pub tmp_dir: PathBuf,
-    /// For locks and pid files.
+    /// Directory for lock files and pid files.
     pub run_dir: PathBuf,
-    /// For its log, and what the programs say that it runs.
+    /// Directory for the job's log and the output of the MariaDB tools that it runs.
     pub log_dir: PathBuf,
 }
 
-/// A bucket of a store that speaks S3.
+/// Location and credentials of an S3-compatible bucket.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct S3Config {
-    /// Its name.
     pub bucket: String,
-    /// A folder in it, or nothing.
+    /// Key prefix within the bucket; may be empty.
     pub prefix: String,
-    /// The URL of the store; none for Amazon's.
+    /// URL of the S3 service; `None` for Amazon S3.
     pub endpoint: Option<String>,
-    /// Its region.
     pub region: String,
-    /// Without it, the VM's instance profile is asked.
+    /// S3 access key. If `None`, credentials come from the VM's instance profile.
     pub access_key_id: Option<String>,
-    /// The secret to it.
     pub secret_access_key: Option<Secret>,
-    /// Authorities besides the system's, as PEM.
+    /// CA certificates in PEM format, trusted in addition to the system's.
     pub ca: Option<String>,
 }
 
-/// Times in the form of cron, in UTC.
+/// A cron expression, evaluated in UTC.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(try_from = "String")]
 pub struct CronSchedule(Cron);
@@ -100,16 +96,16 @@ impl TryFrom<String> for CronSchedule {
     type Error = String;
 
     fn try_from(text: String) -> Result<CronSchedule, String> {
-        /// In 2026.
+        /// An arbitrary time in 2026, used to reject cron expressions that never match.
         const REFERENCE_TIME: Timestamp = Timestamp(1_790_000_000_000);
         let schedule =
             text.parse().ok().map(CronSchedule).filter(|parsed| parsed.previous_occurrence(REFERENCE_TIME).is_some());
-        schedule.ok_or_else(|| format!("expected times as cron has them, such as \"0 2 * * *\", found {text:?}"))
+        schedule.ok_or_else(|| format!("expected a cron expression such as \"0 2 * * *\", found {text:?}"))
     }
 }
 
 impl CronSchedule {
-    /// The latest of its times that has come.
+    /// Returns the most recent scheduled time at or before `now`.
     pub(crate) fn previous_occurrence(&self, now: Timestamp) -> Option<Timestamp> {
         let now = DateTime::from_timestamp(i64::try_from(now.0 / 1000).ok()?, 0)?;
         u64::try_from(self.0.find_previous_occurrence(&now, true).ok()?.timestamp_millis()).ok().map(Timestamp)
@@ -125,13 +121,13 @@ impl Config for BackupConfig {
         Some(if !self.directory.is_absolute() {
             format!("directory: expected an absolute path, found {directory}")
         } else if !self.directory.starts_with(&self.mounted_at) {
-            format!("directory: expected a folder below mounted_at ({disk}), found {directory}")
+            format!("directory: expected a path below mounted_at ({disk}), found {directory}")
         } else if self.keep == 0 {
             "keep: expected at least 1".into()
         } else if self.interval.min(self.store_timeout) < Duration::from_secs(1) {
             "interval, store_timeout: expected at least 1s".into()
         } else if self.s3.as_ref().is_some_and(has_partial_credentials) {
-            "s3: access_key_id and secret_access_key are given together or not at all".into()
+            "s3: access_key_id and secret_access_key must be set together".into()
         } else if self.s3.as_ref().and_then(|s3| s3.endpoint.as_deref()).is_some_and(is_invalid_url) {
             "s3.endpoint: expected a URL that begins with https or http".into()
         } else if self.identity.is_some() && self.recipients.is_empty() {
@@ -144,13 +140,14 @@ impl Config for BackupConfig {
     }
 }
 
-/// `decision.yml` of job `restore`: an errand takes no arguments.
+/// Configuration file of the `restore` errand. BOSH errands take no arguments, so the request comes from job
+/// properties.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RestoreErrandConfig {
-    /// The member that restores; the last one where none is given.
+    /// Name of the member that performs the restore; defaults to the last member.
     pub instance: Option<String>,
-    /// The arguments of `restore`.
+    /// Command-line arguments for `galera-backup restore`.
     pub args: Vec<String>,
 }
 

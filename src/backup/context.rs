@@ -1,4 +1,4 @@
-//! Job `backup` on this VM: what it is told, its store, and that one run at a time does something.
+//! State shared by all `galera-backup` commands, the lock that allows one task per VM, and the record of failed tasks.
 
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
@@ -12,7 +12,7 @@ use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::daemon::Daemon;
 use host::files::{remove_durably, write_atomically};
-use host::{clock, say, sql};
+use host::{clock, sql};
 use mysql::Conn;
 use protocol::backup::status::{BackupTask, BackupTaskFailure};
 use protocol::exit::ProgramExit;
@@ -20,12 +20,12 @@ use protocol::types::observation::PeerStatus;
 
 use crate::codec::EncryptionKeys;
 use crate::config::BackupConfig;
-use crate::output::BackupMessage;
+use crate::output::print_wrapped;
 use crate::repository::BackupRepository;
 use crate::stall_watchdog::command_killed_with_parent;
 use crate::storage::{DirectoryStorage, ObjectStorage, S3Storage};
 
-/// All that a run needs.
+/// The configuration and backup repository that every `galera-backup` command uses.
 #[derive(Clone)]
 pub struct BackupContext {
     pub(crate) config: BackupConfig,
@@ -34,7 +34,7 @@ pub struct BackupContext {
 }
 
 impl BackupContext {
-    /// With the configured store, or with the folder of an `artifact` in its place.
+    /// Creates a context that uses the configured storage, or the BBR `artifact` directory if one is given.
     pub fn new(
         config: BackupConfig,
         member: MemberConfig,
@@ -55,54 +55,60 @@ impl BackupContext {
         Ok(BackupContext { config, member, repository: BackupRepository::new(storage, keys) })
     }
 
-    /// Whether this is the last member of the configuration.
+    /// Returns whether the local member is the last one in the cluster configuration.
     pub(crate) fn is_last_member(&self) -> bool {
         self.member.cluster.members.last().is_some_and(|last| last.name == self.member.instance)
     }
 
-    /// All ask the same agents, the own one too.
+    /// Polls every member's agent, including the local one, so that all members decide on the same information.
     pub(crate) fn poll_members(&self) -> Vec<PeerStatus> {
         AgentClient::from_config(&self.member).poll_members(&self.member.cluster.members.iter().collect::<Vec<_>>())
     }
 
-    /// The member's server. A write waits there for a DDL, however long that takes.
+    /// Connects to the local member's server. Statements have no timeout, because a write may wait for a long DDL
+    /// statement.
     pub(crate) fn connect_to_server(&self) -> Result<Conn> {
         sql::connect_for_long_statements(&self.member.mariadb.socket, &self.member.mariadb.admin_user)
             .map_err(sql::to_readable_error)
     }
 
-    /// A program of the server's package.
+    /// Builds a command for a tool that is installed next to `mariadbd`. The tool is killed if the calling thread
+    /// exits.
     pub(crate) fn mariadb_tool_command(&self, name: &str) -> Command {
         command_killed_with_parent(&self.member.mariadb.program.with_file_name(name))
     }
 
-    /// An empty log for a program. Not with the backup: that may lie where everything hangs.
+    /// Creates or truncates the log file for a MariaDB tool. The file is in the job's log directory, because the backup
+    /// storage may hang.
     pub(crate) fn create_tool_log(&self, name: &str) -> Result<(File, PathBuf)> {
         let path = self.config.log_dir.join(format!("{name}.log"));
         let file = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
         let file = file.and_then(|file| file.set_len(0).map(|()| file));
-        Ok((file.with_context(|| format!("make {}", path.display()))?, path))
+        Ok((file.with_context(|| format!("create {}", path.display()))?, path))
     }
 
     fn run_lock(&self) -> Daemon {
         Daemon::new("run", &self.config.run_dir, &self.config.log_dir)
     }
 
-    /// Does this as the only run on this VM.
+    /// Runs `work` while holding the VM's backup task lock. Refuses if another task holds the lock.
     pub(crate) fn run_exclusively(
         &self,
         task: BackupTask,
         work: impl FnOnce() -> Result<ProgramExit>,
     ) -> Result<ProgramExit> {
         let Some(_lock) = self.run_lock().try_lock()? else {
-            say!("{}", BackupMessage::AnotherRunActive(self.running_task()));
+            let detail = self.running_task().map(|task| format!(" (task: {task})")).unwrap_or_default();
+            print_wrapped(&format!(
+                "Refused: galera-backup is already running on this VM{detail}. Nothing was changed."
+            ));
             return Ok(ProgramExit::Refused);
         };
         write_atomically(&self.config.run_dir.join("run.json"), &serde_json::to_vec(&task)?, 0o640)?;
         work()
     }
 
-    /// The same, and `galera-ctl status` tells if it fails.
+    /// Runs `work` like [`Self::run_exclusively`], and records a failure so that `galera-ctl status` reports it.
     pub(crate) fn run_and_record_failure(
         &self,
         task: BackupTask,
@@ -119,7 +125,8 @@ impl BackupContext {
         })
     }
 
-    /// Without a reason it is written beforehand: a run that is killed says nothing any more.
+    /// Persists a failure of `task`. Callers record one with an empty `reason` before they start, because a killed
+    /// process cannot record anything.
     pub(crate) fn record_failure(&self, task: BackupTask, reason: String) -> Result<()> {
         let failure = BackupTaskFailure { task, failed_at: clock::now(), reason };
         write_atomically(&self.failure_file(task), &serde_json::to_vec(&failure)?, 0o640)
@@ -129,7 +136,7 @@ impl BackupContext {
         self.config.run_dir.join(format!("{task:?}.failed").to_lowercase())
     }
 
-    /// How the last run failed. One that has not said why is at work, or was killed.
+    /// Returns the recorded failure of `task`. An empty reason means that the task is still running or was killed.
     pub(crate) fn last_failure(&self, task: BackupTask) -> Option<BackupTaskFailure> {
         serde_json::from_slice(&fs::read(self.failure_file(task)).ok()?).ok()
     }
@@ -139,12 +146,16 @@ impl BackupContext {
         serde_json::from_slice(&fs::read(self.config.run_dir.join("run.json")).ok()?).ok()
     }
 
-    /// BOSH's pre-stop: the member stays while a backup is taken from it, for `stop_timeout` at most.
+    /// Implements BOSH's `pre-stop`: waits up to `stop_timeout` for a running backup or restore, but not for a
+    /// verification.
     pub fn wait_for_running_task(&self) -> ProgramExit {
         let (started_at, timeout) = (Instant::now(), self.config.stop_timeout);
         let blocking_task = || self.running_task().filter(|task| *task != BackupTask::Verify);
         if let Some(task) = blocking_task() {
-            say!("{}", BackupMessage::StopWaitingForRun(task, timeout));
+            print_wrapped(&format!(
+                "galera-backup is running on this VM (task: {task}). Waiting up to {} s before stopping.",
+                timeout.as_secs()
+            ));
         }
         while blocking_task().is_some() && started_at.elapsed() < timeout {
             std::thread::sleep(Duration::from_millis(200));

@@ -1,7 +1,8 @@
-//! Takes a backup: `mariadb-backup` streams the data of a running server, and nothing of it is written twice.
+//! Takes a full backup by streaming the output of `mariadb-backup` to the repository, without a local copy.
 //!
-//! For the seconds in which it blocks DDL and commits, the server desyncs itself, so that no other member waits. That
-//! ends with the program's session, however the run ends. `wsrep_desync` would outlive a run that is killed.
+//! While `mariadb-backup` blocks DDL and commits, the server desyncs itself so that other members do not wait for it.
+//! The desync ends with the tool's session, however the backup ends. Setting `wsrep_desync` instead would leave the
+//! server desynced if the backup were killed.
 
 use std::io::Read;
 use std::process::{ChildStdout, Stdio};
@@ -17,48 +18,67 @@ use host::datadir::DataDir;
 use host::sql::{self, LossyText};
 use host::sst_stream::{self, TruncatedStream};
 use host::state_store::StateStore;
-use host::{backup_status, clock, mariadbd, say, seed};
+use host::{backup_status, clock, mariadbd, seed};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::backup::binlog_chain::{ChainPosition, chain_end};
 use protocol::backup::manifest::{BackupManifest, StoredBackup, expired_backups};
 use protocol::backup::status::BackupTask;
 use protocol::exit::ProgramExit;
+use protocol::format::{format_bytes, format_names};
 
 use crate::checksums::ChecksumSample;
 use crate::context::BackupContext;
 use crate::local_binlog::{BinlogRange, LocalBinlog};
-use crate::output::BackupMessage;
+use crate::output::{print_assigned_elsewhere, print_backup_removed, print_wrapped};
 use crate::prepare::wait_for_mariabackup;
 use crate::repository::data_key;
-use crate::rules::assignment::{is_restore_running, select_backup_source};
+use crate::rules::assignment::{NoBackupSource, is_restore_running, select_backup_source};
 use crate::stall_watchdog::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 
-/// Takes a backup if it is this member that is to. An errand runs on all instances, and all come to the same answer.
+/// Takes a backup if this member is the selected backup source. The errand runs on all instances, which all select the
+/// same member.
 pub fn create_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
     match select_backup_source(&context.poll_members()) {
         Ok(chosen) if chosen == context.member.instance => create_backup_locally(context),
         Ok(other) => {
-            say!("{}", BackupMessage::AssignedToOtherMember(other, BackupTask::Take));
+            print_assigned_elsewhere(other, BackupTask::Take);
             Ok(ProgramExit::Done)
         }
         Err(reason) => {
-            say!("{}", BackupMessage::NoEligibleMember(&reason));
+            let reason = match reason {
+                NoBackupSource::NoPrimary => "there is no primary component".into(),
+                NoBackupSource::SplitBrain => "there are two primary components".into(),
+                NoBackupSource::NoHealthyMember(members) => {
+                    format!("no member of the primary component ({}) is healthy", format_names(&members))
+                }
+            };
+            print_wrapped(&format!("Refused: {reason}. No backup was taken."));
             Ok(ProgramExit::Refused)
         }
     }
 }
 
-/// Takes one from this member, and removes those that are too many then.
+/// Takes a backup from this member, then deletes expired backups and binlogs unless a restore is running.
 pub fn create_backup_locally(context: &BackupContext) -> Result<ProgramExit> {
     context.run_and_record_failure(BackupTask::Take, || {
         let (started_at, local_name) = (Instant::now(), &context.member.instance);
-        say!("{}", BackupMessage::BackupStarted(local_name, &context.member.cluster.name, &context.repository));
+        print_wrapped(&format!(
+            "{local_name} is taking a backup of cluster {} into {}.",
+            context.member.cluster.name, context.repository
+        ));
         remove_unfinished_backups(context)?;
         let backup =
             take_backup(context, format!("{}-{}", format_name_timestamp(clock::now()), local_name.replace('/', "-")))?;
         context.repository.write_manifest(&backup)?;
-        say!("{}", BackupMessage::BackupCompleted(&backup, started_at.elapsed()));
+        print_wrapped(&format!(
+            "Taken: {}, at position {}. {} of data, stored as {}, in {} s.",
+            backup.name,
+            backup.position,
+            format_bytes(backup.data_bytes),
+            format_bytes(backup.stored_bytes),
+            started_at.elapsed().as_secs()
+        ));
         if is_restore_running(&context.poll_members()) {
             return Ok(());
         }
@@ -69,7 +89,7 @@ pub fn create_backup_locally(context: &BackupContext) -> Result<ProgramExit> {
             clock::now(),
         ) {
             context.repository.remove_backup(&manifest.name)?;
-            say!("{}", BackupMessage::BackupRemoved(&manifest.name));
+            print_backup_removed(&manifest.name);
         }
         context.repository.prune_binlogs()
     })
@@ -79,7 +99,7 @@ fn format_name_timestamp(time: Timestamp) -> String {
     format!("{}Z", time.to_string().replace(['-', ':'], "").replace(' ', "T"))
 }
 
-/// What this member left half done; and what others did so long ago that they are not at it any more.
+/// Deletes this member's unfinished backups, and those of other members that were started more than seven days ago.
 fn remove_unfinished_backups(context: &BackupContext) -> Result<()> {
     let cutoff = format_name_timestamp(clock::now().saturating_sub(Duration::from_secs(7 * 24 * 3600)));
     let local_name = context.member.instance.replace('/', "-");
@@ -101,14 +121,14 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
         context.repository.inventory()?.backups.iter().all(|entry| entry.manifest.name != name),
         "{name} exists already"
     );
-    // No proof would miss these, and such backups would push out the whole ones.
+    // Verification would not notice the missing tables, and such backups would displace the complete ones.
     if let Some(table) = DataDir::new(&context.member.mariadb.data_dir).tables_missing_from_sst().first() {
-        bail!("this member lacks table {table} since its last SST");
+        bail!("table {table} has been missing on this member since its last SST");
     }
     let (sample, log_from, min_seqno) = query_with_timeout(context, |_, server| {
         let from = LocalBinlog::from_server(server)?.and_then(|log| log.end_position());
-        let before = sql::query_last_committed(server).context("the server tells no seqno")?;
-        seed::commit_marker_transaction(server).context("commit a mark")?;
+        let before = sql::query_last_committed(server).context("the server reported no seqno")?;
+        seed::commit_marker_transaction(server).context("commit a marker transaction")?;
         Ok((ChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
     })?;
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
@@ -119,10 +139,10 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
     }
     let finished_at = clock::now();
     query_with_timeout(context, move |context, server| {
-        // A causal read. It fails where this member was cut off or voted out meanwhile.
-        seed::read_heartbeat_token(server).context("ask whether this member is still in the primary component")?;
+        // This causal read fails if the member was partitioned or evicted as inconsistent during the backup.
+        seed::read_heartbeat_token(server).context("check that this member is still in the primary component")?;
         let settings = server.query_first("SELECT VERSION(), @@lower_case_table_names")?;
-        let (version, lower_case_table_names) = settings.context("the server tells no version")?;
+        let (version, lower_case_table_names) = settings.context("the server reported no version")?;
         let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |LossyText(name)| name)?;
         databases.retain(|entry| {
             !["information_schema", "mariadb_galera", "mysql", "performance_schema", "sys"].contains(&&**entry)
@@ -142,7 +162,7 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
             cluster: context.member.cluster.name.clone(),
             taken_from: context.member.instance.clone(),
             finished_at,
-            position: tool_log.position.context("mariadb-backup told no position")?,
+            position: tool_log.position.context("mariadb-backup reported no position")?,
             min_innodb_seqno: chain_position.as_ref().map_or(min_seqno, |point| point.last_commit.seqno),
             epoch_id: StateStore::in_dir(&context.member.paths.state_dir).load_member_state().own_epoch_id,
             chain_position,
@@ -159,7 +179,7 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
     })
 }
 
-/// Asks the member's server, which may wait for a DDL or hang.
+/// Runs `query` on the local server with a timeout, because the server may wait for a DDL statement or hang.
 fn query_with_timeout<T: Send + 'static>(
     context: &BackupContext,
     query: impl FnOnce(&BackupContext, &mut Conn) -> Result<T> + Send + 'static,
@@ -173,7 +193,8 @@ fn query_with_timeout<T: Send + 'static>(
     )
 }
 
-/// The line of the newest backup, if this member's log goes on from its end without a gap.
+/// Returns the binlog chain of the newest backup if this member's binlog continues it without a gap. `None` means that
+/// the new backup starts a new chain.
 fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[StoredBackup]) -> Result<Option<String>> {
     let status = backup_status::read_backup_status(&context.member.paths.run_dir).unwrap_or_default();
     let newest = backups
@@ -182,7 +203,7 @@ fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[Stor
         .and_then(|newest| newest.manifest.chain_position.as_ref());
     let Some(ChainPosition { chain, .. }) = newest.filter(|_| context.config.archive_binlogs) else { return Ok(None) };
     let end = chain_end(chain, backups, &context.repository.list_segments(Some(chain))?);
-    // What another member has shipped is applied here first.
+    // Wait until this member has applied everything that another member may have archived.
     seed::read_heartbeat_token(server)?;
     let is_continuous = |(log, end): (LocalBinlog, _)| {
         log.find_commit(end, None).is_some_and(|at| log.scan_until_break(&at, |_, _| true).is_none())
@@ -190,39 +211,47 @@ fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[Stor
     Ok(LocalBinlog::from_server(server)?.zip(end).is_some_and(is_continuous).then(|| chain.clone()))
 }
 
-/// Where this log ends. A backup is worth having also where that cannot be told.
+/// Returns the chain position at the end of `log`, scanning from `from`. Returns `None` instead of an error, because a
+/// backup is useful even without a binlog position.
 fn find_chain_position(log: &LocalBinlog, from: &BinlogRange, chain: String) -> Option<ChainPosition> {
-    let (mut mark, mut unmarked_count, mut gtid, mut time) = (None, 0, None, Timestamp(0));
+    let (mut commit, mut without_seqno, mut gtid, mut time) = (None, 0, None, Timestamp(0));
     log.for_each_transaction(from, |transaction, _, _| {
         if transaction.gtid.domain_id == LOCAL_GTID_DOMAIN_ID {
             return true;
         }
-        unmarked_count = if transaction.seqno.is_some() { 0 } else { unmarked_count + 1 };
-        (mark, gtid, time) = (transaction.commit_id().or(mark), Some(transaction.gtid), time.max(transaction.time));
+        without_seqno = if transaction.seqno.is_some() { 0 } else { without_seqno + 1 };
+        (commit, gtid, time) = (transaction.commit_id().or(commit), Some(transaction.gtid), time.max(transaction.time));
         true
     })
     .ok()?;
-    Some(ChainPosition { chain, last_commit: mark?, transactions_after_commit: unmarked_count, last_gtid: gtid?, time })
+    Some(ChainPosition {
+        chain,
+        last_commit: commit?,
+        transactions_after_commit: without_seqno,
+        last_gtid: gtid?,
+        time,
+    })
 }
 
-/// Returns what the program told, how many bytes came, how many were stored, and their sum.
+/// Streams `mariadb-backup` into the repository. Returns the summary from the tool's log, the bytes read, and the size
+/// and SHA-256 of the stored object.
 fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSummary, u64, (u64, String))> {
     let (member, (log, log_path)) = (&context.member, context.create_tool_log("mariadb-backup")?);
     let expected = DataDir::new(&member.mariadb.data_dir).size_bytes()?;
-    // Where this gives up, the program is killed: while that holds its lock, the server applies nothing.
+    // Kill mariadb-backup on any early return: while it holds the backup lock, the server cannot apply write sets.
     let mut child = KillOnDropChild::spawn(
         context
             .mariadb_tool_command("mariadb-backup")
             .arg(format!("--defaults-file={}", member.mariadb.defaults_file.display()))
             .args(["--backup", "--stream=mbstream", "--galera-info"])
-            // Where it would write to; with a stream nothing is.
+            // Nothing is written to the target directory when streaming.
             .arg(format!("--target-dir={}", member.paths.tmp_dir.display()))
             .arg(format!("--user={}", member.mariadb.admin_user))
             .arg(format!("--socket={}", member.mariadb.socket.display()))
             .stdout(Stdio::piped())
             .stderr(log),
     )?;
-    let source = child.0.stdout.take().context("its output")?;
+    let source = child.0.stdout.take().context("capture the output of mariadb-backup")?;
     enlarge_pipe_buffer(&source);
     let bytes_read = Arc::new(AtomicU64::new(0));
     let throttled = ThrottledReader {
@@ -239,7 +268,7 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
     let stored =
         run_with_stall_timeout("the backup", member.timeouts.join_stall, || bytes_read.load(Ordering::Relaxed), store);
     if stored.as_ref().is_err_and(|e| e.is::<TruncatedStream>()) {
-        // It has ended, and says why.
+        // mariadb-backup exited early. Prefer the error from its log.
         wait_for_mariabackup(context, &mut child, &log_path)?;
     }
     let stored = stored?;
@@ -248,13 +277,13 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
     Ok((tool_log, bytes_read.load(Ordering::Relaxed), stored))
 }
 
-/// What `mariadb-backup` sends, counted, and no quicker than it may.
+/// Reader for the output of `mariadb-backup` that counts bytes and enforces the speed limit.
 struct ThrottledReader {
     source: ChildStdout,
     bytes_read: Arc<AtomicU64>,
-    /// MiB a second; 0 is none.
+    /// Speed limit; 0 means unlimited.
     limit_mib_per_sec: u32,
-    /// When what has come so far was due.
+    /// Earliest time of the next read that keeps within the speed limit.
     next_read_at: Instant,
 }
 

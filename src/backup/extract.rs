@@ -1,27 +1,32 @@
-//! Takes something out of a backup, and leaves the cluster alone.
+//! Extracts an SQL dump or a data directory from a backup, without changing the cluster.
 
 use anyhow::{Result, ensure};
 use host::files::{rename_durably, sync_filesystem};
-use host::say;
 use protocol::backup::status::BackupTask;
 use protocol::exit::ProgramExit;
+use protocol::text::wrap_indented;
 
 use crate::context::BackupContext;
-use crate::output::BackupMessage;
+use crate::output::{format_restore_point, print_wrapped};
 use crate::prepare::{PreparedDatadir, prepare_datadir};
 use crate::replay::replay_binlogs;
 use crate::restore_point::{RestorePoint, RestorePointArgs};
 use crate::scratch_server::ScratchServer;
 use crate::stall_watchdog::KillOnDropChild;
 
-/// The data as it was at that moment, with no server on it.
+/// Unpacks a backup and replays its binlogs up to the restore point. No server is left running on the data.
 pub(crate) fn prepare_restore_point(context: &BackupContext, point: &RestorePoint) -> Result<PreparedDatadir> {
     let data = prepare_datadir(context, &point.stored.manifest)?;
     replay_binlogs(context, &data, point)?;
     Ok(data)
 }
 
-/// Writes these tables of a database as SQL to standard output; all of it where none are named.
+fn print_extract_source(point: &RestorePoint) {
+    let source = format_restore_point(&point.stored.manifest, &point.replay);
+    eprintln!("{}", wrap_indented("", &format!("Read from {source}. The cluster is not changed.")));
+}
+
+/// Writes an SQL dump of `tables` from a backup to standard output, or of the whole database if `tables` is empty.
 pub fn dump_tables(
     context: &BackupContext,
     args: &RestorePointArgs,
@@ -31,11 +36,12 @@ pub fn dump_tables(
     let point = args.resolve(&context.repository)?;
     context.run_exclusively(BackupTask::Restore, || {
         let data = prepare_restore_point(context, &point)?;
-        eprintln!("{}", BackupMessage::ExtractSource(&point.stored.manifest, &point.replay));
+        print_extract_source(&point);
         let mut server = ScratchServer::start(context, &data)?;
         let database_options: &[&str] = if tables.is_empty() { &["--routines", "--events"] } else { &[] };
         let mut dumper = server.client_command("mariadb-dump");
-        // Whoever loads it overwrites no table. And Galera has no LOCK TABLES.
+        // Omit DROP TABLE so that loading the dump overwrites nothing, and LOCK TABLES because Galera does not support
+        // it.
         dumper.args(["--skip-add-drop-table", "--skip-add-locks", "--hex-blob"]).args(database_options);
         let mut dumper = KillOnDropChild::spawn(dumper.args(["--", database]).args(tables))?;
         let status = server.run_with_watchdog("the dump", move || Ok(dumper.0.wait()?))?;
@@ -44,14 +50,14 @@ pub fn dump_tables(
     })
 }
 
-/// Leaves a data directory beside the member's, for a replica or any other server.
+/// Unpacks a backup into a new data directory next to the member's, for use by a replica or another server.
 pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Result<ProgramExit> {
     let (point, destination) =
         (args.resolve(&context.repository)?, context.member.mariadb.data_dir.with_extension("unpacked"));
     ensure!(!destination.exists(), "{} exists already", destination.display());
     context.run_exclusively(BackupTask::Restore, || {
         let data = prepare_restore_point(context, &point)?;
-        eprintln!("{}", BackupMessage::ExtractSource(&point.stored.manifest, &point.replay));
+        print_extract_source(&point);
         sync_filesystem(&data.path)?;
         rename_durably(&data.path, &destination)?;
         let gtid = point.replay.last_applied.as_ref().map(|last| last.gtid).or(point
@@ -60,7 +66,13 @@ pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Resu
             .chain_position
             .as_ref()
             .map(|last| last.last_gtid));
-        say!("{}", BackupMessage::DatadirExtracted(&destination, gtid));
+        let replica_hint =
+            gtid.map(|gtid| format!(" To start a replica from it: `SET GLOBAL gtid_slave_pos = '{gtid}'`"));
+        print_wrapped(&format!(
+            "Unpacked: {} is a data directory. Move it elsewhere.{}",
+            destination.display(),
+            replica_hint.unwrap_or_default()
+        ));
         Ok(ProgramExit::Done)
     })
 }

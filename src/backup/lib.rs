@@ -1,12 +1,14 @@
-//! What `galera-backup` is: backups of the cluster, the proof that they can be restored, and the way back to a moment.
-//! The rules are in [`crate::cluster::backup`].
+//! The `galera-backup` program: full backups, binlog archiving, verification and point-in-time restore.
+//! The decisions are in [`rules`] and [`protocol::backup`].
 //!
-//! | | |
+//! | Area | Modules |
 //! |---|---|
-//! | where it is all kept | `place`, [`sealing`], [`shelf`] |
-//! | there | [`taking`] with `sample`; `shipping` with `own_log` and `events` |
-//! | and back | [`source`], `unpacking`, `scratch`, `replaying`; for [`verifying`], [`salvaging`], [`going_back`] |
-//! | who has it done | [`keeper`] under monit, [`bbr`], errands; one at a time by [`job`] |
+//! | Entry points | [`cli`], [`daemon`] (monit), [`bbr`] (BOSH Backup and Restore) |
+//! | Commands | [`create`], [`list`], [`verify`], [`extract`], [`restore`] |
+//! | Storage | [`repository`], [`codec`], `storage` |
+//! | Binlog archiving | `binlog_archive`, `local_binlog`, `binlog_reader` |
+//! | Rebuilding a data directory | [`restore_point`], `prepare`, `replay`, `scratch_server` |
+//! | Support | [`config`], [`context`], [`output`], `checksums`, `stall_watchdog` |
 
 pub mod bbr;
 mod binlog_archive;

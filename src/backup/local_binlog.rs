@@ -1,4 +1,4 @@
-//! This member's binary log, read from its files.
+//! Reads the local member's binlog directly from its files.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -14,36 +14,38 @@ use protocol::backup::binlog_chain::{ChainBreak, ContinuityChecker};
 
 use crate::binlog_reader::BinlogReader;
 
-/// Some bytes of one of its files.
+/// A byte range in one of the member's binlog files.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct BinlogRange {
     pub file: String,
     pub bytes: Range<u64>,
 }
 
-/// The files as they were at one moment, with their lengths.
+/// A snapshot of the names and lengths of the member's binlog files.
 pub(crate) struct LocalBinlog {
     dir: PathBuf,
     files: Vec<(String, u64)>,
 }
 
 impl LocalBinlog {
-    /// None where the server writes none, or none that tells the cluster's transactions from its own.
+    /// Lists the server's binlog files. Returns `None` if the binlog is off or unsuitable for archiving, for example if
+    /// its GTIDs do not distinguish replicated transactions from local ones.
     pub fn from_server(server: &mut Conn) -> Result<Option<LocalBinlog>> {
         let base: Option<String> = server.query_first(format!(
             "SELECT @@log_bin_basename FROM DUAL WHERE @@log_bin AND @@log_slave_updates AND @@wsrep_gtid_mode \
-             AND @@global.gtid_domain_id = {LOCAL_GTID_DOMAIN_ID} AND @@binlog_checksum = 'CRC32' AND NOT @@encrypt_binlog"
+             AND @@global.gtid_domain_id = {LOCAL_GTID_DOMAIN_ID} AND @@binlog_checksum = 'CRC32' \
+             AND NOT @@encrypt_binlog"
         ))?;
         let Some(base) = base else { return Ok(None) };
         Ok(Some(LocalBinlog { dir: PathBuf::from(base).with_file_name(""), files: server.query("SHOW BINARY LOGS")? }))
     }
 
-    /// Where the next transaction will be written.
+    /// Returns the binlog position at which the next transaction will be written.
     pub fn end_position(&self) -> Option<BinlogRange> {
         self.files.last().map(|(file, length)| BinlogRange { file: file.clone(), bytes: *length..*length })
     }
 
-    /// The same log, as it was when it ended here.
+    /// Returns this snapshot cut off at byte `length` of `file`; `None` if the snapshot does not contain that file.
     pub fn truncated_at(mut self, file: &str, length: u64) -> Option<LocalBinlog> {
         self.files.truncate(self.files.iter().position(|(name, _)| name == file)?);
         self.files.push((file.to_owned(), length));
@@ -56,7 +58,8 @@ impl LocalBinlog {
         Ok(opened.take(bytes.end.saturating_sub(bytes.start)))
     }
 
-    /// Shows each transaction of these bytes, while `on` says so; whether it did to the end.
+    /// Calls `visit` for each transaction in a byte range of `file` until it returns `false`. Returns whether the scan
+    /// reached the end of the range.
     fn scan_range(
         &self,
         file: &str,
@@ -79,7 +82,8 @@ impl LocalBinlog {
         Ok(true)
     }
 
-    /// Shows each transaction from there on, and whether it is the first of a file, while `on` says so.
+    /// Calls `visit` for each transaction starting at `from`, until it returns `false`. The third argument of `visit`
+    /// is true for the first transaction read from each file.
     pub fn for_each_transaction(
         &self,
         from: &BinlogRange,
@@ -97,7 +101,8 @@ impl LocalBinlog {
         Ok(())
     }
 
-    /// The same from a transaction on, until a break, which it returns.
+    /// Calls `visit` for each transaction starting at `from`, until it returns `false` or the binlog chain breaks.
+    /// Returns the break, if any. A read error counts as a gap.
     pub fn scan_until_break(
         &self,
         from: &BinlogRange,
@@ -111,14 +116,15 @@ impl LocalBinlog {
         read.inspect_err(log_read_error).map_or(Some(ChainBreak::Gap), |()| chain_break)
     }
 
-    /// Where it has this commit. `known` is where it was found before; an SST may have come between.
-    pub fn find_commit(&self, mark: CommitId, hint: Option<&BinlogRange>) -> Option<BinlogRange> {
+    /// Locates a commit in the local binlog. `hint` is its previous location, which is rechecked because an SST may
+    /// have replaced the files.
+    pub fn find_commit(&self, commit: CommitId, hint: Option<&BinlogRange>) -> Option<BinlogRange> {
         let search = |file: &str, bytes| {
             let (mut found, mut has_earlier) = (None, false);
             let mut visit = |transaction: BinlogTransaction, range| {
-                found = (transaction.commit_id() == Some(mark)).then_some(range);
-                has_earlier |= transaction.seqno.is_some_and(|seqno| seqno <= mark.seqno);
-                transaction.seqno < Some(mark.seqno)
+                found = (transaction.commit_id() == Some(commit)).then_some(range);
+                has_earlier |= transaction.seqno.is_some_and(|seqno| seqno <= commit.seqno);
+                transaction.seqno < Some(commit.seqno)
             };
             self.scan_range(file, bytes, &mut visit).map(|_| (found, has_earlier))
         };
@@ -134,7 +140,7 @@ impl LocalBinlog {
         None
     }
 
-    /// Writes a binary log that has these stretches.
+    /// Writes a valid binlog file that contains the events in `ranges`.
     pub fn copy_ranges(&self, ranges: &[BinlogRange], writer: &mut dyn Write) -> Result<()> {
         writer.write_all(&BINLOG_MAGIC)?;
         let mut before = None;
@@ -142,15 +148,18 @@ impl LocalBinlog {
             if before.replace(file) != Some(file) {
                 let first = BinlogReader::from_start(self.open_range(file, &(0..bytes.start))?)?
                     .copy_next_event_if(writer, |_| true)?;
-                ensure!(first == Some(BinlogEventRole::FormatDescription), "{file} does not begin with its format");
+                ensure!(
+                    first == Some(BinlogEventRole::FormatDescription),
+                    "{file} does not begin with a format description event"
+                );
             }
             let copied = io::copy(&mut self.open_range(file, bytes)?, writer)?;
-            ensure!(copied == bytes.end - bytes.start, "{file} has become shorter");
+            ensure!(copied == bytes.end - bytes.start, "{file} was truncated while being read");
         }
         Ok(())
     }
 }
 
 fn log_read_error(error: &anyhow::Error) {
-    log::warn("backup.log_unreadable", &[("why", &format!("{error:#}"))]);
+    log::warn("backup.binlog_unreadable", &[("reason", &format!("{error:#}"))]);
 }

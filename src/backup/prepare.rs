@@ -1,4 +1,5 @@
-//! Makes a data directory of a backup, and believes nothing of it that was not found out on the way.
+//! Turns a stored backup into a data directory. The backup is not trusted: its checksum and position are checked, and
+//! its server options are filtered.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -19,22 +20,23 @@ use crate::repository::{CHUNK_BYTES, CorruptBackupError, backup_data_key};
 use crate::scratch_server;
 use crate::stall_watchdog::{KillOnDropChild, enlarge_pipe_buffer, ensure_disk_reserve, run_with_stall_timeout};
 
-/// The options that the server had which this data is from.
+/// File in which `mariadb-backup` records the options of the source server.
 const BACKUP_CNF_FILE: &str = "backup-my.cnf";
-/// Those of them that the data needs. Others could load a plugin, or name a folder of the member's.
+/// Options from `backup-my.cnf` that the restored data needs. Others are dropped, because they could load a plugin or
+/// point to one of the member's directories.
 const ALLOWED_OPTION_PREFIXES: [&str; 4] =
     ["innodb_page_size=", "innodb_data_file_path=", "innodb_undo_tablespaces=", "innodb_log_file_size="];
-/// What `mariadb-backup` leaves beside the data, and nobody needs any more.
+/// Name prefixes of files that `mariadb-backup` leaves in the data directory and that are not needed after `--prepare`.
 const LEFTOVER_FILE_PREFIXES: [&str; 5] =
     ["xtrabackup_", "mariadb_backup_", "donor_galera_info", "mysql-bin.", BACKUP_CNF_FILE];
 
-/// What ends the name of unpacked data that is being removed.
+/// Extension that a staging directory is given while it is being deleted.
 const REMOVING_EXTENSION: &str = "removing";
 
-/// A data directory beside the member's. It is removed unless it was moved away.
+/// A backup unpacked into a staging directory next to the member's data directory. Deleted on drop unless it was moved.
 pub(crate) struct PreparedDatadir {
     pub path: PathBuf,
-    /// What a server needs to be told to run on it.
+    /// Command-line options that `mariadbd` needs to run on this data.
     pub server_options: Vec<String>,
 }
 
@@ -48,18 +50,18 @@ fn staging_dir(context: &BackupContext) -> PathBuf {
     context.member.mariadb.data_dir.with_extension(RESTORE_DIR_SUFFIX)
 }
 
-/// Whether something lies there.
+/// Returns whether a staging directory exists, including a partly deleted one.
 pub(crate) fn has_leftovers(context: &BackupContext) -> bool {
     staging_dir(context).exists() || staging_dir(context).with_extension(REMOVING_EXTENSION).exists()
 }
 
-/// Removes what a run left that was killed. Only who has the lock may.
+/// Removes the scratch server and staging directory left by a killed task. The caller must hold the task lock.
 pub(crate) fn remove_leftovers(context: &BackupContext) -> Result<()> {
     scratch_server::kill_orphaned_scratch_server(context);
-    remove_dir_atomically(&staging_dir(context)).context("remove what an earlier run has unpacked")
+    remove_dir_atomically(&staging_dir(context)).context("remove the staging directory of an earlier run")
 }
 
-/// Under another name: a supervisor that takes it at this moment gets all of it, or nothing.
+/// Renames a directory and then deletes it, so that a supervisor that moves it concurrently gets all of it or nothing.
 fn remove_dir_atomically(dir: &Path) -> std::io::Result<()> {
     let renamed = dir.with_extension(REMOVING_EXTENSION);
     if renamed.exists() {
@@ -68,21 +70,21 @@ fn remove_dir_atomically(dir: &Path) -> std::io::Result<()> {
     if dir.exists() { fs::rename(dir, &renamed).and_then(|()| fs::remove_dir_all(&renamed)) } else { Ok(()) }
 }
 
-/// Unpacks a backup, and applies the redo log that was copied with it.
+/// Unpacks a backup into the staging directory and applies its redo log with `mariadb-backup --prepare`.
 pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) -> Result<PreparedDatadir> {
     ensure_server_compatible(context, backup)?;
     remove_leftovers(context)?;
     let (free, needed) =
         (free_disk_bytes(&context.member.paths.state_dir).unwrap_or(u64::MAX), required_disk_bytes(backup.data_bytes));
-    ensure!(free > needed, "this member's disk has {} MiB free, and the data takes {} MiB", free >> 20, needed >> 20);
+    ensure!(free > needed, "this member's disk has {} MiB free, but the data needs {} MiB", free >> 20, needed >> 20);
     let mut data = PreparedDatadir { path: staging_dir(context), server_options: Vec::new() };
-    fs::DirBuilder::new().mode(0o750).create(&data.path).with_context(|| format!("make {}", data.path.display()))?;
+    fs::DirBuilder::new().mode(0o750).create(&data.path).with_context(|| format!("create {}", data.path.display()))?;
     extract_mbstream(context, backup, &data.path)?;
     let options =
         fs::read_to_string(data.path.join(BACKUP_CNF_FILE)).with_context(|| format!("read {BACKUP_CNF_FILE}"))?;
     let needed = |line: &&str| ALLOWED_OPTION_PREFIXES.iter().any(|name| line.starts_with(name)) && !line.contains('/');
     let options: Vec<&str> = options.lines().filter(needed).collect();
-    // mariadb-backup reads this file, whatever it is told.
+    // mariadb-backup reads this file regardless of its arguments, so the file itself must be filtered.
     fs::write(data.path.join(BACKUP_CNF_FILE), format!("[mysqld]\n{}\n", options.join("\n")))?;
     data.server_options.extend(options.iter().map(|line| format!("--{line}")));
     data.server_options.push(format!("--lower-case-table-names={}", backup.lower_case_table_names));
@@ -90,7 +92,7 @@ pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) 
     Ok(data)
 }
 
-/// Whether the programs of this VM can restore it.
+/// Fails unless the installed MariaDB version belongs to the same release series as the backup.
 pub(crate) fn ensure_server_compatible(context: &BackupContext, backup: &BackupManifest) -> Result<()> {
     let version = installed_server_version(context)?;
     ensure!(
@@ -101,11 +103,11 @@ pub(crate) fn ensure_server_compatible(context: &BackupContext, backup: &BackupM
     Ok(())
 }
 
-/// As `SELECT VERSION()` begins.
+/// Returns the version of the installed `mariadbd`, in the form with which `SELECT VERSION()` begins.
 pub(crate) fn installed_server_version(context: &BackupContext) -> Result<String> {
     let output = mariadbd::read_server_version(&context.member, context.member.timeouts.wsrep_recover_stall)?;
     let version = output.split_whitespace().find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
-    Ok(version.context("mariadbd tells no version")?.to_owned())
+    Ok(version.context("mariadbd reported no version")?.to_owned())
 }
 
 fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destination: &Path) -> Result<()> {
@@ -113,7 +115,7 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
     let mut unpacker = KillOnDropChild::spawn(
         context.mariadb_tool_command("mbstream").args(["-x", "-C"]).arg(destination).stdin(Stdio::piped()),
     )?;
-    let mut stream = unpacker.0.stdin.take().context("its input")?;
+    let mut stream = unpacker.0.stdin.take().context("open the input of mbstream")?;
     enlarge_pipe_buffer(&stream);
     context.repository.read_object(&backup_data_key(backup), Some(&backup.sha256), move |reader| {
         loop {
@@ -122,7 +124,7 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
                 return Ok(());
             }
             ensure_disk_reserve(destination)?;
-            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("give it to mbstream");
+            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("write to mbstream");
             stream = run_with_stall_timeout("mbstream", stall_timeout, || 0, write_chunk)?;
         }
     })?;
@@ -139,13 +141,16 @@ fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, dat
             .arg(format!("--defaults-file={}", data.join(BACKUP_CNF_FILE).display()))
             .arg("--prepare")
             .arg(format!("--target-dir={}", data.display()))
-            .stdout(log.try_clone().context("share a log")?)
+            .stdout(log.try_clone().context("duplicate the log file handle")?)
             .stderr(log),
     )?;
     let found = wait_for_mariabackup(context, &mut child, &log_path)?.position;
     if !found.is_some_and(|position| backup.accepts_recovered_position(position)) {
         let found = found.map_or("no position".into(), |position| position.to_string());
-        bail!(CorruptBackupError(format!("its data stands at {found}, and it was taken at {}", backup.position)));
+        bail!(CorruptBackupError(format!(
+            "the restored data is at {found}, but the backup was taken at {}",
+            backup.position
+        )));
     }
     for entry in fs::read_dir(data).with_context(|| format!("read {}", data.display()))? {
         let entry = entry?;
@@ -158,7 +163,7 @@ fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, dat
     Ok(())
 }
 
-/// Waits for `mariadb-backup`, and reads what it `said`.
+/// Waits for `mariadb-backup` to exit and parses its log. Fails if the tool stalls or does not complete successfully.
 pub(crate) fn wait_for_mariabackup(
     context: &BackupContext,
     child: &mut KillOnDropChild,
@@ -169,7 +174,7 @@ pub(crate) fn wait_for_mariabackup(
     let tool_log = parse_summary(&String::from_utf8_lossy(
         &fs::read(log_path).with_context(|| format!("read {}", log_path.display()))?,
     ));
-    let reason = tool_log.last_error.as_deref().unwrap_or("it names no error");
+    let reason = tool_log.last_error.as_deref().unwrap_or("no error was logged");
     ensure!(
         status.success() && tool_log.completed,
         "mariadb-backup ended with {status}: {reason}; see {}",

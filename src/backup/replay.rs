@@ -1,8 +1,8 @@
-//! Applies shipped logs to unpacked data: a scratch server reads them as its relay log.
+//! Applies archived binlogs to an unpacked backup, by passing them to a scratch server as its relay log.
 //!
-//! Not by `mariadb-binlog | mariadb`. That client splits a statement at text which the server took for a comment, so
-//! whoever may create a table could have it run anything as the administrator. And it ends at a `DROP` of two tables of
-//! which one was not there.
+//! `mariadb-binlog | mariadb` is deliberately not used. The client splits statements at text that the server treated as
+//! a comment, so any user who can create a table could run arbitrary SQL as the administrator. The client also aborts
+//! at a `DROP` of two tables if one of them did not exist.
 
 use std::fs::{self, File};
 use std::io::{BufWriter, Seek, Write};
@@ -23,13 +23,14 @@ use crate::restore_point::RestorePoint;
 use crate::scratch_server::ScratchServer;
 use crate::stall_watchdog::ensure_disk_reserve;
 
-/// So many bytes of logs lie on the disk at a time, and one segment more.
+/// Size of the relay log that is written and applied in one batch. A batch may exceed it by one segment.
 const RELAY_BATCH_BYTES: u64 = 512 << 20;
-/// A folder in the data directory. No database has one of such a name.
+/// Subdirectory of the data directory that holds the relay log. The name cannot collide with a database directory.
 const RELAY_DIR: &str = "#relay";
 const RELAY_LOG_FILE: &str = "relay.000001";
 
-/// Any transaction that fails ends it. No server runs on the data before, and none after.
+/// Applies the transactions selected by `point` to `data`, and fails at the first one that cannot be applied. No server
+/// may be running on `data`, and none is left running.
 pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, point: &RestorePoint) -> Result<()> {
     let (wanted, mut transactions_read) = (point.replay.skipped..point.replay.skipped + point.replay.applied, 0);
     let should_copy = |event: &BinlogEventRole, transactions_read| match event {
@@ -40,7 +41,7 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
     };
     let (dir, mut segments, mut applied) = (data.path.join(RELAY_DIR), point.segments.iter().peekable(), None);
     while segments.peek().is_some() {
-        fs::create_dir(&dir).with_context(|| format!("make {}", dir.display()))?;
+        fs::create_dir(&dir).with_context(|| format!("create {}", dir.display()))?;
         let (mut writer, mut last) = (BufWriter::new(File::create(dir.join(RELAY_LOG_FILE))?), None);
         writer.write_all(&BINLOG_MAGIC)?;
         while writer.stream_position()? < RELAY_BATCH_BYTES
@@ -67,7 +68,7 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
     }
     ensure!(
         applied == point.replay.last_applied.as_ref().map(|transaction| transaction.gtid),
-        "the logs have changed since they were read"
+        "the archived binlogs have changed since the restore was planned"
     );
     Ok(())
 }
@@ -79,7 +80,7 @@ fn apply_relay_log(context: &BackupContext, data: &PreparedDatadir, dir: &Path, 
         &format!("--relay-log={at}/relay"),
         &format!("--relay-log-info-file={at}/relay.info"),
         &format!("--master-info-file={at}/master.info"),
-        // It would pass over events of its own number.
+        // A replica skips events that carry its own server ID, so use an ID that no member has.
         "--server-id=4294967295",
     ];
     let mut server = ScratchServer::start_with_options(context, data, &options)?;
@@ -91,23 +92,23 @@ fn run_sql_thread_until(server: &mut Conn, last: Gtid) -> Result<()> {
     let read_slave_pos =
         |server: &mut Conn| server.query_first::<String, _>("SELECT @@gtid_slave_pos").map(Option::unwrap_or_default);
     let before = read_slave_pos(server)?;
-    // Only the thread that applies is started: nobody is connected to.
+    // Only the SQL thread is started, so the server never connects to this host.
     let log = format!("RELAY_LOG_FILE = {}, RELAY_LOG_POS = {}", quote_literal(RELAY_LOG_FILE), BINLOG_MAGIC.len());
     server.query_drop(format!("CHANGE MASTER TO MASTER_HOST = 'nobody.invalid', MASTER_USE_GTID = no, {log}"))?;
     server.query_drop("START SLAVE SQL_THREAD")?;
     loop {
-        let status: Row = server.query_first("SHOW SLAVE STATUS")?.context("the server applies nothing")?;
+        let status: Row = server.query_first("SHOW SLAVE STATUS")?.context("SHOW SLAVE STATUS returned no row")?;
         let field = |name: &str| status.get_opt::<String, _>(name).and_then(Result::ok).unwrap_or_default();
-        // By its number: its text may have a client's data.
+        // Report only the error number, because the message may contain client data.
         let (error, applied_gtids) = (field("Last_SQL_Errno"), read_slave_pos(server)?);
         ensure!(
             field("Slave_SQL_Running") == "Yes",
-            "the logs cannot be applied after GTID '{applied_gtids}': MariaDB's error {error}"
+            "the binlogs cannot be applied after GTID '{applied_gtids}': MariaDB error {error}"
         );
         if field("Slave_SQL_Running_State").contains("has read all relay log") {
             ensure!(
                 applied_gtids.split(',').any(|gtid| gtid == last.to_string()),
-                "the logs end with {last}, and '{applied_gtids}' was applied"
+                "the binlogs end with GTID {last}, but replay stopped at '{applied_gtids}'"
             );
             break;
         }

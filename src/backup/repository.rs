@@ -1,10 +1,10 @@
-//! The backups and logs of one deployment. Whatever else lies there is left alone.
+//! The repository that holds one deployment's backups and archived binlogs. Unrecognized files are left untouched.
 //!
 //! ```text
-//! full/NAME/data.mbstream.zst[.age]    the stream of mariadb-backup
-//! full/NAME/backup.json                written last, removed first: without it, the folder is no backup
-//! full/NAME/verified-N.json            what the Nth test found
-//! logs/LINE/SEQNO-TIME-SEQNO-TIME.binlog.zst[.age]
+//! full/NAME/data.mbstream.zst[.age]    output of mariadb-backup
+//! full/NAME/backup.json                manifest; written last and deleted first, so it marks a complete backup
+//! full/NAME/verified-N.json            result of the Nth verification
+//! logs/CHAIN/SEQNO-TIME-SEQNO-TIME.binlog.zst[.age]
 //! ```
 
 #[cfg(test)]
@@ -27,10 +27,10 @@ use crate::codec::EncryptionKeys;
 use crate::stall_watchdog::HashingStream;
 use crate::storage::ObjectStorage;
 
-/// So many bytes are read and written at once.
+/// Buffer size for reading and writing backup data.
 pub(crate) const CHUNK_BYTES: usize = 1 << 20;
 
-/// The error by which a backup itself is at fault, and not the store, a key or this VM.
+/// Error for a backup that is itself damaged, as opposed to a failure of the storage, the keys or this VM.
 #[derive(Debug)]
 pub(crate) struct CorruptBackupError(pub String);
 
@@ -42,23 +42,24 @@ impl fmt::Display for CorruptBackupError {
 
 impl std::error::Error for CorruptBackupError {}
 
-/// A place, with the keys to what is in it.
+/// One deployment's backups and archived binlogs, with the keys to encrypt and decrypt them.
 #[derive(Clone)]
 pub struct BackupRepository {
     storage: Arc<dyn ObjectStorage>,
     pub(crate) keys: EncryptionKeys,
-    /// The small files that were read. None is ever changed.
+    /// Contents of the JSON files read so far, by storage key. These files are immutable, so entries never become
+    /// stale.
     metadata_cache: Arc<Mutex<BTreeMap<String, Vec<u8>>>>,
 }
 
-/// The backups that there are.
+/// The backups found in the repository, grouped by completeness.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct BackupInventory {
-    /// Those that are whole, the oldest first.
+    /// Complete backups, oldest first.
     pub backups: Vec<StoredBackup>,
-    /// Folders that have no `backup.json`.
+    /// Names of backup directories that have no `backup.json`.
     pub unfinished: Vec<String>,
-    /// Folders that have one, and are not whole.
+    /// Names of backup directories whose `backup.json` is invalid or whose data file is missing.
     pub unreadable: Vec<String>,
 }
 
@@ -102,7 +103,7 @@ impl BackupRepository {
         Ok(inventory)
     }
 
-    /// None where it is torn, or not ours.
+    /// Reads and caches a JSON file from the repository. Returns `None` if it is truncated or has an unexpected format.
     fn read_json<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>> {
         const MAX_JSON_BYTES: u64 = 16 << 20;
         let cache = || self.metadata_cache.lock().unwrap_or_else(PoisonError::into_inner);
@@ -123,7 +124,7 @@ impl BackupRepository {
         written.with_context(|| format!("write {self}/{key}"))
     }
 
-    /// Its data is stored: from now on it is a backup.
+    /// Writes `backup.json`, which marks the backup as complete. Call this only after the backup's data is stored.
     pub(crate) fn write_manifest(&self, backup: &BackupManifest) -> Result<()> {
         self.write_json(&manifest_key(&backup.name), backup)
     }
@@ -137,7 +138,7 @@ impl BackupRepository {
         self.write_json(&format!("full/{name}/verified-{:06}.json", u64::from(last.unwrap_or(0)) + 1), verification)
     }
 
-    /// The segments of this line, or of all.
+    /// Lists the archived binlog segments of `chain`, or of all chains if it is `None`.
     pub(crate) fn list_segments(&self, chain: Option<&str>) -> Result<Vec<BinlogSegment>> {
         let keys = self.list_keys(&chain.map_or("logs".into(), |chain| format!("logs/{chain}")))?;
         Ok(keys
@@ -146,7 +147,8 @@ impl BackupRepository {
             .collect())
     }
 
-    /// Stores what `fill` writes, which is about `expected` bytes. Returns how many bytes are stored, and their sum.
+    /// Compresses, optionally encrypts, and stores the output of `write_content`, whose approximate size is
+    /// `expected_bytes`. Returns the size and SHA-256 of the stored object.
     pub(crate) fn write_object(
         &self,
         key: &str,
@@ -162,7 +164,8 @@ impl BackupRepository {
         stored.with_context(|| format!("write {self}/{key}"))
     }
 
-    /// Has `drain` read what was stored, to its end. Where that has not this `sha256`, the error is [`CorruptBackupError`].
+    /// Passes the decrypted and decompressed object to `read_content`, which should read it to the end. Fails with
+    /// [`CorruptBackupError`] if `sha256` is given and the stored bytes do not match it.
     pub(crate) fn read_object(
         &self,
         key: &str,
@@ -176,31 +179,34 @@ impl BackupRepository {
         );
         let result = match self.keys.decrypt_and_decompress(&mut reader, key.ends_with(ENCRYPTED_SUFFIX)).transpose() {
             Some(plain) => plain.and_then(|mut plain| read_content(&mut plain)),
-            None => bail!("{key} is encrypted, and no private key fits. Give the right one with --identity FILE"),
+            None => bail!("{key} is encrypted, and no private key matches. Pass the right key with --identity FILE"),
         };
-        // Then room is to be made at once, and not after the rest of a download.
+        // If the disk is full, skip the checksum: space must be freed now, not after the rest of the download.
         let full = |e: &anyhow::Error| e.downcast_ref().map(io::Error::kind) == Some(io::ErrorKind::StorageFull);
         if let Some(written) = sha256.filter(|_| !result.as_ref().is_err_and(full)) {
-            // All of it has a sum, wherever the reader stopped.
+            // The checksum covers the whole object, so read whatever `read_content` left.
             io::copy(&mut reader, &mut io::sink()).with_context(error_context)?;
             let (_, _, digest) = reader.into_inner().finish();
             if digest != written {
-                bail!(CorruptBackupError(format!("{key} is not what was written: its SHA-256 is {digest}")));
+                bail!(CorruptBackupError(format!(
+                    "{key} does not match its recorded checksum: its SHA-256 is {digest}"
+                )));
             }
         }
         result.with_context(error_context)
     }
 
-    /// Removes a backup, or what there is of it.
+    /// Deletes all files of a complete or partial backup, starting with its manifest.
     pub(crate) fn remove_backup(&self, name: &str) -> Result<()> {
         let mut keys = self.list_keys(&format!("full/{name}"))?;
         keys.sort_by_key(|key| *key != manifest_key(name));
         keys.iter().try_for_each(|key| self.storage.remove(key)).with_context(|| format!("remove {name} from {self}"))
     }
 
-    /// Removes the logs that no backup needs, also what was left half written of them.
+    /// Deletes the binlog segments that no backup needs, including partly written ones. Deletes nothing while any
+    /// backup is unreadable, because its needs are unknown.
     pub(crate) fn prune_binlogs(&self) -> Result<()> {
-        // In this order: a line that begins meanwhile has its backup first.
+        // List segments before backups. A new chain's backup is written first, so no segment is seen without it.
         let (keys, inventory) = (self.list_keys("logs")?, self.inventory()?);
         if !inventory.unreadable.is_empty() {
             return Ok(());
@@ -210,7 +216,7 @@ impl BackupRepository {
         });
         unneeded_keys
             .try_for_each(|key| self.storage.remove(key))
-            .with_context(|| format!("remove old logs from {self}"))
+            .with_context(|| format!("remove old binlogs from {self}"))
     }
 }
 
@@ -233,18 +239,24 @@ pub(crate) fn backup_data_key(backup: &BackupManifest) -> String {
 }
 
 pub(crate) fn segment_key(BinlogSegment { chain, after, last, encrypted }: &BinlogSegment) -> String {
-    let mark = |mark: &CommitId| format!("{:012}-{}", mark.seqno, mark.time.0 / 1000);
-    format!("logs/{chain}/{}-{}.binlog.zst{}", mark(after), mark(last), if *encrypted { ENCRYPTED_SUFFIX } else { "" })
+    let commit = |commit: &CommitId| format!("{:012}-{}", commit.seqno, commit.time.0 / 1000);
+    format!(
+        "logs/{chain}/{}-{}.binlog.zst{}",
+        commit(after),
+        commit(last),
+        if *encrypted { ENCRYPTED_SUFFIX } else { "" }
+    )
 }
 
 fn parse_segment_key(key: &str) -> Option<BinlogSegment> {
     let (chain, file) = key.strip_prefix("logs/")?.split_once('/')?;
     let mut numbers = file.split_once(".binlog.zst")?.0.split('-').map(|field| field.parse::<u64>().ok());
-    let mut mark = || Some(CommitId { seqno: numbers.next()??, time: Timestamp(numbers.next()??.checked_mul(1000)?) });
+    let mut commit =
+        || Some(CommitId { seqno: numbers.next()??, time: Timestamp(numbers.next()??.checked_mul(1000)?) });
     Some(BinlogSegment {
         chain: chain.to_owned(),
-        after: mark()?,
-        last: mark()?,
+        after: commit()?,
+        last: commit()?,
         encrypted: key.ends_with(ENCRYPTED_SUFFIX),
     })
 }

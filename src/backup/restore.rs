@@ -1,15 +1,15 @@
-//! Takes the whole cluster back to a moment.
+//! Restores the whole cluster to a backup or a point in time.
 //!
-//! All that takes long or can fail comes first, beside the member's data, while the cluster serves. Only then are the
-//! members stopped ([`crate::recovery::going_back`]).
+//! The slow and failure-prone steps run first, in a staging directory, while the cluster keeps serving. Only then are
+//! the members stopped; see [`node::coordinator::from_backup`].
 
 use anyhow::Result;
 use clap::Args;
 use galera::uuid::Uuid;
 use host::datadir::DataDir;
 use host::files::sync_filesystem;
-use host::say;
-use node::coordinator::from_backup::{RestoreMessage, StagedRestore, bootstrap_from_backup};
+use host::print_line;
+use node::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::backup::status::BackupTask;
 use protocol::exit::ProgramExit;
@@ -18,32 +18,34 @@ use report::recorder::FullReportRecorder;
 
 use crate::context::BackupContext;
 use crate::extract::prepare_restore_point;
+use crate::output::print_wrapped;
 use crate::output::restore::{RestorePlan, restore_proof_text};
 use crate::prepare::ensure_server_compatible;
 use crate::restore_point::{RestorePoint, RestorePointArgs};
 use crate::scratch_server::assign_new_state_uuid;
 
-/// What a person asks for, and agrees to.
+/// Arguments of `galera-backup restore`: the restore point and the operator's confirmations.
 #[derive(Debug, Clone, Args)]
 pub struct RestoreArgs {
     #[command(flatten)]
     restore_point: RestorePointArgs,
-    /// Your word: the cluster's name
+    /// Confirm the restore, which discards all newer data, by giving the cluster's name
     #[arg(long, value_name = "CLUSTER", requires = "backup")]
     discard_newer_data: Option<String>,
-    /// Also while members serve clients
+    /// Allow the restore to stop members that are serving clients
     #[arg(long)]
     stop_the_cluster: bool,
-    /// A member that is not reachable, and is left out; each must be named
+    /// Restore without this unreachable or removed member; repeat for each one
     #[arg(long, value_name = "INSTANCE")]
     accept_missing: Vec<String>,
-    /// Only while the cluster has this history, which a restore ends
+    /// Restore only if the cluster has this state UUID; a restore changes the UUID, so it runs only once
     #[arg(long, value_name = "UUID", value_parser = |text: &str| text.parse::<Uuid>().map_err(|_| "expected a UUID"))]
     only_state_uuid: Option<Uuid>,
 }
 
 impl RestoreArgs {
-    /// Tells the plan; with a person's word, carries it out. `options` are those that the next command needs too.
+    /// Prints the restore plan, and runs it if the operator has confirmed. Otherwise prints the command that confirms
+    /// it, including the global arguments in `options`.
     pub fn run(&self, context: &BackupContext, options: &[String]) -> Result<ProgramExit> {
         let (point, peers, cluster) =
             (self.restore_point.resolve(&context.repository)?, context.poll_members(), &context.member.cluster.name);
@@ -55,13 +57,13 @@ impl RestoreArgs {
             replay: &point.replay,
             peers: &peers,
         };
-        say!("{plan}\n");
+        print_line!("{plan}\n");
         match &self.discard_newer_data {
             None => {
-                say!("{}", plan.render_confirm_command(self.restore_point.target(), options));
+                print_line!("{}", plan.render_confirm_command(self.restore_point.target(), options));
                 Ok(ProgramExit::Done)
             }
-            Some(given) if given != cluster => Ok(print_refusal(&RestoreMessage::ClusterNameMismatch(cluster, given))),
+            Some(given) if given != cluster => Ok(print_refusal(&format!("this is cluster {cluster}, not {given}"))),
             Some(_) => {
                 let accept_missing = self.accept_missing.clone();
                 restore_cluster(
@@ -88,7 +90,7 @@ pub(crate) fn restore_cluster(
         return Ok(print_refusal(&reason));
     }
     context.run_exclusively(BackupTask::Restore, || {
-        say!("{}", RestoreMessage::PreparingData);
+        print_line!("Restoring into a staging directory. Nothing is changed until that is done.");
         let data = prepare_restore_point(context, point)?;
         let (position, events) = assign_new_state_uuid(context, &data)?;
         sync_filesystem(&data.path)?;
@@ -102,13 +104,17 @@ pub(crate) fn restore_cluster(
         let result =
             bootstrap_from_backup(&context.member, &context.config.log_dir, &restored, consent, &FullReportRecorder);
         if !events.is_empty() {
-            say!("{}", RestoreMessage::EventsDisabled(&events));
+            print_wrapped(&format!(
+                "These events are disabled in the restored data: {}. To enable one, have its owner run \
+                 `ALTER EVENT name ENABLE` on one member.",
+                events.join(", ")
+            ));
         }
         result
     })
 }
 
 pub(crate) fn print_refusal(reason: &impl std::fmt::Display) -> ProgramExit {
-    say!("{}", format::refusal_message(reason));
+    print_line!("{}", format::refusal_message(reason));
     ProgramExit::Refused
 }

@@ -1,4 +1,4 @@
-//! What is restored: a backup, and so much of the logs as leads to the moment that a person named.
+//! Resolves an operator's recovery target to a backup and the binlog segments that lead from it to the target.
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
@@ -7,27 +7,27 @@ use galera::timestamp::Timestamp;
 use host::cli;
 use protocol::backup::binlog_chain::{BinlogSegment, chain_end, segments_to_replay};
 use protocol::backup::manifest::StoredBackup;
+use protocol::text::wrap_indented;
 
 use crate::binlog_reader::BinlogReader;
-use crate::output::BackupMessage;
 use crate::repository::{BackupRepository, segment_key};
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable};
 
-/// What a person asks for.
+/// Command-line arguments that select a backup and a recovery target.
 #[derive(Debug, Clone, Default, Args)]
 pub struct RestorePointArgs {
-    /// The backup's name; the newest that fits where none is given
+    /// Name of the backup; defaults to the newest one that can reach the recovery target
     pub backup: Option<String>,
-    /// Apply the logs up to this second, in UTC
+    /// Apply binlogs up to and including this second; accepts an RFC 3339 offset such as +02:00, and defaults to UTC
     #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp, group = "target")]
     to_time: Option<Timestamp>,
-    /// Apply the logs up to this transaction, and with it
+    /// Apply binlogs up to and including this transaction
     #[arg(long, value_name = "GTID", group = "target")]
     to_gtid: Option<Gtid>,
-    /// Apply the logs up to this transaction, and without it
+    /// Apply binlogs up to, but not including, this transaction
     #[arg(long, value_name = "GTID", group = "target")]
     before_gtid: Option<Gtid>,
-    /// Apply all logs that were shipped
+    /// Apply all archived binlogs
     #[arg(long, group = "target")]
     to_end: bool,
 }
@@ -49,7 +49,8 @@ impl RestorePointArgs {
     }
 }
 
-/// The backup of this name; without one, the best for this target, or else the oldest, which tells why it is none.
+/// Returns the backup called `name`, or without a name the best backup for `target`. If no backup can reach the target,
+/// returns the oldest, so that resolving it reports the reason. Fails if a GTID target is ambiguous.
 pub(crate) fn select_backup(
     repository: &BackupRepository,
     name: Option<&str>,
@@ -61,14 +62,19 @@ pub(crate) fn select_backup(
         None => target.best_backup(&backups).or(backups.first()),
     };
     if let (None, Some(best), Some(rival)) = (name, found, target.ambiguous_backup(&backups)) {
-        bail!("{}", BackupMessage::AmbiguousGtid(&best.manifest.name, &rival.manifest.name));
+        let message = format!(
+            "specify the backup by name. {} and {} have different state UUIDs, and each may be followed by a \
+             transaction with this GTID",
+            best.manifest.name, rival.manifest.name
+        );
+        bail!("{}", wrap_indented("", &message));
     }
     found.cloned().with_context(|| {
         format!("there is no backup {}in {repository}", name.map_or("".into(), |name| format!("{name} ")))
     })
 }
 
-/// What that comes to.
+/// A backup, with the binlog segments and transactions that must be replayed to reach a recovery target.
 #[derive(Debug, Clone)]
 pub(crate) struct RestorePoint {
     pub stored: StoredBackup,
@@ -77,7 +83,8 @@ pub(crate) struct RestorePoint {
 }
 
 impl RestorePoint {
-    /// Reads the logs as far as they are needed, and shows each transaction that is to be applied.
+    /// Reads the archived binlogs up to `target` and plans the replay. Calls `on_transaction` for each transaction that
+    /// will be applied. Fails if the target cannot be reached from the backup.
     pub fn resolve(
         repository: &BackupRepository,
         stored: StoredBackup,
@@ -123,7 +130,7 @@ fn read_segment_transactions(
                 on_transaction(&transaction)?;
             }
         }
-        anyhow::ensure!(last == Some(segment.last), "it does not end as its name says");
+        anyhow::ensure!(last == Some(segment.last), "the segment's last commit does not match its file name");
         Ok(())
     })
 }

@@ -1,4 +1,5 @@
-//! A server on unpacked data. Nobody reaches it but by its socket, in a folder of our own, and it runs no events.
+//! The scratch server: a temporary `mariadbd` that runs on an unpacked backup. It accepts connections only through a
+//! socket in the job's run directory, and runs no scheduled events.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,6 +22,7 @@ use crate::context::BackupContext;
 use crate::prepare::PreparedDatadir;
 use crate::stall_watchdog::{KillOnDropChild, command_killed_with_parent, ensure_disk_reserve, run_with_stall_timeout};
 
+/// A temporary `mariadbd` that runs on an unpacked backup. The process is killed on drop.
 pub(crate) struct ScratchServer<'a> {
     context: &'a BackupContext,
     datadir: &'a PreparedDatadir,
@@ -32,8 +34,10 @@ fn scratch_socket_path(context: &BackupContext) -> PathBuf {
     context.config.run_dir.join("scratch.sock")
 }
 
-/// A run that is killed while it starts its server has not tied that to itself yet. The next run would take it for its
-/// own, and prove or dump other data. Only who has the lock may.
+/// Kills a temporary `mariadbd` left by an earlier task. The caller must hold the task lock.
+///
+/// A server survives if its task is killed before the parent-death signal is set. The next task would otherwise connect
+/// to that server, and verify or dump the wrong data.
 pub(crate) fn kill_orphaned_scratch_server(context: &BackupContext) {
     if kill_clients_of_socket(&context.member.mariadb.program, &scratch_socket_path(context)) {
         log::warn("scratch.orphaned", &[]);
@@ -41,19 +45,19 @@ pub(crate) fn kill_orphaned_scratch_server(context: &BackupContext) {
 }
 
 impl<'a> ScratchServer<'a> {
-    /// One that is in no group.
+    /// Starts a standalone server, without Galera, on an unpacked backup.
     pub fn start(context: &'a BackupContext, data: &'a PreparedDatadir) -> Result<ScratchServer<'a>> {
         ScratchServer::start_with_options(context, data, &[])
     }
 
-    /// With further options.
+    /// Starts a server on an unpacked backup with extra `mariadbd` options, and waits until it accepts connections.
     pub fn start_with_options(
         context: &'a BackupContext,
         datadir: &'a PreparedDatadir,
         options: &[&str],
     ) -> Result<ScratchServer<'a>> {
         let (program, socket) = (&context.member.mariadb.program, scratch_socket_path(context));
-        let package = program.ancestors().nth(2).context("mariadbd lies in no package")?;
+        let package = program.ancestors().nth(2).context("cannot determine the package directory of mariadbd")?;
         let (log, log_path) = context.create_tool_log("scratch-server")?;
         let paths: [(&str, &Path); 8] = [
             ("basedir", package),
@@ -70,23 +74,27 @@ impl<'a> ScratchServer<'a> {
                 .arg("--no-defaults")
                 .args(paths.map(|(name, path)| format!("--{name}={}", path.display())))
                 .args(["--skip-networking", "--skip-slave-start", "--skip-symbolic-links", "--max-allowed-packet=1G"])
-                // After a crash it is made anew.
+                // Durability is not needed: after a crash the backup is unpacked again.
                 .args(["--innodb-flush-log-at-trx-commit=0", "--innodb-buffer-pool-load-at-startup=OFF"])
-                // What the cluster has accepted is not judged again.
+                // Do not reject table definitions that the cluster has already accepted.
                 .arg("--innodb-strict-mode=OFF")
                 .args(&context.config.server_options)
                 .args(&datadir.server_options)
                 .args(options)
                 .current_dir(&datadir.path)
-                .stdout(log.try_clone().context("share a log")?)
+                .stdout(log.try_clone().context("duplicate the log file handle")?)
                 .stderr(log),
         )?;
         let (pid, user) = (i32::try_from(process.0.id())?, context.member.mariadb.admin_user.clone());
         let mut scratch = ScratchServer { context, datadir, process, socket: socket.clone() };
-        scratch.run_with_watchdog("the start of a server on the backup", move || {
+        scratch.run_with_watchdog("startup of the temporary server", move || {
             while let Err(e) = sql::connect(&socket, &user) {
                 if ProcessHandle::from_pid(pid).is_none() || matches!(e, mysql::Error::MySqlError(_)) {
-                    bail!("no server runs on its data ({}); see {}", sql::to_readable_error(e), log_path.display());
+                    bail!(
+                        "cannot start a server on the restored data ({}); see {}",
+                        sql::to_readable_error(e),
+                        log_path.display()
+                    );
                 }
                 std::thread::sleep(Duration::from_millis(100));
             }
@@ -95,7 +103,7 @@ impl<'a> ScratchServer<'a> {
         Ok(scratch)
     }
 
-    /// Does this for as long as the server reads or writes, and leaves room on the member's disk.
+    /// Runs `work`, and fails if the server's I/O stalls. Kills the server if the member's disk becomes nearly full.
     pub fn run_with_watchdog<T: Send + 'static>(
         &mut self,
         description: &str,
@@ -113,17 +121,17 @@ impl<'a> ScratchServer<'a> {
         disk_check.and(done)
     }
 
-    /// The same with a connection to it.
+    /// Runs `query` on a new connection to the scratch server, under [`Self::run_with_watchdog`].
     pub fn with_connection<T: Send + 'static>(
         &mut self,
         query: impl FnOnce(&mut Conn) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let connected = sql::connect_for_long_statements(&self.socket, &self.context.member.mariadb.admin_user);
         let mut connection = connected.map_err(sql::to_readable_error)?;
-        self.run_with_watchdog("the server on the backup", move || query(&mut connection))
+        self.run_with_watchdog("the temporary server", move || query(&mut connection))
     }
 
-    /// A client program that connects to it.
+    /// Builds a command for a MariaDB client tool that connects to the scratch server.
     pub fn client_command(&self, program: &str) -> Command {
         let mut client = self.context.mariadb_tool_command(program);
         client.args(["--no-defaults", "--skip-ssl", "--max-allowed-packet=1G", "--socket"]).arg(&self.socket);
@@ -131,25 +139,27 @@ impl<'a> ScratchServer<'a> {
         client
     }
 
-    /// Ends it in order, so that all is in its files.
+    /// Shuts the server down gracefully, so that all changes are flushed to its data files.
     pub fn stop(mut self) -> Result<()> {
-        // Its answer may not come any more.
+        // The server may close the connection before it responds.
         let _ = self.with_connection(|server| Ok(server.query_drop("SHUTDOWN")?));
         let stall_timeout = self.context.member.timeouts.wsrep_recover_stall;
         let status = wait_with_stall_timeout(
             &mut self.process.0,
-            "the server on the backup",
+            "the temporary server",
             stall_timeout,
             &ProgressCounter::default(),
         )?;
-        ensure!(status.success(), "the server on the backup ended with {status}");
+        ensure!(status.success(), "the temporary server ended with {status}");
         Ok(())
     }
 }
 
-/// Gives the data a history of its own, so that Galera itself never takes an old member for one that is only behind,
-/// or ahead. Only Galera can write that into InnoDB: it runs once, alone, under a name that nobody knows. Returns its
-/// position, and the events that run nowhere.
+/// Gives restored data a new state UUID, so that Galera never mistakes a member with the old data for one that is
+/// merely behind or ahead. Returns the new position and the names of the scheduled events that are disabled on every
+/// member.
+///
+/// Only Galera can write the UUID into InnoDB, so this briefly bootstraps a single-node cluster with a random name.
 pub(crate) fn assign_new_state_uuid(
     context: &BackupContext,
     data: &PreparedDatadir,
@@ -173,7 +183,7 @@ pub(crate) fn assign_new_state_uuid(
         {
             std::thread::sleep(Duration::from_millis(100));
         }
-        // An event runs on the member on which it was made. All others, and whoever applies a log, have it so.
+        // An event runs only on the member that created it. Other members and binlog replay mark it SLAVESIDE_DISABLED.
         Ok(server.query_map(
             "SELECT CONCAT(db, '.', name) FROM mysql.event WHERE status = 'SLAVESIDE_DISABLED'",
             |LossyText(name)| name,
@@ -182,9 +192,9 @@ pub(crate) fn assign_new_state_uuid(
     server.stop()?;
     remove_durably(&data.path.join("galera.cache"))?;
     let state =
-        DataDir::new(&data.path).inspect().grastate.content().cloned().context("Galera left no grastate.dat")?;
-    let position = Position::from_raw(state.uuid, state.seqno).context("Galera left no position")?;
-    // It was not the last to leave the cluster that it is to begin.
+        DataDir::new(&data.path).inspect().grastate.content().cloned().context("Galera wrote no grastate.dat")?;
+    let position = Position::from_raw(state.uuid, state.seqno).context("Galera wrote no position")?;
+    // This data was not the last to leave the real cluster, so it must not be marked as safe to bootstrap.
     let state = Grastate { safe_to_bootstrap: false, ..state };
     write_atomically(&data.path.join(grastate::FILE_NAME), state.render().as_bytes(), 0o640)?;
     Ok((position, disabled_events))

@@ -1,5 +1,5 @@
-//! Work on a stream that is given up once nothing moves: a network file system may hang, a disk, or a lock of the
-//! server.
+//! Safeguards for long-running I/O: stall timeouts, a disk space reserve, child processes that die with their parent,
+//! and stream hashing. A network file system, a disk or a server lock can block indefinitely.
 
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -11,7 +11,8 @@ use anyhow::{Context, Result, bail, ensure};
 use host::processes;
 use sha2::{Digest, Sha256};
 
-/// Does this on a thread, for as long as `moved` grows. What hangs is left behind on its thread.
+/// Runs `work` on a separate thread, and fails if the value of `progress` does not change for `stall_timeout`. The
+/// thread of stalled work is abandoned.
 pub(crate) fn run_with_stall_timeout<T: Send + 'static>(
     description: &str,
     stall_timeout: Duration,
@@ -25,46 +26,48 @@ pub(crate) fn run_with_stall_timeout<T: Send + 'static>(
     loop {
         match done.recv_timeout(POLL_INTERVAL) {
             Ok(result) => return result,
-            Err(RecvTimeoutError::Disconnected) => bail!("{description} broke off"),
+            Err(RecvTimeoutError::Disconnected) => bail!("{description} ended unexpectedly"),
             Err(RecvTimeoutError::Timeout) => {}
         }
         let current = progress();
         if current != last {
             (last, last_progress_at) = (current, Instant::now());
         } else if last_progress_at.elapsed() >= stall_timeout {
-            bail!("{description}: nothing has moved for {} s", stall_timeout.as_secs());
+            bail!("{description}: no progress for {} s", stall_timeout.as_secs());
         }
     }
 }
 
-/// Fails once the member's disk is nearly full: a backup must not be what stops the server.
+/// Fails if the disk that holds `dir` is nearly full, so that a backup never makes the server run out of space.
 pub(crate) fn ensure_disk_reserve(dir: &Path) -> Result<()> {
-    /// Bytes; or a twentieth of the disk, if that is less.
+    /// Disk space to keep free. On small disks the reserve is 5% of the capacity instead.
     const RESERVE_BYTES: u64 = 2 << 30;
-    let disk = nix::sys::statvfs::statvfs(dir).with_context(|| format!("look at {}", dir.display()))?;
+    let disk = nix::sys::statvfs::statvfs(dir).with_context(|| format!("check the free space of {}", dir.display()))?;
     let (free, total) = (disk.blocks_available() * disk.fragment_size(), disk.blocks() * disk.fragment_size());
     ensure!(
         free > RESERVE_BYTES.min(total / 20),
-        io::Error::new(io::ErrorKind::StorageFull, "the member's own disk is nearly full")
+        io::Error::new(io::ErrorKind::StorageFull, "the member's data disk is nearly full")
     );
     Ok(())
 }
 
-/// So that both ends of a pipe work at the same time. It works without that too.
+/// Enlarges a pipe's buffer so that its reader and writer can work concurrently. Failure only costs speed and is
+/// ignored.
 pub(crate) fn enlarge_pipe_buffer(pipe: impl std::os::fd::AsFd) {
     let _ = nix::fcntl::fcntl(pipe, nix::fcntl::FcntlArg::F_SETPIPE_SZ(1 << 20));
 }
 
-/// A program that the kernel ends with this thread, however that ends. What it is called with follows.
+/// Builds a command for `program`, which the kernel kills when the spawning thread exits. Callers append the arguments.
 ///
-/// It has no terminal: that may be root's, and the program reads files that its user can change.
+/// The program has no controlling terminal, because the terminal may be root's and the program reads files that an
+/// unprivileged user can modify.
 pub(crate) fn command_killed_with_parent(program: &Path) -> Command {
     let mut command = Command::new("setsid");
     command.args(["setpriv", "--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
     command
 }
 
-/// A program that ends once nobody waits for it any more.
+/// A child process that is killed and reaped on drop.
 pub(crate) struct KillOnDropChild(pub(super) Child);
 
 impl KillOnDropChild {
@@ -72,7 +75,7 @@ impl KillOnDropChild {
         command.spawn().map(KillOnDropChild).context("start setsid")
     }
 
-    /// Grows while it reads or writes.
+    /// Returns a counter that increases while the child process reads or writes.
     pub(crate) fn io_progress(&self) -> u64 {
         i32::try_from(self.0.id()).map_or(0, processes::total_io_bytes)
     }
@@ -80,19 +83,19 @@ impl KillOnDropChild {
 
 impl Drop for KillOnDropChild {
     fn drop(&mut self) {
-        // Where it has ended, nothing is sent.
+        // `kill` sends no signal if the child has already been reaped.
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-/// What passes through: how much, and the SHA-256 of all of it.
+/// Reader or writer that counts the bytes passing through it and computes their SHA-256.
 #[derive(Debug)]
 pub(crate) struct HashingStream<S> {
     stream: S,
     bytes: u64,
     hasher: Sha256,
-    /// What follows an error is not what comes next, and its end is not the end.
+    /// The first I/O error, which all later calls repeat. After an error, the stream could skip data or end early.
     first_error: Option<String>,
 }
 
@@ -108,7 +111,7 @@ impl<S> HashingStream<S> {
         call(&mut self.stream).inspect_err(|e| self.first_error = Some(e.to_string()))
     }
 
-    /// The stream, with its length in bytes and its SHA-256.
+    /// Returns the inner stream, the number of bytes transferred, and their SHA-256 in hex.
     pub(crate) fn finish(self) -> (S, u64, String) {
         let sha256 = self.hasher.finalize().iter().map(|byte| format!("{byte:02x}")).collect();
         (self.stream, self.bytes, sha256)
@@ -160,7 +163,7 @@ mod tests {
         };
         run_with_stall_timeout("a copy", stall_timeout, grows, sleep(900)).unwrap();
         let hangs = run_with_stall_timeout("a copy", stall_timeout, || 0, sleep(60_000));
-        assert_eq!(hangs.unwrap_err().to_string(), "a copy: nothing has moved for 0 s");
+        assert_eq!(hangs.unwrap_err().to_string(), "a copy: no progress for 0 s");
     }
 
     #[test]

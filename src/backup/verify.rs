@@ -1,10 +1,10 @@
-//! Proves a backup: restores it beside the member's data, checks every table, and applies the logs that follow it.
+//! Verifies a backup: restores it into a staging directory, checks every table, and applies its archived binlogs.
 
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
+use host::clock;
 use host::sql::LossyText;
-use host::{clock, say};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
@@ -13,7 +13,7 @@ use protocol::exit::ProgramExit;
 
 use crate::checksums::checksum_table;
 use crate::context::BackupContext;
-use crate::output::BackupMessage;
+use crate::output::{format_gtid_and_time, print_assigned_elsewhere, print_wrapped};
 use crate::prepare::prepare_datadir;
 use crate::replay::replay_binlogs;
 use crate::repository::CorruptBackupError;
@@ -22,25 +22,28 @@ use crate::rules::assignment::select_verifier;
 use crate::rules::recovery_target::RecoveryTarget;
 use crate::scratch_server::ScratchServer;
 
-/// Verifies the newest if it is this member that is to. An errand runs on all instances.
+/// Verifies the newest backup if this member is the selected verifier. The errand runs on all instances.
 pub fn verify_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
     let bytes = context.repository.inventory()?.backups.last().map_or(0, |newest| newest.manifest.data_bytes);
     match select_verifier(&context.poll_members(), bytes).filter(|chosen| *chosen != context.member.instance) {
         Some(other) => {
-            say!("{}", BackupMessage::AssignedToOtherMember(other, BackupTask::Verify));
+            print_assigned_elsewhere(other, BackupTask::Verify);
             Ok(ProgramExit::Done)
         }
         None => verify_backup_locally(context, None),
     }
 }
 
-/// Restores the backup of this name, or the newest, and keeps with it what was found.
+/// Verifies the backup called `name`, or else the newest, and records the result in the repository.
 pub fn verify_backup_locally(context: &BackupContext, name: Option<&str>) -> Result<ProgramExit> {
-    // Also one that is damaged: the errand must not pass by trying an older one.
+    // Select the newest backup even if it is known to be corrupt: the errand must not pass by using an older one.
     let newest = context.repository.inventory()?.backups.pop().map(|newest| newest.manifest.name);
     let stored = select_backup(&context.repository, name.or(newest.as_deref()), RecoveryTarget::Backup)?;
     context.run_and_record_failure(BackupTask::Verify, || {
-        say!("{}", BackupMessage::VerificationStarted(&context.member.instance, &stored.manifest.name));
+        print_wrapped(&format!(
+            "{} is verifying {} in a staging directory.",
+            context.member.instance, stored.manifest.name
+        ));
         let result = restore_and_check(context, &stored);
         if let Some(CorruptBackupError(reason)) = result.as_ref().err().and_then(anyhow::Error::downcast_ref) {
             record_verification(context, &stored.manifest, VerificationResult::Corrupt { reason: reason.clone() })?;
@@ -63,24 +66,38 @@ fn restore_and_check(context: &BackupContext, stored: &StoredBackup) -> Result<(
     let restore_secs = started_at.elapsed().as_secs() + 1;
     let tables = server.with_connection(move |server| check_tables(server, &backup))?;
     record_verification(context, &stored.manifest, VerificationResult::Passed { tables, restore_secs })?;
-    say!("{}", BackupMessage::BackupVerified(&stored.manifest, tables, restore_secs));
+    print_wrapped(&format!(
+        "Verified: {} was restored in {restore_secs} s. All {tables} tables are intact. Tables compared with the \
+         source member: {}.",
+        stored.manifest.name,
+        stored.manifest.table_checksums.len()
+    ));
     if stored.manifest.chain_position.is_some() {
         context.record_failure(BackupTask::Verify, String::new())?;
         let point = RestorePoint::resolve(&context.repository, stored.clone(), RecoveryTarget::EndOfLogs, |_| ())?;
         server.stop()?;
         replay_binlogs(context, &data, &point)?;
-        say!("{}", BackupMessage::BinlogsReplayed(&point.replay));
+        print_wrapped(&match &point.replay.last_applied {
+            None => "No binlogs have been archived after this backup yet.".into(),
+            Some(last) => format!(
+                "Applied its binlogs: {} transactions, up to {}.",
+                point.replay.applied,
+                format_gtid_and_time(last)
+            ),
+        });
     }
     Ok(())
 }
 
-/// Has the server read each table with all of its indexes, as `mariadb-check` does. Returns how many there are.
+/// Runs `CHECK TABLE` on every table, as `mariadb-check` does, and compares the sampled checksums. Returns the number
+/// of tables, or a [`CorruptBackupError`] if a check fails.
 fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
-    // In hex, since not each name is UTF-8.
+    // Hex-encoded, because not every table name is valid UTF-8.
     let tables: Vec<String> = server
         .query(
-            "SELECT HEX(CONCAT('CHECK TABLE `', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', REPLACE(TABLE_NAME, '`', '``'), \
-             '`')) FROM information_schema.TABLES WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+            "SELECT HEX(CONCAT('CHECK TABLE `', REPLACE(TABLE_SCHEMA, '`', '``'), '`.`', \
+             REPLACE(TABLE_NAME, '`', '``'), '`')) FROM information_schema.TABLES \
+             WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
              AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema')",
         )
         .context("list the tables")?;
@@ -91,7 +108,7 @@ fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
         let errors = rows.into_iter().filter(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error"));
         problems.extend(errors.map(|(LossyText(table), _, _, LossyText(text))| format!("{table}: {text}")));
     }
-    // Another version may sum in another way.
+    // The result of `CHECKSUM TABLE` may differ between server versions.
     let same_version = server
         .query_first::<String, _>("SELECT VERSION()")?
         .is_some_and(|version| version.split('-').next() == backup.server_version.split('-').next());
@@ -100,12 +117,13 @@ fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
         if !actual.is_some_and(|actual| {
             actual.rows == expected.rows && (actual.checksum == expected.checksum || !same_version)
         }) {
-            problems.push(format!("{}.{} has other rows than the member had", expected.database, expected.table));
+            problems
+                .push(format!("{}.{} differs from the table on the source member", expected.database, expected.table));
         }
     }
     if !problems.is_empty() {
         problems.truncate(5);
-        bail!(CorruptBackupError(format!("{} has tables that are not whole: {}", backup.name, problems.join("; "))));
+        bail!(CorruptBackupError(format!("{} has corrupt tables: {}", backup.name, problems.join("; "))));
     }
     Ok(tables.len())
 }

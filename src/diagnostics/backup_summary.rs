@@ -1,4 +1,4 @@
-//! How well the cluster is protected, for pages that are about something else.
+//! Short summary of the cluster's backups, for the status output and for confirmation prompts.
 
 use galera::timestamp::format_duration_ms;
 use protocol::backup::protection::ClusterBackupStatus;
@@ -19,28 +19,36 @@ fn cluster_backup_status(peers: &[PeerStatus]) -> Option<ClusterBackupStatus<'_>
 }
 
 fn describe_backup(status: &ClusterBackupStatus, backup: &BackupSummary) -> String {
-    let other = if status.has_foreign_state_uuid(backup) { ", of another history" } else { "" };
+    let other = if status.has_foreign_state_uuid(backup) { ", different state UUID" } else { "" };
     format!("{} ({} old, seqno {}{other})", backup.name, format_age(backup.age_secs), backup.position.seqno())
 }
 
 fn best_backup_message(status: &ClusterBackupStatus) -> String {
     match status.best_restore_candidate().map(|(_, backup)| backup) {
         Some(backup) if status.has_foreign_state_uuid(backup) => {
-            format!("No backup has the cluster's present data. The store has {}.", describe_backup(status, backup))
+            format!(
+                "No backup contains the cluster's current data. The repository has {}.",
+                describe_backup(status, backup)
+            )
         }
-        Some(backup) if backup.verified => format!("The newest proven backup is {}.", describe_backup(status, backup)),
+        Some(backup) if backup.verified => {
+            format!("The newest verified backup is {}.", describe_backup(status, backup))
+        }
         Some(backup) => {
-            format!("No backup of the cluster's data is proven. The newest is {}.", describe_backup(status, backup))
+            format!("No backup of the cluster's data is verified. The newest is {}.", describe_backup(status, backup))
         }
-        None => "No member sees a backup.".into(),
+        None => "No member reports a backup.".into(),
     }
 }
 
 fn restore_hint(status: &ClusterBackupStatus) -> Option<String> {
     let (member, backup) = status.best_restore_candidate()?;
-    // To its end it has the mistake for which a person restored.
+    // Do not suggest `--to-end` for a backup with another state UUID: its binlogs end with the mistake that made an
+    // operator restore.
     if status.has_foreign_state_uuid(backup) {
-        return Some(format!("Choose with care before you restore. The list, on {member}: `{BACKUP_COMMAND} list`"));
+        return Some(format!(
+            "Choose carefully before you restore. List the backups on {member}: `{BACKUP_COMMAND} list`"
+        ));
     }
     let logs = if backup.has_chain_position
         && status.members.iter().any(|(_, backup)| backup.archive_state != BinlogArchiveState::Off)
@@ -50,38 +58,38 @@ fn restore_hint(status: &ClusterBackupStatus) -> Option<String> {
         ""
     };
     Some(format!(
-        "Restore it only if no member's data is of use. The plan, on {member}: `{BACKUP_COMMAND} restore {}{logs}`",
+        "Restore it only if no member has usable data. Show the plan on {member}: `{BACKUP_COMMAND} restore {}{logs}`",
         backup.name
     ))
 }
 
-/// The newest proven backup and the reach of the logs; where data may be lost, the way back too. Nothing where no
-/// job `backup` runs.
+/// Describes the newest verified backup and the age of the binlog archive. Adds the restore command if `code` indicates
+/// possible data loss. Returns `None` if no member runs the `backup` job.
 pub fn render_backup_summary(peers: &[PeerStatus], code: ClusterCode) -> Option<String> {
     let status = cluster_backup_status(peers)?;
     let archive_age_secs = status
         .archive_age_secs()
         .filter(|_| status.best_restore_candidate().is_some_and(|(_, backup)| !status.has_foreign_state_uuid(backup)));
-    let logs = archive_age_secs.map(|seconds| format!("Logs were shipped {} ago.", format_age(seconds)));
+    let logs = archive_age_secs.map(|seconds| format!("Binlogs were archived {} ago.", format_age(seconds)));
     let hint = restore_hint(&status)
         .filter(|_| matches!(code, NoRecoverablePosition | DivergentHistories | MinorityOnly | NoPrimaryReachable));
     Some([Some(best_backup_message(&status)), logs, hint].into_iter().flatten().collect::<Vec<_>>().join(" "))
 }
 
-/// The same, and the newest backups, a line each.
+/// Returns the backup summary followed by one line per recent backup, newest first.
 pub fn render_backup_section(peers: &[PeerStatus], code: ClusterCode) -> Vec<String> {
     let Some(status) = cluster_backup_status(peers) else { return Vec::new() };
     let mut backups: Vec<&BackupSummary> = status.members.iter().flat_map(|(_, backup)| &backup.backups).collect();
     backups.sort_by(|a, b| b.name.cmp(&a.name));
     backups.dedup_by_key(|backup| &backup.name);
     let row = |backup: &BackupSummary| {
-        format!("- {}: {}", describe_backup(&status, backup), if backup.verified { "proven" } else { "not proven" })
+        format!("- {}: {}", describe_backup(&status, backup), if backup.verified { "verified" } else { "not verified" })
     };
     render_backup_summary(peers, code).into_iter().chain(backups.into_iter().map(row)).collect()
 }
 
-/// For a person who is about to give data up (G14).
+/// Returns the backup summary shown to an operator who is about to abandon a member's data.
 pub fn backup_summary_before_abandon(peers: &[PeerStatus]) -> String {
     render_backup_summary(peers, DivergentHistories)
-        .unwrap_or_else(|| "No backup is known: job backup runs on no member.".into())
+        .unwrap_or_else(|| "No backup is known: no member runs the backup job.".into())
 }

@@ -1,3 +1,12 @@
+//! Explains the state of a cluster to an operator. All functions are pure: callers supply the observations and logs.
+//!
+//! - [`diagnosis`]: classifies the cluster and each member, with evidence, warnings and advice.
+//! - [`status_page`]: renders a diagnosis for a terminal, a browser or as JSON.
+//! - [`forecast`]: predicts the effect of VM, disk, AZ and network failures on the running cluster.
+//! - [`timeline`]: merges the members' error logs and journals into an incident timeline.
+//! - [`maintenance_exit`]: predicts what members would do if maintenance mode ended.
+//! - [`backup_summary`]: summarizes the available backups for status output.
+
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 pub mod backup_summary;
 pub mod diagnosis;

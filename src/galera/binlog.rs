@@ -1,8 +1,10 @@
-//! The binary log, as far as it tells which transactions it has (sql/log_event.h).
+//! Parses MariaDB binlog events just far enough to identify transactions (`sql/log_event.h`).
 //!
-//! Measured: a member logs what it applies with the GTID and the times of rows that the first member gave it, and
-//! the XID of a commit is Galera's seqno. The times of the events around the rows differ between members. A DDL has no
-//! XID, and one that fails uses up a GTID.
+//! Measured behavior:
+//! - A member logs replicated transactions with the GTID and row event timestamps of the originating member. The
+//!   timestamps of the surrounding events differ between members.
+//! - The XID of a commit is its Galera seqno.
+//! - A DDL statement has no XID, and consumes a GTID even if it fails.
 
 use std::fmt::{self, Display};
 use std::str::FromStr;
@@ -11,11 +13,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::timestamp::Timestamp;
 
-/// What each file begins with.
 pub const BINLOG_MAGIC: [u8; 4] = *b"\xfebin";
-/// The bytes of an event's header.
 pub const EVENT_HEADER_BYTES: usize = 19;
-/// `gtid_domain_id` of `my.cnf`: what one member writes alone. That is no part of the cluster's history.
+/// The `gtid_domain_id` in `my.cnf`. Transactions in this domain are local to one member and are not replicated.
 pub const LOCAL_GTID_DOMAIN_ID: u32 = 4567;
 
 const QUERY_EVENT: u8 = 2;
@@ -28,14 +28,12 @@ const GTID_EVENT: u8 = 162;
 const START_ENCRYPTION_EVENT: u8 = 164;
 const QUERY_COMPRESSED_EVENT: u8 = 165;
 
-/// MariaDB's name of a transaction, `0-1-42`.
+/// A MariaDB global transaction ID, written as `domain-server-sequence`, for example `0-1-42`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Gtid {
-    /// The domain, which has its own numbers.
     pub domain_id: u32,
-    /// `server_id`.
     pub server_id: u32,
-    /// Its number. That is not Galera's seqno.
+    /// Sequence number within the GTID domain. This is not the Galera seqno.
     pub sequence: u64,
 }
 
@@ -62,31 +60,29 @@ impl FromStr for Gtid {
     }
 }
 
-/// By which a commit is found in the log of any member. After a forced bootstrap, seqnos and GTIDs are given a second
-/// time: the time tells these apart.
+/// Identifies a commit in the binlog of any member. A forced bootstrap reuses seqnos and GTIDs, so the ID includes the
+/// time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct CommitId {
-    /// Galera's seqno.
     pub seqno: u64,
-    /// When its last statement began, to the second.
+    /// Start time of the transaction's last statement, with one-second resolution.
     pub time: Timestamp,
 }
 
-/// One transaction, or one DDL.
+/// A transaction or DDL statement read from a binlog.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BinlogTransaction {
-    /// Its GTID.
     pub gtid: Gtid,
-    /// When its last statement began, to the second, by the clock of the member that the client wrote on.
+    /// Start time of the last statement, with one-second resolution, by the clock of the originating member.
     pub time: Timestamp,
-    /// Galera's seqno, where the log tells it.
+    /// The Galera seqno; `None` if the transaction has no XID event or no row events, as with DDL.
     pub seqno: Option<u64>,
-    /// The first words of its statement, or the first table that it writes. Never a value: that may be a password.
+    /// The first words of the statement, or the first table written. Never includes values, which could be passwords.
     pub summary: String,
 }
 
 impl BinlogTransaction {
-    /// Its mark, if it has one.
+    /// Returns the ID of this commit; `None` if the binlog has no seqno for it.
     pub fn commit_id(&self) -> Option<CommitId> {
         self.seqno.map(|seqno| CommitId { seqno, time: self.time })
     }
@@ -98,18 +94,17 @@ impl Display for BinlogTransaction {
     }
 }
 
-/// What stands before each event.
+/// The fixed-size header of a binlog event.
 #[derive(Debug, Clone, Copy)]
 pub struct BinlogEventHeader {
     time: Timestamp,
     event_type: u8,
     server_id: u32,
-    /// How many bytes follow it.
     pub body_bytes: u64,
 }
 
 impl BinlogEventHeader {
-    /// None where these bytes are no header.
+    /// Parses an event header. Returns `None` if `bytes` is too short or the event length is invalid.
     pub fn parse(bytes: &[u8]) -> Option<BinlogEventHeader> {
         let read_u32 = |offset| read_array(bytes, offset).map(u32::from_le_bytes);
         let body_bytes = u64::from(read_u32(9)?).checked_sub(EVENT_HEADER_BYTES as u64)?;
@@ -126,36 +121,35 @@ fn read_array<const N: usize>(bytes: &[u8], offset: usize) -> Option<[u8; N]> {
     bytes.get(offset..)?.first_chunk().copied()
 }
 
-/// What an event is to the cluster's history.
+/// The role of a binlog event in the stream of replicated transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BinlogEventRole {
-    /// It says how the events after it are written.
+    /// Describes the encoding of the events that follow.
     FormatDescription,
-    /// A transaction begins with it.
     TransactionStart,
-    /// It belongs to the one that has begun.
     TransactionBody,
-    /// This transaction ends with it.
     TransactionEnd(BinlogTransaction),
-    /// This member alone changed a definition: by RSU, or in the second phase of an `ALTER`. Rows that follow may
-    /// not fit the tables of before, and a server that applies them drops a new column without a word.
+    /// A schema change on this member only: a rolling schema upgrade (RSU) or the second phase of an `ALTER`. Later row
+    /// events may not match the earlier schema, and a server that replays them silently drops the new column.
     LocalDdl(BinlogTransaction),
-    /// Nothing.
+    /// An event outside any transaction, or in a member-local transaction that does not change the schema.
     Ignored,
 }
 
-/// Puts events together.
+/// Groups consecutive binlog events into transactions.
 #[derive(Debug, Default)]
 pub struct TransactionAssembler {
     open_transaction: Option<BinlogTransaction>,
-    /// Whether one statement is all of it.
+    /// Whether the open transaction is a single statement without a commit event.
     standalone: bool,
     has_rows: bool,
 }
 
 impl TransactionAssembler {
-    /// The next event, with the first bytes of its body. None where the log cannot be read on: it is encrypted or
-    /// garbled, or says itself that it lacks something.
+    /// Consumes the next event, given its header and the start of its body, and returns the event's role.
+    ///
+    /// Returns `None` if the rest of the binlog is unusable: it is encrypted, is corrupt, or has an incident event,
+    /// which marks lost changes.
     pub fn push_event(&mut self, header: BinlogEventHeader, body: &[u8]) -> Option<BinlogEventRole> {
         let role = self.classify_event(header, body)?;
         let is_local = |transaction: &BinlogTransaction| transaction.gtid.domain_id == LOCAL_GTID_DOMAIN_ID;
@@ -200,7 +194,7 @@ impl TransactionAssembler {
                 (open.time, open.summary) = (header.time, redacted_prefix(parse_query_text(body).unwrap_or_default()));
                 true
             }
-            // What changes no table of InnoDB ends so, as the next values of a sequence do.
+            // Transactions that change no InnoDB table, such as sequence updates, end with a query instead of an XID.
             QUERY_EVENT => matches!(parse_query_text(body), Some(b"COMMIT" | b"ROLLBACK")),
             QUERY_COMPRESSED_EVENT if self.standalone => {
                 open.time = header.time;
@@ -225,12 +219,13 @@ impl TransactionAssembler {
     }
 }
 
-/// The server itself truncates tables in memory after a restart.
+/// Returns whether a statement leaves table definitions unchanged. `TRUNCATE` is included because the server logs it
+/// for MEMORY tables after a restart.
 fn preserves_schema(statement: &str) -> bool {
     ["FLUSH", "ANALYZE", "OPTIMIZE", "REPAIR", "TRUNCATE"].iter().any(|word| statement.to_uppercase().starts_with(word))
 }
 
-/// Without the checksum that follows it.
+/// Returns the SQL text of a query event, without the trailing checksum.
 fn parse_query_text(body: &[u8]) -> Option<&[u8]> {
     let (database, variables) = (usize::from(*body.get(8)?), usize::from(u16::from_le_bytes(read_array(body, 11)?)));
     body.get(13 + variables + database + 1..body.len().checked_sub(4)?)
@@ -320,7 +315,7 @@ mod tests {
             (vec![gtid_event(0, 8), rows(), query_event("COMMIT")], "0-1-7 at 1 None "),
             (vec![gtid_event(0, 40), query_event("CREATE TABLE t"), xid()], "0-1-7 at 0 None "),
             (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 12), rows(), xid()], ""),
-            (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("ALTER TABLE t")], "alone"),
+            (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("ALTER TABLE t")], "local DDL"),
             (vec![gtid_event(LOCAL_GTID_DOMAIN_ID, 41), query_event("flush tables")], ""),
             (vec![gtid_event(0, 12), rows()], ""),
             (vec![gtid_event(0, 12), rows(), gtid_event(0, 12)], "unreadable"),
@@ -339,7 +334,7 @@ mod tests {
                         "{} at {} {:?} {}",
                         transaction.gtid, transaction.time.0, transaction.seqno, transaction.summary
                     ),
-                    Some(BinlogEventRole::LocalDdl(_)) => "alone".into(),
+                    Some(BinlogEventRole::LocalDdl(_)) => "local DDL".into(),
                     Some(_) => String::new(),
                     None => "unreadable".into(),
                 }

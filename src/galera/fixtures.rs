@@ -1,9 +1,9 @@
-//! Test fixtures.
+//! Fixtures for the tests of this crate and of the crates that depend on it.
 #![allow(clippy::unwrap_used)]
 
 use crate::wsrep::WsrepStatus;
 
-/// A healthy member of a component of three.
+/// Returns the wsrep status of a Synced member in a three-member primary component.
 pub fn synced_status(state_uuid: &str, seqno: u64) -> WsrepStatus {
     let rows = [
         ("wsrep_cluster_status", "Primary"),

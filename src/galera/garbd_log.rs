@@ -1,21 +1,19 @@
-//! What the log of `garbd` says: it has no SQL that could be asked.
+//! Parses the log of the arbitrator, `garbd`, which has no SQL interface to query for its status.
 
 use serde::{Deserialize, Serialize};
 
-/// What a component is told with.
 const COMPONENT_MARKER: &str = "New COMPONENT: primary = ";
 
-/// The component that garbd says it is in.
+/// The Galera component that `garbd` belongs to, according to its log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GarbdComponent {
-    /// Whether it has a quorum.
     pub is_primary: bool,
-    /// How many vote in it, garbd too.
+    /// Number of voting members in the component, including `garbd`.
     pub voter_count: u32,
 }
 
 impl GarbdComponent {
-    /// The last component that garbd's log tells of.
+    /// Returns the last component in the `garbd` log; `None` if there is none or its line is malformed.
     pub fn last_in_log(log: &str) -> Option<GarbdComponent> {
         let line = log.lines().rev().find(|line| line.contains(COMPONENT_MARKER))?;
         let (_, rest) = line.split_once(COMPONENT_MARKER)?;
@@ -23,15 +21,17 @@ impl GarbdComponent {
         Some(GarbdComponent { is_primary: rest.starts_with("yes"), voter_count })
     }
 
-    /// Whether it votes with members in a primary component.
+    /// Returns whether `garbd` is in a primary component with at least one other member.
     pub fn is_voting(self) -> bool {
         self.is_primary && self.voter_count > 1
     }
 }
 
-/// The words by which garbd has said, since its last component, that it cannot go on. It may live on without a group,
-/// and say so 50,000 times a second (`garb/garb_recv_loop.cpp`, 26.4.27): so does one that has heard of more than the
-/// members had committed when they all died. It proves nothing: the words of a peer get into this log too.
+/// Returns the first fatal error that `garbd` logged after its last component change.
+///
+/// `garbd` can keep running without a group and repeat the error 50,000 times a second (`garb/garb_recv_loop.cpp`,
+/// 26.4.27). This happens if it has seen a higher seqno than the members had committed when they all crashed. Treat the
+/// result as a hint only, because text from peers also reaches this log.
 pub fn find_fatal_error(log: &str) -> Option<&str> {
     let tail = log.rsplit_once(COMPONENT_MARKER).map_or(log, |(_, tail)| tail);
     tail.lines().find_map(|line| Some(line.split_once(" FATAL: ")?.1))

@@ -1,8 +1,8 @@
-//! Counts and settings of a server, from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
+//! Server counters and settings from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
 
 use std::collections::BTreeMap;
 
-/// What is asked of its status: the numbers that dashboards show.
+/// The status variables to query for metrics and dashboards.
 pub const STATUS_NAMES: &[&str] = &[
     "uptime",
     "queries",
@@ -37,7 +37,7 @@ pub const STATUS_NAMES: &[&str] = &[
     "wsrep_received_bytes",
     "wsrep_replicated_bytes",
 ];
-/// What is asked of its variables. Never all: some hold secrets.
+/// The system variables to query. Never query all of them, because some contain secrets.
 pub const VARIABLE_NAMES: &[&str] = &[
     "max_connections",
     "innodb_buffer_pool_size",
@@ -46,32 +46,30 @@ pub const VARIABLE_NAMES: &[&str] = &[
     "wsrep_provider_options",
 ];
 
-/// Names, in small letters, and values.
+/// Values of a server's status and system variables, keyed by lowercase name.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct GlobalStatus(BTreeMap<String, String>);
 
 impl GlobalStatus {
-    /// From the rows of both statements.
     pub fn from_rows(rows: impl IntoIterator<Item = (String, String)>) -> GlobalStatus {
         GlobalStatus(rows.into_iter().map(|(name, value)| (name.to_ascii_lowercase(), value)).collect())
     }
 
-    /// The one of this name, where it is a number.
     pub fn get_u64(&self, name: &str) -> Option<u64> {
         self.0.get(name)?.parse().ok()
     }
 
-    /// With 0 and 2 InnoDB syncs its log once a second.
+    /// Returns whether InnoDB syncs its redo log at every commit. With settings 0 and 2 it syncs only once a second.
     pub fn flushes_log_at_commit(&self) -> Option<bool> {
         self.get_u64("innodb_flush_log_at_trx_commit").map(|setting| matches!(setting, 1 | 3))
     }
 
-    /// Bytes of write-sets since the server began: its own, and those of the others. The gcache takes both.
+    /// Returns the bytes of write-sets sent and received since the server started. The gcache stores both kinds.
     pub fn total_write_set_bytes(&self) -> Option<u64> {
         self.get_u64("wsrep_replicated_bytes")?.checked_add(self.get_u64("wsrep_received_bytes")?)
     }
 
-    /// `gcache.size`, which Galera tells as it was given.
+    /// Returns `gcache.size` in bytes. Galera reports the option as configured, including any unit suffix.
     pub fn gcache_size_bytes(&self) -> Option<u64> {
         let mut options = self.0.get("wsrep_provider_options")?.split(';').filter_map(|o| o.split_once('='));
         let size = options.find(|(name, _)| name.trim() == "gcache.size")?.1.trim().to_ascii_uppercase();

@@ -1,8 +1,8 @@
-//! `grastate.dat`: what Galera knows about its position after a clean stop.
+//! Reads and writes `grastate.dat`, in which Galera saves its position on a clean shutdown.
 //!
-//! Galera's own parser is permissive: a missing, empty or garbled file means to it "new history,
-//! safe to bootstrap" (galera/src/saved_state.cpp), and a node started on that makes an empty
-//! cluster. Ours is not: a file that does not say everything is [`Garbled`], and never evidence.
+//! Galera's own parser treats a missing, empty or corrupt file as "new cluster, safe to bootstrap"
+//! (`galera/src/saved_state.cpp`), so a node started from such a file creates an empty cluster. This parser is strict:
+//! an incomplete file is a [`StateFileParseError`] and is never used as evidence.
 
 use serde::{Deserialize, Serialize};
 
@@ -10,38 +10,37 @@ use crate::StateFileParseError;
 use crate::position::Position;
 use crate::uuid::Uuid;
 
-/// The name of the file in the data directory.
 pub const FILE_NAME: &str = "grastate.dat";
 
-/// The content of a well-formed `grastate.dat`.
+/// The contents of a well-formed `grastate.dat`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Grastate {
-    /// The file's format, `2.1` in all versions that we know.
+    /// The file format version, `2.1` in all known Galera releases.
     pub version: String,
-    /// The history; nil when the data may be inconsistent (SST, DDL or an abort was under way).
+    /// The state UUID; nil if the data may be inconsistent because an SST, a DDL or an abort was in progress.
     pub uuid: Uuid,
-    /// The last transaction after a clean stop; -1 while running and after a crash.
+    /// Seqno of the last commit after a clean shutdown; -1 while the server runs and after a crash.
     pub seqno: i64,
-    /// Galera's belief that this node left last. Evidence only together with a position.
+    /// Set by Galera if this node was the last to leave the cluster. Valid only together with a position.
     pub safe_to_bootstrap: bool,
 }
 
 impl Grastate {
-    /// Reads the text of the file; comments and unknown lines are skipped as Galera skips them.
+    /// Parses the contents of `grastate.dat`. Skips comments and unknown lines, as Galera does.
     pub fn parse(text: &str) -> Result<Grastate, StateFileParseError> {
         let value = |key: &str| {
             text.lines()
                 .filter_map(|line| line.split_once(':'))
                 .find(|(name, _)| name.trim() == key)
                 .map(|(_, value)| value.trim())
-                .ok_or_else(|| StateFileParseError(format!("no line `{key}:`")))
+                .ok_or_else(|| StateFileParseError(format!("missing `{key}:` line")))
         };
         let uuid = value("uuid")?;
         let seqno = value("seqno")?;
         Ok(Grastate {
             version: value("version")?.to_owned(),
             uuid: uuid.parse().map_err(|e| StateFileParseError(format!("uuid: {e}")))?,
-            seqno: seqno.parse().map_err(|_| StateFileParseError(format!("seqno is no number: {seqno:.40?}")))?,
+            seqno: seqno.parse().map_err(|_| StateFileParseError(format!("seqno is not a number: {seqno:.40?}")))?,
             safe_to_bootstrap: match value("safe_to_bootstrap")? {
                 "0" => false,
                 "1" => true,
@@ -52,19 +51,19 @@ impl Grastate {
         })
     }
 
-    /// The position after a clean stop. Meaningless while `mariadbd` runs: a donor's pause writes a
-    /// seqno too.
+    /// Returns the position saved by a clean shutdown. Meaningless while `mariadbd` runs, because pausing as a donor
+    /// also writes a seqno.
     pub fn clean_shutdown_position(&self) -> Option<Position> {
         Position::from_raw(self.uuid, self.seqno)
     }
 
-    /// Whether `safe_to_bootstrap: 1` may be believed: Galera keeps the flag when it zeroes the
-    /// UUID and the seqno, and such a flag says nothing.
+    /// Returns whether `safe_to_bootstrap` is set and the file has a position. Galera keeps the flag when it zeroes the
+    /// UUID and seqno, so the flag alone proves nothing.
     pub fn has_valid_safe_to_bootstrap(&self) -> bool {
         self.safe_to_bootstrap && self.clean_shutdown_position().is_some()
     }
 
-    /// The file's text, as Galera writes it.
+    /// Formats the contents of `grastate.dat` the way Galera writes them.
     pub fn render(&self) -> String {
         format!(
             "# GALERA saved state\nversion: {}\nuuid:    {}\nseqno:   {}\nsafe_to_bootstrap: {}\n",

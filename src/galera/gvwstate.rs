@@ -1,65 +1,64 @@
-//! `gvwstate.dat`: the last primary view that this member was in.
+//! Reads and writes `gvwstate.dat`, in which Galera saves the member's last primary view.
 //!
-//! Galera writes it at each primary view and removes it on every graceful stop. Started with one, it
-//! waits for *exactly* the members of that view, without any time-out (gcomm/src/pc.cpp), which is
-//! how the outage of requirement K1 came about. A file that does not parse fully counts as absent.
+//! Galera writes the file for each primary view and removes it on every graceful shutdown. A server that starts with
+//! the file waits, without a timeout, for *exactly* the members of that view (`gcomm/src/pc.cpp`), which can keep the
+//! whole cluster down. A file that does not parse completely is treated as absent.
 
 use serde::{Deserialize, Serialize};
 
 use crate::StateFileParseError;
 use crate::uuid::Uuid;
 
-/// The name of the file in the data directory.
 pub const FILE_NAME: &str = "gvwstate.dat";
 
-/// The view that Galera is to restore under new names, as it was: Galera writes its own file anew when it is started.
+/// Name of the copy of `gvwstate.dat` that is kept during PC recovery with new member UUIDs. The copy is needed because
+/// Galera rewrites `gvwstate.dat` at startup.
 pub const ORIGINAL_VIEW_FILE_NAME: &str = "gvwstate.dat.was";
 
-/// A saved primary view, and who this member was in it.
+/// A primary view as saved in `gvwstate.dat`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct SavedView {
-    /// This member's UUID in the group.
+    /// The gcomm UUID of the member that saved the view.
     pub my_uuid: Uuid,
-    /// The view's number; later views of one lineage have higher numbers.
+    /// The view's sequence number, which increases with each view change of a component.
     pub seq: u32,
-    /// The member that represented the view.
     pub representative: Uuid,
-    /// The members, in the file's order.
+    /// The gcomm UUIDs of the view's members, in file order.
     pub members: Vec<Uuid>,
-    /// Whether it was made primary with `pc.bootstrap`, or by restoring a saved view. Galera's own arithmetic
-    /// and `--wsrep-new-cluster` leave 0 here (seen).
+    /// Whether the view became primary through `pc.bootstrap` or PC recovery. Observed to be false after an ordinary
+    /// quorum calculation and after `--wsrep-new-cluster`.
     #[serde(default)]
     pub bootstrap: bool,
 }
 
-/// What tells one view from any other: numbers alone do not, both sides of a split count on from the same.
+/// Uniquely identifies a Galera view. The sequence number alone does not, because both sides of a partition count up
+/// from the same number.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ViewId {
-    /// The member that represented the view.
     pub representative: Uuid,
-    /// The view's number.
     pub seq: u32,
 }
 
 impl SavedView {
-    /// A view in which nobody has been yet, for Galera to restore. Its number is 0, which no view has that came about;
-    /// one by which its members find each other has at least 1.
+    /// Creates a view that has never existed, for Galera to form through PC recovery. Its sequence number is 0, whereas
+    /// every real view, including the one that PC recovery forms, has at least 1.
     pub fn new_synthetic(my_uuid: Uuid, mut members: Vec<Uuid>) -> SavedView {
         members.sort();
         let representative = members.first().copied().unwrap_or(my_uuid);
         SavedView { my_uuid, seq: 0, representative, members, bootstrap: false }
     }
 
-    /// Whether it was only offered: nobody was ever in it.
+    /// Returns whether this view was written by the supervisor and never formed in Galera.
     pub fn is_synthetic(&self) -> bool {
         self.seq == 0
     }
 
-    /// The same members under names that none of them has had, for Galera to restore.
+    /// Returns a synthetic view of the same members with fresh UUIDs, for PC recovery.
     ///
-    /// Under their old names a member that lives, cut off from them, is let in among them once it hears them
-    /// ("re-merge"): the last primary view that *it* was in is complete then. Galera goes on from what that one has,
-    /// and whoever has more aborts (`spec/cluster/by_itself_spec.rb`). Each member finds the same new names by itself.
+    /// With the old UUIDs, a running member on the other side of a partition could "re-merge" with them, because its
+    /// own last primary view would be complete again. Galera would then continue from that member's data, and members
+    /// that are ahead would abort (`spec/cluster/auto_recovery_spec.rb`). Every member derives the same new UUIDs
+    /// independently.
     pub fn with_new_member_uuids(&self) -> SavedView {
         SavedView::new_synthetic(
             self.my_uuid.derive_new_member_uuid(),
@@ -67,7 +66,7 @@ impl SavedView {
         )
     }
 
-    /// The text of the file.
+    /// Formats the view as the contents of `gvwstate.dat`.
     pub fn render(&self) -> String {
         let members: String = self.members.iter().map(|member| format!("member: {member} 0\n")).collect();
         format!(
@@ -79,13 +78,14 @@ impl SavedView {
         )
     }
 
-    /// Reads the text of the file. Only a whole primary view counts.
+    /// Parses the contents of `gvwstate.dat`. Fails unless the file holds a complete primary view that includes
+    /// `my_uuid`.
     pub fn parse(text: &str) -> Result<SavedView, StateFileParseError> {
         let parse_error = |label: &str| StateFileParseError(label.to_owned());
         let uuid = |text: Option<&str>, label: &str| {
             let uuid: Uuid =
                 text.unwrap_or_default().parse().map_err(|e| StateFileParseError(format!("{label}: {e}")))?;
-            // A nil UUID with the incarnation counted up is what an empty file becomes at a start.
+            // Starting with an empty file makes Galera write a nil UUID with an incremented incarnation number.
             if uuid.is_same_member(Uuid::NIL) {
                 Err(StateFileParseError(format!("{label} is the nil UUID")))
             } else {
@@ -103,13 +103,13 @@ impl SavedView {
                 (Some("view_id:"), true) => {
                     // 3 is V_PRIM in gcomm/src/view.hpp
                     if words.next() != Some("3") {
-                        return Err(parse_error("the view is not a primary one"));
+                        return Err(parse_error("the view is not primary"));
                     }
                     let representative = uuid(words.next(), "view_id")?;
                     let seq = words
                         .next()
                         .and_then(|w| w.parse().ok())
-                        .ok_or_else(|| parse_error("view_id has no number"))?;
+                        .ok_or_else(|| parse_error("view_id has no sequence number"))?;
                     id = Some((representative, seq));
                 }
                 (Some("bootstrap:"), true) => bootstrap = words.next() == Some("1"),
@@ -120,7 +120,7 @@ impl SavedView {
         let my_uuid = own_uuid.ok_or_else(|| parse_error("no my_uuid"))?;
         let (representative, seq) = id.ok_or_else(|| parse_error("no view_id"))?;
         if !ended {
-            return Err(parse_error("the view does not end"));
+            return Err(parse_error("the view is truncated"));
         }
         if !members.iter().any(|m| m.is_same_member(my_uuid)) {
             return Err(parse_error("my_uuid is not among the members"));
@@ -128,24 +128,21 @@ impl SavedView {
         Ok(SavedView { my_uuid, seq, representative, members, bootstrap })
     }
 
-    /// Whether both members saved the same view: same number and the same members.
+    /// Returns whether both views have the same sequence number and the same members.
     pub fn is_same_view(&self, other: &SavedView) -> bool {
         self.seq == other.seq
             && self.members.len() == other.members.len()
             && self.members.iter().all(|m| other.contains_member(*m))
     }
 
-    /// What tells this view from any other.
     pub fn id(&self) -> ViewId {
         ViewId { representative: self.representative, seq: self.seq }
     }
 
-    /// Whether this member represented the view.
     pub fn is_own_member_representative(&self) -> bool {
         self.representative.is_same_member(self.my_uuid)
     }
 
-    /// Whether the member was in this view.
     pub fn contains_member(&self, member: Uuid) -> bool {
         self.members.iter().any(|m| m.is_same_member(member))
     }
@@ -163,11 +160,11 @@ mod tests {
     fn saved_view_is_parsed() {
         let view = SavedView::parse(VIEW).unwrap();
         assert!(!view.is_synthetic() && !view.bootstrap);
-        assert!(SavedView::parse(&VIEW.replace("bootstrap: 0", "bootstrap: 1")).unwrap().bootstrap, "it was promoted");
+        assert!(SavedView::parse(&VIEW.replace("bootstrap: 0", "bootstrap: 1")).unwrap().bootstrap, "promoted view");
         assert_eq!((view.seq, view.members.len()), (107, 2));
         assert!(
             view.contains_member("11247975-b7c4-11e7-8003-a220eabab4ba".parse().unwrap()),
-            "incarnations do not count"
+            "the UUID's incarnation number is ignored"
         );
     }
 

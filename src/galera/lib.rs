@@ -1,4 +1,10 @@
-//! FACTS: what Galera writes and says. Pure: text and bytes in, values out.
+//! Parsers for the files, status variables and logs of Galera and MariaDB. This crate does no I/O.
+//!
+//! - Basic types: [`uuid`], [`position`], [`timestamp`], [`release_series`].
+//! - Files: [`grastate`], [`gvwstate`], [`binlog`], and [`removed_options`] for `my.cnf`.
+//! - SQL status: [`wsrep`], [`global_status`].
+//! - The error log: [`log_markers`], [`log_events`], [`log_node_ids`], [`untrusted_log_text`].
+//! - Output of other programs: [`wsrep_recover`], [`garbd_log`], [`mariabackup_log`], [`mbstream`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 
 pub mod binlog;
@@ -24,6 +30,6 @@ pub mod uuid;
 pub mod wsrep;
 pub mod wsrep_recover;
 
-/// Why a file of Galera's says nothing.
+/// The reason why `grastate.dat` or `gvwstate.dat` could not be parsed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateFileParseError(pub String);

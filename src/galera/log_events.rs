@@ -1,94 +1,79 @@
-//! What an error log tells of a member's life, line by line: starts, views, transfers, trouble.
+//! Parses a MariaDB error log into timestamped events for the timeline: starts, views, state transfers and errors.
 //!
-//! Beside [`super::log_lines`], which keeps what proves a state *now*, this keeps everything that happened,
-//! with its time. The phrases are those of Galera 3 and 4 and of MariaDB since 10.1, in their own spelling
-//! (`safe_to_bootsrap` is Galera 3.20's).
+//! [`crate::log_markers`] extracts evidence about the current state, whereas this module keeps the whole history. The
+//! patterns cover Galera 3 and 4 and MariaDB since 10.1, including their misspellings (`safe_to_bootsrap` in Galera
+//! 3.20).
 
 use crate::log_node_ids::{LoggedNodeIds, parse_short_uuid};
 use crate::timestamp::Timestamp;
 
-/// What happened.
+/// The kind of event that a line of the MariaDB error log reports.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ErrorLogEvent {
-    /// `mariadbd` began, as this process.
+    /// `mariadbd` started, with its PID if the line has one.
     ServerStarted(Option<u32>),
-    /// A run only to find the position began.
+    /// A `--wsrep-recover` run started.
     PositionRecoveryStarted,
-    /// Where the storage engine stands.
+    /// Position recovery found this position in the storage engine.
     PositionRecovered(String),
-    /// What `grastate.dat` said.
+    /// Galera loaded this state from `grastate.dat`.
     GrastateLoaded(String),
-    /// A saved view was found: it waits for exactly its members.
+    /// Galera loaded `gvwstate.dat`, and waits for exactly the members of that view.
     GvwstateLoaded,
-    /// A new group was begun (`--wsrep-new-cluster`).
+    /// The server bootstrapped a new group (`--wsrep-new-cluster`).
     Bootstrapped,
-    /// A view of the group, with the short ids of its members.
+    /// A gcomm view change. Members are identified by their abbreviated UUIDs.
     View {
-        /// With quorum?
         is_primary: bool,
-        /// Who represents it.
         representative: String,
-        /// Its number.
         seq: String,
-        /// Who is in it.
         members: Vec<String>,
     },
-    /// The same as the server sees it.
+    /// A `New COMPONENT` line: a view change as reported to the server.
     Component {
-        /// With quorum?
         is_primary: bool,
-        /// How many members.
         member_count: u32,
     },
-    /// In a primary component at this position.
+    /// The server connected to a primary component at this position.
     ConnectedToCluster(String),
-    /// Caught up.
     Synced,
-    /// It opened SQL.
     ReadyForConnections,
-    /// It is stopping.
     Stopping,
-    /// It stopped in order.
+    /// The server completed a clean shutdown.
     Stopped,
-    /// It died of this signal.
+    /// The server crashed with this signal number.
     Crashed(String),
-    /// Something about a state transfer.
     StateTransfer,
-    /// Something is wrong.
     Problem,
-    /// Something worth knowing.
     Note,
-    /// More about what came before.
+    /// A line that only adds detail to an earlier event.
     Continuation,
 }
 
-/// A line, or several, that tell something.
+/// An event parsed from one or more lines of the MariaDB error log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ErrorLogEntry {
-    /// When.
     pub timestamp: Timestamp,
-    /// What.
     pub event: ErrorLogEvent,
-    /// The same in words, identifiers as Galera writes them.
+    /// Human-readable summary of the event. Member UUIDs appear as Galera logged them.
     pub description: String,
-    /// The number of its first line, from 1.
+    /// One-based number of the event's first line in the log.
     pub line_number: usize,
-    /// The line, cut if it is long.
+    /// The event's first log line, truncated to 300 characters.
     pub raw_line: String,
 }
 
-/// Where a line is cut.
 const MAX_LINE_CHARS: usize = 300;
 
-/// Phrase, and what it means. The first that fits counts.
+/// Log substrings, each with its event and description. The first match wins.
 const EVENT_PATTERNS: &[(&str, ErrorLogEvent, &str)] = &[
     (
         "restore pc from disk successfully",
         ErrorLogEvent::GvwstateLoaded,
-        "found its saved view, and waits for exactly its members",
+        "loaded gvwstate.dat, waiting for exactly its members",
     ),
-    ("bootstrapping new group", ErrorLogEvent::Bootstrapped, "begins a new group"),
-    ("clear restored view", ErrorLogEvent::Note, "the saved view is done with"),
+    ("bootstrapping new group", ErrorLogEvent::Bootstrapped, "bootstraps a new group"),
+    ("clear restored view", ErrorLogEvent::Note, "cleared the saved view"),
     ("promote to primary component", ErrorLogEvent::Note, "the saved view is complete: promoted to primary component"),
     (
         "are still in unknown state, unable to rebootstrap",
@@ -101,66 +86,66 @@ const EVENT_PATTERNS: &[(&str, ErrorLogEvent, &str)] = &[
         "several candidates for a re-merged primary component",
     ),
     ("No node with complete state", ErrorLogEvent::Problem, "no member of this component has the complete state"),
-    ("no nodes coming from prim view", ErrorLogEvent::Problem, "nobody comes from a primary view: no quorum possible"),
+    (
+        "no nodes coming from prim view",
+        ErrorLogEvent::Problem,
+        "no member comes from a primary view: no quorum possible",
+    ),
     (
         "No nodes coming from primary view",
         ErrorLogEvent::Problem,
-        "nobody comes from a primary view: no quorum possible",
+        "no member comes from a primary view: no quorum possible",
     ),
-    ("is inconsistent to restored view", ErrorLogEvent::Problem, "another member saved another view than this one"),
+    ("is inconsistent to restored view", ErrorLogEvent::Problem, "a peer has a different saved view"),
     ("failed to reach primary view", ErrorLogEvent::Problem, "found no primary component in time"),
     ("gcomm backend connection: 110", ErrorLogEvent::Problem, "found no primary component in time"),
-    (
-        "It may not be safe to bootstrap",
-        ErrorLogEvent::Problem,
-        "Galera refuses to begin from here: safe_to_bootstrap is 0",
-    ),
+    ("It may not be safe to bootstrap", ErrorLogEvent::Problem, "Galera refuses to bootstrap: safe_to_bootstrap is 0"),
     ("Reversing history:", ErrorLogEvent::Problem, "has transactions that the cluster lacks; Galera aborts"),
     ("is greater than group seqno", ErrorLogEvent::Problem, "has transactions that the cluster lacks; Galera aborts"),
-    ("inconsistent with group. Leaving", ErrorLogEvent::Problem, "its data differs from the others': voted out"),
-    ("Inconsistent by consensus", ErrorLogEvent::Problem, "its data differs from the others': voted out"),
-    ("initiates vote on", ErrorLogEvent::Problem, "a vote on differing data begins"),
-    ("Votes over", ErrorLogEvent::Note, "the vote is over"),
+    ("inconsistent with group. Leaving", ErrorLogEvent::Problem, "data is inconsistent with the cluster: voted out"),
+    ("Inconsistent by consensus", ErrorLogEvent::Problem, "data is inconsistent with the cluster: voted out"),
+    ("initiates vote on", ErrorLogEvent::Problem, "an inconsistency vote started"),
+    ("Votes over", ErrorLogEvent::Note, "the inconsistency vote ended"),
     ("evicted out of the cluster", ErrorLogEvent::Problem, "evicted by the others"),
     ("evicted permanently from cluster", ErrorLogEvent::Problem, "evicted by the others"),
-    ("same UUID already exists", ErrorLogEvent::Problem, "another member has the same identifier"),
-    ("my group:", ErrorLogEvent::Problem, "a peer is of another group"),
+    ("same UUID already exists", ErrorLogEvent::Problem, "another member has the same UUID"),
+    ("my group:", ErrorLogEvent::Problem, "a peer has a different cluster name"),
     ("certificate verify failed", ErrorLogEvent::Problem, "TLS between members fails"),
     ("No space left on device", ErrorLogEvent::Problem, "the disk is full"),
     ("Disk full (", ErrorLogEvent::Problem, "the disk is full"),
     ("free some space", ErrorLogEvent::Problem, "the disk is full"),
-    ("Too many connections", ErrorLogEvent::Problem, "no connection is left for clients"),
-    ("Out of memory", ErrorLogEvent::Problem, "no memory is left"),
+    ("Too many connections", ErrorLogEvent::Problem, "too many client connections"),
+    ("Out of memory", ErrorLogEvent::Problem, "out of memory"),
     ("Will never receive state", ErrorLogEvent::Problem, "will never receive state"),
-    ("node restart required", ErrorLogEvent::Problem, "a state transfer failed; this life leads nowhere"),
-    // Galera says "SST" of the transfer script, which runs before an IST too.
+    ("node restart required", ErrorLogEvent::Problem, "a state transfer failed; mariadbd must be restarted"),
+    // Galera's "SST" messages refer to the transfer script, which also runs before an IST.
     ("SST failed", ErrorLogEvent::Problem, "a state transfer failed"),
-    ("impossible to select State Transfer donor", ErrorLogEvent::StateTransfer, "no donor is free to give state"),
-    ("requested state transfer", ErrorLogEvent::StateTransfer, "asks for state"),
+    ("impossible to select State Transfer donor", ErrorLogEvent::StateTransfer, "no donor is available"),
+    ("requested state transfer", ErrorLogEvent::StateTransfer, "requests a state transfer"),
     ("State transfer to ", ErrorLogEvent::StateTransfer, "a state transfer ended"),
     ("State transfer from ", ErrorLogEvent::StateTransfer, "a state transfer ended"),
     ("Waiting for SST to complete", ErrorLogEvent::StateTransfer, "waits for a state transfer"),
-    ("SST received:", ErrorLogEvent::StateTransfer, "the script of its state transfer ended"),
+    ("SST received:", ErrorLogEvent::StateTransfer, "the state transfer script finished"),
     ("SST succeeded for position", ErrorLogEvent::Continuation, ""),
-    ("Receiving IST: ", ErrorLogEvent::StateTransfer, "receives what it missed (IST)"),
+    ("Receiving IST: ", ErrorLogEvent::StateTransfer, "is receiving an IST"),
     ("desyncs itself from group", ErrorLogEvent::Note, "is desynced"),
     ("resyncs itself to group", ErrorLogEvent::Note, "is no longer desynced"),
     ("suspecting node:", ErrorLogEvent::Note, "suspects a peer"),
     ("forgetting ", ErrorLogEvent::Note, "forgets a peer"),
     ("Synchronized with group", ErrorLogEvent::Synced, "Synced"),
-    (": ready for connections", ErrorLogEvent::ReadyForConnections, "opened SQL"),
+    (": ready for connections", ErrorLogEvent::ReadyForConnections, "ready for connections"),
     ("Received shutdown signal", ErrorLogEvent::Stopping, "is stopping"),
     ("Normal shutdown", ErrorLogEvent::Stopping, "is stopping"),
     ("(initiated by:", ErrorLogEvent::Stopping, "is stopping"),
-    ("Shutdown complete", ErrorLogEvent::Stopped, "stopped in order"),
+    ("Shutdown complete", ErrorLogEvent::Stopped, "shut down cleanly"),
     ("Received NON-PRIMARY", ErrorLogEvent::Continuation, ""),
     ("view# -1: non-Primary", ErrorLogEvent::Continuation, ""),
     ("State transfer required", ErrorLogEvent::Continuation, ""),
     ("Assertion", ErrorLogEvent::Problem, "an assertion failed"),
 ];
 
-/// Everything that this text tells, in its order, and who is who in it. Lines without a time belong to the
-/// one before.
+/// Parses an error log into its events, in order, and the node IDs that it mentions. A line without a timestamp
+/// inherits the previous one.
 pub fn parse_error_log(text: &str) -> (Vec<ErrorLogEntry>, LoggedNodeIds) {
     let (mut entries, mut identities): (Vec<ErrorLogEntry>, LoggedNodeIds) = (Vec::new(), LoggedNodeIds::default());
     let (mut current_time, mut in_view) = (None, false);
@@ -186,7 +171,7 @@ pub fn parse_error_log(text: &str) -> (Vec<ErrorLogEntry>, LoggedNodeIds) {
     (entries, identities)
 }
 
-/// A line within `view(... memb {`: true while members follow.
+/// Adds the member on a line inside `view(... memb {` to the last entry. Returns false once the member list has ended.
 fn append_view_member(entries: &mut [ErrorLogEntry], line: &str) -> bool {
     let Some(ErrorLogEntry { event: ErrorLogEvent::View { members, .. }, .. }) = entries.last_mut() else {
         return false;
@@ -206,12 +191,12 @@ fn classify_line(line: &str) -> Option<(ErrorLogEvent, String)> {
         return Some((ErrorLogEvent::ServerStarted(pid), format!("mariadbd started{pid_suffix}")));
     }
     if line.contains("Running position recovery") {
-        return Some((ErrorLogEvent::PositionRecoveryStarted, owned("looks for its position")));
+        return Some((ErrorLogEvent::PositionRecoveryStarted, owned("position recovery started")));
     }
     if let Some(position) = word_after(line, "Recovered position").filter(|_| line.contains("WSREP")) {
         let is_position = position.contains(':') && position.contains('-');
         return is_position
-            .then(|| (ErrorLogEvent::PositionRecovered(owned(position)), format!("stands at {position} (recovered)")));
+            .then(|| (ErrorLogEvent::PositionRecovered(owned(position)), format!("recovered position {position}")));
     }
     if let Some(position) =
         word_after(line, "connected to cluster at position ").or_else(|| parse_galera3_primary_position(line))
@@ -219,7 +204,7 @@ fn classify_line(line: &str) -> Option<(ErrorLogEvent, String)> {
         return Some((ErrorLogEvent::ConnectedToCluster(owned(position)), format!("is in the cluster at {position}")));
     }
     if let Some(state) = line.split_once("Found saved state: ").map(|(_, state)| state.trim()) {
-        return Some((ErrorLogEvent::GrastateLoaded(owned(state)), format!("grastate.dat says {state}")));
+        return Some((ErrorLogEvent::GrastateLoaded(owned(state)), format!("grastate.dat contains {state}")));
     }
     if let Some((_, view)) = line.split_once("view(view_id(") {
         return parse_view_line(view);
@@ -234,7 +219,7 @@ fn classify_line(line: &str) -> Option<(ErrorLogEvent, String)> {
         ));
     }
     if let Some(signal) = word_after(line, " got signal ").filter(|_| line.contains("[ERROR]")) {
-        return Some((ErrorLogEvent::Crashed(owned(signal)), format!("died of signal {signal}")));
+        return Some((ErrorLogEvent::Crashed(owned(signal)), format!("crashed with signal {signal}")));
     }
     if let Some((_, event, text)) = EVENT_PATTERNS.iter().find(|(phrase, _, _)| line.contains(phrase)) {
         return Some((event.clone(), append_line_details(text, line)));
@@ -245,21 +230,22 @@ fn classify_line(line: &str) -> Option<(ErrorLogEvent, String)> {
 
 fn parse_view_line(view: &str) -> Option<(ErrorLogEvent, String)> {
     let mut parts = view.split([',', ')']).map(str::trim);
-    let (kind, by, seq) = (parts.next()?, parts.next()?, parts.next()?);
+    let (kind, representative, seq) = (parts.next()?, parts.next()?, parts.next()?);
     let is_primary = matches!(kind, "PRIM" | "V_PRIM");
-    // Views of transition between two others say nothing that these do not.
+    // Transitional views add no information.
     (is_primary || matches!(kind, "NON_PRIM" | "V_NON_PRIM")).then_some(())?;
-    let what = ErrorLogEvent::View { is_primary, representative: by.into(), seq: seq.into(), members: Vec::new() };
-    Some((what, format!("{} view {seq} of {by}", if is_primary { "primary" } else { "non-primary" })))
+    let event =
+        ErrorLogEvent::View { is_primary, representative: representative.into(), seq: seq.into(), members: Vec::new() };
+    Some((event, format!("{} view {seq} of {representative}", if is_primary { "primary" } else { "non-primary" })))
 }
 
-/// Galera 3's word for it.
+/// Extracts the position from the line that Galera 3 logs for a new primary view.
 fn parse_galera3_primary_position(line: &str) -> Option<&str> {
     let (_, state) = line.split_once("New cluster view: global state: ")?;
     state.contains(": Primary, ").then(|| state.split(',').next())?
 }
 
-/// Says who, where the line does.
+/// Appends the log message to the description `text` if the message contains member names or seqnos.
 fn append_line_details(text: &str, line: &str) -> String {
     let message = line.split_once("WSREP: ").map_or(line, |(_, message)| message).trim();
     let names =
@@ -273,7 +259,6 @@ fn append_line_details(text: &str, line: &str) -> String {
     text.to_owned()
 }
 
-/// The word after a mark.
 fn word_after<'a>(line: &'a str, marker: &str) -> Option<&'a str> {
     let (_, rest) = line.split_once(marker)?;
     rest.trim_start_matches([':', ' ']).split([' ', ';']).next().filter(|word| !word.is_empty())
@@ -300,13 +285,13 @@ mod tests {
         assert_eq!(
             descriptions.iter().take(7).cloned().collect::<Vec<_>>(),
             [
-                at("21:56:54", "looks for its position"),
+                at("21:56:54", "position recovery started"),
                 at("21:56:55", "mariadbd started as process 1822"),
-                at("21:57:32", "stands at 746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756 (recovered)"),
+                at("21:57:32", "recovered position 746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756"),
                 at("21:57:32", "mariadbd started as process 1890"),
-                at("21:57:33", "grastate.dat says 746e46f3-8f76-11e7-9c1c-a220eabab4ba:-1, safe_to_bootsrap: 0"),
-                at("21:57:33", "found its saved view, and waits for exactly its members"),
-                at("21:57:36", "nobody comes from a primary view: no quorum possible"),
+                at("21:57:33", "grastate.dat contains 746e46f3-8f76-11e7-9c1c-a220eabab4ba:-1, safe_to_bootsrap: 0"),
+                at("21:57:33", "loaded gvwstate.dat, waiting for exactly its members"),
+                at("21:57:36", "no member comes from a primary view: no quorum possible"),
             ]
         );
         assert_eq!(descriptions.last().unwrap().1, "component of 3, without quorum");
@@ -323,7 +308,7 @@ mod tests {
             panic!("{events:?}")
         };
         assert_eq!((*is_primary, representative.as_str(), seq.as_str()), (true, "08bc8243-a737", "2"));
-        assert_eq!(members, &["08bc8243-a737", "09271dee-9209"], "and not those that left");
+        assert_eq!(members, &["08bc8243-a737", "09271dee-9209"], "members that left are excluded");
     }
 
     // Covers: K8, Q10

@@ -1,5 +1,6 @@
-//! Lines of MariaDB's error log that tell what Galera is at while SQL is closed. What is read here is a log in which
-//! the words of clients were told apart ([`super::client_words`]).
+//! Extracts Galera's current state from the MariaDB error log, for the periods in which SQL is unavailable.
+//!
+//! Callers must first mask client-controlled text with [`crate::untrusted_log_text`].
 
 use std::collections::BTreeSet;
 
@@ -8,29 +9,29 @@ use serde::{Deserialize, Serialize};
 use crate::position::Position;
 use crate::untrusted_log_text::FAILED_QUERY_MARKER;
 
-/// What a component is told with; whether it is primary comes next.
+/// Start of the log message for a component change. Followed by `yes` or `no`.
 const COMPONENT_MARKER: &str = "New COMPONENT: primary = ";
 
-/// How many members a component has, by the line that tells of it.
 fn parse_member_count(line: &str) -> Option<u32> {
     line.split_once("memb_num = ")?.1.trim().parse().ok()
 }
 
-/// Whether the log's last word is that the component is primary, and has the state of its group; none where it says
-/// nothing about it.
+/// Returns whether the last logged component is primary and has established quorum; `None` if none is logged.
 pub fn is_in_primary_component(log: &str) -> Option<bool> {
     let (_, view) = log.rsplit_once(COMPONENT_MARKER)?;
     Some(view.starts_with("yes") && find_quorum_failure(log).is_none())
 }
 
-/// Whether the log tells of a primary component at any time.
+/// Returns whether the log mentions any primary component.
 pub fn was_ever_primary(log: &str) -> bool {
     log.split(COMPONENT_MARKER).skip(1).any(|view| view.starts_with("yes"))
 }
 
-/// Whether this member alone has the state of a primary component with other members in it: they had none when the view
-/// came about, and nobody has told since that it has its state. Galera counts so many `arbitrators` beside them, whose
-/// state is no data. None where the log does not reach back to that view, or its members are not counted yet.
+/// Returns whether this member is the only one with complete data in a primary component that has other members.
+///
+/// That is the case if the others were joiners when the view formed and none has finished joining since. Galera counts
+/// arbitrators as joined although they hold no data, so the caller passes their number. Returns `None` if the log does
+/// not reach back to the view, or has no quorum results for it yet.
 pub fn is_only_member_with_state(log: &str, arbitrators: u32) -> Option<bool> {
     let (_, view) = log.rsplit_once(COMPONENT_MARKER)?;
     if !view.starts_with("yes") {
@@ -44,7 +45,7 @@ pub fn is_only_member_with_state(log: &str, arbitrators: u32) -> Option<bool> {
     let own = lines.next().and_then(|line| number(line, "my_idx"));
     let counted = lines.find(|line| line.contains("(joined/total)"))?;
     let (joined, total) = (number(counted, "members")?, number(counted, "/")?);
-    // An incremental transfer ends with the first, and whoever lacked nothing says the second only.
+    // An IST ends with the "complete" line. A member that needed no transfer logs only the "synced" line.
     let newly_synced_member = |line: &str| {
         if line.contains("State transfer from ") && line.ends_with(" complete.") {
             return Some(number(line, "WSREP:"));
@@ -59,71 +60,75 @@ pub fn is_only_member_with_state(log: &str, arbitrators: u32) -> Option<bool> {
     Some(no_more_than(1) || no_more_than(arbitrators.saturating_add(1)))
 }
 
-/// Whether the state that Galera last shifted this member to is one with all of its data. A joiner's log has the same
-/// numbers of the view as its donor's; this tells them apart where SQL does not answer. None where this part of the
-/// log has no shift, as that of a member that has been Synced for long.
+/// Returns whether the last logged state shift was to JOINED, SYNCED or DONOR.
+///
+/// A joiner and its donor log the same view, so this distinguishes them when SQL is unavailable. Returns `None` if
+/// `log` contains no shift, as for a member that has been Synced for a long time.
 pub fn last_shift_has_complete_state(log: &str) -> Option<bool> {
-    // The last is how garbd says it.
+    // The last marker is garbd's format.
     const SHIFT_MARKERS: [&str; 3] = ["WSREP: Shifting ", "WSREP: Restored state ", "  INFO: Shifting "];
     let is_shift = |line: &&str| SHIFT_MARKERS.iter().any(|marker| line.contains(marker));
     let last = log.lines().map(strip_client_query).rfind(is_shift).and_then(|line| line.split_once(" -> "));
     last.map(|(_, to)| ["JOINED", "SYNCED", "DONOR"].iter().any(|state| to.starts_with(state)))
 }
 
-/// Whether Galera says that the member is Synced, and the server has not said that it takes clients.
+/// Returns whether Galera has logged Synced but the server has not logged "ready for connections".
 pub fn is_synced_but_not_accepting_clients(log: &str) -> bool {
     let contains = |marker| log.lines().map(strip_client_query).any(|line| line.contains(marker));
     contains("WSREP: Synchronized with group") && !contains(": ready for connections.")
 }
 
-/// The line by which Galera says that this life leads nowhere, where there is one: the process goes on,
-/// and never becomes Synced. Seen when two members receive IST at the same moment.
+/// Returns Galera's last "node restart required" error line. After that error the process keeps running but never
+/// becomes Synced. Observed when two members receive an IST at the same time.
 pub fn find_restart_required_error(log: &str) -> Option<&str> {
     log.lines().rev().find(|line| line.contains("[ERROR]") && line.contains("node restart required"))
 }
 
-/// The line by which Galera says that nobody in this primary component has its state, as long as that is its last word.
-/// It goes on neither by itself nor when the one that had the state is back: gcomm calls the component primary, gcs
-/// does not, and only a bootstrap mends that (`gcs/src/gcs_state_msg.cpp`).
+/// Returns the "Failed to establish quorum" line of the current primary component, logged if no member has complete
+/// state.
+///
+/// Galera does not recover from this, even if the member with the state returns: gcomm considers the component primary,
+/// gcs does not, and only a bootstrap resolves that (`gcs/src/gcs_state_msg.cpp`).
 pub fn find_quorum_failure(log: &str) -> Option<&str> {
     let (_, view) = log.rsplit_once(COMPONENT_MARKER).filter(|(_, view)| view.starts_with("yes"))?;
     view.lines().find(|line| line.contains("[ERROR]") && line.contains("Failed to establish quorum"))
 }
 
-/// The line by which Galera says that it left its group for good: the group could not agree on a view in time
-/// (gcomm/src/evs_proto.cpp, `max_install_timeouts`).
+/// Returns the error line that Galera logs when it leaves the group permanently because no view could be agreed in time
+/// (`max_install_timeouts` in `gcomm/src/evs_proto.cpp`).
 pub fn find_fatal_gcomm_error(log: &str) -> Option<&str> {
     log.lines().rev().find(|line| line.contains("[ERROR]") && line.contains("backend must be restarted"))
 }
 
-/// Whether this life lacks something of what its component has, and is about to ask for it.
+/// Returns whether Galera has logged that this member is behind its component and needs a state transfer.
 pub fn is_state_transfer_required(log: &str) -> bool {
     log.contains("State transfer required:")
 }
 
-/// Whether a donor was found for the state that this life asked for. Until then nothing can arrive, however long
-/// other members take to be done with theirs.
+/// Returns whether Galera has selected a donor for this joiner. Until then no data can arrive, however long the
+/// transfers to other joiners take.
 pub fn is_donor_selected(log: &str) -> bool {
     log.contains("Requesting state transfer: success")
 }
 
-/// Whether the last word on a donor is that all are busy: Galera asks again, once a second.
+/// Returns whether the last state transfer request failed because all donors are busy. Galera retries every second.
 pub fn is_waiting_for_donor(log: &str) -> bool {
     let last_request = log.lines().rev().find(|line| line.contains("Requesting state transfer"));
     last_request.is_some_and(|line| !line.contains("success") && line.contains("Will keep retrying"))
 }
 
-/// How a joiner gets its state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StateTransferKind {
-    /// SST: the whole data directory is replaced.
+    /// State snapshot transfer: replaces the whole data directory.
     Sst,
-    /// IST: only what was missed, applied like any commit. The script of the full copy runs for it too.
+    /// Incremental state transfer: applies only the missed write-sets. The SST script runs for an IST too.
     Ist,
 }
 
-/// What kind of transfer comes in, by what its script says, or by how many bytes it has written: for an incremental one
-/// it writes some bytes of its own only.
+/// Returns the kind of the incoming state transfer, or `None` if it is not known yet.
+///
+/// The last relevant log line decides. Without one, `written_bytes` above 1 MiB indicates an SST, because the SST
+/// script writes only a few bytes for an IST.
 pub fn detect_transfer_kind(log: &str, written_bytes: u64) -> Option<StateTransferKind> {
     const SST_THRESHOLD_BYTES: u64 = 1024 * 1024;
     let kind_in_line = |line: &str| {
@@ -137,26 +142,28 @@ pub fn detect_transfer_kind(log: &str, written_bytes: u64) -> Option<StateTransf
     log.lines().rev().find_map(kind_in_line).or((written_bytes > SST_THRESHOLD_BYTES).then_some(StateTransferKind::Sst))
 }
 
-/// Whether a full copy came in. What follows it as an incremental one is told later, and changes nothing about that.
+/// Returns whether the log shows an incoming SST, even if an IST followed it.
 pub fn has_received_sst(log: &str) -> bool {
     ["Proceeding with SST", "SST completed on joiner"].iter().any(|marker| log.contains(marker))
 }
 
-/// Whether the script of a transfer says that it is an incremental one. It has ended then, and has touched no data.
+/// Returns whether the SST script logged that the transfer is an IST. If so, the script has exited without touching the
+/// data directory.
 pub fn sst_script_reports_ist(log: &str) -> bool {
     ["received from donor: Running IST", "IST completed on joiner"].iter().any(|marker| log.contains(marker))
 }
 
-/// A number that changes when an incremental transfer goes on.
+/// Returns an opaque value that changes whenever Galera logs IST progress.
 pub fn ist_progress_counter(log: &str) -> u64 {
     let last = log.lines().rev().find(|line| line.contains("Receiving IST"));
     let digits = last.and_then(|line| line.split_once("Receiving IST")).map(|(_, rest)| rest).unwrap_or_default();
     digits.bytes().filter(u8::is_ascii_digit).fold(0, |n, d| n.wrapping_mul(10).wrapping_add(u64::from(d - b'0')))
 }
 
-/// Where the group stood when the last primary component was made that did not grow out of another one: with
-/// `pc.bootstrap`, or begun by a server that was told to wait for nobody. Galera's own word, whenever it is read. What
-/// this component commits comes after it; the same numbers elsewhere are other transactions.
+/// Returns the position of the last bootstrap in the log, whether by `pc.bootstrap` or by `--wsrep-new-cluster`.
+///
+/// The position comes from Galera's quorum results, so it does not depend on when the log is read. Beyond it, the same
+/// seqnos on members outside the bootstrapped component are different transactions.
 pub fn last_bootstrap_position(log: &str) -> Option<Position> {
     let promoted = log.rfind("New COMPONENT: primary = yes, bootstrap = yes");
     let new_cluster =
@@ -176,77 +183,69 @@ pub fn last_bootstrap_position(log: &str) -> Option<Position> {
     format!("{state_uuid}:{seqno}").parse().ok()
 }
 
-/// A kind of line that proves something (K8).
+/// A kind of error log line that is used as evidence about the server's state.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LogMarkerKind {
-    /// This life of the server began.
     ServerStarted,
-    /// It found a saved view and waits for exactly its members.
+    /// Galera loaded `gvwstate.dat`, and waits for exactly the members of that view.
     GvwstateLoaded,
-    /// Nobody comes from a primary view.
+    /// No member of the component comes from a primary view, so quorum is impossible.
     NoNodesFromPrimaryView,
-    /// A member saved another view than this one.
+    /// A peer's saved view differs from this member's.
     SavedViewMismatch,
-    /// The component has no quorum.
     NonPrimaryComponent,
-    /// The component has a quorum.
     PrimaryComponent,
-    /// Galera told the server that there is no quorum.
+    /// Galera notified the server of the loss of quorum.
     ReceivedNonPrimary,
-    /// The view that the server was told, without quorum.
+    /// The server logged a view with non-primary status.
     NonPrimaryView,
-    /// No primary component within Galera's own time-out.
+    /// Galera timed out waiting for a primary component.
     JoinTimedOut,
-    /// This member has more than the cluster; Galera aborts (Q10).
+    /// This member is ahead of the cluster, so Galera aborts.
     ReversingHistory,
-    /// The others evicted it.
+    /// The other members evicted this one from the group.
     Evicted,
-    /// The others voted it out.
+    /// This member lost an inconsistency vote, or detected an inconsistency itself.
     Inconsistent,
-    /// Its peers are of another group.
+    /// A peer has a different `wsrep_cluster_name`.
     ClusterNameMismatch,
-    /// TLS between members fails.
     TlsFailed,
-    /// Another failure of a handshake.
+    /// A handshake with a peer failed for a reason other than TLS or the cluster name.
     HandshakeFailed,
-    /// A state transfer failed, and this life leads nowhere.
+    /// A state transfer failed, and the server must be restarted.
     StateTransferFailed,
-    /// The view in the server's own tables is later than the position that it was told; Galera aborts.
+    /// The view stored in the server's wsrep tables is ahead of the start position, so Galera aborts.
     StoredViewAheadOfPosition,
-    /// The script of the state transfer says that it was an incremental one: it has touched no data.
+    /// The SST script reported that the transfer is an IST, and left the data directory untouched.
     SstBypassedForIst,
-    /// The state that a joiner asked for is complete.
     StateTransferComplete,
-    /// The server was told to make a primary component by itself, whoever told it.
+    /// The server was started with `--wsrep-new-cluster` or an equivalent, by the supervisor or manually.
     StartedAsNewCluster,
-    /// The disk is full (errno 28).
     DiskFull,
-    /// The file of a table is missing.
+    /// InnoDB could not find a table's `.ibd` file.
     TablespaceMissing,
-    /// A DDL failed here, and Galera ignored that: this member's schema differs from the others'.
+    /// A replicated DDL failed on this member and Galera ignored the error, so the schema differs from its peers'.
     DdlErrorIgnored,
-    /// The server died of a signal of its own making.
+    /// The server's crash handler logged a fatal signal.
     Crashed,
-    /// The storage engine was shut down in order: all that was committed is on disk.
+    /// InnoDB shut down cleanly, so all commits are on disk.
     InnodbShutdownComplete,
-    /// What only a newer agent knows.
+    /// A marker kind reported by a newer agent that this version does not know.
     #[serde(other)]
     Unknown,
 }
 
-/// What the error log says of one kind, since the server was last started.
+/// Summary of the error log lines of one kind since the last server start.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LogMarker {
-    /// The kind.
     pub kind: LogMarkerKind,
-    /// The last such line, cut if it is long.
+    /// The last matching log line, truncated to 240 characters.
     pub last_line: String,
-    /// How many such lines there are.
     pub count: u32,
 }
 
-/// The tables, as `schema/table`, whose files InnoDB has not found in the server's last life.
+/// Returns up to 20 tables, as `schema/table`, whose files InnoDB reported missing since the last server start.
 pub fn tables_with_missing_tablespace(log: &str) -> Vec<String> {
     const MAX_TABLES: usize = 20;
     let mut tables: Vec<String> = Vec::new();
@@ -268,30 +267,30 @@ pub fn tables_with_missing_tablespace(log: &str) -> Vec<String> {
     tables
 }
 
-/// What stands before the name of a table whose file is missing.
+/// Log phrases that precede the name of a table with a missing tablespace file.
 const MISSING_TABLESPACE_MARKERS: [&str; 2] =
     ["Could not find a valid tablespace file for ", "gnoring tablespace for "];
 
-/// The process of the server's last life, by the line that it begins with.
+/// Returns the PID from the startup line of the last server run.
 pub fn last_started_pid(markers: &[LogMarker]) -> Option<i32> {
     parse_startup_pid(&markers.iter().find(|e| e.kind == LogMarkerKind::ServerStarted)?.last_line)
 }
 
-/// The view in the server's own tables, where it aborted because that is later than its position.
+/// Returns the position of the view in the server's wsrep tables, if the server aborted because that view was ahead of
+/// its start position.
 pub fn stored_view_ahead_of_position(markers: &[LogMarker]) -> Option<Position> {
     let line = &markers.iter().find(|e| e.kind == LogMarkerKind::StoredViewAheadOfPosition)?.last_line;
     line.rsplit_once("Preceding view GTID: ")?.1.parse().ok()
 }
 
-/// The process whose life begins with this line, if one does.
+/// Returns the PID in a server startup line; `None` for any other line.
 pub fn parse_startup_pid(line: &str) -> Option<i32> {
     let (_, number) =
         line.rsplit_once("as process ").filter(|_| classify_line(line) == Some(LogMarkerKind::ServerStarted))?;
     number.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
-/// The lines that prove something, of the server's last life only: one entry a kind, the kind that spoke
-/// last at the end.
+/// Returns one marker per kind of line logged since the last server start, ordered by last occurrence.
 pub fn scan_last_run(log: &str) -> Vec<LogMarker> {
     let mut markers: Vec<LogMarker> = Vec::new();
     for line in log.lines() {
@@ -310,27 +309,25 @@ pub fn scan_last_run(log: &str) -> Vec<LogMarker> {
 }
 
 impl LogMarker {
-    /// Whether it tells that this member carried out what the others failed at, and was voted out for that: where their
-    /// disks were full, say (galera/src/replicator_smm.cpp).
+    /// Returns whether this member was voted out for applying a write-set that failed on the others, for example
+    /// because their disks were full (`galera/src/replicator_smm.cpp`).
     pub fn lost_vote_after_success(&self) -> bool {
         self.kind == LogMarkerKind::Inconsistent && self.last_line.contains("Vote 0 (success) on ")
     }
 }
 
-/// What of a line is the server's own, where it tells the statement of a client: that proves nothing, whatever it says,
-/// and may have the password of a user in it.
+/// Removes a client's SQL statement from the end of a log line. The statement is untrusted and may contain a password.
 pub fn strip_client_query(line: &str) -> &str {
     line.split_once(FAILED_QUERY_MARKER).map_or(line, |(before, _)| before)
 }
 
-/// Where a line is cut.
 const MAX_LINE_CHARS: usize = 240;
 
 fn classify_line(line: &str) -> Option<LogMarkerKind> {
     let has = |marker: &str| line.contains(marker);
     let any = |candidates: &[&str]| candidates.iter().any(|marker| has(marker));
     Some(match () {
-        // Its other words are a client's.
+        // Checked first, because the rest of this line is client-controlled.
         () if has("WSREP: Ignoring error") => LogMarkerKind::DdlErrorIgnored,
         () if any(&["tarting MariaDB", ") starting as process"]) && has("as process") => LogMarkerKind::ServerStarted,
         () if has("restore pc from disk successfully") => LogMarkerKind::GvwstateLoaded,
@@ -378,7 +375,7 @@ fn is_tls_failure(line: &str) -> bool {
     tls && failed && line.contains("WSREP")
 }
 
-/// The last component that the log tells of: whether it is primary, and how many members it has.
+/// Returns whether the last logged component is primary, and its member count if the line has one.
 pub fn last_component(markers: &[LogMarker]) -> Option<(bool, Option<u32>)> {
     let last = markers
         .iter()
@@ -392,8 +389,8 @@ mod tests {
     use super::*;
     use crate::table_test::{self, check_all_rows};
 
+    // Galera also logs an IST after every SST.
     #[test]
-    // Galera tells of an incremental transfer after each full copy too.
     fn sst_is_distinguished_from_ist() {
         let ist = "WSREP: Receiving IST: 3 writesets, seqnos 9-11";
         for (log, is_sst) in [
@@ -542,12 +539,12 @@ mod tests {
         let stateless_view =
             |members| format!("{}[Note] WSREP: Quorum: No node with complete state:\n{failed}\n", view("yes", members));
         let rows = [
-            (view("yes", 2) + &stateless_view(1), true, "the one that had it was lost"),
-            (view("yes", 3) + &stateless_view(2) + &stateless_view(1), true, "also where one more has gone since"),
-            (view("yes", 2) + &stateless_view(1) + &view("yes", 2), false, "a new view, of which nothing is said yet"),
-            (view("yes", 2) + &view("no", 1), false, "it has no quorum"),
+            (view("yes", 2) + &stateless_view(1), true, "the only member with complete state was lost"),
+            (view("yes", 3) + &stateless_view(2) + &stateless_view(1), true, "another member left afterwards"),
+            (view("yes", 2) + &stateless_view(1) + &view("yes", 2), false, "new view without quorum results yet"),
+            (view("yes", 2) + &view("no", 1), false, "non-primary component"),
             (view("yes", 2) + "[ERROR] Disk full", false, "another error"),
-            (String::new(), false, "nothing is said"),
+            (String::new(), false, "empty log"),
         ];
         check_all_rows(rows, |(log, expected, case)| {
             assert_eq!(find_quorum_failure(&log), expected.then_some(failed), "{case}");
@@ -559,7 +556,7 @@ mod tests {
         let failed = "2026-11-21  0:39:29 2 [ERROR] WSREP: Receiving IST failed, node restart required: IST receiver reported failure: 'IST didn't contain all write sets, expected last: 12 last received: 11' (71)";
         assert_eq!(find_restart_required_error(&format!("x\n{failed}\ny")), Some(failed));
         assert_eq!(find_restart_required_error("2026-11-21  0:39:29 2 [Note] WSREP: IST received: 746e46f3:12"), None);
-        assert_eq!(find_restart_required_error("[ERROR] Disk full"), None, "not each error ends a life");
+        assert_eq!(find_restart_required_error("[ERROR] Disk full"), None, "other errors need no restart");
         let left = "2026-11-30 22:32:32 0 [ERROR] WSREP: exception from gcomm, backend must be restarted: evs::proto(b85ead87-a9e1, GATHER, view_id(REG,b816152c-af72,10)) failed to form singleton view after exceeding max_install_timeouts 3, giving up (FATAL)";
         assert_eq!(
             [find_fatal_gcomm_error(&format!("{failed}\n{left}\ny")), find_fatal_gcomm_error(failed)],
@@ -596,9 +593,9 @@ mod tests {
         let restarted = format!(
             "{log}2026-11-29 13:30:00 0 [Note] Starting MariaDB 10.11.19-MariaDB source revision x as process 7\n"
         );
-        assert!(tables_with_missing_tablespace(&restarted).is_empty(), "another life");
+        assert!(tables_with_missing_tablespace(&restarted).is_empty(), "a restart resets the list");
         let many: String = (0..30).map(|n| log.replace("entries", &format!("t{n}"))).collect();
-        assert_eq!(tables_with_missing_tablespace(&many).len(), 20, "each observation carries them");
+        assert_eq!(tables_with_missing_tablespace(&many).len(), 20, "capped to keep observations small");
         assert!(tables_with_missing_tablespace("").is_empty());
     }
 
@@ -726,7 +723,7 @@ mod tests {
 
     #[test]
     fn unknown_marker_kind_deserializes_as_unknown() {
-        let newer: LogMarker = serde_json::from_str(r#"{"kind": "brand_new", "text": "x", "times": 1}"#).unwrap();
+        let newer: LogMarker = serde_json::from_str(r#"{"kind": "brand_new", "last_line": "x", "count": 1}"#).unwrap();
         assert_eq!(newer.kind, LogMarkerKind::Unknown);
     }
 
@@ -735,16 +732,21 @@ mod tests {
         let required_line = "WSREP: State transfer required:\n";
         let busy = "WSREP: Requesting state transfer failed: -11. Will keep retrying every 1 second(s)\n";
         let rows = [
-            (String::new(), false, false, "it lacks nothing"),
-            (required_line.to_owned(), true, false, "it is about to ask"),
+            (String::new(), false, false, "no transfer needed"),
+            (required_line.to_owned(), true, false, "transfer not requested yet"),
             (format!("{required_line}{busy}"), true, true, "all donors are busy"),
             (
                 format!("{required_line}{busy}Requesting state transfer: success after 3 tries"),
                 true,
                 false,
-                "its turn has come",
+                "donor selected after retries",
             ),
-            (format!("{required_line}{busy}Requesting state transfer failed: -113"), true, false, "Galera gave up"),
+            (
+                format!("{required_line}{busy}Requesting state transfer failed: -113"),
+                true,
+                false,
+                "Galera stopped retrying",
+            ),
         ];
         check_all_rows(rows, |(log, is_required, is_waiting, case)| {
             assert_eq!(
@@ -761,10 +763,10 @@ mod tests {
         use super::StateTransferKind::Sst;
         let rows = [
             ("", 1 << 20, None, "the script writes a little for either kind"),
-            ("", (1 << 20) + 1, Some(Sst), "more is data"),
-            ("Proceeding with SST", 0, Some(Sst), "the script says so"),
-            ("rsync IST completed on joiner", 1 << 30, Some(Ist), "its word counts before the size"),
-            ("Proceeding with SST\nReceiving IST: 3 writesets", 1 << 30, Some(Ist), "what follows a full copy"),
+            ("", (1 << 20) + 1, Some(Sst), "more than 1 MiB means an SST"),
+            ("Proceeding with SST", 0, Some(Sst), "the script logs an SST"),
+            ("rsync IST completed on joiner", 1 << 30, Some(Ist), "the log takes precedence over the size"),
+            ("Proceeding with SST\nReceiving IST: 3 writesets", 1 << 30, Some(Ist), "IST after an SST"),
         ];
         check_all_rows(rows, |(log, written_bytes, kind, case)| {
             assert_eq!(detect_transfer_kind(log, written_bytes), kind, "{case}")
@@ -778,7 +780,7 @@ mod tests {
         let progressed =
             |next: String| ist_progress_counter(&format!("{before}{next}")) != ist_progress_counter(&before);
         assert!(progressed(line("9:00:10", 41)));
-        assert!(!progressed(line("9:00:10", 40)), "the clock is no progress");
+        assert!(!progressed(line("9:00:10", 40)), "a new timestamp is not progress");
     }
 
     #[test]

@@ -1,25 +1,22 @@
-//! Who is who in an error log: Galera names members by the beginning of a UUID, which changes with each
-//! start that restores no view.
+//! Maps the abbreviated gcomm UUIDs in an error log to member names and addresses. A member gets a new UUID at every
+//! start without a saved view.
 
 use std::collections::BTreeMap;
 
-/// What a log tells of identifiers. Keys are the first eight digits of a member's UUID in the group.
+/// The node IDs found in an error log. A node ID is the first eight hex digits of a member's gcomm UUID.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LoggedNodeIds {
-    /// The last one of the member that wrote the log.
+    /// The most recent node ID of the member that wrote the log.
     pub current_own_id: Option<String>,
-    /// All that it had.
+    /// All node IDs of the member that wrote the log, in order of first appearance.
     pub all_own_ids: Vec<String>,
-    /// Its name (`wsrep_node_name`), where the log says it.
+    /// The `wsrep_node_name` of the member that wrote the log, if logged.
     pub own_node_name: Option<String>,
-    /// Addresses by identifier.
     pub address_by_id: BTreeMap<String, String>,
-    /// Names by identifier.
     pub name_by_id: BTreeMap<String, String>,
 }
 
 impl LoggedNodeIds {
-    /// Reads one line.
     pub(crate) fn update_from_line(&mut self, line: &str) {
         if let Some((_, rest)) = line.split_once("WSREP: (")
             && rest.contains("://")
@@ -42,7 +39,7 @@ impl LoggedNodeIds {
             self.own_node_name = Some(name.to_owned());
             self.name_by_id.insert(id.to_owned(), name.to_owned());
         }
-        // A view's list: `\t0: 08bc8243-e587-11f1-a737-b333856f80e8, mysql/0`
+        // An entry in a view's member list: `\t0: 08bc8243-e587-11f1-a737-b333856f80e8, mysql/0`
         if line.starts_with('\t')
             && let Some((number, rest)) = line.trim().split_once(": ")
             && number.bytes().all(|b| b.is_ascii_digit())
@@ -61,14 +58,14 @@ impl LoggedNodeIds {
     }
 }
 
-/// The identifier at the beginning of a text, as Galera shortens it: `069ddd4c` or `08bc8243-a737`.
+/// Returns the abbreviated UUID at the start of `text`, as Galera logs it: `069ddd4c` or `08bc8243-a737`.
 pub(crate) fn parse_short_uuid(text: &str) -> Option<&str> {
     parse_uuid_prefix(text)?;
     let end = text.find(|c: char| !c.is_ascii_hexdigit() && c != '-').unwrap_or(text.len());
     text.get(..end)
 }
 
-/// The first eight digits, where the text begins with an identifier.
+/// Returns the first eight hex digits of `text` if it starts with a full or abbreviated UUID.
 pub fn parse_uuid_prefix(text: &str) -> Option<&str> {
     let id = text.get(..8).filter(|id| id.bytes().all(|b| b.is_ascii_hexdigit()))?;
     let next = text.as_bytes().get(8);

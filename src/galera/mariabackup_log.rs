@@ -1,22 +1,23 @@
-//! What `mariadb-backup` says while it copies data, and while it makes a copy whole.
+//! Parses the output of `mariadb-backup --backup` and `mariadb-backup --prepare`.
 
 use crate::position::Position;
 
-/// What one run of it told.
+/// The results reported by one run of `mariadb-backup`.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct MariabackupSummary {
-    /// Where the copied data stands.
+    /// The Galera position of the backed-up data.
     pub position: Option<Position>,
-    /// The file of the binary log, and the offset in it, at which that is.
+    /// The binlog file name and offset that correspond to the backup.
     pub binlog_coordinates: Option<(String, u64)>,
-    /// Whether it did all that it was to do. It says so last, and nothing else proves that.
+    /// Whether the last line of the output is "completed OK!", which is the only proof of success.
     pub completed: bool,
-    /// The last error that it names.
     pub last_error: Option<String>,
 }
 
-/// Reads the output of a run. A copy tells `Writing Galera info succeeded with uuid:seqno domain`, and its preparation
-/// `Recovered WSREP position: uuid:seqno domain_id: domain`; the last such line counts.
+/// Parses the output of a `mariadb-backup` run.
+///
+/// A backup logs its position as `Writing Galera info succeeded with uuid:seqno domain`, and a prepare as `Recovered
+/// WSREP position: uuid:seqno domain_id: domain`. The last such line wins.
 pub fn parse_summary(output: &str) -> MariabackupSummary {
     const POSITION_MARKERS: [&str; 2] = ["Writing Galera info succeeded with ", "Recovered WSREP position: "];
     let mut summary = MariabackupSummary::default();
@@ -36,13 +37,13 @@ pub fn parse_summary(output: &str) -> MariabackupSummary {
     summary
 }
 
-/// Whether the server's log of the time of a backup says that it went on committing. A donor of an SST does.
-/// The position that is told is then later than the data (measured: by 14).
+/// Returns whether the server's error log shows that it kept committing during a backup, as an SST donor does.
+/// The reported backup position is then ahead of the data (by 14 commits in one measurement).
 pub fn skipped_desync(error_log: &str) -> bool {
     error_log.contains("Server not desynched from group") && !error_log.contains("Server desynched from group")
 }
 
-/// The tables, as `schema/table`, whose files the preparation of a copy has missed. It goes on without them.
+/// Returns the tables, as `schema/table`, whose files `mariadb-backup --prepare` did not find and skipped.
 pub fn missing_tablespaces(output: &str) -> impl Iterator<Item = &str> {
     let tables =
         output.lines().filter_map(|line| line.split_once(" was not found at ./")?.1.split_once(".ibd when restoring"));
@@ -84,7 +85,7 @@ mod tests {
         let summary = parse_summary(output);
         assert_eq!((summary.completed, summary.position), (false, None));
         assert!(summary.last_error.is_some_and(|message| message.contains("Failed to connect")));
-        assert!(!parse_summary("completed OK!\n[00] 2026 more\n").completed, "that was another run");
+        assert!(!parse_summary("completed OK!\n[00] 2026 more\n").completed, "the success line must be the last line");
     }
 
     #[test]

@@ -1,36 +1,39 @@
-//! The stream of `mariadb-backup`, and what is wrong with its end.
+//! Corrects how the `mariadb-backup` stream (xbstream format) handles databases that are dropped during a backup.
 //!
-//! It copies while DDL goes on, blocks DDL, and sends what brings the copy up to date: each definition (`db.opt`,
-//! `.frm`), and for tables of InnoDB `.new`, `.del` and `.ren`. All that is right. Last it goes through the DDL of that
-//! time once more, and removes the folder of each database that was dropped (`process_database` in ddl_log.cc). That
-//! takes the tables of a database that was made again, and those that were moved out of it before. At a database that
-//! was made and dropped it stops, and removes no later one. It says "completed OK!" all the same (measured with
-//! 10.11.19 and 11.8.9). So what was dropped is concluded here, from the definitions.
+//! `mariadb-backup` copies files while DDL is allowed, then blocks DDL and sends the changes: every definition
+//! (`db.opt`, `.frm`) and, for InnoDB tables, `.new`, `.del` and `.ren` files. That part is correct. Finally it replays
+//! its DDL log and removes the directory of each dropped database (`process_database` in `ddl_log.cc`). That last step
+//! has two bugs:
+//!
+//! - It deletes the tables of a database that was recreated, and tables that were moved out before the drop.
+//! - It stops at a database that was both created and dropped, and removes no later one.
+//!
+//! The run still ends with "completed OK!" (measured on 10.11.19 and 11.8.9). This module therefore filters out those
+//! removals and infers the dropped databases from the definitions in the stream.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What each chunk begins with. Flags, its kind, and the length of its path follow, then the path (xbstream.h).
+/// Magic bytes at the start of each xbstream chunk, followed by flags, type, path length and path (`xbstream.h`).
 pub const CHUNK_MAGIC: &[u8; 8] = b"XBSTCK01";
-/// Bytes that no path has: `FN_REFLEN`.
+/// Exclusive upper bound on the length of a path in an xbstream chunk, in bytes (`FN_REFLEN`).
 pub const PATH_LENGTH_LIMIT: u64 = 512;
 
-/// What a chunk does to the file that it names.
+/// The operation that an xbstream chunk performs on its file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MbstreamChunkKind {
-    /// Writes to it. Length (8 bytes), offset (8), checksum (4) and the bytes follow.
+    /// Writes to the file. Followed by length (8 bytes), offset (8), checksum (4) and the data.
     Payload,
-    /// Moves in it. An offset (8 bytes) follows.
+    /// Seeks in the file. Followed by an offset (8 bytes).
     Seek,
-    /// Closes it.
     EndOfFile,
-    /// Renames it. A length (4 bytes) and the new path follow.
+    /// Renames the file. Followed by a length (4 bytes) and the new path.
     Rename,
-    /// Removes it; a folder with all that is in it.
+    /// Removes the file, or a directory recursively.
     Remove,
 }
 
 impl MbstreamChunkKind {
-    /// `mbstream` reads a kind that it does not know as a payload.
+    /// Decodes a chunk's type byte. Like `mbstream`, treats an unknown type as a payload.
     pub fn from_byte(byte: u8) -> MbstreamChunkKind {
         match byte {
             b'S' => MbstreamChunkKind::Seek,
@@ -42,25 +45,26 @@ impl MbstreamChunkKind {
     }
 }
 
-/// Whether what is written to this file is the new name of a table, as `schema/table`.
+/// Returns whether `path` is a `.ren` file, which contains the new name of a table as `schema/table`.
 pub fn is_table_rename_file(path: &str) -> bool {
     path.ends_with(".ren")
 }
 
-/// What a stream has said of its databases so far.
+/// Follows the chunks of a backup stream to determine which databases were dropped during the backup.
 #[derive(Debug, Default)]
 pub struct DroppedDatabaseTracker {
     copied_databases: BTreeSet<String>,
     defined_databases: BTreeSet<String>,
-    /// Those that lost tables or were dropped, with old and new names of the tables that were renamed.
+    /// Databases that lost tables or were dropped, each with the old and new names of its renamed tables.
     drop_candidates: BTreeMap<String, Vec<(String, String)>>,
 }
 
 impl DroppedDatabaseTracker {
-    /// Takes note of a chunk, and says whether it is to be passed on. `written` counts where it [`is_table_rename_file`].
+    /// Records a chunk and returns whether to keep it in the stream. `payload` is used only if `path` satisfies
+    /// [`is_table_rename_file`].
     pub fn should_forward_chunk(&mut self, kind: MbstreamChunkKind, path: &str, payload: &str) -> bool {
         let Some((database, file)) = path.split_once('/') else {
-            // `DROP DATABASE IF EXISTS ibdata1` would remove that file.
+            // Never forward a top-level removal: `DROP DATABASE IF EXISTS ibdata1` would delete the system tablespace.
             if kind == MbstreamChunkKind::Remove && self.copied_databases.contains(path) {
                 self.drop_candidates.entry(path.into()).or_default();
             }
@@ -68,7 +72,7 @@ impl DroppedDatabaseTracker {
         };
         self.copied_databases.insert(database.into());
         match (kind, file.rsplit_once('.').map_or("", |(_, extension)| extension)) {
-            // A table of this name was dropped. Where the file is there, it is the definition of a later one.
+            // A table with this name was dropped. If the .frm file exists, it belongs to a newer table.
             (MbstreamChunkKind::Remove, "frm") => return false,
             (MbstreamChunkKind::EndOfFile, "frm" | "opt") => drop(self.defined_databases.insert(database.into())),
             (MbstreamChunkKind::EndOfFile, "del") => drop(self.drop_candidates.entry(database.into()).or_default()),
@@ -81,8 +85,10 @@ impl DroppedDatabaseTracker {
         true
     }
 
-    /// The chunks with which the stream is to end: they remove the databases that have no definition. Tables that were
-    /// moved out of these are put in their places first, as `.new`, which a preparation takes after `.del` and `.ren`.
+    /// Returns the chunks to append to the stream, which remove the dropped databases: those without any definition.
+    ///
+    /// Tables that were moved out of such a database are first renamed to `.new` files at their destination, which
+    /// `--prepare` processes after `.del` and `.ren` files.
     pub fn into_trailing_chunks(self) -> Vec<u8> {
         let mut chunks = Vec::new();
         for (database, renamed) in
@@ -97,7 +103,7 @@ impl DroppedDatabaseTracker {
     }
 }
 
-/// One that consists of paths.
+/// Encodes an xbstream chunk whose body consists only of paths, such as a rename or a removal.
 pub fn encode_path_chunk(kind: u8, paths: &[&str]) -> Vec<u8> {
     let mut bytes = [&CHUNK_MAGIC[..], &[0, kind]].concat();
     for path in paths {
@@ -112,7 +118,8 @@ mod tests {
     use super::*;
     use crate::table_test::check_all_rows;
 
-    /// What is held back, and the end. `E:a/t.ibd` is a chunk of that kind; `=` and what is written may follow.
+    /// Returns the withheld chunks and the escaped trailing chunks. Each input word is `type:path` or
+    /// `type:path=payload`.
     fn filter_chunks(chunks: &str) -> (Vec<&str>, String) {
         let mut tracker = DroppedDatabaseTracker::default();
         let mut forwards = |word: &str| {
@@ -135,15 +142,15 @@ mod tests {
             ("E:ibdata1 E:a/t.ibd E:a/t.frm E:a/db.opt", "", "", "no DDL"),
             ("E:a/t.ibd E:a/t.del D:a", "D:a", drop_chunk, "dropped"),
             ("E:a/t.MYD D:a/t.MYD D:a", "D:a", drop_chunk, "dropped, without InnoDB"),
-            ("E:a/t.ibd E:a/t.frm E:a/db.opt E:a/t.new D:a", "D:a", "", "dropped and made again"),
-            ("E:a/t.ibd E:a/db.opt E:a/t.del D:a", "D:a", "", "made again, and empty"),
-            ("E:a/t.ibd E:a/t.del", "", drop_chunk, "dropped after mariadb-backup has stopped looking"),
+            ("E:a/t.ibd E:a/t.frm E:a/db.opt E:a/t.new D:a", "D:a", "", "dropped and recreated"),
+            ("E:a/t.ibd E:a/db.opt E:a/t.del D:a", "D:a", "", "recreated, and empty"),
+            ("E:a/t.ibd E:a/t.del", "", drop_chunk, "dropped after mariadb-backup stopped replaying its DDL log"),
             ("E:a/t.ibd E:a/u.frm E:a/t.del", "", "", "a table dropped, in a database without db.opt"),
             ("E:a/t.ibd E:b/u.frm P:a/t.ren=b/u D:a", "D:a", &moved, "moved out, then dropped"),
-            ("E:a/t.ibd E:a/db.opt E:b/u.frm P:a/t.ren=b/u D:a", "D:a", "", "moved out, dropped and made again"),
+            ("E:a/t.ibd E:a/db.opt E:b/u.frm P:a/t.ren=b/u D:a", "D:a", "", "moved out, dropped and recreated"),
             ("E:a/t.frm D:a/t.MYD D:a/t.frm", "D:a/t.frm", "", "a table of another engine takes the name"),
-            ("E:undo/undo001 E:undo", "", "", "no database"),
-            ("E:ibdata1 D:ibdata1", "D:ibdata1", "", "no database of this name was there to drop"),
+            ("E:undo/undo001 E:undo", "", "", "not a database directory"),
+            ("E:ibdata1 D:ibdata1", "D:ibdata1", "", "removal of a file that is not a database"),
         ];
         check_all_rows(rows, |(chunks, withheld, end, case)| {
             assert_eq!(filter_chunks(chunks), (withheld.split_whitespace().collect(), end.into()), "{case}");

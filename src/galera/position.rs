@@ -1,9 +1,8 @@
-//! Where in which history a member stands.
+//! Galera positions: a state UUID and a seqno.
 //!
-//! Sequence numbers of different histories must never be compared (G12): galera_initiator, the
-//! pxc-release errand and several operators did, and the wrong node won. So [`Position`] has no
-//! order; the only ways to compare go through [`Position::against`] and [`OneHistory`], which
-//! answer only within one history.
+//! Seqnos with different state UUIDs must never be compared. galera_initiator, the pxc-release errand and several
+//! operators did so, and bootstrapped the wrong node. [`Position`] therefore does not implement `Ord`. Use
+//! [`Position::try_cmp`] or [`ComparablePositions`], which fail if the state UUIDs differ.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -13,10 +12,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::uuid::Uuid;
 
-/// A transaction's number within its history. Galera's -1 (undefined) is not a `Seqno`.
+/// A Galera transaction sequence number. Cannot represent Galera's -1 (undefined).
 pub type Seqno = u64;
 
-/// `uuid:seqno`: the last transaction that a member has of one history. The UUID is never nil.
+/// A Galera position, `uuid:seqno`, which identifies a member's last commit. The state UUID is never nil.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Position {
@@ -24,43 +23,40 @@ pub struct Position {
     seqno: Seqno,
 }
 
-/// Two positions belong to different histories, so neither is ahead of the other.
+/// Error from comparing two positions with different state UUIDs, neither of which is ahead of the other.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct DifferentStateUuids {
-    /// The history of the first position.
     pub left: Uuid,
-    /// The history of the second.
     pub right: Uuid,
 }
 
 impl fmt::Display for DifferentStateUuids {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} and {} are different histories", self.left, self.right)
+        write!(f, "{} and {} are different state UUIDs", self.left, self.right)
     }
 }
 
 impl Position {
-    /// A position, unless the history is nil: what stands on the nil UUID is not known.
+    /// Creates a position. Returns `None` for the nil UUID, which Galera uses for an unknown state.
     pub fn new(state_uuid: Uuid, seqno: Seqno) -> Option<Position> {
         (!state_uuid.is_nil()).then_some(Position { state_uuid, seqno })
     }
 
-    /// From Galera's raw pair, where nil and negative mean "unknown".
+    /// Creates a position from Galera's raw values. Returns `None` for a nil UUID or a negative seqno.
     pub fn from_raw(state_uuid: Uuid, seqno: i64) -> Option<Position> {
         Seqno::try_from(seqno).ok().and_then(|seqno| Position::new(state_uuid, seqno))
     }
 
-    /// The history's UUID.
     pub fn state_uuid(self) -> Uuid {
         self.state_uuid
     }
 
-    /// The sequence number, meaningful within [`Position::state_uuid`] only.
+    /// Returns the seqno, which is comparable only between positions with the same state UUID.
     pub fn seqno(self) -> Seqno {
         self.seqno
     }
 
-    /// How this position stands against another one of the same history.
+    /// Compares the seqnos of two positions. Fails if their state UUIDs differ.
     pub fn try_cmp(self, other: Position) -> Result<Ordering, DifferentStateUuids> {
         if self.state_uuid == other.state_uuid {
             Ok(self.seqno.cmp(&other.seqno))
@@ -70,13 +66,12 @@ impl Position {
     }
 }
 
-/// The text was not a position.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParsePositionError(String);
 
 impl fmt::Display for ParsePositionError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "expected uuid:seqno with a UUID that is not nil and a seqno from 0, found {:?}", self.0)
+        write!(f, "expected uuid:seqno with a non-nil UUID and a non-negative seqno, found {:?}", self.0)
     }
 }
 
@@ -87,7 +82,7 @@ impl FromStr for Position {
 
     fn from_str(text: &str) -> Result<Position, ParsePositionError> {
         let parsed = text.split_once(':').and_then(|(uuid, seqno)| {
-            // "+5" would pass as a number, but Galera never writes it.
+            // Rust's integer parser accepts "+5", which Galera never writes.
             let digits = !seqno.is_empty() && seqno.bytes().all(|b| b.is_ascii_digit());
             Position::new(uuid.parse().ok()?, digits.then(|| seqno.parse().ok())??)
         });
@@ -121,7 +116,7 @@ impl fmt::Debug for Position {
     }
 }
 
-/// Several owners' positions that were found to be of one history, and may therefore be compared.
+/// A non-empty list of positions with the same state UUID, each labeled with an owner such as a member name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ComparablePositions<T> {
     state_uuid: Uuid,
@@ -129,7 +124,7 @@ pub struct ComparablePositions<T> {
 }
 
 impl<T> ComparablePositions<T> {
-    /// All positions, if there is at least one and all are of one history.
+    /// Collects labeled positions. Fails with `None` if there are no entries, and with `Some` if state UUIDs differ.
     pub fn try_from_entries(
         entries: impl IntoIterator<Item = (T, Position)>,
     ) -> Result<ComparablePositions<T>, Option<DifferentStateUuids>> {
@@ -143,17 +138,15 @@ impl<T> ComparablePositions<T> {
         Ok(positions)
     }
 
-    /// The history that all share.
     pub fn state_uuid(&self) -> Uuid {
         self.state_uuid
     }
 
-    /// The highest sequence number.
     pub fn max_seqno(&self) -> Seqno {
         self.entries.iter().map(|(_, seqno)| *seqno).max().unwrap_or_default()
     }
 
-    /// The owners that stand at the highest sequence number, in the order in which they came.
+    /// Returns the owners of the highest seqno, in insertion order.
     pub fn most_advanced(&self) -> impl Iterator<Item = &T> {
         let max_seqno = self.max_seqno();
         self.entries.iter().filter(move |(_, seqno)| *seqno == max_seqno).map(|(owner, _)| owner)

@@ -1,29 +1,28 @@
-//! The series of a MariaDB server, such as 10.11. Within one, data may go back to an earlier version; between two it
-//! may not.
+//! MariaDB release series, such as 10.11. A data directory can be downgraded within a series, but not across series.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// Where `mariadb-upgrade` notes in a data directory which version it was last brought to: since 11.0, and before.
+/// Files in which `mariadb-upgrade` records the version of a data directory: the name since 11.0, then the older one.
 pub const UPGRADE_INFO_FILES: [&str; 2] = ["mariadb_upgrade_info", "mysql_upgrade_info"];
 
-/// Where we note in a data directory which series has opened it, before it does. An SST by mariabackup removes the
-/// notes above, and spares names that end with `.log` (`cpat` in its script).
+/// File in the data directory that records the release series, written before a server of that series opens the data.
+/// A mariabackup SST deletes the upgrade info files, but keeps names that end in `.log` (`cpat` in the SST script).
 pub const SERIES_MARKER_FILE: &str = "opened-by-series.log";
 
-/// The first two numbers of a version.
+/// The major and minor number of a MariaDB version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct ReleaseSeries(u16, u16);
 
 impl ReleaseSeries {
-    /// The earliest one of this release.
+    /// The oldest series that this BOSH release supports.
     pub const V10_11: ReleaseSeries = ReleaseSeries(10, 11);
-    /// The latest one of this release.
+    /// The newest series that this BOSH release supports.
     pub const V11_8: ReleaseSeries = ReleaseSeries(11, 8);
 
-    /// The one in such a note, or in what `mariadbd --version` says.
+    /// Extracts the series from an upgrade info file or from the output of `mariadbd --version`.
     pub fn find_in_version_text(text: &str) -> Option<ReleaseSeries> {
         ReleaseSeries::parse_version(text.split_whitespace().find(|word| word.contains("-MariaDB"))?)
     }
@@ -69,6 +68,6 @@ mod tests {
         ];
         check_all_rows(rows, |(text, series)| assert_eq!(ReleaseSeries::find_in_version_text(text), series, "{text}"));
         assert!(ReleaseSeries(10, 6) < ReleaseSeries(10, 11) && ReleaseSeries(10, 11) < ReleaseSeries(11, 4));
-        assert_eq!(serde_json::json!(ReleaseSeries::V10_11), "10.11", "as other members are told");
+        assert_eq!(serde_json::json!(ReleaseSeries::V10_11), "10.11", "wire format");
     }
 }

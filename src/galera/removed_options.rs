@@ -1,11 +1,10 @@
-//! The options of MariaDB 10.11 that 11.8 no longer has. `spec/jobs/series_spec.rb` asks both servers.
+//! Detects MariaDB 10.11 options that 11.8 has removed. `spec/jobs/series_spec.rb` checks the lists against both
+//! servers.
 
-/// What 11.8 does with such an option.
+/// The effect of a removed `my.cnf` option on a MariaDB 11.8 server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RemovedOptionEffect {
-    /// It ends.
     FailsStartup,
-    /// It starts, and the option has no effect.
     Ignored,
 }
 
@@ -26,7 +25,7 @@ const IGNORED_OPTIONS: [&str; 12] = [
     "wsrep_load_data_splitting",
 ];
 
-/// The sections that a server of 11.8 reads.
+/// The `my.cnf` sections that a MariaDB 11.8 server reads.
 const SERVER_SECTIONS: [&str; 9] = [
     "mysqld",
     "server",
@@ -39,7 +38,7 @@ const SERVER_SECTIONS: [&str; 9] = [
     "galera",
 ];
 
-/// Those that 11.8 would meet in this `my.cnf`. A name that is abbreviated is not found.
+/// Returns the removed options that MariaDB 11.8 would read from `my_cnf`. Does not detect abbreviated option names.
 pub fn find_removed_options(my_cnf: &str) -> Vec<(&'static str, RemovedOptionEffect)> {
     let (mut found, mut in_server_section) = (Vec::new(), false);
     for line in my_cnf.to_ascii_lowercase().lines().map(str::trim) {
@@ -61,8 +60,8 @@ fn classify_option(raw_name: &str) -> Option<(&'static str, RemovedOptionEffect)
     Some((option, if is_fatal { RemovedOptionEffect::FailsStartup } else { RemovedOptionEffect::Ignored }))
 }
 
-/// The option of which a server complains in this output. Not its value: that may be a secret. Of an option of InnoDB
-/// with a wrong value, `--help` complains and ends well.
+/// Returns the name of the option that `mariadbd` rejected in `output`, without its value, which may be a secret.
+/// The exit status is not enough: for an InnoDB option with an invalid value, `--help` logs an error but exits with 0.
 pub fn find_rejected_option(output: &str) -> Option<&str> {
     output.lines().filter(|line| line.contains("[ERROR]")).find_map(|line| {
         let unknown = ["unknown variable '", "unknown option '--"].iter().find_map(|marker| line.split_once(marker));

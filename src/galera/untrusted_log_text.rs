@@ -1,13 +1,14 @@
-//! What clients wrote into the error log: statements, names and messages of their choice, line breaks and all. The
-//! server prints them as they are, so what follows may look like any line of Galera's, and would prove whatever a
-//! client likes.
+//! Masks client-controlled text in the MariaDB error log.
 //!
-//! Here they are told from the server's own words. What a client wrote on the message's first line stays readable, and
-//! holds no space: each sign that decides anything has one. Of what may be a client's on the lines after it nothing is
-//! left.
+//! The server logs clients' statements, identifiers and error messages verbatim, including line breaks. A client could
+//! therefore forge any Galera log line, and with it the evidence that the rules rely on.
+//!
+//! On the first line of such a message, the client's text stays readable but its spaces are replaced. That is enough
+//! because every log marker used in a decision contains a space. Following lines that may come from the client are
+//! masked completely.
 
-/// What the messages begin with that repeat a client's words: a DDL that failed, as Galera and as the applier tells it,
-/// the two sides of a conflict (`wsrep_log_conflicts`), an event that failed.
+/// Prefixes of log messages that contain client text: a failed DDL (logged by Galera and by the applier), both sides of
+/// a conflict (`wsrep_log_conflicts`), and a failed scheduled event.
 const CLIENT_ECHO_PREFIXES: [&str; 5] = [
     "WSREP: Ignoring error '",
     "Slave SQL: ",
@@ -15,25 +16,23 @@ const CLIENT_ECHO_PREFIXES: [&str; 5] = [
     "WSREP: Victim thread: ",
     "Event Scheduler: [",
 ];
-/// A message ends here, whatever is missing of it: the server makes it in 1024 bytes, with a zero behind (measured on
-/// 10.11).
+/// Length at which the server truncates a log message: a 1024-byte buffer less the terminator (measured on 10.11).
 const MAX_MESSAGE_BYTES: usize = 1023;
-/// What stands before the number that ends a message which is whole.
+/// Labels of the error code that ends a failed-DDL message, unless the message was truncated.
 const ERROR_CODE_LABELS: [&str; 2] = ["Error_code: ", "error code: "];
-/// A server that crashes prints the statement that it was at, and then this. Whoever can make it crash can write that
-/// too.
+/// Start of the client statement in a crash report, which runs up to [`CRASH_QUERY_END`]. A client that can crash the
+/// server can forge that end marker too.
 const CRASH_QUERY_START: &str = "Query (";
 const CRASH_QUERY_END: &str = "\nConnection ID (thread ID)";
-/// It prints so much of it at most.
 const MAX_CRASH_QUERY_BYTES: usize = 65_536;
 
-/// So many bytes before a place in the log a message may have begun that goes on there.
+/// Number of extra bytes to read before a log offset, so that masking sees the start of a message that spans it.
 pub const MASK_LOOKBEHIND_BYTES: u64 = 1200;
 
-/// In the place of what a client wrote; no text has it.
+/// Replacement for masked bytes: the ASCII unit separator, which does not occur in log text.
 const MASK_BYTE: u8 = 0x1f;
 
-/// Marks them in a log, byte for byte, so that all else stays where it was.
+/// Masks client-controlled text in an error log, in place. The length and all byte offsets are preserved.
 pub fn mask_client_text(log: &mut [u8]) {
     let (mut offset, mut untrusted_end) = (0, 0);
     while let Some(rest) = log.get(offset..).filter(|rest| !rest.is_empty()) {
@@ -49,7 +48,7 @@ pub fn mask_client_text(log: &mut [u8]) {
         let is_untrusted = offset < untrusted_end;
         let line = log.get_mut(offset..offset + length).unwrap_or_default();
         match client_text {
-            // The beginning of its statement is the server's: whoever may not show that one cuts it there.
+            // Keep `FAILED_QUERY_MARKER` intact, because `strip_client_query` cuts the line there.
             Some((_, client_text)) => {
                 let statement = find_bytes(line, FAILED_QUERY_MARKER.as_bytes()).unwrap_or(line.len()).max(client_text);
                 let (before, after) = line.split_at_mut(statement);
@@ -63,16 +62,16 @@ pub fn mask_client_text(log: &mut [u8]) {
     }
 }
 
-/// What stands before the statement of a DDL that failed.
+/// The text that precedes the client's statement in the log message for a failed DDL.
 pub const FAILED_QUERY_MARKER: &str = " Query: '";
 
-/// The text of a log in which they are marked.
+/// Converts a log that [`mask_client_text`] has processed to a string, with no-break spaces for the masked bytes.
 pub fn masked_to_string(masked: &[u8]) -> String {
-    // A space that is none to whoever looks for a sign.
+    // A no-break space looks like a space, but does not match any log marker.
     String::from_utf8_lossy(masked).replace(char::from(MASK_BYTE), "\u{a0}")
 }
 
-/// The same for a text that was read elsewhere.
+/// Returns a copy of an error log with all client-controlled text masked.
 pub fn sanitize_log(log: &str) -> String {
     let mut bytes = log.as_bytes().to_vec();
     mask_client_text(&mut bytes);
@@ -85,7 +84,7 @@ fn mask_if_equal(byte: &mut u8, needle: u8) {
     }
 }
 
-/// Where in this line a message begins that repeats a client's words, and where these begin.
+/// Returns the offsets of the message and of the client's text within `line`, if the message contains client text.
 fn find_client_echo(line: &[u8]) -> Option<(usize, usize)> {
     let message = find_bytes(line, b"] ")? + 2;
     let text = line.get(message..)?;
@@ -93,15 +92,17 @@ fn find_client_echo(line: &[u8]) -> Option<(usize, usize)> {
     Some((message, message + prefix.len()))
 }
 
-/// How far a message may go. A client can write whatever ends one, so the last such end counts that is within reach;
-/// lines of the server's own between two such messages are given up for that.
+/// Returns the greatest length that a message containing client text can have.
+///
+/// A client can forge the end of a message, so the last possible end within the size limit is used. As a result,
+/// genuine server lines between two such messages can be masked too.
 fn max_message_length(message: &[u8]) -> usize {
     if message.get(MAX_MESSAGE_BYTES) == Some(&b'\n') {
         return MAX_MESSAGE_BYTES;
     }
     let window = message.get(..MAX_MESSAGE_BYTES).unwrap_or(message);
     let breaks = || window.iter().enumerate().rev().filter(|(_, byte)| **byte == b'\n').map(|(offset, _)| offset);
-    // Only those of a DDL end in a number of the server's.
+    // Only the two messages for a failed DDL end with an error code.
     let numbered = CLIENT_ECHO_PREFIXES.iter().take(2).any(|prefix| message.starts_with(prefix.as_bytes()));
     let is_complete = |offset: &usize| numbered && window.get(..*offset).is_some_and(ends_with_error_code);
     breaks().find(is_complete).or_else(|| breaks().next()).unwrap_or(window.len())
@@ -144,15 +145,15 @@ mod tests {
             .replace("Error_code", "Internal MariaDB error code")
     }
 
-    /// As the server cuts a message that is too long.
+    /// Truncates an overlong message the way the server does.
     fn truncated(message: &str) -> String {
         let start = message.find("] ").unwrap() + 2;
         format!("{}\n", &message[..start + MAX_MESSAGE_BYTES])
     }
 
-    #[test]
-    // Whoever may run a DDL could make each member of the cluster refuse the others, for good.
+    // Without masking, any client that can run DDL could make the members reject each other permanently.
     // Covers: C4
+    #[test]
     fn client_text_cannot_forge_server_log_lines() {
         use crate::log_markers::LogMarkerKind::DdlErrorIgnored;
         use crate::log_markers::LogMarkerKind::NonPrimaryComponent;
@@ -172,7 +173,7 @@ mod tests {
             (
                 ignored_error_line("x", &fake_ending) + SERVER_LINE,
                 vec![DdlErrorIgnored, NonPrimaryComponent],
-                "after what looks like its end",
+                "after a forged end of message",
             ),
             (
                 ignored_error_line(FORGED_LINES, "x") + SERVER_LINE,
@@ -187,27 +188,31 @@ mod tests {
             (
                 truncated(&ignored_error_line("x", &long)) + SERVER_LINE,
                 vec![DdlErrorIgnored, NonPrimaryComponent],
-                "in a long one, which is cut",
+                "in a truncated statement",
             ),
             (
                 applier_error_line(FORGED_LINES) + &ignored_error_line("x", FORGED_LINES) + SERVER_LINE,
                 vec![DdlErrorIgnored, NonPrimaryComponent],
-                "told twice",
+                "logged twice",
             ),
             (format!("{conflict}{FORGED_LINES}'\n"), vec![], "in a conflict"),
-            (format!("{ddl}Error_code: 12 x\n{FORGED_LINES}'\n"), vec![], "no message ends in the middle of a line"),
-            (format!("{ddl}Error_code: \n{FORGED_LINES}'\n"), vec![], "nor without its number"),
+            (
+                format!("{ddl}Error_code: 12 x\n{FORGED_LINES}'\n"),
+                vec![],
+                "an error code in mid-line does not end a message",
+            ),
+            (format!("{ddl}Error_code: \n{FORGED_LINES}'\n"), vec![], "a label without a code does not end a message"),
             (format!("{event}{FORGED_LINES}"), vec![], "in an event's message"),
-            (format!("{event}Error_code: 1\n{FORGED_LINES}"), vec![], "which no number ends"),
+            (format!("{event}Error_code: 1\n{FORGED_LINES}"), vec![], "an error code does not end an event's message"),
             (
                 format!("{crash}{FORGED_LINES}'\nConnection ID (thread ID): 7\n{SERVER_LINE}"),
                 vec![LogMarkerKind::Crashed, NonPrimaryComponent],
-                "in what a crash was at",
+                "in the statement of a crash report",
             ),
             (
                 ignored_error_line("x", &fake_crash) + SERVER_LINE,
                 vec![DdlErrorIgnored, NonPrimaryComponent],
-                "what looks like a crash hides nothing",
+                "a forged crash report hides no server line",
             ),
             (
                 format!("{crash}{FORGED_LINES:y<65534}{CRASH_QUERY_END}\n{SERVER_LINE}"),
@@ -217,9 +222,9 @@ mod tests {
             (
                 format!("{crash}{SERVER_LINE}{}{CRASH_QUERY_END}", "y".repeat(MAX_CRASH_QUERY_BYTES)),
                 vec![LogMarkerKind::Crashed, NonPrimaryComponent],
-                "a report that broke off does not go on to the end of a much later one",
+                "a truncated crash report does not extend to a much later end marker",
             ),
-            (SERVER_LINE.to_owned(), vec![NonPrimaryComponent], "the server's own"),
+            (SERVER_LINE.to_owned(), vec![NonPrimaryComponent], "genuine server line"),
         ];
         check_all_rows(rows, |(log, kinds, case)| {
             let sanitized = sanitize_log(&log);
@@ -230,7 +235,7 @@ mod tests {
             );
             assert_eq!(last_bootstrap_position(&sanitized), None, "{case}: {sanitized}");
         });
-        assert!(last_bootstrap_position(&sanitize_log(FORGED_LINES)).is_some(), "it would count if the server said it");
+        assert!(last_bootstrap_position(&sanitize_log(FORGED_LINES)).is_some(), "the same lines count if genuine");
     }
 
     #[test]

@@ -1,50 +1,47 @@
-//! The 128-bit identifiers that Galera uses for histories and for group members.
+//! The 128-bit identifiers that Galera uses as state UUIDs and as member (gcomm) UUIDs.
 
 use std::fmt;
 use std::str::FromStr;
 
 use serde::{Deserialize, Serialize};
 
-/// A UUID in Galera's text form, `8-4-4-4-12` lower or upper case hexadecimal digits.
+/// A UUID, parsed from Galera's `8-4-4-4-12` hexadecimal form in either case.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub struct Uuid(u128);
 
-/// A member that restores a saved view counts up the incarnation in bytes 8 and 9 of its UUID, and Galera leaves these
-/// bytes out when it compares (gcomm/src/view.cpp).
+/// Bytes 8 and 9 of a gcomm UUID: the incarnation number, which a member increments when it starts with a saved view.
+/// Galera ignores these bytes when it compares members (`gcomm/src/view.cpp`).
 const INCARNATION_MASK: u128 = 0xffff << 48;
 
 impl Uuid {
-    /// What Galera writes where it knows no history.
+    /// The all-zero UUID, which Galera writes if the state UUID is unknown.
     pub const NIL: Uuid = Uuid(0);
 
-    /// A UUID from its number; for tests and for ids that are drawn at random.
     pub const fn from_u128(value: u128) -> Uuid {
         Uuid(value)
     }
 
-    /// Whether this is the nil UUID.
     pub fn is_nil(self) -> bool {
         self.0 == 0
     }
 
-    /// The same as a *group member*'s UUID before its first start.
+    /// Returns this gcomm UUID with its incarnation number (restart counter) cleared.
     pub fn without_incarnation(self) -> Uuid {
         Uuid(self.0 & !INCARNATION_MASK)
     }
 
-    /// Another name for the same *group member*, which nobody has had: the next time of its birth.
+    /// Derives an unused gcomm UUID for the same member by incrementing the UUID's timestamp field. Deterministic.
     pub fn derive_new_member_uuid(self) -> Uuid {
         Uuid(self.without_incarnation().0.wrapping_add(1 << 96))
     }
 
-    /// Whether two *group member* UUIDs name the same member across restarts.
+    /// Returns whether two gcomm UUIDs identify the same member, ignoring the incarnation number that restarts change.
     pub fn is_same_member(self, other: Uuid) -> bool {
         self.without_incarnation() == other.without_incarnation()
     }
 }
 
-/// The text was not a UUID.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParseUuidError(String);
 

@@ -1,4 +1,4 @@
-//! Galera's own words about itself, from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
+//! Galera's `wsrep_*` status and settings, parsed from `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`.
 
 use std::collections::BTreeMap;
 
@@ -7,129 +7,117 @@ use serde::{Deserialize, Serialize};
 use crate::position::Position;
 use crate::uuid::Uuid;
 
-/// `wsrep_cluster_status`.
+/// The value of `wsrep_cluster_status`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WsrepClusterStatus {
-    /// Member of a component with quorum.
     Primary,
-    /// In a component without quorum.
     NonPrimary,
-    /// Not in any component: after an inconsistency, or a lost second primary.
+    /// Not in any component, for example after an inconsistency or after losing against a second primary component.
     Disconnected,
 }
 
-/// `wsrep_local_state`.
+/// The value of `wsrep_local_state`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum WsrepLocalState {
-    /// 0: not (or no longer) part of a primary component.
+    /// State 0: not part of a primary component.
     Initialized,
-    /// 1: about to receive, or receiving, state.
+    /// State 1: waiting for or receiving a state transfer.
     Joining,
-    /// 2: giving state to another member, or desynced by hand.
+    /// State 2: donating a state transfer, or desynced manually.
     Donor,
-    /// 3: has its state, is catching up.
+    /// State 3: has complete data and is catching up with the cluster.
     Joined,
-    /// 4: caught up.
+    /// State 4: caught up with the cluster.
     Synced,
-    /// Voted out: the data differs from the others'.
+    /// Voted out of the cluster because its data differs from the other members'.
     Inconsistent,
 }
 
 impl WsrepLocalState {
-    /// Whether the member has all of its state, and clients may be served.
+    /// Returns whether the member has complete data, which is the case in the Joined, Donor and Synced states.
     pub fn has_complete_state(self) -> bool {
         matches!(self, WsrepLocalState::Joined | WsrepLocalState::Donor | WsrepLocalState::Synced)
     }
 }
 
-/// The status of a `mariadbd` whose SQL answers.
+/// The wsrep status of a `mariadbd` that answers SQL queries. Most fields mirror the `wsrep_*` variable of the same
+/// name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WsrepStatus {
-    /// Whether, and in what kind of component.
     pub cluster_status: WsrepClusterStatus,
-    /// The history of the component.
     pub cluster_state_uuid: Option<Uuid>,
-    /// Members of the component.
     pub cluster_size: u32,
-    /// The component's view number; none while not primary (Galera shows -1 as 2^64-1).
+    /// The component's view number; `None` while non-primary, when Galera reports -1 as 2^64-1.
     pub cluster_conf_id: Option<u64>,
-    /// The member's state.
     pub local_state: WsrepLocalState,
-    /// The same in Galera's words.
     pub local_state_comment: String,
-    /// The history of the member's data.
     pub local_state_uuid: Option<Uuid>,
-    /// The member's number in the view; none while not primary.
+    /// The member's index in the view; `None` while non-primary.
     pub local_index: Option<u64>,
-    /// Whether statements are let through.
     pub ready: bool,
-    /// Whether there is a connection to the group.
     pub connected: bool,
-    /// The last transaction committed here.
     pub last_committed: Option<u64>,
-    /// This member's UUID in the group.
     pub gcomm_uuid: Option<Uuid>,
-    /// The addresses of the component's members, as Galera lists them.
+    /// Comma-separated client addresses of the component's members. An arbitrator has an empty entry.
     pub incoming_addresses: String,
-    /// How many reasons there are to be desynced; a donor has at least one.
+    /// Number of active desync requests. At least 1 on a donor.
     pub desync_count: u32,
-    /// `read_only`.
+    /// The server's `read_only` variable.
     pub read_only: bool,
-    /// Galera's version.
     pub provider_version: String,
-    /// `wsrep_on`; OFF, the server takes writes that no other member gets.
-    #[serde(default = "on")]
+    /// The `wsrep_on` variable. If false, the server accepts writes without replicating them.
+    #[serde(default = "default_wsrep_on")]
     pub wsrep_on: bool,
-    /// `wsrep_desync`: desynced by hand. A donor is desynced without it.
+    /// The `wsrep_desync` variable, set by a manual desync. A donor is desynced without setting it.
     #[serde(default)]
     pub desync: bool,
-    /// `wsrep_reject_queries` is not NONE: clients are turned away by hand.
+    /// Whether `wsrep_reject_queries` has been set to anything other than `NONE`.
     #[serde(default)]
     pub reject_queries: bool,
-    /// Whether replication stands still at this moment, for flow control.
+    /// Whether flow control is currently pausing replication.
     #[serde(default)]
     pub flow_control_active: bool,
-    /// For how many nanoseconds replication stood still for that since the server started.
+    /// Total time that flow control has paused replication since the server started, in nanoseconds.
     #[serde(default)]
     pub flow_control_paused_ns: Option<u64>,
-    /// Whether it is this member that asks for that.
+    /// Whether this member is requesting flow control.
     #[serde(default)]
     pub flow_control_requested: bool,
-    /// Transactions that wait to be applied here.
+    /// Number of write-sets waiting to be applied on this member.
     #[serde(default)]
     pub local_recv_queue: u64,
-    /// The oldest transaction that this member can give to a joiner by IST.
+    /// The oldest seqno in the gcache, and thus the oldest available for IST; `None` if the gcache is empty.
     #[serde(default)]
     pub local_cached_downto: Option<u64>,
-    /// Members that were late, as `uuid:address:times`, separated by commas.
+    /// Comma-separated list of delayed members, each as `uuid:address:count`.
     #[serde(default)]
     pub evs_delayed: String,
-    /// The UUIDs of the members that were evicted, separated by commas.
+    /// Comma-separated UUIDs of evicted members.
     #[serde(default)]
     pub evs_evict_list: String,
-    /// `pc.ignore_sb` or `pc.ignore_quorum`, those of them that are on.
+    /// The provider options among `pc.ignore_sb` and `pc.ignore_quorum` that are enabled.
     #[serde(default)]
     pub quorum_override_options: Vec<String>,
 }
 
-/// An older agent does not tell `wsrep_on`; it is OFF only where a person made it so.
-fn on() -> bool {
+/// Default for statuses from older agents, which omit `wsrep_on`. The variable is OFF only if an operator set it.
+fn default_wsrep_on() -> bool {
     true
 }
 
 impl WsrepStatus {
-    /// From the rows of `SHOW GLOBAL STATUS LIKE 'wsrep%'` and those of the variables of that name, which
-    /// are no less telling, and the variable `read_only`; none where the server has no wsrep status at all
-    /// (not a Galera server).
+    /// Builds the status from the `wsrep%` rows of `SHOW GLOBAL STATUS` and `SHOW GLOBAL VARIABLES`. Returns `None` if
+    /// `wsrep_cluster_status` is missing, which means that the server does not run Galera.
     pub fn from_rows(rows: &BTreeMap<String, String>, read_only: bool) -> Option<WsrepStatus> {
         let text = |name: &str| rows.get(name).map(String::as_str).unwrap_or_default();
         let number = |name: &str| text(name).parse::<u64>().ok().filter(|n| *n != u64::MAX);
         let uuid = |name: &str| text(name).parse::<Uuid>().ok().filter(|u| !u.is_nil());
         let comment = text("wsrep_local_state_comment");
-        // Seen on a member that was cut off soon after an IST: Galera's log says `Received NON-PRIMARY`, SQL goes
-        // on to say Primary, Synced and the old size, for ever. These two come from the group itself.
+        // Observed on a member that was partitioned soon after an IST: Galera logs `Received NON-PRIMARY`, but SQL
+        // reports Primary, Synced and the old size indefinitely. The weight and index come from the group layer and
+        // stay correct.
         let is_isolated = text("wsrep_cluster_weight") == "0" && number("wsrep_local_index").is_none();
         Some(WsrepStatus {
             cluster_status: match rows.get("wsrep_cluster_status")?.to_ascii_lowercase().as_str() {
@@ -176,22 +164,23 @@ impl WsrepStatus {
         })
     }
 
-    /// How many members of the component have no data: garbd has no address for clients, so Galera lists an
-    /// empty one for it.
+    /// Returns the number of arbitrators in the component. Galera lists an empty client address for each `garbd`.
     pub fn arbitrator_count(&self) -> u32 {
         let known = self.incoming_addresses.split(',').any(|a| !a.trim().is_empty());
         let empty = self.incoming_addresses.split(',').filter(|a| a.trim().is_empty()).count();
         if known { u32::try_from(empty).unwrap_or_default() } else { 0 }
     }
 
-    /// Whether the list of addresses is of the view that the size is of: a member that was receiving a full copy when
-    /// the view changed keeps the list of the view before, until the next one.
+    /// Returns whether `incoming_addresses` has as many entries as `cluster_size`. A member that was receiving an SST
+    /// during a view change keeps the old address list until the next view change.
     pub fn is_address_list_current(&self) -> bool {
         u32::try_from(self.incoming_addresses.split(',').count()).is_ok_and(|listed| listed == self.cluster_size)
     }
 
-    /// Whether both tell of one and the same view; none where one of the lists is of a view before, and the numbers are
-    /// the same: two halves of a cluster may count alike.
+    /// Returns whether two members report the same view.
+    ///
+    /// Returns `None` if view number, size and state UUID match but an address list is outdated. Those values alone are
+    /// not conclusive, because both halves of a partitioned cluster can report the same ones.
     pub fn is_same_view(&self, other: &WsrepStatus) -> Option<bool> {
         let numbers = |w: &WsrepStatus| (w.cluster_conf_id, w.cluster_size, w.cluster_state_uuid);
         if numbers(self) != numbers(other) {
@@ -201,19 +190,18 @@ impl WsrepStatus {
             .then(|| self.sorted_addresses() == other.sorted_addresses())
     }
 
-    /// The addresses of the view; the order says nothing.
     fn sorted_addresses(&self) -> Vec<&str> {
         let mut addresses: Vec<&str> = self.incoming_addresses.split(',').map(str::trim).collect();
         addresses.sort_unstable();
         addresses
     }
 
-    /// How many members of the component have data.
+    /// Returns the number of members in the component, excluding arbitrators.
     pub fn data_member_count(&self) -> u32 {
         self.cluster_size.saturating_sub(self.arbitrator_count())
     }
 
-    /// `wsrep_local_state` as Galera numbers it.
+    /// Returns the numeric value of `wsrep_local_state`, with 0 for an inconsistent member.
     pub fn local_state_number(&self) -> u8 {
         match self.local_state {
             WsrepLocalState::Initialized | WsrepLocalState::Inconsistent => 0,
@@ -224,33 +212,32 @@ impl WsrepStatus {
         }
     }
 
-    /// Whether this member is in a component with quorum.
     pub fn is_primary(&self) -> bool {
         self.cluster_status == WsrepClusterStatus::Primary
     }
 
-    /// Whether it serves: primary, caught up, and statements are let through.
+    /// Returns whether the member is Primary, Synced and ready for queries.
     pub fn is_synced(&self) -> bool {
         self.is_primary() && self.local_state == WsrepLocalState::Synced && self.ready
     }
 
-    /// The same, and a donor too: clients go on meanwhile.
+    /// Returns whether the member is Primary, ready for queries, and either Synced or a donor.
     pub fn can_serve_clients(&self) -> bool {
         self.is_primary() && matches!(self.local_state, WsrepLocalState::Synced | WsrepLocalState::Donor) && self.ready
     }
 
-    /// The position of a live member; `last_committed` is also true while non-primary.
+    /// Returns the position of the member's last commit. `wsrep_last_committed` is valid even while non-primary.
     pub fn position(&self) -> Option<Position> {
         Position::new(self.local_state_uuid?, self.last_committed?)
     }
 }
 
-/// Galera writes `true` where the server writes `ON`.
+/// Parses a boolean setting. Galera writes `true`, whereas the server writes `ON`.
 fn is_on(value: &str) -> bool {
     ["on", "true", "1", "yes"].iter().any(|yes| value.eq_ignore_ascii_case(yes))
 }
 
-/// Those of the named provider options that are on.
+/// Returns the options in `names` that are enabled in a `wsrep_provider_options` string.
 fn enabled_provider_options(options: &str, names: &[&str]) -> Vec<String> {
     let pairs = options.split(';').filter_map(|option| option.split_once('='));
     pairs
@@ -344,7 +331,9 @@ mod tests {
     fn status_from_older_agent_deserializes() {
         let mut json = serde_json::to_value(synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
         let fields = json.as_object_mut().unwrap();
-        for newer in ["on", "desync", "reject_queries", "local_recv_queue", "evs_delayed", "quorum_ignored"] {
+        for newer in
+            ["wsrep_on", "desync", "reject_queries", "local_recv_queue", "evs_delayed", "quorum_override_options"]
+        {
             assert!(fields.remove(newer).is_some(), "{newer}");
         }
         assert!(serde_json::from_value::<WsrepStatus>(json).unwrap().wsrep_on);

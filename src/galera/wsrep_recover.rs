@@ -1,24 +1,23 @@
-//! What `mariadbd --wsrep-recover` and the preamble of `galera.cache` say about the position.
+//! Parses the output of `mariadbd --wsrep-recover` and the preamble of `galera.cache`.
 
 use crate::position::Position;
 use crate::uuid::Uuid;
 
-/// The file that holds the write-set cache, in the data directory.
+/// Name of Galera's write-set cache file in the data directory.
 pub const GCACHE_FILE_NAME: &str = "galera.cache";
 
-/// What a run of `--wsrep-recover` told.
+/// The result of a completed `mariadbd --wsrep-recover` run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecoveredPosition {
-    /// The storage engine's position.
     Known(Position),
-    /// It ran, and the storage engine knows no position: nil UUID or seqno -1.
+    /// The storage engine has no position: it reported a nil UUID or seqno -1.
     Undefined,
 }
 
-/// Finds `WSREP: Recovered position: uuid:seqno[,gtid]` in the output; the last such line counts.
+/// Parses the last `WSREP: Recovered position: uuid:seqno[,gtid]` line of the output; `None` if there is none.
 ///
-/// With the binary log on, MariaDB appends `,domain-server-seq`; Pacemaker's agent keeps that and
-/// then compares strings.
+/// With the binlog enabled, MariaDB appends the GTID as `,domain-server-seq`. This parser drops that suffix, unlike
+/// Pacemaker's resource agent, which keeps it and then compares strings.
 pub fn parse_recovered_position(output: &str) -> Option<RecoveredPosition> {
     const MARKER: &str = "Recovered position";
     output.lines().rev().find_map(|line| {
@@ -38,8 +37,7 @@ pub fn parse_recovered_position(output: &str) -> Option<RecoveredPosition> {
     })
 }
 
-/// The history in the preamble of `galera.cache`: a second witness, which Galera does not zero when
-/// it zeroes `grastate.dat`.
+/// Returns the state UUID in the preamble of `galera.cache`. Galera keeps this copy when it zeroes `grastate.dat`.
 pub fn parse_gcache_state_uuid(preamble: &[u8]) -> Option<Uuid> {
     let text: String =
         preamble.iter().take(1024).take_while(|b| b.is_ascii() && **b != 0).map(|b| *b as char).collect();
@@ -95,7 +93,7 @@ mod tests {
         assert_eq!(
             parse_gcache_state_uuid(format!("Version: 2\n\0\nGID: {UUID}\n").as_bytes()),
             None,
-            "behind its end"
+            "text after the terminating NUL is ignored"
         );
         assert_eq!(parse_gcache_state_uuid(b""), None);
         assert_eq!(parse_gcache_state_uuid(format!("GID: {}\n", Uuid::NIL).as_bytes()), None);

@@ -1,5 +1,5 @@
-//! What BOSH is about to do beyond a stop. It tells `pre-stop` by variables, and not the drain, so that one
-//! leaves them for the other.
+//! Whether BOSH is about to delete the instance or the deployment. BOSH passes this to `pre-stop` in environment
+//! variables but not to drain, so `pre-stop` saves it in a file for drain.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 use crate::config::MemberPaths;
 use crate::files::{read_if_exists, remove_durably, write_atomically};
 
-/// Left by a `pre-stop` longer ago than this, it is of another stop that never came to its drain.
+/// A saved state older than this is ignored: it belongs to an earlier stop that never reached drain.
 const MAX_AGE: Duration = Duration::from_secs(3600);
 
-/// Two of them; `keep` or `delete`.
+/// BOSH's plan for the instance and the deployment after the current stop. Each value is `keep` or `delete`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BoshNextState {
     /// `BOSH_INSTANCE_NEXT_STATE`
@@ -24,7 +24,7 @@ pub struct BoshNextState {
 }
 
 impl BoshNextState {
-    /// As BOSH passes it.
+    /// Reads the variables that BOSH passes to `pre-stop`.
     pub fn from_env() -> BoshNextState {
         let variable = |name: &str| std::env::var(name).unwrap_or_default();
         BoshNextState {
@@ -33,17 +33,18 @@ impl BoshNextState {
         }
     }
 
-    /// What that means for the gate. Whatever is not said is kept.
+    /// Converts BOSH's next state into the input of the leave rule. An unset value means `keep`.
     pub fn leave_intent(&self) -> LeaveIntent {
         LeaveIntent { deployment_deleted: self.deployment == "delete", instance_deleted: self.instance == "delete" }
     }
 
-    /// Leaves it for the drain. On a tmpfs: after a reboot nothing of it is true.
+    /// Saves the next state for the drain script. The file is on a tmpfs, because it is obsolete after a reboot.
     pub fn save_for_drain(&self, paths: &MemberPaths) -> Result<()> {
         write_atomically(&state_file_path(paths), &serde_json::to_vec(self).context("write the next state")?, 0o640)
     }
 
-    /// What `pre-stop` left. Nothing, or nothing that can be read, means: all is kept.
+    /// Loads the state that `pre-stop` saved. A missing, unreadable or expired file means that nothing is being
+    /// deleted.
     pub fn load_saved(paths: &MemberPaths) -> BoshNextState {
         let path = state_file_path(paths);
         let age = std::fs::metadata(&path).and_then(|m| m.modified()).ok().and_then(|at| at.elapsed().ok());
@@ -51,7 +52,7 @@ impl BoshNextState {
         saved.filter(|_| age.is_some_and(|age| age < MAX_AGE)).unwrap_or_default()
     }
 
-    /// The stop that it was left for is over, or does not come about.
+    /// Removes the saved state once the stop has finished or was refused.
     pub fn remove_saved(paths: &MemberPaths) {
         let _ = remove_durably(&state_file_path(paths));
     }

@@ -1,4 +1,4 @@
-//! Measures the [`Reserves`] of this member, from time to time.
+//! Periodically measures the local member's [`Capacity`]: write rate, gcache size and data size.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
@@ -11,16 +11,15 @@ use crate::config::MariaDbConfig;
 use crate::datadir::DataDir;
 use crate::sql::SqlProber;
 
-/// The pause between two questions to the server.
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
-/// An observation that has taken so long asks no more: health and decisions wait for it.
+/// The status query is skipped if the observation has already taken this long, because health checks and decisions wait
+/// for it.
 const SLOW_OBSERVATION_THRESHOLD: Duration = Duration::from_secs(1);
-/// What the server told so long ago says nothing of now.
+/// Age at which the last status sample from the server is discarded.
 const STALE_AFTER: Duration = Duration::from_secs(60);
-/// The pause between two walks through the data directory.
 const DATADIR_SCAN_INTERVAL: Duration = Duration::from_secs(300);
 
-/// What was last found.
+/// Samples the server's status and the data directory's size, and caches the results.
 #[derive(Debug, Default)]
 pub struct CapacityMonitor {
     capacity: Capacity,
@@ -29,12 +28,13 @@ pub struct CapacityMonitor {
     last_queried_at: Option<Instant>,
     last_response_at: Option<Instant>,
     last_scanned_at: Option<Instant>,
-    /// On a thread: there may be very many files, and the disk may hang.
+    /// Measures the data directory in the background, because it may have many files and the disk may hang.
     scan_thread: Option<JoinHandle<Option<u64>>>,
 }
 
 impl CapacityMonitor {
-    /// What is known. The server has just answered, in an observation that has taken `so_far`.
+    /// Refreshes the measurements that are due and returns the latest values. Call only after the server has responded
+    /// to the current observation, which has taken `observation_elapsed` so far.
     pub fn poll(&mut self, prober: &SqlProber, server: &MariaDbConfig, observation_elapsed: Duration) -> Capacity {
         if self.last_response_at.take_if(|at| at.elapsed() >= STALE_AFTER).is_some() {
             (self.capacity.flushes_log_at_commit, self.capacity.write_rate, self.global_status) =
@@ -63,13 +63,12 @@ impl CapacityMonitor {
         self.capacity.clone()
     }
 
-    /// All that the server told last.
     pub fn last_global_status(&self) -> Arc<GlobalStatus> {
         Arc::clone(&self.global_status)
     }
 }
 
-/// Whether it is time again; then the pause begins anew.
+/// Returns whether `interval` has passed since `last`, and if so resets `last` to now.
 fn restart_timer_if_due(last: &mut Option<Instant>, interval: Duration) -> bool {
     let due = last.is_none_or(|at| at.elapsed() >= interval);
     if due {

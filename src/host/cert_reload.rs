@@ -1,4 +1,4 @@
-//! Certificates that are replaced on disk are taken into use, without a restart.
+//! Reloads TLS certificates without a restart when their files change.
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -9,23 +9,22 @@ use anyhow::{Context, Result};
 
 use crate::log;
 
-/// Pause between two looks at the files.
 const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
-/// Files that a program has read once.
+/// Polls certificate and key files and triggers a reload when their contents change.
 #[derive(Debug)]
 pub struct CertificateWatcher {
     files: Vec<PathBuf>,
-    /// What is in use; none where that is not known.
+    /// Hash of the files that are in use; `None` if unknown.
     loaded_hash: Option<u64>,
-    /// What was there at the last look.
     last_polled_hash: u64,
-    /// What was refused last: that is told once.
+    /// Hash of the files that last failed to load, so that each failure is logged only once.
     rejected_hash: Option<u64>,
 }
 
 impl CertificateWatcher {
-    /// Of a program that is about to read them; or that was `adopted`, and may have read anything.
+    /// Creates a watcher for a process that is about to load `files`. Set `adopted` if the process was already running:
+    /// its certificates are then unknown and get reloaded.
     pub fn new(files: Vec<PathBuf>, adopted: bool) -> CertificateWatcher {
         let last_polled_hash = hash_files(&files);
         CertificateWatcher {
@@ -36,7 +35,8 @@ impl CertificateWatcher {
         }
     }
 
-    /// Has `renew` called on a thread whenever they have changed, until it succeeds. Fails where there is no thread.
+    /// Starts a thread that calls `reload` after each change to the files, and retries until it succeeds. Fails if the
+    /// thread cannot be spawned.
     pub fn spawn(mut self, reload: impl Fn() -> Result<()> + Send + 'static) -> Result<()> {
         if self.files.is_empty() {
             return Ok(());
@@ -45,8 +45,8 @@ impl CertificateWatcher {
             loop {
                 std::thread::sleep(POLL_INTERVAL);
                 match self.poll(&reload) {
-                    Some(Ok(())) => log::info("certificates.renewed", &[]),
-                    Some(Err(reason)) => log::warn("certificates.not_renewed", &[("why", &reason)]),
+                    Some(Ok(())) => log::info("certificates.reloaded", &[]),
+                    Some(Err(reason)) => log::warn("certificates.reload_failed", &[("reason", &reason)]),
                     None => {}
                 }
             }
@@ -58,7 +58,8 @@ impl CertificateWatcher {
             .context("watch certificates")
     }
 
-    /// What there is to tell. A certificate and its key are not written in one moment: they must be the same twice.
+    /// Reloads the files if they have changed, and returns the result if it should be logged. A certificate and its key
+    /// are not replaced atomically, so the files must be identical in two consecutive polls.
     fn poll(&mut self, reload: impl Fn() -> Result<()>) -> Option<Result<(), String>> {
         let current_hash = hash_files(&self.files);
         if std::mem::replace(&mut self.last_polled_hash, current_hash) != current_hash
@@ -67,7 +68,7 @@ impl CertificateWatcher {
             return None;
         }
         let result = reload().map_err(|e| format!("{e:#}"));
-        // A part of what failed may be in use.
+        // A failed reload may have been partly applied, so the loaded state becomes unknown.
         self.loaded_hash = result.is_ok().then_some(current_hash);
         let before = std::mem::replace(&mut self.rejected_hash, result.is_err().then_some(current_hash));
         (result.is_ok() || before != self.rejected_hash).then_some(result)
@@ -88,12 +89,13 @@ mod tests {
 
     #[test]
     fn changed_files_are_reloaded_once_stable() {
-        // At each look: what the file has, `x` being refused; and whether it is renewed (+) or that fails (-).
+        // One character per poll: the file's content (`x` is invalid), and whether the reload succeeds (+) or fails
+        // (-).
         let rows = [
             (false, "aaa", "   ", "nothing changes"),
-            (true, "aaa", "+  ", "nobody knows what it has read"),
-            (false, "bccc", "  + ", "not while it is written"),
-            (false, "xxxaa", " -  +", "a failure is told once, and what is put back is read again"),
+            (true, "aaa", "+  ", "an adopted process is reloaded once"),
+            (false, "bccc", "  + ", "no reload while the file keeps changing"),
+            (false, "xxxaa", " -  +", "a failure is logged once, and the restored file is reloaded"),
         ];
         check_all_rows(rows, |(adopted, contents, expected, case)| {
             let dir = tempfile::tempdir().unwrap();

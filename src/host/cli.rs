@@ -1,4 +1,4 @@
-//! What the command lines of all programs share: how they are read, and how errors are told.
+//! Argument parsing, error reporting and exit codes shared by all executables.
 
 use std::fmt::Display;
 use std::io::{IsTerminal, stderr};
@@ -15,37 +15,37 @@ use crate::config::ConfigError;
 use crate::daemon::Daemon;
 use crate::early_log;
 
-/// `println!` for what people read: whoever reads may have gone away (`| head`), which must neither end in a panic nor
-/// break off what is under way.
+/// Prints a line for the operator to stdout, sanitized for the terminal. Unlike `println!`, it ignores write errors, so
+/// a closed pipe (`| head`) cannot panic or interrupt a running operation.
 #[macro_export]
-macro_rules! say {
-    ($($words:tt)*) => {{
+macro_rules! print_line {
+    ($($arg:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(std::io::stdout(), "{}", ::protocol::text::sanitize_for_terminal(&format!($($words)*)));
+        let _ = writeln!(std::io::stdout(), "{}", ::protocol::text::sanitize_for_terminal(&format!($($arg)*)));
     }};
 }
 
-/// What all executables have that run in the background under monit.
+/// Command-line options shared by all daemons that run under monit.
 #[derive(Debug, Args)]
 pub struct DaemonArgs {
-    /// Its configuration, a file of BOSH's or one's own
+    /// Configuration file, rendered by BOSH or written manually
     #[arg(long, value_name = "FILE")]
     pub config: PathBuf,
-    /// Its log, where what fails before that is open is told too; monit hides what is said otherwise
+    /// Log file; also receives early startup errors, because monit discards stderr
     #[arg(long, value_name = "FILE")]
     pub log: Option<PathBuf>,
-    /// Start in the background and return once the pid file is there; running already is fine
-    #[arg(long, group = "what")]
+    /// Start in the background and return once the pid file exists; succeeds if already running
+    #[arg(long, group = "action")]
     pub detach: bool,
-    /// Stop what runs in the background, with all that it runs, bounded
-    #[arg(long, group = "what")]
+    /// Stop the background process and its children, with a timeout
+    #[arg(long, group = "action")]
     pub stop: bool,
-    /// Only read the configuration
-    #[arg(long, group = "what")]
+    /// Validate the configuration and exit
+    #[arg(long, group = "action")]
     pub check_config: bool,
 }
 
-/// The whole of an executable's `main`.
+/// Implements `main`: parses the arguments, calls `run`, and converts its result to an exit code.
 pub fn run_main<A: Parser>(program: &str, run: impl FnOnce(A) -> anyhow::Result<ProgramExit>) -> ExitCode {
     match parse_args() {
         Ok(arguments) => report_exit(program, run(arguments)),
@@ -53,7 +53,7 @@ pub fn run_main<A: Parser>(program: &str, run: impl FnOnce(A) -> anyhow::Result<
     }
 }
 
-/// The same of one that runs in the background.
+/// Like [`run_main`], for daemons: also writes a fatal error to the `--log` file.
 pub fn run_daemon_main<A: Parser>(
     program: &str,
     daemon_args: impl FnOnce(&A) -> &DaemonArgs,
@@ -62,7 +62,7 @@ pub fn run_daemon_main<A: Parser>(
     run_main(program, |arguments: A| {
         let log = daemon_args(&arguments).log.clone();
         run(&arguments).inspect_err(|error| {
-            // What was detached has its log for stderr.
+            // A detached process already has its stderr redirected to the log.
             if let Some(log) = log.filter(|_| !Daemon::is_detached()) {
                 early_log::log_startup_failure(program, &log, &format!("{error:#}"));
             }
@@ -70,7 +70,7 @@ pub fn run_daemon_main<A: Parser>(
     })
 }
 
-/// Parses the arguments; `--help` and `--version` end with 0, anything wrong with 2.
+/// Parses the command line. `Err` holds the exit code: 0 after `--help` or `--version`, 2 after a usage error.
 pub fn parse_args<A: Parser>() -> Result<A, ExitCode> {
     A::try_parse().map_err(|error| {
         let message = wrap_long_lines(&error.to_string());
@@ -78,22 +78,23 @@ pub fn parse_args<A: Parser>() -> Result<A, ExitCode> {
             eprint!("{message}");
             return ExitCode::from(ProgramExit::Usage.code());
         }
-        say!("{}", message.trim_end());
+        print_line!("{}", message.trim_end());
         ExitCode::SUCCESS
     })
 }
 
-/// An argument that is a duration.
+/// Parses a duration argument such as `30m` or `2h`.
 pub fn parse_duration(text: &str) -> Result<Duration, String> {
     humantime::parse_duration(text).map_err(|_| "expected a duration such as 30m or 2h".into())
 }
 
-/// An argument that is a time.
+/// Parses a timestamp argument. A time without an offset is in UTC.
 pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
-    Timestamp::parse(text).ok_or_else(|| "expected a time in UTC such as 2026-11-21T08:30".into())
+    Timestamp::parse(text)
+        .ok_or_else(|| "expected a time such as 2026-11-21T08:30 (UTC) or 2026-11-21T10:30:00+02:00".into())
 }
 
-/// Ends the program: on an error one line on stderr, with what led to it.
+/// Converts a program's result to its exit code. An error is printed to stderr with its causes.
 pub fn report_exit(program: &str, result: anyhow::Result<ProgramExit>) -> ExitCode {
     match result {
         Ok(exit) => ExitCode::from(exit.code()),
@@ -105,7 +106,7 @@ pub fn report_exit(program: &str, result: anyhow::Result<ProgramExit>) -> ExitCo
     }
 }
 
-/// One line on stderr; on a terminal wrapped between words.
+/// Prints `program: message` to stderr, word-wrapped if stderr is a terminal.
 pub fn print_error(program: &str, message: impl Display) {
     let line = sanitize_for_terminal(&format!("{program}: {message}"));
     eprintln!("{}", if stderr().is_terminal() { wrap_indented("", &line) } else { line });

@@ -1,7 +1,7 @@
-//! The Unix socket between `galera-start` and those who ask it: agent, drain, a person.
+//! The supervisor's Unix control socket, used by the agent, the drain script and `galera-ctl`.
 //!
-//! One JSON request a line, one JSON reply a line, then the connection ends. Only root and the
-//! database's user may open it.
+//! Each connection carries one JSON request line and one JSON reply line. Only root and the database user can open the
+//! socket.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::os::unix::fs::PermissionsExt;
@@ -21,135 +21,111 @@ use serde::{Deserialize, Serialize};
 use crate::files;
 use crate::unix_connect::connect_with_timeout;
 
-/// The longest request or reply, in bytes.
 const MAX_LINE_BYTES: u64 = 1024 * 1024;
-/// How long one side waits for the other's line.
+/// Timeout for connecting to the control socket, and for each read and write.
 const IO_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What can be asked of `galera-start`.
+/// A request to the supervisor over its control socket.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "op", rename_all = "snake_case", deny_unknown_fields)]
 pub enum ControlRequest {
-    /// What are you doing?
+    /// Returns the supervisor's current status.
     Status,
-    /// Do not start `mariadbd` except by this order.
+    /// Fences the member: `mariadbd` then starts only on a command from the fence's operation.
     Fence(Fence),
-    /// Renew the hold that this order has.
+    /// Extends the fence that the operation already holds.
     RenewFence(Fence),
-    /// The order is over.
+    /// Releases the operation's fence.
     Unfence {
-        /// The order.
         operation_id: Uuid,
-        /// How it ended; none when it is only given back.
+        /// Result of the operation; `None` if the fence is released without one.
         outcome: Option<OperationOutcome>,
     },
-    /// Start by this order.
+    /// Starts `mariadbd` on behalf of the operation that holds the fence.
     Start {
-        /// The order.
         operation_id: Uuid,
-        /// How.
         mode: RequestedStartMode,
-        /// For a new incarnation: from where, and why that is allowed.
+        /// Starting position and proof for the new epoch. `None` for a join.
         bootstrap: Option<BootstrapRequest>,
     },
-    /// Remember what another member is about to begin by this order.
-    RecordBootstrapIntent {
-        /// The order.
-        operation_id: Uuid,
-        /// What.
-        intent: BootstrapIntent,
-    },
-    /// Stop `mariadbd`, and stay held by this order.
+    /// Persists that another member is about to bootstrap in this operation.
+    RecordBootstrapIntent { operation_id: Uuid, intent: BootstrapIntent },
+    /// Stops `mariadbd` and keeps the member fenced.
     Stop {
-        /// The order.
         operation_id: Uuid,
-        /// Not where it has found those with which it was to begin.
+        /// If set, the stop is skipped if the member's joint bootstrap has reached a primary component.
         #[serde(default)]
         only_if_non_primary: bool,
     },
-    /// A person lets this member start, or obey an order, although maintenance is on.
+    /// Lets the member start, or accept coordinator commands, despite maintenance mode. Sent on an operator's request.
     OverrideMaintenance {
-        /// Who.
         requested_by: String,
-        /// Why.
         reason: String,
-        /// For so many seconds at most, and for one start.
+        /// Seconds until the maintenance override expires. An override is valid for one start.
         duration_secs: u64,
     },
-    /// Give this member's data up; a person said so.
+    /// Quarantines or deletes this member's data on an operator's request.
     AbandonData {
-        /// Where the member stands, as that person saw it; none where that is not known.
+        /// The member's position as shown to the operator; `None` if it was unknown.
         expected_position: Option<Position>,
-        /// Whether the data is kept beside; otherwise it is deleted.
+        /// `true` quarantines the data directory; `false` deletes it.
         quarantine: bool,
     },
-    /// Set this member's data aside, and take the restored data that lies beside it; a person said so.
+    /// Quarantines the data directory and replaces it with the backup restored next to it, on an operator's request.
     InstallBackup {
-        /// The order that holds it.
         operation_id: Uuid,
-        /// With the incarnation that begins there.
+        /// Epoch history, including the new epoch that starts from the restored backup.
         epochs: EpochHistory,
     },
-    /// Another member has left in order; not to be taken for one that is lost.
-    PeerLeftGracefully {
-        /// Its name.
-        member: String,
-    },
-    /// Stop `mariadbd` and end.
+    /// Reports that a peer left the cluster gracefully, so that it is not treated as lost.
+    PeerLeftGracefully { member: String },
+    /// Stops `mariadbd` and exits the supervisor.
     Shutdown {
-        /// SIGKILL after so many seconds.
+        /// Seconds to wait before sending SIGKILL to `mariadbd`.
         timeout_secs: u64,
-        /// Why, for the log.
+        /// Reason for the shutdown, used only in the log.
         reason: String,
     },
 }
 
-/// What `galera-start` answers.
+/// The supervisor's reply to a [`ControlRequest`].
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum ControlReply {
-    /// What it is doing.
     Status(Box<SupervisorStatus>),
-    /// It is so.
+    /// The request was completed.
     Done {
-        /// In words.
         message: String,
     },
-    /// It is under way; ask for the status.
+    /// The request was accepted and is still running. Poll the status for its result.
     InProgress {
-        /// In words.
         message: String,
     },
-    /// It is not done.
+    /// The supervisor refused the request.
     Refused {
-        /// Why.
         reason: String,
     },
 }
 
 impl ControlReply {
-    /// It is so.
     pub fn done(message: impl ToString) -> ControlReply {
         ControlReply::Done { message: message.to_string() }
     }
 
-    /// It is under way.
     pub fn in_progress(message: impl ToString) -> ControlReply {
         ControlReply::InProgress { message: message.to_string() }
     }
 
-    /// It is not done.
     pub fn refused(reason: impl ToString) -> ControlReply {
         ControlReply::Refused { reason: reason.to_string() }
     }
 }
 
-/// The socket's path in the run directory.
 pub fn socket_path(run_dir: &Path) -> PathBuf {
     run_dir.join("galera-start.sock")
 }
 
-/// Asks the supervisor whose socket lies in `run_dir`.
+/// Sends a request to the supervisor whose control socket is in `run_dir`, and returns the reply.
 pub fn send_request(run_dir: &Path, request: &ControlRequest) -> Result<ControlReply> {
     let path = socket_path(run_dir);
     let exchange = || -> Result<ControlReply> {
@@ -157,25 +133,25 @@ pub fn send_request(run_dir: &Path, request: &ControlRequest) -> Result<ControlR
         write_line(&mut stream, request)?;
         read_line(&stream)
     };
-    exchange().with_context(|| format!("ask galera-start at {}", path.display()))
+    exchange().with_context(|| format!("send a request to galera-start at {}", path.display()))
 }
 
-/// Listens; each request is answered by `answer`, on a thread of its own.
+/// Listens on the control socket in the background, and calls `handler` on a new thread for each request.
 pub fn spawn_server(
     run_dir: &Path,
     handler: impl Fn(ControlRequest) -> ControlReply + Clone + Send + 'static,
 ) -> Result<()> {
     let path = socket_path(run_dir);
-    // Whoever holds the lock is the only supervisor, so a socket that is there is a dead one's.
+    // The caller holds the pid lock and is the only supervisor, so an existing socket is stale.
     files::remove_durably(&path)?;
     let listener = UnixListener::bind(&path).with_context(|| format!("listen on {}", path.display()))?;
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o660)).context("set the socket's mode")?;
     std::thread::Builder::new().name("socket".into()).spawn(move || {
         for stream in listener.incoming().flatten() {
             let handler = handler.clone();
-            // A thread that cannot be made costs this one request.
+            // If the thread cannot be spawned, only this request is dropped.
             let _ = std::thread::Builder::new().name("request".into()).spawn(move || {
-                // Whoever asked and went away does not need an answer.
+                // Ignore errors: the client may have disconnected.
                 let _ = handle_connection(stream, handler);
             });
         }
@@ -202,7 +178,7 @@ fn write_line(stream: &mut UnixStream, message: &impl Serialize) -> Result<()> {
 fn read_line<T: for<'a> Deserialize<'a>>(stream: &UnixStream) -> Result<T> {
     let mut line = String::new();
     BufReader::new(stream.take(MAX_LINE_BYTES)).read_line(&mut line).context("receive")?;
-    serde_json::from_str(&line).context("understand what was received")
+    serde_json::from_str(&line).context("parse the received message")
 }
 
 #[cfg(test)]
@@ -219,9 +195,9 @@ mod tests {
         assert!(matches!(read_line::<ControlReply>(&stream).unwrap(), ControlReply::Refused { .. }));
     }
 
-    #[test]
-    // B1: so may that of a hung supervisor.
+    // The accept queue of a hung supervisor can fill up.
     // Covers: B1
+    #[test]
     fn request_times_out_when_backlog_is_full() {
         let dir = tempfile::tempdir().unwrap();
         let _full = crate::unix_connect::tests::listener_with_full_backlog(&socket_path(dir.path()));

@@ -1,7 +1,7 @@
-//! Being a daemon under monit: one instance, a pid file at once, a log, and an orderly end.
+//! Daemon support for monit: single-instance lock, pid file, detaching and graceful stop.
 //!
-//! monit 5.2.5 looks at nothing but the pid file, blocks on it while it is missing, and may run the
-//! start program twice at the same time; so the lock decides, and the pid file comes before all work.
+//! monit 5.2.5 checks only the pid file, blocks while it is missing, and may run the start program twice concurrently.
+//! A lock therefore decides which process runs, and the pid file is written before any other work.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, Write};
@@ -22,12 +22,12 @@ use crate::files::write_atomically;
 use crate::log;
 use crate::processes::ProcessHandle;
 
-/// Set in the environment of the detached process.
+/// Environment variable that marks the detached background process.
 const DETACHED_ENV_VAR: &str = "MARIADB_GALERA_DETACHED";
-/// How long the start program waits for the daemon's pid file; monit gives it 30 s.
+/// Time that the start program waits for the daemon's pid file. Must stay below monit's 30 s start timeout.
 const PID_FILE_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The files by which a daemon is known.
+/// A named daemon, identified by its lock file, pid file and log file.
 #[derive(Debug, Clone)]
 pub struct Daemon {
     lock_path: PathBuf,
@@ -37,7 +37,7 @@ pub struct Daemon {
     single_malloc_arena: bool,
 }
 
-/// That this process is the only one of its kind on the VM. Dropped, it is no more.
+/// Lock that makes this process the only instance of its daemon on the VM. Dropping it also removes the pid file.
 #[derive(Debug)]
 pub struct PidLock {
     _lock: File,
@@ -46,13 +46,13 @@ pub struct PidLock {
 
 impl Drop for PidLock {
     fn drop(&mut self) {
-        // So that monit sees at once that it has ended.
+        // Lets monit notice the exit immediately.
         let _ = fs::remove_file(&self.pid_path);
     }
 }
 
-/// A write lock on the whole file. It belongs to the open file: it ends with the process, however that
-/// ends, and it can be asked about without being taken, so that a look never shuts out a start.
+/// Describes a whole-file write lock, for use as an open file description (OFD) lock. Such a lock is released however
+/// the process exits, and can be tested without acquiring it, so a status check never blocks a start.
 fn whole_file_write_lock() -> libc::flock {
     libc::flock {
         l_type: libc::F_WRLCK as libc::c_short,
@@ -64,7 +64,6 @@ fn whole_file_write_lock() -> libc::flock {
 }
 
 impl Daemon {
-    /// The daemon of this name, with its files in these directories.
     pub fn new(name: &'static str, run_dir: &Path, log_dir: &Path) -> Daemon {
         Daemon {
             lock_path: run_dir.join(format!("{name}.lock")),
@@ -75,13 +74,14 @@ impl Daemon {
         }
     }
 
-    /// The same with little memory: glibc keeps an arena for every thread that ever ran at the same time as others.
-    /// Not for whoever starts `mariadbd`, which would inherit it and needs its arenas.
+    /// Reduces the daemon's memory use with `MALLOC_ARENA_MAX=1`. By default glibc keeps an arena per concurrent
+    /// thread. Do not use this for a daemon that starts `mariadbd`, which would inherit the setting and needs its
+    /// arenas.
     pub fn with_single_malloc_arena(self) -> Daemon {
         Daemon { single_malloc_arena: true, ..self }
     }
 
-    /// Takes the lock; none if another process has it.
+    /// Acquires the daemon's lock and writes the pid file. Returns `None` if another process holds the lock.
     pub fn try_lock(&self) -> Result<Option<PidLock>> {
         let mut file = OpenOptions::new()
             .create(true)
@@ -95,7 +95,7 @@ impl Daemon {
             Err(Errno::EAGAIN | Errno::EACCES) => return Ok(None),
             other => other.with_context(|| format!("lock {}", self.lock_path.display()))?,
         };
-        // Who it is, for those who find it locked.
+        // Record the PID for processes that find the file locked.
         file.set_len(0)
             .and_then(|()| file.rewind())
             .and_then(|()| write!(file, "{}", std::process::id()))
@@ -104,14 +104,14 @@ impl Daemon {
         Ok(Some(PidLock { _lock: file, pid_path: self.pid_path.clone() }))
     }
 
-    /// The process that has the lock, if any.
+    /// Returns the process that holds the daemon's lock, if any.
     pub fn find_running_process(&self) -> Option<ProcessHandle> {
         let mut file = OpenOptions::new().read(true).write(true).open(&self.lock_path).ok()?;
         let mut text = String::new();
         file.read_to_string(&mut text).ok()?;
         let mut lock = whole_file_write_lock();
         fcntl(&file, FcntlArg::F_OFD_GETLK(&mut lock)).ok()?;
-        // The number alone proves nothing; the lock does.
+        // The PID in the file may be stale. Only the lock proves that the daemon is running.
         if libc::c_int::from(lock.l_type) == libc::F_UNLCK {
             None
         } else {
@@ -119,28 +119,28 @@ impl Daemon {
         }
     }
 
-    /// Does the daemon's work as the only process of its kind, and logs under this name when it begins and what it
-    /// failed with. Running already is done.
+    /// Runs `work` while holding the daemon's lock, and logs its start and any failure under `event_prefix`. Succeeds
+    /// without running `work` if the daemon is already running.
     pub fn run_exclusively(
         &self,
         event_prefix: &str,
         work: impl FnOnce() -> Result<ProgramExit>,
     ) -> Result<ProgramExit> {
         let Some(_pid_lock) = self.try_lock()? else {
-            log::info(&format!("{event_prefix}.runs_already"), &[]);
+            log::info(&format!("{event_prefix}.already_running"), &[]);
             return Ok(ProgramExit::Done);
         };
-        let start_event = format!("{event_prefix}.begun");
+        let start_event = format!("{event_prefix}.started");
         log::info(&start_event, &[("version", &env!("CARGO_PKG_VERSION")), ("pid", &std::process::id())]);
         let result = work();
         if let Err(error) = &result {
-            log::error(&format!("{event_prefix}.failed"), &[("why", &format!("{error:#}"))]);
+            log::error(&format!("{event_prefix}.failed"), &[("reason", &format!("{error:#}"))]);
         }
         result
     }
 
-    /// Starts this same program again in the background, and waits until its pid file is there.
-    /// Already running is done.
+    /// Re-executes this program in the background and waits for its pid file. Does nothing if the daemon is already
+    /// running.
     pub fn spawn_detached(&self) -> Result<()> {
         if self.find_running_process().is_some() {
             return Ok(());
@@ -153,8 +153,8 @@ impl Daemon {
             .with_context(|| format!("open log {}", self.log_path.display()))?;
         let log_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
         let mut args = std::env::args_os();
-        // By the name that it was started with: that says which program it is.
-        let name = args.next().context("find this program")?;
+        // Reuse argv[0], because the multi-call executable selects the program by that name.
+        let name = args.next().context("determine the path of this program")?;
         let program = if Path::new(&name).components().count() > 1 { path::absolute(&name)? } else { name.into() };
         let mut child = Command::new(program)
             .args(args.filter(|a| a != "--detach"))
@@ -162,7 +162,7 @@ impl Daemon {
             .envs(self.single_malloc_arena.then_some(("MALLOC_ARENA_MAX", "1")))
             .current_dir("/")
             .stdin(Stdio::null())
-            .stdout(log.try_clone().context("share log")?)
+            .stdout(log.try_clone().context("duplicate the log file descriptor")?)
             .stderr(log)
             .spawn()
             .with_context(|| format!("start {} in the background", self.name))?;
@@ -172,11 +172,11 @@ impl Daemon {
                 return Ok(());
             }
             if let Some(status) = child.try_wait().context("wait for the daemon")? {
-                // It may have lost the race for the lock against another start.
+                // A successful exit means that the child lost the race for the lock to a concurrent start.
                 if status.success() {
                     return Ok(());
                 }
-                bail!("{} ended at once with {status}: {}", self.name, self.last_log_line(log_offset));
+                bail!("{} exited immediately with {status}: {}", self.name, self.last_log_line(log_offset));
             }
             std::thread::sleep(Duration::from_millis(20));
         }
@@ -192,27 +192,27 @@ impl Daemon {
         let text = fs::read(&self.log_path).unwrap_or_default();
         let offset = usize::try_from(offset).unwrap_or_default();
         let new = String::from_utf8_lossy(text.get(offset..).unwrap_or_default()).into_owned();
-        new.lines().last().unwrap_or("it said nothing").to_owned()
+        new.lines().last().unwrap_or("no output").to_owned()
     }
 
-    /// Whether this process was started by [`Daemon::spawn_detached`].
+    /// Returns whether this process was started by [`Daemon::spawn_detached`].
     pub fn is_detached() -> bool {
         std::env::var_os(DETACHED_ENV_VAR).is_some()
     }
 
-    /// Leaves the session of whoever started this process, if it was started by [`Daemon::spawn_detached`], and gives up the
-    /// raised priority that monit has and hands on: neither a database nor a proxy may starve what keeps the VM alive.
+    /// Drops the raised scheduling priority inherited from monit, so that the database or proxy cannot starve system
+    /// processes. A process started by [`Daemon::spawn_detached`] also starts a new session.
     pub fn reset_priority_and_session() {
         if getpriority_process(None).is_ok_and(|nice| nice < 0) {
             let _ = setpriority_process(None, 0);
         }
         if Daemon::is_detached() {
-            // With the session goes the terminal, which may be root's. Only the leader of a process group cannot.
+            // Detaches from the controlling terminal, which may be root's. Fails only for a process group leader.
             let _ = nix::unistd::setsid();
         }
     }
 
-    /// Sends SIGTERM to the running daemon and waits until it is gone.
+    /// Sends SIGTERM to the running daemon and waits for it to exit. Fails after `timeout`.
     pub fn stop(&self, timeout: Duration) -> Result<()> {
         let Some(daemon) = self.find_running_process() else {
             return Ok(());
@@ -222,7 +222,7 @@ impl Daemon {
         while daemon.is_alive() {
             if started_at.elapsed() > timeout {
                 bail!(
-                    "{} (process {}) did not end within {} s of SIGTERM; see {}",
+                    "{} (process {}) did not exit within {} s of SIGTERM; see {}",
                     self.name,
                     daemon.pid,
                     timeout.as_secs(),
@@ -250,7 +250,7 @@ mod tests {
         assert!(daemon.try_lock().unwrap().is_none());
         assert!(daemon.find_running_process().is_some());
         drop(pid_lock);
-        assert!(daemon.find_running_process().is_none(), "the file is still there, and means nothing");
+        assert!(daemon.find_running_process().is_none(), "a leftover lock file is not a running daemon");
         assert!(daemon.try_lock().unwrap().is_some());
     }
 }

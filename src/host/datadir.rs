@@ -1,4 +1,4 @@
-//! MariaDB's data directory: what lies in it, and the few files of Galera that we change.
+//! Inspects MariaDB's data directory, edits Galera's state files in it, and quarantines it.
 
 use std::fs;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -18,12 +18,12 @@ use protocol::types::datadir::{ABANDONED_PREFIX, DatadirState, FileState, QUARAN
 
 use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
 
-/// What ends the name of the folder beside it in which a backup is restored.
+/// Suffix of the sibling of the data directory into which a backup is restored.
 pub const RESTORE_DIR_SUFFIX: &str = "restoring";
-/// Databases that an initialised server has by itself.
+/// Databases that exist in a freshly initialized server.
 const SYSTEM_DATABASES: [&str; 4] = ["mysql", "performance_schema", "sys", "test"];
 
-/// Files at the top of a data directory that hold no data: ours, Galera's, and those of state transfers.
+/// Name fragments of top-level files that hold no table data. They belong to this release, Galera or the SST scripts.
 const NON_DATA_FILE_PATTERNS: [&str; 15] = [
     SERIES_MARKER_FILE,
     "grastate.dat",
@@ -38,41 +38,42 @@ const NON_DATA_FILE_PATTERNS: [&str; 15] = [
     "xtrabackup_",
     "mariadb_backup_",
     "donor_galera_info",
-    // The logs of the last SST. Without `sst-log-archive = 0` its script moves them away whenever it runs.
+    // Logs of the last SST. Unless `sst-log-archive = 0` is set, the SST script moves them on every run.
     "mariabackup.",
     "GRA_",
 ];
 
-/// MariaDB's log of two-phase commits, the four bytes that it begins with, and what its length is a multiple of.
+/// MariaDB's two-phase commit log. A valid one starts with `TC_LOG_MAGIC` and is a whole number of pages long.
 const TC_LOG_FILE_NAME: &str = "tc.log";
 const TC_LOG_MAGIC: [u8; 4] = [254, 0x23, 0x05, 0x74];
 const TC_LOG_PAGE_BYTES: u64 = 4096;
 
-/// Where the scripts of state transfers keep the numbers of their processes.
+/// Pid files that the SST scripts write to the data directory.
 const SST_PID_FILES: [&str; 3] = ["wsrep_sst.pid", "rsync_sst.pid", "stunnel.pid"];
 
-/// Whether this file defines a table that InnoDB keeps in a file of its own: not a view, not a table of partitions.
+/// Returns whether a `.frm` file defines an InnoDB table with its own tablespace. `false` for views and partitioned
+/// tables.
 fn is_innodb_frm(frm_path: &Path) -> std::io::Result<bool> {
-    /// `DB_TYPE_INNODB`, after the two bytes by which such a file begins and its version.
+    /// InnoDB's engine code in a `.frm` file, stored after the two magic bytes and the version byte.
     const DB_TYPE_INNODB: u8 = 12;
     let mut head = [0; 4];
     fs::File::open(frm_path)?.read_exact(&mut head)?;
     Ok(matches!(head, [0xfe, 0x01, _, DB_TYPE_INNODB]))
 }
 
-/// A data directory.
+/// Handle to a MariaDB data directory, which may not exist yet.
 #[derive(Debug, Clone)]
 pub struct DataDir {
     path: PathBuf,
 }
 
 impl DataDir {
-    /// The data directory at this path.
     pub fn new(path: impl Into<PathBuf>) -> DataDir {
         DataDir { path: path.into() }
     }
 
-    /// Looks at everything in it that tells something about the position.
+    /// Reads the files that indicate the member's position: `grastate.dat`, `gvwstate.dat` and the gcache header. Also
+    /// checks which databases exist.
     pub fn inspect(&self) -> DatadirState {
         let mut read_error = None;
         let mut record_error = |label: &str, e: std::io::Error| {
@@ -87,7 +88,8 @@ impl DataDir {
         let grastate = parse_file_state(text(grastate::FILE_NAME), |t| Grastate::parse(t).map_err(|g| g.0));
         let mut view = |name| parse_file_state(text(name), |t| SavedView::parse(t).map_err(|g| g.0));
         let saved_view = match view(gvwstate::FILE_NAME) {
-            // Nobody was in it; but for one that has its members under new names.
+            // A synthetic view never had members, so it counts as absent. The exception is a real view that was
+            // rewritten with new member UUIDs, for which the original is reported.
             FileState::Present(synthetic) if synthetic.is_synthetic() => {
                 match view(gvwstate::ORIGINAL_VIEW_FILE_NAME) {
                     FileState::Present(original) if original.with_new_member_uuids().is_same_view(&synthetic) => {
@@ -126,7 +128,7 @@ impl DataDir {
         for entry in entries {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            // `lost+found` and dot directories are not databases; nor is what InnoDB marks with `#`.
+            // Skip `lost+found`, dot directories and InnoDB's `#` directories, which are not databases.
             if entry.file_type()?.is_dir() && !name.starts_with(['.', '#']) && name != "lost+found" {
                 names.push(name);
             }
@@ -141,13 +143,13 @@ impl DataDir {
         Some(preamble)
     }
 
-    /// The data as it is: a number that changes when any file of it does. Galera's own files and those by which the
-    /// scripts of state transfers know each other are not data.
+    /// Hashes the names, sizes and ctimes of all data files, to detect any change to the data. Galera's state files and
+    /// the SST scripts' bookkeeping files are excluded.
     pub fn fingerprint(&self) -> std::io::Result<DatadirFingerprint> {
         self.fingerprint_matching(|_| true)
     }
 
-    /// The same of the definitions of tables alone.
+    /// Like [`Self::fingerprint`], but covers only the table definitions (`.frm` files).
     pub fn schema_fingerprint(&self) -> std::io::Result<DatadirFingerprint> {
         self.fingerprint_matching(|path| path.extension().is_some_and(|extension| extension == "frm"))
     }
@@ -168,7 +170,7 @@ impl DataDir {
             let entry = entry?;
             let (path, meta) = (entry.path(), entry.metadata()?);
             let name = entry.file_name().to_string_lossy().into_owned();
-            // A database may have any name without a dot.
+            // A directory without a dot in its name is a database, even if the name matches a pattern.
             let database = meta.is_dir() && !name.contains('.');
             if dir == self.path && !database && NON_DATA_FILE_PATTERNS.iter().any(|pattern| name.contains(pattern)) {
                 continue;
@@ -182,8 +184,8 @@ impl DataDir {
         Ok(())
     }
 
-    /// Where the data lies, `memory` being the folder of what this member remembers. Where the file system does not
-    /// tell when a file was made, its number counts alone, which may be given again.
+    /// Identifies `ibdata1` and `state_dir` by inode number and creation time, to detect a replaced data directory. On
+    /// a file system without creation times only the inode number is used, which can be reused.
     pub fn identity(&self, state_dir: &Path) -> Option<DatadirIdentity> {
         use std::os::unix::fs::MetadataExt;
         let inode_hash = |path: &Path| {
@@ -198,7 +200,7 @@ impl DataDir {
         })
     }
 
-    /// The latest series that is known to have opened the data.
+    /// Returns the newest MariaDB release series that is known to have opened this data directory.
     pub fn latest_release_series(&self) -> Result<Option<ReleaseSeries>> {
         let read_series =
             |name: &&str| ReleaseSeries::find_in_version_text(&fs::read_to_string(self.path.join(name)).ok()?);
@@ -211,7 +213,8 @@ impl DataDir {
         path.exists().then(read).transpose().with_context(|| format!("read {}", path.display()))
     }
 
-    /// Notes that a server of this series is about to open the data. The earliest one needs no note.
+    /// Records that a server of release `series` is about to open the data. The oldest supported series needs no
+    /// marker.
     pub fn write_series_marker(&self, series: ReleaseSeries) -> Result<()> {
         if series <= self.read_series_marker()?.unwrap_or(ReleaseSeries::V10_11) {
             return Ok(());
@@ -219,12 +222,12 @@ impl DataDir {
         write_atomically(&self.path.join(SERIES_MARKER_FILE), format!("{series}\n").as_bytes(), 0o640)
     }
 
-    /// Whether mariabackup was about to write a full copy here: it makes this folder before it removes anything.
+    /// Returns whether a mariabackup SST was started here. The SST script creates `.sst` before it deletes any data.
     pub fn has_partial_sst(&self) -> bool {
         self.path.join(".sst").exists()
     }
 
-    /// Whether this table, `schema/table`, is defined here and its file is gone.
+    /// Returns whether `table` (`schema/table`) has a `.frm` file but no tablespace file.
     pub fn is_tablespace_missing(&self, table: &str) -> bool {
         let Some((schema, name)) = table.split_once('/').filter(|(schema, name)| {
             [schema, name].iter().all(|part| !part.is_empty() && !part.contains('/') && !part.starts_with('.'))
@@ -232,13 +235,13 @@ impl DataDir {
             return false;
         };
         let exists = |name: &str, kind: &str| self.path.join(schema).join(format!("{name}.{kind}")).exists();
-        // A partition has a file of its own, and shares its table's definition.
+        // A partition has its own tablespace but shares the table's `.frm` file.
         let defined = name.split_once("#P#").or_else(|| name.split_once("#p#")).map_or(name, |(table, _)| table);
         exists(defined, "frm") && !exists(name, "ibd") && !exists(name, "isl")
     }
 
-    /// The first few tables that an SST has not brought, in a way that [`crate::galera::mbstream`] does not know. Where
-    /// their definitions are gone too, the server never misses them.
+    /// Returns up to 20 tables that the last SST failed to copy, in cases that [`galera::mbstream`] does not repair. If
+    /// their `.frm` files are missing too, the server does not notice the loss.
     pub fn tables_missing_from_sst(&self) -> Vec<String> {
         let text = fs::read(self.path.join("mariabackup.prepare.log")).unwrap_or_default();
         let still_missing = |table: &&str| {
@@ -252,7 +255,7 @@ impl DataDir {
             .collect()
     }
 
-    /// The tables of InnoDB without a file of their own, as `schema/table`; the first few of them.
+    /// Returns up to 20 InnoDB tables whose tablespace file is missing, as `schema/table`.
     pub fn tables_missing_tablespace(&self) -> std::io::Result<Vec<String>> {
         const MAX_TABLES: usize = 20;
         let mut found = self.tables_missing_from_sst();
@@ -274,8 +277,8 @@ impl DataDir {
         Ok(found)
     }
 
-    /// Whether the log of two-phase commits is there and MariaDB cannot read it: empty, cut off, or without its mark.
-    /// After a clean end there is none.
+    /// Returns whether `tc.log` exists but MariaDB cannot read it: it is empty, truncated or lacks its magic bytes. A
+    /// clean shutdown leaves no `tc.log`.
     pub fn is_tc_log_corrupt(&self) -> std::io::Result<bool> {
         let mut file = match fs::File::open(self.path.join(TC_LOG_FILE_NAME)) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => return Ok(false),
@@ -288,18 +291,18 @@ impl DataDir {
             || magic != TC_LOG_MAGIC)
     }
 
-    /// Moves a torn log of two-phase commits out of MariaDB's sight, which then makes a new one, and keeps it.
+    /// Renames a corrupt `tc.log` to `tc.log.corrupt`, so that MariaDB creates a new one.
     pub fn quarantine_tc_log(&self) -> Result<()> {
-        rename_durably(&self.path.join(TC_LOG_FILE_NAME), &self.path.join("tc.log.damaged"))
+        rename_durably(&self.path.join(TC_LOG_FILE_NAME), &self.path.join("tc.log.corrupt"))
     }
 
-    /// Removes the process numbers that scripts of state transfers left here, while none of them runs: a later process
-    /// with such a number would be taken for them, and waited for.
+    /// Removes stale pid files of the SST scripts. Call only while no SST is running. If a PID were reused, the next
+    /// SST would mistake that process for an earlier script and wait for it.
     pub fn remove_sst_pid_files(&self) -> Result<()> {
         SST_PID_FILES.iter().try_for_each(|name| remove_durably(&self.path.join(name)))
     }
 
-    /// What was kept aside of this member's data, and lies beside it.
+    /// Lists the quarantined and abandoned data directories next to this one.
     pub fn list_quarantined_dirs(&self) -> Vec<PathBuf> {
         let (Some(parent), Some(name)) = (self.path.parent(), self.path.file_name()) else { return Vec::new() };
         let prefix = format!("{}.", name.to_string_lossy());
@@ -314,26 +317,27 @@ impl DataDir {
         found
     }
 
-    /// Moves the saved view out of Galera's sight, and keeps it: a start without one waits for a
-    /// primary component with Galera's own time-out in place of none.
+    /// Renames `gvwstate.dat` to disable PC recovery, and copies it to `backup_dir`. Without the file, Galera waits for
+    /// a primary component with its normal timeout instead of indefinitely.
     pub fn move_gvwstate_aside(&self, backup_dir: &Path) -> Result<()> {
         let from = self.path.join(gvwstate::FILE_NAME);
-        if !from.try_exists().with_context(|| format!("look for {}", from.display()))? {
+        if !from.try_exists().with_context(|| format!("check for {}", from.display()))? {
             return Ok(());
         }
-        rename_durably(&from, &self.path.join("gvwstate.dat.aside"))?;
-        let content = fs::read(self.path.join("gvwstate.dat.aside")).context("read gvwstate.dat.aside")?;
-        write_atomically(&backup_dir.join("gvwstate.dat.aside"), &content, 0o640)
+        rename_durably(&from, &self.path.join("gvwstate.dat.saved"))?;
+        let content = fs::read(self.path.join("gvwstate.dat.saved")).context("read gvwstate.dat.saved")?;
+        write_atomically(&backup_dir.join("gvwstate.dat.saved"), &content, 0o640)
     }
 
-    /// The text of the saved view, to be put back after a stop that removes it.
+    /// Reads `gvwstate.dat`, so that it can be restored after a shutdown deletes it. Returns `None` if it is missing or
+    /// holds an unused synthetic view.
     pub fn read_gvwstate_text(&self) -> Result<Option<String>> {
         let text = read_if_exists(&self.path.join(gvwstate::FILE_NAME)).context("read gvwstate.dat")?;
         Ok(text.filter(|_| !self.has_unused_synthetic_view()))
     }
 
-    /// Whether Galera was offered a view and nobody was in it: it writes down the one that comes of it before anything
-    /// else.
+    /// Returns whether `gvwstate.dat` still holds a synthetic view that never formed. Once a view forms, Galera
+    /// overwrites the file before doing anything else.
     pub fn has_unused_synthetic_view(&self) -> bool {
         self.read_raw_saved_view().is_some_and(|view| view.is_synthetic())
             && self.inspect().saved_view == FileState::Absent
@@ -344,11 +348,12 @@ impl DataDir {
         SavedView::parse(&text).ok()
     }
 
-    /// Has Galera find this saved view; `renamed`: with its members under new names.
+    /// Writes `view` to `gvwstate.dat` for PC recovery. With `with_new_uuids`, the members get new UUIDs and the
+    /// original view is saved in a separate file.
     pub fn write_pc_recovery_view(&self, view: &SavedView, with_new_uuids: bool) -> Result<()> {
         let wanted = if with_new_uuids { view.with_new_member_uuids() } else { view.clone() };
-        // At each start Galera counts up this member's name in its file, and takes one that it had for another
-        // member's.
+        // Do not rewrite an equivalent file. Galera increments this member's UUID in it at each start, and treats a
+        // UUID that was already used as another member's.
         if self.read_raw_saved_view().is_some_and(|found| found.is_same_view(&wanted)) {
             return Ok(());
         }
@@ -358,15 +363,15 @@ impl DataDir {
         self.write_gvwstate_text(&wanted.render())
     }
 
-    /// Has Galera find this text of a saved view.
+    /// Atomically replaces `gvwstate.dat` with `text`.
     pub fn write_gvwstate_text(&self, text: &str) -> Result<()> {
         write_atomically(&self.path.join(gvwstate::FILE_NAME), text.as_bytes(), 0o640)
     }
 
-    /// Where `grastate.dat` knows no history and a person decided to go on from here all the same: keeps the
-    /// file aside, and writes one that says the history, so that Galera takes the start position for it.
+    /// Makes `grastate.dat` name the state UUID of `position`, so that Galera accepts it as the start position. Used if
+    /// an operator forces a bootstrap although the file has no state UUID. The old file is copied to `backup_dir`.
     pub fn write_grastate_uuid(&self, position: Position, backup_dir: &Path) -> Result<()> {
-        // Galera takes a seqno in its file for true, whatever it is told at its start.
+        // A seqno in `grastate.dat` overrides the start position, so a different one must be cleared too.
         if let FileState::Present(state) = self.inspect().grastate
             && state.uuid == position.state_uuid()
             && state.clean_shutdown_position().is_none_or(|recorded| recorded == position)
@@ -376,8 +381,8 @@ impl DataDir {
         self.write_grastate_without_seqno(position.state_uuid(), backup_dir)
     }
 
-    /// Where it is not known what the disk has, `grastate.dat` claims no position either: Galera would have an
-    /// incremental transfer go on from there. What it said is kept aside.
+    /// Resets the seqno in `grastate.dat` to -1, so that Galera does not request an IST from a position that the data
+    /// may not have. The old file is copied to `backup_dir`.
     pub fn clear_grastate_seqno(&self, backup_dir: &Path) -> Result<()> {
         match self.inspect().grastate {
             FileState::Present(state) if state.clean_shutdown_position().is_some() => {
@@ -393,39 +398,40 @@ impl DataDir {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => Vec::new(),
             other => other.with_context(|| format!("read {}", path.display()))?,
         };
-        write_atomically(&backup_dir.join("grastate.dat.aside"), &before, 0o640)?;
+        write_atomically(&backup_dir.join("grastate.dat.saved"), &before, 0o640)?;
         let confirmed = Grastate { version: "2.1".into(), uuid: state_uuid, seqno: -1, safe_to_bootstrap: false };
         write_atomically(&path, confirmed.render().as_bytes(), 0o640)
     }
 
-    /// Keeps what Galera knows of a history aside, so that it begins a new one: a person said so.
+    /// Removes `grastate.dat` and the gcache, so that Galera generates a new state UUID. Only done on an operator's
+    /// request. `grastate.dat` is first copied to `backup_dir`.
     pub fn reset_state_uuid(&self, backup_dir: &Path) -> Result<()> {
         let path = self.path.join(grastate::FILE_NAME);
         if let Some(before) = read_if_exists(&path).with_context(|| format!("read {}", path.display()))? {
-            write_atomically(&backup_dir.join("grastate.dat.aside"), before.as_bytes(), 0o640)?;
+            write_atomically(&backup_dir.join("grastate.dat.saved"), before.as_bytes(), 0o640)?;
             remove_durably(&path)?;
         }
         remove_durably(&self.path.join(GCACHE_FILE_NAME))
     }
 
-    /// How many bytes the data takes.
+    /// Returns the total size of all files in the data directory.
     pub fn size_bytes(&self) -> Result<u64> {
         self.size_excluding(&[])
     }
 
-    /// How many bytes a full copy has: without the logs and caches that each member has of its own.
+    /// Estimates the size of an SST: the data directory without each member's own logs and caches.
     pub fn sst_size_bytes(&self) -> Result<u64> {
         self.size_excluding(&["galera.cache", "gcache.page.", "mysql-bin.", "ib_logfile", "ibtmp"])
     }
 
-    /// All files but those whose names begin so.
+    /// Sums the sizes of all files whose names do not start with one of `excluded_prefixes`.
     fn size_excluding(&self, excluded_prefixes: &[&str]) -> Result<u64> {
         fn dir_size(path: &Path, excluded_prefixes: &[&str]) -> std::io::Result<u64> {
             let mut bytes = 0;
             for entry in fs::read_dir(path)? {
                 let entry = entry?;
                 let meta = match entry.metadata() {
-                    // A server that runs removes files of its own.
+                    // A running server may delete files during the scan.
                     Err(e) if e.kind() == std::io::ErrorKind::NotFound => continue,
                     meta => meta?,
                 };
@@ -441,34 +447,34 @@ impl DataDir {
         dir_size(&self.path, excluded_prefixes).with_context(|| format!("measure {}", self.path.display()))
     }
 
-    /// The folder beside this one whose name ends so.
+    /// Returns the path `<data directory>.<suffix>`.
     pub fn sibling_path(&self, suffix: &str) -> PathBuf {
         self.path.with_extension(suffix)
     }
 
-    /// Moves the data beside, under this name, in one step: what a crash leaves behind is then no data directory any
-    /// more. Returns where it is.
+    /// Renames the data directory to `<data directory>.<suffix>` and returns the new path. The rename is atomic, so a
+    /// crash cannot leave a partial data directory.
     pub fn quarantine(&self, suffix: &str) -> Result<PathBuf> {
         let target = self.sibling_path(suffix);
         rename_durably(&self.path, &target)?;
         Ok(target)
     }
 
-    /// Marks the node as safe to bootstrap, without which Galera refuses `--wsrep-new-cluster`. Only a
-    /// well-formed `grastate.dat` of a known history is changed.
+    /// Sets `safe_to_bootstrap: 1`, without which Galera refuses `--wsrep-new-cluster`. Fails if `grastate.dat` is
+    /// missing, corrupt or has a nil state UUID.
     pub fn set_safe_to_bootstrap(&self) -> Result<()> {
         match self.inspect().grastate {
             FileState::Present(state) if state.uuid.is_nil() => {
-                bail!("grastate.dat knows no history; Galera would begin a new one")
+                bail!("grastate.dat has no state UUID; Galera would generate a new one")
             }
             FileState::Present(state) if state.safe_to_bootstrap => Ok(()),
             FileState::Present(state) => {
                 let allowed = Grastate { safe_to_bootstrap: true, ..state };
                 write_atomically(&self.path.join(grastate::FILE_NAME), allowed.render().as_bytes(), 0o640)
             }
-            FileState::Absent => bail!("grastate.dat is missing; Galera would begin a new history"),
+            FileState::Absent => bail!("grastate.dat is missing; Galera would generate a new state UUID"),
             FileState::Corrupt(reason) => {
-                bail!("grastate.dat is garbled ({reason}); Galera would begin a new history")
+                bail!("grastate.dat is corrupt ({reason}); Galera would generate a new state UUID")
             }
         }
     }
@@ -570,14 +576,14 @@ mod tests {
             (dir.inspect().saved_view, dir.has_unused_synthetic_view(), dir.read_raw_saved_view().unwrap())
         };
         assert_eq!(found(&dir), (FileState::Present(view.clone()), false, view.with_new_member_uuids()));
-        // Galera counts up the member's name when it is started.
+        // Galera increments the member's UUID at each start.
         let incremented = SavedView { my_uuid: Uuid::from_u128(2 << 96 | 1 << 48 | 7), ..view.with_new_member_uuids() };
         dir.write_gvwstate_text(&incremented.render()).unwrap();
         dir.write_pc_recovery_view(&view, true).unwrap();
         assert_eq!(found(&dir), (FileState::Present(view.clone()), false, incremented));
         dir.write_pc_recovery_view(&view, false).unwrap();
         assert_eq!(found(&dir), (FileState::Present(view.clone()), false, view));
-        // Another one, in which nobody was yet.
+        // An unrelated synthetic view that never formed.
         dir.write_gvwstate_text(&SavedView::new_synthetic(name(3), vec![name(3), name(4)]).render()).unwrap();
         assert_eq!((dir.inspect().saved_view, dir.has_unused_synthetic_view()), (FileState::Absent, true));
     }
@@ -592,7 +598,7 @@ mod tests {
         assert_eq!(dir.read_gvwstate_text().unwrap().unwrap(), "view");
         dir.move_gvwstate_aside(backup_dir.path()).unwrap();
         assert_eq!(dir.inspect().saved_view, FileState::Absent);
-        assert_eq!(fs::read(backup_dir.path().join("gvwstate.dat.aside")).unwrap(), b"view");
+        assert_eq!(fs::read(backup_dir.path().join("gvwstate.dat.saved")).unwrap(), b"view");
     }
 
     // Covers: G14
@@ -602,17 +608,17 @@ mod tests {
         let dir = DataDir::new(temp.path().join("data"));
         fs::create_dir_all(temp.path().join("data/shop")).unwrap();
         fs::write(temp.path().join("data/shop/t.ibd"), "12345").unwrap();
-        fs::create_dir(temp.path().join("data.initialising")).unwrap();
+        fs::create_dir(temp.path().join("data.initializing")).unwrap();
         assert_eq!(dir.size_bytes().unwrap(), 5);
-        let quarantined = dir.quarantine("kept-1").unwrap();
+        let quarantined = dir.quarantine("quarantined-1").unwrap();
         assert!(!temp.path().join("data").exists());
         assert_eq!(fs::read(quarantined.join("shop/t.ibd")).unwrap(), b"12345");
         assert_eq!(dir.list_quarantined_dirs(), [quarantined]);
     }
 
-    #[test]
-    // A1: what tells whether a join has touched the data.
+    // The fingerprint shows whether a join has modified the data.
     // Covers: A1
+    #[test]
     fn fingerprint_changes_only_with_data_files() {
         let (temp, dir) = temp_datadir();
         fs::create_dir(temp.path().join("shop")).unwrap();
@@ -627,7 +633,7 @@ mod tests {
             fs::write(temp.path().join(file), "something else").unwrap();
         }
         fs::create_dir(temp.path().join(".sst")).unwrap();
-        assert_eq!(dir.fingerprint().unwrap(), fingerprint, "none of these is data");
+        assert_eq!(dir.fingerprint().unwrap(), fingerprint, "non-data files must not change the fingerprint");
         assert!(dir.has_partial_sst());
         let assert_changes_fingerprint = |change: &dyn Fn()| {
             let before = dir.fingerprint().unwrap();
@@ -644,7 +650,7 @@ mod tests {
     fn unreadable_tc_log_is_corrupt() {
         let (temp, dir) = temp_datadir();
         let path = temp.path().join("tc.log");
-        assert!(!dir.is_tc_log_corrupt().unwrap(), "there is none after a clean end");
+        assert!(!dir.is_tc_log_corrupt().unwrap(), "a clean shutdown leaves no tc.log");
         let with_magic = |length: usize| [&TC_LOG_MAGIC[..], &vec![0; length - 4]].concat();
         for (content, is_corrupt) in [
             (Vec::new(), true),
@@ -657,7 +663,7 @@ mod tests {
             assert_eq!(dir.is_tc_log_corrupt().unwrap(), is_corrupt, "{} bytes", content.len());
         }
         dir.quarantine_tc_log().unwrap();
-        assert!(!path.exists() && temp.path().join("tc.log.damaged").exists());
+        assert!(!path.exists() && temp.path().join("tc.log.corrupt").exists());
     }
 
     // Covers: T3
@@ -685,7 +691,7 @@ mod tests {
         ] {
             fs::write(&path, before).unwrap();
             dir.write_grastate_uuid(position, backup_dir.path()).unwrap();
-            assert_eq!(fs::read_to_string(backup_dir.path().join("grastate.dat.aside")).unwrap(), before);
+            assert_eq!(fs::read_to_string(backup_dir.path().join("grastate.dat.saved")).unwrap(), before);
             let state = dir.inspect().grastate.content().cloned().unwrap();
             assert_eq!((state.uuid, state.seqno, state.safe_to_bootstrap), (position.state_uuid(), -1, false));
         }
@@ -694,8 +700,8 @@ mod tests {
         dir.set_safe_to_bootstrap().unwrap();
     }
 
+    // Otherwise Galera would request an IST from the seqno in the file.
     #[test]
-    // Galera would go on from the seqno of its file by an incremental transfer.
     fn grastate_seqno_is_cleared_and_old_file_backed_up() {
         let (temp, dir) = temp_datadir();
         let backup_dir = tempfile::tempdir().unwrap();
@@ -706,7 +712,7 @@ mod tests {
             fs::write(&path, state(recorded).render()).unwrap();
             dir.clear_grastate_seqno(backup_dir.path()).unwrap();
             assert_eq!(dir.inspect().grastate, FileState::Present(state(-1)), "{recorded}");
-            let backup_path = backup_dir.path().join("grastate.dat.aside");
+            let backup_path = backup_dir.path().join("grastate.dat.saved");
             assert_eq!(
                 fs::read_to_string(&backup_path).is_ok_and(|text| text == state(recorded).render()),
                 backed_up,

@@ -1,27 +1,14 @@
-//! Why a member does not touch its data, and what an operator does then.
+//! Errors that stop a member from modifying its data directory, with advice for the operator.
 
 use std::fmt;
 
-use galera::release_series::ReleaseSeries;
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
 
-/// What this VM cannot do.
+/// A reason why the supervisor refuses to modify the data directory.
 #[derive(Debug, Clone)]
 pub enum DatadirRefusal {
-    /// Keep the data beside a copy of the cluster's.
-    NoSpaceToQuarantine {
-        /// Of the data, in bytes.
-        data_bytes: u64,
-        /// On its disk, in bytes.
-        free_bytes: u64,
-    },
-    /// Run an earlier server on the data.
-    Downgrade {
-        /// What wrote the data.
-        data_series: ReleaseSeries,
-        /// What is installed.
-        server_series: ReleaseSeries,
-    },
+    /// The disk cannot hold both the quarantined data directory and an incoming SST.
+    NoSpaceToQuarantine { data_bytes: u64, free_bytes: u64 },
 }
 
 impl fmt::Display for DatadirRefusal {
@@ -29,16 +16,11 @@ impl fmt::Display for DatadirRefusal {
         match self {
             DatadirRefusal::NoSpaceToQuarantine { data_bytes, free_bytes } => write!(
                 f,
-                "this member's data is kept aside before a full copy (SST) replaces it, since it is not known that the \
-                 cluster has all of it; it takes {} MiB, and {} MiB are free. Make room; or give it up without keeping \
-                 it: `{ABANDON_DATA_COMMAND} --delete`",
+                "this member's data must be quarantined before an SST, because the cluster may lack some of its \
+                 commits. The data takes {} MiB, and {} MiB are free. Free disk space, or discard the \
+                 data: `{ABANDON_DATA_COMMAND} --delete`",
                 data_bytes >> 20,
                 free_bytes >> 20
-            ),
-            DatadirRefusal::Downgrade { data_series, server_series } => write!(
-                f,
-                "the data was written by MariaDB {data_series}, and this server is MariaDB {server_series}. A downgrade would damage \
-                 it. The data was not touched: deploy MariaDB {data_series} again"
             ),
         }
     }

@@ -1,15 +1,17 @@
-//! Whether a directory takes a write, found out by one.
+//! Checks that a directory is writable, and measures its write latency, by writing a test file.
 
 use std::io::Write;
 use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-/// Writes a small file from time to time, on a thread that may hang with the disk: a frozen or very slow disk is
-/// invisible to Galera, and stalls the whole cluster; a full one lets statements fail that need a file.
+/// Periodically writes a small file on a background thread, which can safely hang with the disk.
+///
+/// Galera does not detect a frozen or very slow disk, which stalls the whole cluster. A full disk fails statements that
+/// need a temporary file.
 #[derive(Debug, Default)]
 pub struct DiskWriteProbe {
-    /// Whether what is written is synced too, as each commit is.
+    /// Whether the probe file is fsynced, as a commit would be.
     fsync: bool,
     state: Mutex<DiskProbeState>,
 }
@@ -17,33 +19,33 @@ pub struct DiskWriteProbe {
 #[derive(Debug, Default)]
 struct DiskProbeState {
     write_started_at: Option<Instant>,
+    /// Completion time and latency in milliseconds of the last write, if it succeeded.
     last_success: Option<(Instant, u64)>,
     last_error: Option<String>,
-    /// Since when something has been wrong.
+    /// Start of the current run of failed or hanging writes.
     failing_since: Option<Instant>,
 }
 
-/// What came of it.
+/// Latest result of a [`DiskWriteProbe`].
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DiskProbeResult {
-    /// How long the last write took; none while one hangs.
+    /// Latency of the last test write; `None` if it failed or the current one is hanging.
     pub write_latency_ms: Option<u64>,
-    /// What is wrong, and where, in words.
+    /// The directory and a description of its write failure; `None` if it is writable.
     pub error: Option<String>,
-    /// For how many seconds.
+    /// Seconds for which writes have been failing or hanging.
     pub failing_secs: u64,
 }
 
 impl DiskWriteProbe {
-    /// Every so often; a sync each second would be load of our own making.
+    /// Interval between test writes. An fsync every second would add noticeable load.
     const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-    /// One that syncs what it writes.
     pub fn with_fsync() -> DiskWriteProbe {
         DiskWriteProbe { fsync: true, state: Mutex::default() }
     }
 
-    /// What is known, and another write where one is due.
+    /// Returns the latest result without blocking, and starts another test write if one is due.
     pub fn poll(self: &Arc<DiskWriteProbe>, dir: &Path) -> DiskProbeResult {
         let Ok(mut state) = self.state.lock() else { return DiskProbeResult::default() };
         let due = state.last_success.is_none_or(|(at, _)| at.elapsed() > DiskWriteProbe::PROBE_INTERVAL);
@@ -57,7 +59,7 @@ impl DiskWriteProbe {
             .write_started_at
             .map(|since| since.elapsed())
             .filter(|elapsed| *elapsed > 2 * DiskWriteProbe::PROBE_INTERVAL);
-        let fault = hung_for.map(|elapsed| format!("a small write has been hanging for {} s", elapsed.as_secs()));
+        let fault = hung_for.map(|elapsed| format!("a test write has been hanging for {} s", elapsed.as_secs()));
         let error = fault.or_else(|| state.last_error.clone()).map(|message| format!("{}: {message}", dir.display()));
         state.failing_since = error.as_ref().map(|_| state.failing_since.unwrap_or_else(Instant::now));
         DiskProbeResult {
@@ -68,7 +70,7 @@ impl DiskWriteProbe {
     }
 
     fn write_probe_file(&self, dir: &Path) {
-        /// More than what a file system that is full finds room for all the same.
+        /// Large enough to fail on a full file system, which may still accept a very small file.
         const PROBE_DATA: [u8; 16 * 1024] = [0x70; 16 * 1024];
         let started_at = Instant::now();
         let sync = |file: &std::fs::File| if self.fsync { file.sync_all() } else { Ok(()) };
@@ -76,7 +78,7 @@ impl DiskWriteProbe {
         if let Ok(mut state) = self.state.lock() {
             state.write_started_at = None;
             let latency_ms = u64::try_from(started_at.elapsed().as_millis()).unwrap_or(u64::MAX);
-            state.last_error = written.as_ref().err().map(|e| format!("a small write fails: {e}"));
+            state.last_error = written.as_ref().err().map(|e| format!("a test write failed: {e}"));
             state.last_success = written.ok().map(|()| (Instant::now(), latency_ms));
         }
     }
@@ -94,7 +96,7 @@ mod tests {
         probe.write_probe_file(nowhere);
         let result = probe.poll(nowhere);
         assert_eq!(result.write_latency_ms, None);
-        assert!(result.error.is_some_and(|f| f.starts_with("/nowhere/at/all: a small write fails")));
+        assert!(result.error.is_some_and(|f| f.starts_with("/nowhere/at/all: a test write failed")));
         let dir = tempfile::tempdir().unwrap();
         let probe = Arc::new(DiskWriteProbe::with_fsync());
         probe.write_probe_file(dir.path());

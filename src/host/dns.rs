@@ -1,6 +1,7 @@
-//! Names of hosts, looked up in bounded time. The C library asks name servers for up to half a minute, one after the
-//! other, and cannot be told to stop: it does so on a thread of its own, one for each name, and whoever asks meanwhile
-//! waits for the same answer.
+//! DNS resolution with a timeout.
+//!
+//! The C library queries name servers in sequence for up to 30 s and cannot be canceled. Each name is therefore
+//! resolved on its own thread, and concurrent callers share that lookup's result.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -11,20 +12,20 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
 
-/// Why a name says nothing now.
+/// A failed DNS lookup. The first field of each variant is the host name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ResolveError {
-    /// Name servers gave no answer in time.
+    /// No name server responded before the timeout.
     TimedOut(String),
-    /// They know no such name, or the question failed.
+    /// The name does not exist or the lookup failed. The second field is the cause.
     Failed(String, String),
 }
 
 impl fmt::Display for ResolveError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ResolveError::TimedOut(name) => write!(f, "no name server tells the address of {name} in time"),
-            ResolveError::Failed(name, reason) => write!(f, "the address of {name} is not known: {reason}"),
+            ResolveError::TimedOut(name) => write!(f, "DNS lookup of {name} timed out"),
+            ResolveError::Failed(name, reason) => write!(f, "DNS lookup of {name} failed: {reason}"),
         }
     }
 }
@@ -34,14 +35,14 @@ impl std::error::Error for ResolveError {}
 type ResolveResult = Result<IpAddr, ResolveError>;
 type ResolveCallbacks = Vec<Box<dyn FnOnce(ResolveResult) + Send>>;
 
-/// The address of a host that is named, or written as an address.
+/// Resolves a host name or IP literal, waiting at most `max_wait`.
 pub async fn resolve(host: &str, port: u16, max_wait: Duration) -> Result<SocketAddr, ResolveError> {
     if let Ok(ip) = host.parse::<IpAddr>() {
         return Ok(SocketAddr::new(ip, port));
     }
     let (sender, receiver) = oneshot::channel();
     start_lookup(host, move |result| {
-        // Whoever asked may have gone away.
+        // The caller may already have timed out.
         let _ = sender.send(result);
     });
     let found = match timeout(max_wait, receiver).await {
@@ -51,7 +52,7 @@ pub async fn resolve(host: &str, port: u16, max_wait: Duration) -> Result<Socket
     Ok(SocketAddr::new(found, port))
 }
 
-/// The same, for a thread that may wait.
+/// Blocking version of [`resolve`].
 pub fn resolve_blocking(host: &str, port: u16, max_wait: Duration) -> Result<SocketAddr, ResolveError> {
     if let Ok(ip) = host.parse::<IpAddr>() {
         return Ok(SocketAddr::new(ip, port));
@@ -75,7 +76,7 @@ fn start_lookup(host: &str, callback: impl FnOnce(ResolveResult) + Send + 'stati
         let found = (name.as_str(), 0).to_socket_addrs().map(|mut all| all.next());
         let result = match found {
             Ok(Some(found)) => Ok(found.ip()),
-            Ok(None) => Err(ResolveError::Failed(name.clone(), "it has none".into())),
+            Ok(None) => Err(ResolveError::Failed(name.clone(), "no address found".into())),
             Err(e) => Err(ResolveError::Failed(name.clone(), e.to_string())),
         };
         complete_lookup(&name, &result);
@@ -92,7 +93,7 @@ fn complete_lookup(host: &str, result: &ResolveResult) {
     callbacks.into_iter().for_each(|callback| callback(result.clone()));
 }
 
-/// The names that are being looked up, and who waits for them.
+/// Locks the table of running DNS lookups, which maps each host name to the callbacks waiting for it.
 fn pending_lookups() -> MutexGuard<'static, HashMap<String, ResolveCallbacks>> {
     static PENDING_LOOKUPS: LazyLock<Mutex<HashMap<String, ResolveCallbacks>>> = LazyLock::new(Mutex::default);
     PENDING_LOOKUPS.lock().unwrap_or_else(PoisonError::into_inner)
@@ -108,13 +109,13 @@ mod tests {
     #[test]
     fn hung_lookup_uses_one_thread_and_times_out() {
         let name = "b9.hangs.invalid";
-        // As if the C library was asking for it.
+        // Simulate a lookup that hangs in the C library.
         pending_lookups().insert(name.into(), Vec::new());
         let short = Duration::from_millis(20);
         assert_eq!(resolve_blocking(name, 1, short), Err(ResolveError::TimedOut(name.into())));
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
         assert_eq!(runtime.block_on(resolve(name, 1, short)), Err(ResolveError::TimedOut(name.into())));
-        assert_eq!(pending_lookups().get(name).map(Vec::len), Some(2), "both wait for the one answer");
+        assert_eq!(pending_lookups().get(name).map(Vec::len), Some(2), "both callers share one lookup");
         complete_lookup(name, &Ok(IpAddr::from([10, 0, 0, 1])));
         assert!(!pending_lookups().contains_key(name));
     }

@@ -1,5 +1,5 @@
-//! Telling what ends a program before its own log is open. monit 5.2.5 gives what it starts and stops /dev/null for
-//! stderr, so that a line there is read by nobody.
+//! Logs fatal errors that occur before a daemon has opened its log. monit 5.2.5 redirects the stderr of start and stop
+//! programs to `/dev/null`, so they would otherwise be lost.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write;
@@ -16,17 +16,20 @@ use nix::unistd::{Gid, Uid, fchown};
 use crate::log::{self, LogLevel};
 use crate::safe_path::{self, SafeDirLookup};
 
-/// Where the VM's own log listens.
 const SYSLOG_SOCKET: &str = "/dev/log";
-/// Facility daemon (3), severity error (3).
+/// Syslog priority for facility daemon (3) and severity error (3).
 const SYSLOG_PRIORITY_DAEMON_ERR: u8 = 3 * 8 + 3;
 
-/// Tells why a program failed: in its log, or in the VM's where that cannot be written.
+/// Appends a startup failure to the program's log file, or sends it to syslog if that file cannot be written.
 pub fn log_startup_failure(program: &str, log: &Path, reason: &str) {
     let event = format!("{}.failed", program.trim_start_matches("galera-"));
-    let line = log::format_line_now(LogLevel::Error, &event, &[("why", &reason)]);
+    let line = log::format_line_now(LogLevel::Error, &event, &[("reason", &reason)]);
     if let Err(e) = append_line(log, &line) {
-        let _ = send_to_syslog(Path::new(SYSLOG_SOCKET), program, &format!("{reason} (not in its log: {e:#})"));
+        let _ = send_to_syslog(
+            Path::new(SYSLOG_SOCKET),
+            program,
+            &format!("{reason} (could not write the log file: {e:#})"),
+        );
     }
 }
 
@@ -39,11 +42,12 @@ fn append_line(path: &Path, line: &str) -> Result<()> {
     Ok(file.write_all(line.as_bytes())?)
 }
 
-/// Root opens a log in a folder that another user may write: only what lies there, and a new one is that user's.
+/// Opens a log as root in a directory that another user may control. Links are rejected, and a new file gets the
+/// directory's owner.
 fn open_log_as_root(path: &Path) -> Result<File> {
-    let (parent, name) = path.parent().zip(path.file_name()).context("a log needs a folder")?;
+    let (parent, name) = path.parent().zip(path.file_name()).context("the log path has no parent directory")?;
     let SafeDirLookup::Opened(dir) = safe_path::open_dir_safely(parent, false)? else {
-        bail!("{} lies in a folder that others than root can write", parent.display());
+        bail!("{} is inside a directory that non-root users can write to", parent.display());
     };
     let flags = OFlag::O_WRONLY | OFlag::O_APPEND;
     let open = |flags| safe_path::open_file_no_follow(&dir, Path::new(name), flags, 0o640);
@@ -51,7 +55,7 @@ fn open_log_as_root(path: &Path) -> Result<File> {
         Err(e) if e.downcast_ref() == Some(&Errno::ENOENT) => {
             let (new, dir_stat) = (open(flags | OFlag::O_CREAT | OFlag::O_EXCL)?, fstat(&dir)?);
             fchown(&new, Some(Uid::from_raw(dir_stat.st_uid)), Some(Gid::from_raw(dir_stat.st_gid)))?;
-            // As BOSH makes a job's folder: root's, and open for the group.
+            // BOSH creates job directories owned by root and group-writable, so the group needs write access.
             fchmod(&new, Mode::from_bits_truncate(0o660))?;
             Ok(new.into())
         }
@@ -83,7 +87,7 @@ mod tests {
             log_startup_failure("galera-start", &log, "no disk");
             let text = fs::read_to_string(&log).unwrap();
             assert_eq!(text.lines().count(), n);
-            assert!(text.contains(" ERROR start.failed instance=- position=- why=\"no disk\""), "{text}");
+            assert!(text.contains(" ERROR start.failed instance=- position=- reason=\"no disk\""), "{text}");
         }
     }
 

@@ -1,4 +1,4 @@
-//! Reading and writing files so that a crash at any moment leaves the old or the new content.
+//! Crash-safe file operations: a crash at any point leaves either the old or the new content.
 
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -6,8 +6,8 @@ use std::path::Path;
 
 use anyhow::{Context, Result};
 
-/// The end of a log as text: from byte `since` on, and `most` bytes at most. One that is shorter was rotated, and is
-/// read from its beginning.
+/// Reads a log from `offset` to its end, limited to the last `max_bytes`. A file shorter than `offset` is assumed to
+/// have been rotated and is read from the start.
 pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
@@ -18,7 +18,7 @@ pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String>
     Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
-/// Writes a file atomically: temporary file in the same folder, fsync, rename, fsync of the folder.
+/// Writes a file atomically: writes and fsyncs a temporary file, renames it, then fsyncs the directory.
 pub fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {
     write_and_rename(path, content, mode).with_context(|| format!("write {}", path.display()))
 }
@@ -34,19 +34,19 @@ fn write_and_rename(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     sync_dir(dir)
 }
 
-/// Renames within one file system, durably.
+/// Renames a path within one file system and fsyncs the target's directory.
 pub fn rename_durably(from: &Path, to: &Path) -> Result<()> {
     let renamed = fs::rename(from, to).and_then(|()| sync_dir(parent_dir(to)));
     renamed.with_context(|| format!("rename {} to {}", from.display(), to.display()))
 }
 
-/// Writes all to disk that other programs left in memory on the file system of this path.
+/// Flushes the whole file system that contains `path` to disk (`syncfs`), including other programs' writes.
 pub fn sync_filesystem(path: &Path) -> Result<()> {
     let opened = File::open(path).with_context(|| format!("open {}", path.display()))?;
     nix::unistd::syncfs(&opened).with_context(|| format!("sync the disk of {}", path.display()))
 }
 
-/// Removes a file durably; one that is not there is no error.
+/// Removes a file and fsyncs its directory. A missing file is not an error.
 pub fn remove_durably(path: &Path) -> Result<()> {
     let removed = match fs::remove_file(path) {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -55,7 +55,8 @@ pub fn remove_durably(path: &Path) -> Result<()> {
     removed.with_context(|| format!("remove {}", path.display()))
 }
 
-/// Reads a text file, none if it is not there. Bytes that are no text are replaced, for parsers to find.
+/// Reads a text file, or returns `None` if it does not exist. Invalid UTF-8 is replaced, and left for the parser to
+/// reject.
 pub fn read_if_exists(path: &Path) -> io::Result<Option<String>> {
     match fs::read(path) {
         Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),

@@ -1,4 +1,4 @@
-//! The journal: what this member did and met, one JSON object a line, on the persistent disk.
+//! The member's event journal: an append-only JSON Lines file on the persistent disk.
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -15,35 +15,34 @@ use serde_json::{Value, json};
 use crate::files::{read_tail, rename_durably};
 use crate::log;
 
-/// Past this size the journal is set aside as `journal.jsonl.1`, which replaces an older one.
+/// Size at which the journal is rotated to `journal.jsonl.1`, replacing the previous rotated file.
 const ROTATE_AT_BYTES: u64 = 10 * 1024 * 1024;
 
-/// The journal of one member.
+/// A member's append-only event journal, with one JSON object per line.
 #[derive(Debug, Clone)]
 pub struct Journal {
     path: PathBuf,
 }
 
 impl Journal {
-    /// The journal in this state directory.
+    /// Returns the member's main journal, `journal.jsonl`.
     pub fn in_dir(state_dir: &Path) -> Journal {
         Journal { path: state_dir.join("journal.jsonl") }
     }
 
-    /// What the agent met, beside it: two programs do not write, and set aside, one file.
+    /// Returns the agent's own journal, `diagnosis.jsonl`, which the supervisor neither writes nor rotates.
     pub fn for_agent(state_dir: &Path) -> Journal {
         Journal { path: state_dir.join("diagnosis.jsonl") }
     }
 
-    /// Appends an event and syncs it. A journal that cannot be written is told in the log, and stops
-    /// nothing.
+    /// Appends an event to the journal and fsyncs it. A failure is logged and otherwise ignored.
     pub fn record_event(&self, event: &str, details: Value) {
         if let Err(e) = self.append(event, &details) {
-            log::warn("journal.failed", &[("event", &event), ("why", &format!("{e:#}"))]);
+            log::warn("journal.failed", &[("event", &event), ("reason", &format!("{e:#}"))]);
         }
     }
 
-    /// How `mariadbd` ended lately, by the end of the journal; and when it died.
+    /// Returns `mariadbd` crash statistics and the time of each crash, computed from the tail of the journal.
     pub fn crash_history(&self, now: Timestamp) -> (CrashStats, Vec<Timestamp>) {
         const HOUR: Duration = Duration::from_secs(3600);
         let (mut crash_stats, mut crash_times) = (CrashStats::default(), Vec::new());
@@ -53,7 +52,7 @@ impl Journal {
             let Ok(event) = serde_json::from_str::<Value>(line) else { continue };
             let status = || event.pointer("/details/status").and_then(Value::as_str).map(str::to_owned);
             match event.get("event").and_then(Value::as_str) {
-                Some("mariadbd.died") => {
+                Some("mariadbd.crashed") => {
                     let last_was_sigkill = event.pointer("/details/killed") == Some(&Value::Bool(true));
                     crash_stats = CrashStats {
                         consecutive: crash_stats.consecutive + 1,
@@ -64,7 +63,7 @@ impl Journal {
                     crash_times.extend(event.get("at").and_then(Value::as_str).and_then(Timestamp::parse));
                 }
                 Some("mariadbd.stopped") => crash_stats.last_exit = status(),
-                // Somebody stopped it, and is looking after it.
+                // A requested stop resets the count, because an operator or BOSH has intervened.
                 Some("leave") => crash_stats.consecutive = 0,
                 Some("view.changed") if event.pointer("/details/state").is_some_and(|s| s == "Synced") => {
                     crash_stats.consecutive = 0;
@@ -79,7 +78,7 @@ impl Journal {
         (crash_stats, crash_times)
     }
 
-    /// How long the last orderly end of the supervisor took, by the end of the journal.
+    /// Returns the duration of the supervisor's last graceful shutdown, if the journal's tail contains one.
     pub fn last_shutdown_duration(&self) -> Option<Duration> {
         let (mut leave_started_at, mut duration) = (None, None);
         let is_relevant = |line: &&str| ["\"mariadbd.stopped\"", "\"leave\""].iter().any(|e| line.contains(e));
@@ -100,7 +99,7 @@ impl Journal {
         duration
     }
 
-    /// Its last thousands of events, also where it was just set aside.
+    /// Reads the last 1 MiB of journal events, continuing into the rotated file if necessary.
     pub fn read_recent_events(&self) -> String {
         const MAX_BYTES: u64 = 1024 * 1024;
         let newer = read_tail(&self.path, 0, MAX_BYTES).unwrap_or_default();
@@ -109,7 +108,7 @@ impl Journal {
     }
 
     fn read_last_events(&self) -> std::io::Result<String> {
-        /// Some hundred events; more deaths than these hold are as many as these.
+        /// Enough for a few hundred events. Crash counts are capped at what fits in this window.
         const MAX_BYTES: u64 = 64 * 1024;
         read_tail(&self.path, 0, MAX_BYTES)
     }
@@ -118,7 +117,8 @@ impl Journal {
         std::fs::metadata(&self.path).is_ok_and(|m| m.len() > ROTATE_AT_BYTES)
     }
 
-    /// Supervisor and agent both write: if both set it aside, the second would put a new one in the place of the old.
+    /// Rotates the journal under a lock. The supervisor and the agent both write to it, and a second concurrent
+    /// rotation would overwrite the rotated file with a nearly empty one.
     fn rotate(&self) -> Result<()> {
         let path = self.path.with_extension("lock");
         let file =
@@ -144,13 +144,12 @@ mod tests {
     use super::*;
     use crate::clock;
 
-    #[test]
-    // S21
     // Covers: S21
+    #[test]
     fn event_is_one_json_line() {
         let dir = tempfile::tempdir().unwrap();
         let journal = Journal::in_dir(dir.path());
-        journal.record_event("x.y", json!({ "why": "two\nlines" }));
+        journal.record_event("x.y", json!({ "reason": "two\nlines" }));
         journal.record_event("x.z", json!({}));
         let text = std::fs::read_to_string(dir.path().join("journal.jsonl")).unwrap();
         let events: Vec<Value> = text.lines().map(|l| serde_json::from_str(l).unwrap()).collect();
@@ -164,7 +163,7 @@ mod tests {
         let crash_stats = || journal.crash_history(clock::now()).0;
         assert_eq!(crash_stats(), CrashStats::default());
         std::fs::write(dir.path().join("journal.jsonl"), "torn\n").unwrap();
-        let record_crash = || journal.record_event("mariadbd.died", json!({ "status": "signal 6" }));
+        let record_crash = || journal.record_event("mariadbd.crashed", json!({ "status": "signal 6" }));
         let view = |state: &str| journal.record_event("view.changed", json!({ "state": state }));
         record_crash();
         view("Synced");
@@ -175,7 +174,7 @@ mod tests {
         assert_eq!(crash_stats().last_exit, Some("signal 6".into()));
         journal.record_event("leave", json!({}));
         assert_eq!((crash_stats().consecutive, crash_stats().last_was_sigkill), (0, false));
-        journal.record_event("mariadbd.died", json!({ "killed": true }));
+        journal.record_event("mariadbd.crashed", json!({ "killed": true }));
         assert!(crash_stats().last_was_sigkill);
     }
 
@@ -187,10 +186,10 @@ mod tests {
             format!("{{\"at\":\"{at}\",\"event\":\"{event}\",\"details\":{{\"state\":\"Synced\"}}}}\n")
         };
         let text: String = [
-            line("2026-11-21T08:00:00.000Z", "mariadbd.died"),
-            line("2026-11-21T09:10:00.000Z", "mariadbd.died"),
+            line("2026-11-21T08:00:00.000Z", "mariadbd.crashed"),
+            line("2026-11-21T09:10:00.000Z", "mariadbd.crashed"),
             line("2026-11-21T09:10:09.000Z", "view.changed"),
-            line("2026-11-21T09:11:00.000Z", "mariadbd.died"),
+            line("2026-11-21T09:11:00.000Z", "mariadbd.crashed"),
             line("2026-11-21T09:12:30.000Z", "leave"),
         ]
         .concat();

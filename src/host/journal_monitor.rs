@@ -1,5 +1,5 @@
-//! Reads the [`Past`] of this member from its journal, and adds what only the agent sees. On a thread: the disk may
-//! hang.
+//! Computes the local member's [`JournalStats`], and journals the events that only the agent can detect (OOM kills,
+//! completed SSTs). File access runs on a background thread because the disk may hang.
 
 use std::path::Path;
 use std::thread::JoinHandle;
@@ -15,14 +15,12 @@ use crate::datadir::DataDir;
 use crate::journal::Journal;
 use crate::{clock, memory_pressure};
 
-/// The shortest pause between two readings.
 const MIN_READ_INTERVAL: Duration = Duration::from_secs(5);
-/// A pause is so many times as long as the reading before it.
+/// The interval between journal reads is the last read's duration times this factor, which limits the load.
 const INTERVAL_TO_DURATION_RATIO: u32 = 200;
-/// The longest pause.
 const MAX_READ_INTERVAL: Duration = Duration::from_secs(30);
 
-/// What was last found.
+/// Periodically reads the journal in the background and caches its statistics.
 #[derive(Debug, Default)]
 pub struct JournalMonitor {
     stats: JournalStats,
@@ -33,7 +31,8 @@ pub struct JournalMonitor {
 }
 
 impl JournalMonitor {
-    /// What is known, at once.
+    /// Returns the cached journal statistics without blocking. Starts a background refresh if one is due or
+    /// `observation` reveals a new event.
     pub fn poll(&mut self, config: &MemberConfig, observation: &Observation) -> JournalStats {
         let now = Instant::now();
         self.pending_events.extend(self.detector.on_observation(observation, memory_pressure::oom_kill_count(), now));
@@ -51,7 +50,7 @@ impl JournalMonitor {
                 let started_at = Instant::now();
                 (JournalStats::from_journal(&journal.read_recent_events(), clock::now()), started_at.elapsed())
             };
-            self.reader_thread = std::thread::Builder::new().name("past".into()).spawn(read_journal).ok();
+            self.reader_thread = std::thread::Builder::new().name("journal-monitor".into()).spawn(read_journal).ok();
         }
         self.stats.clone()
     }

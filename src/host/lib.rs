@@ -1,5 +1,12 @@
-//! HANDS: the only code that touches the VM. It fetches and does; what to do is decided in
-//! [`crate::cluster`].
+//! I/O on the local VM and with other members' agents. The `protocol` crate makes the decisions; this crate gathers
+//! their inputs and performs their effects.
+//!
+//! - Program setup: [`cli`], [`config`], [`daemon`], [`log`], [`prepare`], [`signals`].
+//! - Persistent state: [`datadir`], [`state_store`], [`journal`], built on [`files`] and [`safe_path`].
+//! - The MariaDB server: [`mariadbd`], [`position_recovery`], [`processes`], [`sql`], [`seed`], [`upgrade`],
+//!   [`sst_stream`].
+//! - Monitoring: [`observe`], [`disk_probe`], [`write_stalls`] and the `*_monitor` modules.
+//! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
 
 pub mod agent_api;
 pub mod backup_status;
@@ -21,7 +28,6 @@ pub mod files;
 pub mod journal;
 pub mod journal_monitor;
 pub mod log;
-pub mod log_reason;
 pub mod manuals;
 pub mod mariadbd;
 pub mod memory_pressure;

@@ -1,4 +1,4 @@
-//! Running `mariadbd`: to recover its position, and to serve.
+//! Runs `mariadbd`, as a server or for position recovery, and reads its error log.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -22,29 +22,28 @@ use crate::config::MemberConfig;
 use crate::datadir::DataDir;
 use crate::files::remove_durably;
 use crate::log;
-use crate::log_reason::LogReason;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
 
-/// Starts `mariadbd` for service, in a process group of its own, so that it can be killed together
-/// with its state transfer scripts and does not get a terminal's signals.
+/// Starts the `mariadbd` server in its own process group, so that it can be killed together with its SST scripts and
+/// does not receive terminal signals.
 pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Child> {
     let StartOptions { mode, position, group_name, donors, datadir_fingerprint: _ } = options;
     let mut command = server_command(config)?;
     if let Some(share) = config.mariadb.buffer_pool {
-        // Only the VM knows its memory: templates are rendered by the director.
-        let memory = nix::sys::sysinfo::sysinfo().context("ask for the size of the memory")?.ram_total();
+        // Computed here because the BOSH director, which renders the templates, does not know the VM's memory size.
+        let memory = nix::sys::sysinfo::sysinfo().context("read the VM's memory size")?.ram_total();
         let bytes = (memory / 100 * u64::from(share.percent)).max(share.min_bytes);
         command.arg(format!("--innodb-buffer-pool-size={}M", bytes >> 20));
     }
     if !donors.is_empty() {
-        // Without a comma at the end Galera takes no other one.
+        // Without a trailing comma, Galera uses only the listed donors.
         command.arg(format!("--wsrep-sst-donor={}", donors.join(",")));
     }
     if let Some(group) = group_name {
         command.arg(format!("--wsrep-cluster-name={group}"));
     }
     if let Some(position) = position {
-        // Without it a crashed node comes up on the nil history and counts from 0.
+        // Without a start position, a crashed node starts with the nil state UUID and seqno 0.
         command.arg(format!("--wsrep_start_position={position}"));
     }
     if *mode == StartMode::Bootstrap {
@@ -53,7 +52,7 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     command.spawn().with_context(|| format!("start {}", config.mariadb.program.display()))
 }
 
-/// Kills a `mariadbd` that was just started, and what it started, where it cannot be watched.
+/// Kills a newly started `mariadbd` and its children. Used if the supervisor cannot monitor the process.
 pub fn kill_process_group(pid: u32) {
     if let Ok(pid) = i32::try_from(pid) {
         let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
@@ -61,7 +60,7 @@ pub fn kill_process_group(pid: u32) {
 }
 
 fn server_command(config: &MemberConfig) -> Result<Command> {
-    // The server changes the data long before `mariadb-upgrade` notes its version.
+    // Record the series first: the server modifies the data long before `mariadb-upgrade` records its version.
     if let Some(series) = config.mariadb.series {
         DataDir::new(&config.mariadb.data_dir).write_series_marker(series)?;
     }
@@ -69,19 +68,19 @@ fn server_command(config: &MemberConfig) -> Result<Command> {
     let mut command = Command::new(&config.mariadb.program);
     command
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
-        // State transfer scripts are found by PATH, and may live beside the server.
+        // SST scripts are looked up in PATH, and may be installed next to the server.
         .env("PATH", search_path(config))
-        // By this whatever it starts is known, however that leaves its group and its parent.
+        // Tags every descendant, so that it can be found even after it changes its process group or parent.
         .env(DATADIR_TAG_ENV_VAR, &config.mariadb.data_dir)
         .current_dir(&config.mariadb.data_dir)
         .stdin(Stdio::null())
-        .stdout(error_log.try_clone().context("share the error log")?)
+        .stdout(error_log.try_clone().context("duplicate the error log's file descriptor")?)
         .stderr(error_log)
         .process_group(0);
     Ok(command)
 }
 
-/// Where the server's own programs are found first.
+/// Returns `PATH` with the directory of `mariadbd` prepended.
 pub(crate) fn search_path(config: &MemberConfig) -> String {
     let system = std::env::var("PATH").unwrap_or_else(|_| "/usr/sbin:/usr/bin:/sbin:/bin".into());
     match config.mariadb.program.parent() {
@@ -100,7 +99,7 @@ fn open_error_log(config: &MemberConfig) -> Result<File> {
         .with_context(|| format!("open MariaDB's error log {}", path.display()))
 }
 
-/// What a program does with data at rest, for whoever waits for it: that may take an hour.
+/// Progress counter and cancellation flag for an offline job, such as position recovery, that can take an hour.
 #[derive(Debug, Default)]
 pub struct ProgressCounter {
     cancelled: AtomicBool,
@@ -108,23 +107,22 @@ pub struct ProgressCounter {
 }
 
 impl ProgressCounter {
-    /// Nobody waits for it any more: what is under way is ended, and nothing is begun.
+    /// Cancels the offline job: its running process is killed, and no further step is started.
     pub fn cancel(&self) {
         self.cancelled.store(true, Ordering::Relaxed);
     }
 
-    /// Whether it was given up.
     pub fn is_cancelled(&self) -> bool {
         self.cancelled.load(Ordering::Relaxed)
     }
 
-    /// How often it was seen to have read or written.
+    /// Returns the number of polls in which the job had done I/O since the previous poll.
     pub fn progress_count(&self) -> u64 {
         self.progress_count.load(Ordering::Relaxed)
     }
 }
 
-/// What the server says of its version. Fails where it stands still for `stall` instead.
+/// Returns the output of `mariadbd --version`. Fails if the process does no I/O for `stall_timeout`.
 pub fn read_server_version(config: &MemberConfig, stall_timeout: Duration) -> Result<String> {
     let program = &config.mariadb.program;
     let description = format!("{} --version", program.display());
@@ -137,21 +135,23 @@ pub fn read_server_version(config: &MemberConfig, stall_timeout: Duration) -> Re
     Ok(output.trim().to_owned())
 }
 
-/// Pauses before a recovery that was killed from outside is run again.
+/// Delays before each retry of a position recovery that was killed externally.
 const RECOVERY_RETRY_DELAYS: [Duration; 3] =
     [Duration::from_millis(500), Duration::from_secs(1), Duration::from_secs(2)];
 
-/// Asks the storage engine for its position with `--wsrep-recover`. After a crash this runs InnoDB's
-/// recovery, which may take long; it is bounded by progress, not by the clock. Ends early once `work` is given up.
+/// Recovers the storage engine's position with `mariadbd --wsrep-recover`.
 ///
-/// One that somebody killed (a person, the kernel for want of memory) says nothing about the data, and is run again:
-/// who reads that the position is unknown is told how to go on without it.
+/// After a crash this runs InnoDB recovery, which can be slow, so it times out only if I/O stalls. It returns early if
+/// `progress` is canceled.
+///
+/// A run that is killed externally (by an operator or the OOM killer) reveals nothing about the data and is retried.
+/// Reporting an unknown position would lead the operator to proceed without this member's data.
 pub fn recover_position(config: &MemberConfig, progress: &ProgressCounter) -> Result<RecoveredPosition> {
     for delay in RECOVERY_RETRY_DELAYS {
         match run_wsrep_recover(config, progress)? {
             WsrepRecoverOutcome::Completed(recovered) => return Ok(recovered),
             WsrepRecoverOutcome::Killed(signal) => {
-                log::warn("recovery.killed", &[("signal", &signal), ("again_after_ms", &delay.as_millis())])
+                log::warn("position_recovery.killed", &[("signal", &signal), ("again_after_ms", &delay.as_millis())])
             }
         }
         std::thread::sleep(delay);
@@ -159,18 +159,17 @@ pub fn recover_position(config: &MemberConfig, progress: &ProgressCounter) -> Re
     match run_wsrep_recover(config, progress)? {
         WsrepRecoverOutcome::Completed(recovered) => Ok(recovered),
         WsrepRecoverOutcome::Killed(signal) => {
-            bail!("mariadbd --wsrep-recover was killed again and again, at last by {signal}")
+            bail!("mariadbd --wsrep-recover was killed repeatedly, most recently by {signal}")
         }
     }
 }
 
-/// How one run of the recovery ended.
 enum WsrepRecoverOutcome {
     Completed(RecoveredPosition),
     Killed(Signal),
 }
 
-/// The signal by which somebody ended it; a crash of its own is told by others.
+/// Returns the signal if the process was terminated by SIGKILL or SIGTERM. A crash raises other signals.
 fn external_kill_signal(status: ExitStatus) -> Option<Signal> {
     [Signal::SIGKILL, Signal::SIGTERM].into_iter().find(|s| status.signal() == Some(*s as i32))
 }
@@ -178,13 +177,12 @@ fn external_kill_signal(status: ExitStatus) -> Option<Signal> {
 fn run_wsrep_recover(config: &MemberConfig, progress: &ProgressCounter) -> Result<WsrepRecoverOutcome> {
     kill_orphaned_recovery(config)?;
     let datadir = DataDir::new(&config.mariadb.data_dir);
-    // A log of two-phase commits that a power loss has torn ends each start. Without it no transaction that was
-    // prepared can be decided, and the server says so where there is one; where there is none, nothing was in it that
-    // counts.
+    // A tc.log torn by a power loss aborts every start, so recover with a temporary one. If a prepared transaction
+    // needs the real log, the server reports that and fails. Otherwise the log held nothing of value.
     let tc_log_corrupt = datadir.is_tc_log_corrupt().context("read tc.log")?;
     let temp_tc_log = config.paths.state_dir.join("recovery.tc.log");
     let output_path = config.paths.state_dir.join("recovery.log");
-    // Its own file: the answer must not be mixed with what a server says.
+    // Use a separate log file, so that the result cannot be confused with a server's output.
     let _ = fs::remove_file(&output_path);
     let mut child = server_command(config)?
         .arg("--wsrep-recover")
@@ -205,40 +203,42 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &ProgressCounter) -> Resul
         Some(recovered) if status.success() => {
             if tc_log_corrupt {
                 datadir.quarantine_tc_log()?;
-                log::warn("tc_log.set_aside", &[("why", &LogReason::TcLogTornAndUnused)]);
+                log::warn(
+                    "tc_log.quarantined",
+                    &[("reason", &"tc.log is corrupt, and no prepared transaction needs it")],
+                );
             }
             Ok(WsrepRecoverOutcome::Completed(recovered))
         }
         _ => {
             let errors: Vec<&str> = output.lines().filter(|l| l.contains("[ERROR]")).collect();
-            let message =
-                errors.first().or(output.lines().collect::<Vec<_>>().last()).copied().unwrap_or("it said nothing");
+            let message = errors.first().or(output.lines().collect::<Vec<_>>().last()).copied().unwrap_or("no output");
             bail!(
-                "mariadbd --wsrep-recover ended with {status} and told no position: {message} (all of it: {})",
+                "mariadbd --wsrep-recover ended with {status} and reported no position: {message} (full log: {})",
                 output_path.display()
             )
         }
     }
 }
 
-/// Sets the view in the server's own tables back to `position`, where it is one ahead of that.
+/// Rewinds the view stored in `mysql.wsrep_cluster` to `position` if it is exactly one seqno ahead.
 ///
-/// The server commits each view to `mysql.wsrep_cluster`, and gives the storage engine its seqno afterwards
-/// (sql/wsrep_server_service.cc, `log_view`). Killed in between, it aborts at every IST from then on (wsrep-lib,
-/// `sst_received`). A view holds nothing of a client's, and the IST brings it again. One that is further ahead would
-/// tell of commits beyond the position, and is left alone.
+/// The server commits each view to that table before it updates the storage engine's seqno
+/// (sql/wsrep_server_service.cc, `log_view`). If it is killed in between, it aborts on every later IST (wsrep-lib,
+/// `sst_received`). Rewinding is safe because a view holds no client data and the IST delivers it again. A view that is
+/// further ahead would indicate commits beyond `position`, and is left unchanged.
 pub fn rewind_stored_view(config: &MemberConfig, position: Position, progress: &ProgressCounter) -> Result<()> {
     let (state_uuid, seqno) = (position.state_uuid(), position.seqno());
-    let mut statement = tempfile::tempfile_in(&config.paths.state_dir).context("make a file for a statement")?;
+    let mut statement = tempfile::tempfile_in(&config.paths.state_dir).context("create a temporary SQL file")?;
     let row = format!("cluster_uuid = '{state_uuid}' AND view_seqno = {seqno} + 1");
     writeln!(statement, "UPDATE mysql.wsrep_cluster SET view_seqno = {seqno} WHERE {row};")?;
     statement.rewind()?;
-    let log_path = config.paths.state_dir.join("set-view-back.log");
+    let log_path = config.paths.state_dir.join("reset-view.log");
     let _ = fs::remove_file(&log_path);
     let description = "mariadbd --bootstrap";
     let mut child = server_command(config)?
         .args(["--bootstrap", "--wsrep-on=OFF", "--wsrep-provider=none"])
-        // In the error log it would pass for a life of the server that nobody has watched.
+        // In the main error log, this would look like an unsupervised server run.
         .arg(format!("--log-error={}", log_path.display()))
         .stdin(statement)
         .spawn()
@@ -248,12 +248,12 @@ pub fn rewind_stored_view(config: &MemberConfig, position: Position, progress: &
     Ok(())
 }
 
-/// A recovery whose supervisor died still has the data directory open. It changes nothing that the
-/// next one would not do again, so it is killed.
+/// Kills a position recovery left running by a dead supervisor, because it still has the data directory open. This is
+/// safe because the next recovery repeats its work. Fails if a regular server is running.
 fn kill_orphaned_recovery(config: &MemberConfig) -> Result<()> {
     while let Some((handle, process)) = find_mariadbd(&config.mariadb.defaults_file) {
         if !process.is_offline_run {
-            bail!("mariadbd runs (process {}); a position is recovered only while it is down", process.pid);
+            bail!("mariadbd is running (process {}); position recovery requires it to be stopped", process.pid);
         }
         handle.send_signal(Signal::SIGKILL)?;
         wait_for_exit(handle, Duration::from_secs(30))?;
@@ -261,30 +261,30 @@ fn kill_orphaned_recovery(config: &MemberConfig) -> Result<()> {
     Ok(())
 }
 
-/// Waits for a program that has work to do with a data directory, for as long as it or what it started reads or writes;
-/// ends all of them otherwise, and once it is given up.
+/// Waits for `child` as long as its process tree keeps doing I/O. Kills the tree and fails if there is no I/O for
+/// `stall_timeout`, or if `progress` is canceled.
 pub fn wait_with_stall_timeout(
     child: &mut Child,
     description: &str,
     stall_timeout: Duration,
     progress: &ProgressCounter,
 ) -> Result<ExitStatus> {
-    let pid = i32::try_from(child.id()).context("process number")?;
+    let pid = i32::try_from(child.id()).context("convert the process ID")?;
     let (mut io_bytes, mut last_progress_at) = (0, Instant::now());
     loop {
         if let Some(status) = child.try_wait().with_context(|| format!("wait for {description}"))? {
             return Ok(status);
         }
-        // Not the processor's time: a torn Aria log makes it compute for ever (T1).
+        // Measure I/O, not CPU time: a torn Aria log makes the server spin forever.
         let current_io_bytes = process_tree_io_bytes(pid);
         if current_io_bytes != io_bytes {
             (io_bytes, last_progress_at) = (current_io_bytes, Instant::now());
             progress.progress_count.fetch_add(1, Ordering::Relaxed);
         }
         let reason = if progress.is_cancelled() {
-            "was asked to stop".to_owned()
+            "was canceled".to_owned()
         } else if last_progress_at.elapsed() > stall_timeout {
-            format!("computed for {} s without reading or writing anything", stall_timeout.as_secs())
+            format!("stalled for {} s without reading or writing anything", stall_timeout.as_secs())
         } else {
             std::thread::sleep(Duration::from_millis(20));
             continue;
@@ -295,53 +295,54 @@ pub fn wait_with_stall_timeout(
     }
 }
 
-/// Waits until a process is really gone.
+/// Waits for a killed process to exit. Fails after `timeout`.
 pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> Result<()> {
     let started_at = Instant::now();
     while process.is_alive() {
         if started_at.elapsed() > timeout {
-            bail!("process {} is still there {} s after it was killed", process.pid, timeout.as_secs());
+            bail!("process {} is still running {} s after it was killed", process.pid, timeout.as_secs());
         }
         std::thread::sleep(Duration::from_millis(20));
     }
     Ok(())
 }
 
-/// An exit status as this program passes it on: 128 + number for a signal, and never 0, because a
-/// server that ended by itself did not do what it was started for.
+/// Converts the exit status of `mariadbd` to the supervisor's exit code. A signal becomes 128 + its number. The result
+/// is never 0, because an unrequested server exit is always a failure.
 pub fn to_failure_exit_code(status: ExitStatus) -> u8 {
     let code = status.code().or_else(|| status.signal().map(|s| s + 128)).unwrap_or(1);
     u8::try_from(code).ok().filter(|c| *c != 0).unwrap_or(1)
 }
 
-/// Has what the error log says outlast a power loss.
+/// Fsyncs the MariaDB error log, so that its contents survive a power loss.
 pub fn sync_error_log(config: &MemberConfig) -> Result<()> {
     open_error_log(config)?.sync_data().context("write MariaDB's error log to disk")
 }
 
-/// How long the error log is now: where the lines of the next life begin.
+/// Returns the size of the error log, which is the offset at which the next server run starts logging.
 pub fn error_log_size_bytes(config: &MemberConfig) -> u64 {
     fs::metadata(&config.mariadb.error_log).map(|m| m.len()).unwrap_or_default()
 }
 
-/// The error log from `since` on; at most its last megabyte.
+/// Reads the error log from `offset`, limited to its last 1 MiB, with client-controlled text masked.
 pub fn read_error_log_from(config: &MemberConfig, offset: u64) -> String {
     let (_, bytes) = read_masked_error_log(config, offset).unwrap_or_default();
     untrusted_log_text::masked_to_string(&bytes)
 }
 
-/// Where in the error log the life of this process begins: what is said before that was said by others. A log that was
-/// rotated away since has its lines only.
+/// Returns the error log offset at which the run of process `pid` starts.
+///
+/// Returns 0 if the log has no startup line, because a log rotated since the start contains only that run.
 pub fn run_start_offset(config: &MemberConfig, pid: i32) -> u64 {
     match find_last_run_start(config) {
         (None, _) => 0,
         (Some((process, start_offset)), _) if process == pid => start_offset,
-        // Its own lines are not there.
+        // The last startup line belongs to another process, so `pid` has logged nothing here.
         (Some(_), end) => end,
     }
 }
 
-/// The process whose life began last, and where that is in the error log; and where the log ends.
+/// Returns the PID and offset of the last startup line in the error log, if any, and the log's end offset.
 fn find_last_run_start(config: &MemberConfig) -> (Option<(i32, u64)>, u64) {
     let (mut offset, bytes) = read_masked_error_log(config, 0).unwrap_or_default();
     let mut last = None;
@@ -354,19 +355,19 @@ fn find_last_run_start(config: &MemberConfig) -> (Option<(i32, u64)>, u64) {
     (last, offset)
 }
 
-/// Whether the last life is that of this process, and a full copy came in it.
+/// Returns whether the last run in the error log belongs to `pid` and received an SST.
 pub fn received_sst_in_run(config: &MemberConfig, pid: i32) -> bool {
     let own_run = find_last_run_start(config).0.filter(|(process, _)| *process == pid);
     own_run.is_some_and(|(_, start_offset)| has_received_sst(&read_error_log_from(config, start_offset)))
 }
 
-/// Where what was read begins, and that, with the words of clients marked: nothing that is concluded from the log rests
-/// on them.
+/// Reads the error log with client-controlled text masked, so that no decision can be based on it. Returns the offset
+/// of the first byte read, and the bytes.
 fn read_masked_error_log(config: &MemberConfig, offset: u64) -> std::io::Result<(u64, Vec<u8>)> {
     const MAX_BYTES: u64 = 1024 * 1024;
     let mut file = File::open(&config.mariadb.error_log)?;
     let length = file.metadata()?.len();
-    // A log that was rotated away in between begins anew.
+    // A log shorter than `offset` was rotated, so read it from the start.
     let offset = if offset > length { 0 } else { offset };
     let from = offset.max(length.saturating_sub(MAX_BYTES));
     let lookbehind = from.min(untrusted_log_text::MASK_LOOKBEHIND_BYTES);
@@ -378,13 +379,13 @@ fn read_masked_error_log(config: &MemberConfig, offset: u64) -> std::io::Result<
     Ok((from, bytes))
 }
 
-/// What the error log proves of the server's last life. Only what it says counts.
+/// Returns the markers that the last server run wrote to the error log. A missing marker proves nothing.
 pub fn last_run_markers(config: &MemberConfig) -> Vec<LogMarker> {
     scan_last_run(&read_error_log_from(config, 0))
 }
 
-/// The lines of the error log, from `since` on, that say why a server ended: its last errors, and before them what
-/// is behind many of them, which scripts of state transfers tell in words of their own.
+/// Returns the error log lines after `offset` that explain a server exit: the last three errors, preceded by any "No
+/// space left on device" line that an SST script logged without the `[ERROR]` tag.
 pub fn last_error_lines(config: &MemberConfig, offset: u64) -> Vec<String> {
     let text = read_error_log_from(config, offset);
     let cause = text.lines().find(|l| l.contains("No space left on device") && !l.contains("[ERROR]"));
@@ -401,7 +402,7 @@ mod tests {
     use super::*;
     use crate::config;
 
-    /// A member whose files are all in a folder of its own, and whose `mariadbd` is this script.
+    /// Returns a member configuration rooted in `dir`, with the script `mariadbd` as its server.
     fn test_config(dir: &Path, mariadbd: &str) -> MemberConfig {
         let golden = include_str!("../../spec/golden/member.json").replace("/var/vcap", &dir.display().to_string());
         fs::write(dir.join("member.yml"), golden).unwrap();
@@ -430,11 +431,12 @@ mod tests {
 
         let always = "#!/bin/sh\nkill -KILL $$\n";
         let failed = recover_position(&test_config(dir.path(), always), &ProgressCounter::default()).unwrap_err();
-        assert!(failed.to_string().contains("killed again and again"), "{failed:#}");
+        assert!(failed.to_string().contains("killed repeatedly"), "{failed:#}");
     }
 
+    // A supervisor that adopts a running server reads only the log lines of that run.
+    // Covers: A1, H17
     #[test]
-    // A1, H17: a supervisor that takes a server over reads the lines of that one's life.
     fn log_lines_of_earlier_runs_are_skipped() {
         let dir = tempfile::tempdir().unwrap();
         let config = test_config(dir.path(), "");
@@ -446,9 +448,9 @@ mod tests {
         let second: &[u8] = b"Starting MariaDB 1 as process 8\nshort\n";
         let both = [first, second].concat();
         assert_eq!(log_of_run(&both, 8), String::from_utf8_lossy(second));
-        assert_eq!(log_of_run(&both, 9), "", "its lines are not there");
+        assert_eq!(log_of_run(&both, 9), "", "the process has no lines in the log");
         assert!(log_of_run(first, 7).ends_with("on joiner\n"));
-        assert_eq!(log_of_run(b"short\n", 8), "short\n", "its first line was rotated away");
+        assert_eq!(log_of_run(b"short\n", 8), "short\n", "the startup line was rotated away");
     }
 
     #[test]

@@ -1,11 +1,11 @@
-//! What the kernel tells of memory that ran short.
+//! Reads OOM kill and swap counters from `/proc`.
 
-/// How many processes it has killed for memory since the boot, in all containers.
+/// Returns the number of processes that the OOM killer has killed since boot, across all containers.
 pub fn oom_kill_count() -> Option<u64> {
     read_proc_counter("/proc/vmstat", "oom_kill ")
 }
 
-/// How many bytes of this process are in swap.
+/// Returns how many bytes of the process's memory are swapped out.
 pub fn swapped_bytes(pid: i32) -> Option<u64> {
     read_proc_counter(&format!("/proc/{pid}/status"), "VmSwap:")?.checked_mul(1024)
 }

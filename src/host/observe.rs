@@ -1,4 +1,5 @@
-//! Takes an observation of this VM's member. Fetches only; every part is bounded.
+//! Observes the local member's files, processes, supervisor and SQL status. Makes no decisions, and every probe has a
+//! timeout.
 
 use std::path::Path;
 
@@ -22,7 +23,6 @@ use crate::state_store::StateStore;
 use crate::supervisor_poller::UNRESPONSIVE_MESSAGE;
 use crate::{client_drain, log, sql};
 
-/// Who we are.
 pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIdentity {
     MemberIdentity {
         name: own_member.name.clone(),
@@ -37,8 +37,8 @@ pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIden
     }
 }
 
-/// What can be seen without asking anybody: files, processes, memory. `supervisor` and `sql` are what
-/// was learned already.
+/// Builds an observation from local files, processes and the persisted member state, plus the `supervisor` and `sql`
+/// results that the caller has already polled.
 pub fn observe_files_and_processes(
     config: &MemberConfig,
     own_member: &Member,
@@ -91,7 +91,8 @@ pub fn observe_files_and_processes(
     }
 }
 
-/// The same of this VM's member, with everything asked now. For programs that run beside supervisor and agent.
+/// Observes the local member directly, with fresh SQL and supervisor polls. For programs other than the supervisor and
+/// the agent.
 pub fn observe_local_member(config: &MemberConfig) -> Result<Observation> {
     let own_member = config.self_and_peers()?.0;
     let sql_probe = sql::probe_server(&config.mariadb.socket, &config.mariadb.admin_user);
@@ -99,34 +100,33 @@ pub fn observe_local_member(config: &MemberConfig) -> Result<Observation> {
     Ok(Observation { crashes, ..observe_files_and_processes(config, own_member, poll_supervisor(config), sql_probe) })
 }
 
-/// For how many seconds a process has run.
 fn process_age_secs(process: &ServerProcess) -> Option<u64> {
-    /// The unit of start times in /proc, the same on all machines that we know.
+    /// Clock ticks per second (`USER_HZ`) for start times in `/proc`. The same on all known platforms.
     const TICKS_PER_SECOND: u64 = 100;
     let uptime = std::fs::read_to_string("/proc/uptime").ok()?;
     let since_boot: u64 = uptime.split(['.', ' ']).next()?.parse().ok()?;
     Some(since_boot.saturating_sub(process.start_ticks / TICKS_PER_SECOND))
 }
 
-/// How many bytes are free on the file system of this directory.
+/// Returns the bytes available to unprivileged users on the file system that contains `dir`.
 pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
     let space = nix::sys::statvfs::statvfs(dir).ok()?;
     Some(space.blocks_available().saturating_mul(space.fragment_size()))
 }
 
-/// What `galera-start` says.
+/// Polls the local supervisor's status. A timeout is reported as [`SupervisorPoll::Absent`].
 pub fn poll_supervisor(config: &MemberConfig) -> SupervisorPoll {
     try_poll_supervisor(&config.paths.run_dir)
         .unwrap_or_else(|| SupervisorPoll::Absent { reason: UNRESPONSIVE_MESSAGE.into() })
 }
 
-/// None where it runs and gives no answer in time.
+/// Polls the local supervisor's status. Returns `None` if it is running but does not respond in time.
 pub fn try_poll_supervisor(run_dir: &Path) -> Option<SupervisorPoll> {
     use std::io::ErrorKind::TimedOut;
     use std::io::ErrorKind::WouldBlock;
     match send_request(run_dir, &ControlRequest::Status) {
         Ok(ControlReply::Status(status)) => Some(SupervisorPoll::Present(status)),
-        Ok(other) => Some(SupervisorPoll::Absent { reason: format!("unexpected answer {other:?}") }),
+        Ok(other) => Some(SupervisorPoll::Absent { reason: format!("unexpected reply {other:?}") }),
         Err(e) => {
             let error_kind = e.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind);
             (!matches!(error_kind, Some(TimedOut | WouldBlock)))
@@ -135,13 +135,14 @@ pub fn try_poll_supervisor(run_dir: &Path) -> Option<SupervisorPoll> {
     }
 }
 
-/// No socket, or one that nobody listens on, is what a supervisor leaves that has ended.
+/// Explains a failed supervisor poll. A missing socket, or one without a listener, means that the supervisor has
+/// exited.
 fn describe_absent_supervisor(error: &anyhow::Error) -> String {
     use std::io::ErrorKind::ConnectionRefused;
     use std::io::ErrorKind::NotFound;
     match error.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
         Some(NotFound | ConnectionRefused) => {
-            "nor does galera-start; unless monit starts it: monit start mariadb".into()
+            "galera-start is not running either; if monit does not start it, run: monit start mariadb".into()
         }
         _ => format!("galera-start does not answer: {}", error.root_cause()),
     }

@@ -1,5 +1,5 @@
-//! The operator's hooks: executables that are told what happens (S20). Each runs by itself, without a shell,
-//! with its facts in the environment and as JSON on stdin, and not for longer than its limit.
+//! Runs operator-supplied hook executables on cluster events. Hooks run one at a time, without a shell and with a
+//! timeout. They receive the event's details in environment variables and as JSON on stdin.
 
 use std::fs;
 use std::io::{Read, Write};
@@ -18,21 +18,20 @@ use serde_json::Value;
 use crate::config::OperatorHooksConfig;
 use crate::{log, safe_path};
 
-/// When a hook runs. Each has a folder of its name.
+/// The event that triggers an operator hook. Each event has its own hook directory.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OperatorHookKind {
-    /// The diagnosis of the cluster changed.
+    /// The cluster's diagnosis changed.
     OnDiagnosis,
-    /// A member is about to be made primary; a failure of this hook prevents that.
+    /// A member is about to be bootstrapped. A failing hook vetoes the bootstrap.
     PreBootstrap,
-    /// The cluster is back.
+    /// The cluster has recovered after a bootstrap.
     PostBootstrap,
-    /// A recovery failed.
+    /// A cluster recovery failed.
     OnFailed,
 }
 
 impl OperatorHookKind {
-    /// The name of its folder.
     pub fn dir_name(self) -> &'static str {
         match self {
             OperatorHookKind::OnDiagnosis => "on-diagnosis",
@@ -43,38 +42,35 @@ impl OperatorHookKind {
     }
 }
 
-/// A hook that ran, or should have.
+/// Result of running, or failing to start, one operator hook.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperatorHookResult {
-    /// The executable.
     pub executable: PathBuf,
-    /// What went wrong, if anything, in words.
+    /// Description of the hook's failure; `None` if it succeeded.
     pub error: Option<String>,
-    /// The end of what it said.
+    /// The hook's stdout followed by its stderr, each truncated to the first 16 KiB.
     pub output: String,
 }
 
 impl OperatorHookResult {
-    /// Whether it did what it should.
     pub fn succeeded(&self) -> bool {
         self.error.is_none()
     }
 
-    /// In a sentence: `hook x ended with exit status: 3; it said: ...`.
+    /// Formats the result as one line, such as `hook x ended with exit status: 3; output: ...`.
     pub fn describe(&self) -> String {
-        let output = self.output.lines().last().map(|l| format!("; it said: {l}")).unwrap_or_default();
-        let outcome = self.error.as_deref().unwrap_or("did its work");
+        let output = self.output.lines().last().map(|l| format!("; output: {l}")).unwrap_or_default();
+        let outcome = self.error.as_deref().unwrap_or("succeeded");
         format!("hook {} {outcome}{output}", self.executable.display())
     }
 }
 
-/// The most that is kept of what a hook says, in bytes; the rest is read and dropped.
+/// Maximum output captured from each of a hook's stdout and stderr. The rest is read and discarded.
 const MAX_OUTPUT_BYTES: usize = 16 * 1024;
-/// How often a running hook is looked at.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Runs all executables of this kind, one after the other, in the order of their names. `meanwhile` is called
-/// again and again while one runs.
+/// Runs all hooks for the event `kind`, one at a time in name order. `on_tick` is called repeatedly while a hook is
+/// running.
 pub fn run_hooks(
     hooks: &OperatorHooksConfig,
     kind: OperatorHookKind,
@@ -88,20 +84,20 @@ pub fn run_hooks(
             Err(e) => (Some(format!("was not run: {e:#}")), String::new()),
         };
         for line in output.lines() {
-            log::info("hook.said", &[("hook", &executable.display()), ("line", &line)]);
+            log::info("hook.output", &[("hook", &executable.display()), ("line", &line)]);
         }
         let result = OperatorHookResult { executable, error, output };
         match &result.error {
-            None => log::info("hook.ran", &[("hook", &result.executable.display())]),
-            Some(reason) => log::warn("hook.failed", &[("hook", &result.executable.display()), ("why", reason)]),
+            None => log::info("hook.succeeded", &[("hook", &result.executable.display())]),
+            Some(reason) => log::warn("hook.failed", &[("hook", &result.executable.display()), ("reason", reason)]),
         }
         results.push(result);
     }
     results
 }
 
-/// The executables of this kind. A `*` in the directory stands for every folder there, so that each job on the
-/// VM may bring hooks of its own.
+/// Lists the hook executables for the event `kind`. A `*` in `directory` matches any directory, so that each BOSH job
+/// on the VM can supply its own hooks.
 fn find_hook_executables(directory: &str, kind: OperatorHookKind) -> Vec<PathBuf> {
     let mut dirs = vec![PathBuf::from("/")];
     for part in Path::new(directory).components().skip(1).map(|c| c.as_os_str()) {
@@ -121,7 +117,7 @@ fn sorted_dir_entries(hook_dir: &Path) -> Vec<PathBuf> {
 }
 
 fn spawn_hook(hook: &Path, kind: OperatorHookKind, payload: &Value) -> Result<Child> {
-    // What others than root and ourselves may write, or put there, is not run: it would get our rights.
+    // Refuse a hook that another user could modify or replace, because it would run with our privileges.
     let mut command = Command::new(safe_path::resolve_trusted_path(hook)?);
     command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("GALERA_EVENT", kind.dir_name());
     for (name, value) in payload.as_object().into_iter().flatten() {
@@ -133,9 +129,9 @@ fn spawn_hook(hook: &Path, kind: OperatorHookKind, payload: &Value) -> Result<Ch
         command.env(format!("GALERA_{}", name.to_ascii_uppercase()), value);
     }
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).current_dir("/").process_group(0);
-    let mut child = command.spawn().context("start it")?;
+    let mut child = command.spawn().context("start the hook")?;
     let (stdin, payload) = (child.stdin.take(), payload.to_string());
-    // One that does not read must not hold this up; its pipe breaks when it ends.
+    // Write on a thread, so that a hook that ignores stdin cannot block us. The pipe breaks when the hook exits.
     std::thread::spawn(move || stdin.map(|mut pipe| pipe.write_all(payload.as_bytes())));
     Ok(child)
 }
@@ -153,7 +149,7 @@ fn wait_for_hook(mut child: Child, timeout: Duration, on_tick: &mut dyn FnMut())
         }
         on_tick();
     };
-    // Whatever it left behind ends with it.
+    // Kill any processes that the hook left behind.
     if let Ok(group) = group {
         let _ = killpg(group, Signal::SIGKILL);
     }
@@ -165,12 +161,12 @@ fn wait_for_hook(mut child: Child, timeout: Duration, on_tick: &mut dyn FnMut())
             Some(format!("was killed: it took longer than {}", humantime::format_duration(timeout)))
         }
     };
-    // A process that left the group may still have the pipe; nobody waits for it.
+    // A process that left the group may still hold the pipe open, so wait only briefly.
     let output = [out, err].into_iter().flatten().filter_map(|pipe| pipe.recv_timeout(Duration::from_secs(1)).ok());
     (failed, output.collect())
 }
 
-/// Reads a pipe to its end, and keeps the beginning.
+/// Drains a pipe on a background thread and delivers its first `MAX_OUTPUT_BYTES` at end of file.
 fn capture_output(mut pipe: impl Read + Send + 'static) -> std::sync::mpsc::Receiver<String> {
     let (sender, output) = channel();
     std::thread::spawn(move || {
@@ -222,7 +218,7 @@ mod tests {
         );
         assert!(results[0].succeeded());
         assert!(
-            results[1].describe().ends_with("2 ended with exit status: 3; it said: no"),
+            results[1].describe().ends_with("2 ended with exit status: 3; output: no"),
             "{}",
             results[1].describe()
         );
@@ -244,7 +240,7 @@ mod tests {
             std::thread::sleep(Duration::from_millis(20));
             ProcessHandle::from_pid(child).is_none()
         });
-        assert!(gone, "its child was killed with it");
+        assert!(gone, "the hook's child process must be killed too");
     }
 
     // Covers: C1
@@ -253,14 +249,14 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         write_hook(dir.path(), "1", "exit 0", 0o777);
         assert!(
-            run_pre_bootstrap_hooks(dir.path(), Value::Null)[0].describe().contains("was not run: others"),
-            "and counts as failed"
+            run_pre_bootstrap_hooks(dir.path(), Value::Null)[0].describe().contains("was not run: users other than"),
+            "a skipped hook counts as failed"
         );
-        // Nor one whose folder they may write, where they could put another one in its place.
+        // A hook in a world-writable directory is refused too, because it could be replaced.
         write_hook(dir.path(), "1", "exit 0", 0o750);
         fs::set_permissions(dir.path().join("job/hooks"), fs::Permissions::from_mode(0o777)).unwrap();
         let results = run_pre_bootstrap_hooks(dir.path(), Value::Null);
-        assert!(results[0].describe().contains("others than its owner may write"), "{}", results[0].describe());
+        assert!(results[0].describe().contains("users other than the owner can write to"), "{}", results[0].describe());
         assert_eq!(find_hook_executables("/nowhere/*/hooks", OperatorHookKind::OnFailed), Vec::<PathBuf>::new());
     }
 }

@@ -1,4 +1,4 @@
-//! Ports: which have a listener here, and what a connect to a peer meets.
+//! Lists the local listening TCP ports, and probes the ports of other members.
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -12,7 +12,7 @@ use rustix::net::{AddressFamily, SocketFlags, SocketType, connect, socket_with};
 
 use crate::dns;
 
-/// The TCP ports of this VM that have a listener, from /proc/net.
+/// Returns the TCP ports that have a listener on this VM, from `/proc/net`.
 pub fn listening_tcp_ports() -> BTreeSet<u16> {
     ["/proc/net/tcp", "/proc/net/tcp6"]
         .iter()
@@ -29,19 +29,19 @@ fn parse_listening_port(line: &str) -> Option<u16> {
     u16::from_str_radix(local.rsplit_once(':')?.1, 16).ok()
 }
 
-/// Tries a port, and its server does not notice.
+/// Probes a TCP port with a half-open connection, which the listening server does not notice.
 pub fn probe_port(address: &str, port: u16, timeout: Duration) -> PortProbe {
     let Ok(target) = dns::resolve_blocking(address, port, timeout) else {
         return PortProbe::NoResponse;
     };
     classify_connect_result(half_open_probe_socket(target).and_then(|socket| {
-        // Linux lets a connect take as long as a send may: see socket(7).
+        // On Linux the send timeout also limits connect; see socket(7).
         set_socket_timeout(&socket, Timeout::Send, Some(timeout))?;
         Ok(connect(&socket, &target)?)
     }))
 }
 
-/// The same, without a thread of its own.
+/// Async version of [`probe_port`].
 pub async fn probe_port_async(address: &str, port: u16, timeout: Duration) -> PortProbe {
     let connect = async {
         let target = dns::resolve(address, port, timeout).await.map_err(std::io::Error::other)?;
@@ -55,8 +55,8 @@ pub async fn probe_port_async(address: &str, port: u16, timeout: Duration) -> Po
     }
 }
 
-/// A socket that holds back the last ACK of its handshake, and resets when it is closed, as HAProxy's checks do. So the
-/// server accepts nothing. With TLS, Galera 26.4.27 logs each connection that it accepts and that says nothing.
+/// Creates a socket that delays the final handshake ACK and sends RST on close, like HAProxy's checks, so the server
+/// never accepts the connection. With TLS, Galera 26.4.27 logs every accepted connection that sends nothing.
 fn half_open_probe_socket(target: SocketAddr) -> std::io::Result<TcpStream> {
     let family = if target.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
     let socket = socket_with(family, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
@@ -68,7 +68,7 @@ fn half_open_probe_socket(target: SocketAddr) -> std::io::Result<TcpStream> {
 fn classify_connect_result<T>(result: std::io::Result<T>) -> PortProbe {
     match result {
         Ok(_) => PortProbe::Open,
-        // The VM answered, and nobody listens there. Everything else says nothing about the VM.
+        // A refusal proves that the VM is up and has no listener. Other errors prove nothing about the VM.
         Err(e) if e.kind() == ErrorKind::ConnectionRefused => PortProbe::Refused,
         Err(_) => PortProbe::NoResponse,
     }
@@ -87,7 +87,7 @@ mod tests {
         let port = listener.local_addr().unwrap().port();
         assert_eq!(probe_port("127.0.0.1", port, Duration::from_secs(1)), PortProbe::Open);
         assert!(listening_tcp_ports().contains(&port));
-        // Nobody listens there. (A listener that is dropped may live on for a moment, in a child of another test.)
+        // Use an address without a listener. A dropped listener could briefly survive in another test's child process.
         assert_eq!(probe_port("127.77.77.77", port, Duration::from_secs(1)), PortProbe::Refused);
         assert_eq!(probe_port("no such host.invalid", port, Duration::from_secs(1)), PortProbe::NoResponse);
     }
@@ -102,7 +102,7 @@ mod tests {
             assert_eq!(probe_port("127.0.0.1", port, timeout), PortProbe::Open);
             assert_eq!(runtime.block_on(probe_port_async("127.0.0.1", port, timeout)), PortProbe::Open);
         }
-        // The ACK is held back for 200 ms only, and a busy machine may take longer now and then.
+        // The ACK is delayed by only 200 ms, which a busy machine occasionally exceeds.
         assert!(listener.incoming().map_while(Result::ok).count() < 10);
     }
 

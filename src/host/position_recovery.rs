@@ -1,5 +1,5 @@
-//! Finds where a member stands whose `mariadbd` is down: by its files, by what the error log of its last life says, and
-//! by `--wsrep-recover` where that must be asked.
+//! Determines the position of a member whose `mariadbd` is stopped, from its files, the last run's error log and, if
+//! necessary, `--wsrep-recover`.
 
 use galera::log_markers::{last_bootstrap_position, stored_view_ahead_of_position};
 use galera::position::Position;
@@ -17,7 +17,8 @@ use crate::log;
 use crate::mariadbd::{self, ProgressCounter};
 use crate::upgrade::ensure_no_downgrade;
 
-/// Looks; this may take as long as the storage engine's recovery. Ends early once `work` is given up.
+/// Inspects the data directory of a stopped server and determines its position. This can take as long as InnoDB
+/// recovery, and returns early if `progress` is canceled.
 pub fn determine_offline_position(
     config: &MemberConfig,
     disk: &DatadirState,
@@ -25,11 +26,11 @@ pub fn determine_offline_position(
     progress: &ProgressCounter,
 ) -> DatadirInspection {
     let datadir = DataDir::new(&config.mariadb.data_dir);
-    // After a power loss no earlier life may be the last one in the log than that which is judged here.
+    // Fsync the log, so that a power loss cannot make an earlier run appear to be the last one.
     if let Err(e) = mariadbd::sync_error_log(config) {
-        log::warn("error_log.not_on_disk", &[("why", &format!("{e:#}"))]);
+        log::warn("error_log.fsync_failed", &[("reason", &format!("{e:#}"))]);
     }
-    // Only a join that has not ended needs to know whether its data was touched; it may be many files.
+    // Fingerprinting can scan many files, and is only needed to check whether an unfinished join modified the data.
     let is_joining = member_state.pending_join.is_some();
     let last_run = mariadbd::last_run_markers(config);
     let evidence = LastRunEvidence {
@@ -48,7 +49,7 @@ pub fn determine_offline_position(
     let recover = || mariadbd::recover_position(config, progress).map_err(|e| format!("{e:#}"));
     let (position_status, suspicion) = match ensure_no_downgrade(config) {
         Ok(()) => position::determine_offline_position(disk, member_state, &evidence, recover),
-        // After a reboot no pre-start has said so.
+        // Checked here too, because BOSH does not run pre-start after a reboot.
         Err(e) => {
             (PositionStatus::unknown(UnknownPositionReason::RecoveryFailed, format!("{e:#}")), DataSuspicion::None)
         }
@@ -58,12 +59,12 @@ pub fn determine_offline_position(
         position_status.position().filter(|recovered| stored_view_ahead_of_position(&last_run) == next(recovered))
     {
         match mariadbd::rewind_stored_view(config, position, progress) {
-            Ok(()) => log::warn("view.set_back", &[("to", &position)]),
-            // The next start aborts as the last one did, and this is tried again.
-            Err(e) => log::warn("view.not_set_back", &[("why", &format!("{e:#}"))]),
+            Ok(()) => log::warn("view.reset", &[("to", &position)]),
+            // The next start will abort like the last one, and the rewind is then retried.
+            Err(e) => log::warn("view.reset_failed", &[("reason", &format!("{e:#}"))]),
         }
     }
-    // Recovery has written to the data that it looked at; from here on it is to stay the same again.
+    // Position recovery writes to the data files, so take a new fingerprint as the baseline.
     let fingerprint = (suspicion == DataSuspicion::JoinInterrupted).then(|| datadir.fingerprint().ok()).flatten();
     let unrecorded_bootstrap = has_unrecorded_bootstrap(disk, member_state, &evidence)
         .then(|| last_bootstrap_position(&mariadbd::read_error_log_from(config, 0)));

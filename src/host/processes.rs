@@ -1,4 +1,5 @@
-//! Processes, from /proc. A pid file proves nothing, in either direction (K3, K11).
+//! Finds, measures and kills processes through `/proc`. Pid files are not used: one can be stale, or missing while the
+//! process runs.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -13,31 +14,29 @@ use nix::unistd::Pid;
 use protocol::supervisor::running::donor_watchdog::DonorSample;
 use protocol::types::process::{ProcessId, ServerProcess};
 
-/// One process as /proc shows it. Its start time tells it from a later one with the same number.
+/// Handle to a process, identified by PID and start time so that a reused PID does not match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ProcessHandle {
-    /// Process id.
     pub pid: i32,
     start_ticks: u64,
 }
 
 impl ProcessHandle {
-    /// The living process of this number; none if there is none, or only a zombie.
+    /// Returns a handle to the running process with this PID, or `None` if there is none or it is a zombie.
     pub fn from_pid(pid: i32) -> Option<ProcessHandle> {
         Some(read_handle_and_name(pid)?.0)
     }
 
-    /// What tells this process from any other.
     pub fn process_id(&self) -> ProcessId {
         ProcessId { pid: self.pid, start_ticks: self.start_ticks }
     }
 
-    /// Whether this very process still lives.
+    /// Returns whether the process is still running. A new process with the same PID does not count.
     pub fn is_alive(&self) -> bool {
         ProcessHandle::from_pid(self.pid) == Some(*self)
     }
 
-    /// Sends a signal, if it still lives.
+    /// Sends a signal to the process. Does nothing if it has exited.
     pub fn send_signal(&self, signal: Signal) -> Result<()> {
         if !self.is_alive() {
             return Ok(());
@@ -46,7 +45,8 @@ impl ProcessHandle {
             .with_context(|| format!("send {signal} to process {}", self.pid))
     }
 
-    /// Sends a signal to its whole process group, state transfer scripts included, if it leads one.
+    /// Sends a signal to the whole process group, including SST scripts, if the process leads one. Otherwise signals
+    /// only the process.
     pub fn send_signal_to_group(&self, signal: Signal) -> Result<()> {
         let is_group_leader = nix::unistd::getpgid(Some(Pid::from_raw(self.pid))).is_ok_and(|g| g.as_raw() == self.pid);
         if !is_group_leader || !self.is_alive() {
@@ -57,14 +57,14 @@ impl ProcessHandle {
     }
 }
 
-/// The living process of this number, and its short name.
+/// Reads a running process's handle and command name from `/proc/PID/stat`.
 fn read_handle_and_name(pid: i32) -> Option<(ProcessHandle, String)> {
     let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-    // The name, in brackets, may hold anything; the rest begins after the last bracket.
+    // The name in parentheses can contain any character, so split at the last closing parenthesis.
     let (head, rest) = stat.rsplit_once(')')?;
     let mut fields = rest.split_whitespace();
     let state = fields.next()?;
-    // Field 22 of proc(5); two are gone before the bracket, one was the state.
+    // Field 22 in proc(5). The PID, name and state have already been consumed.
     let start_ticks = fields.nth(18)?.parse().ok()?;
     let name = head.split_once('(')?.1.to_owned();
     (state != "Z" && state != "X").then_some((ProcessHandle { pid, start_ticks }, name))
@@ -77,19 +77,18 @@ fn ignore_esrch(sent: nix::Result<()>) -> nix::Result<()> {
     }
 }
 
-/// What a server may be called.
+/// Executable names of the MariaDB server.
 const SERVER_PROGRAM_NAMES: [&str; 2] = ["mariadbd", "mysqld"];
 
-/// Where a server reads its options that was not told where: as distributions start it.
+/// Option files that a server reads if started without `--defaults-file`, as distribution packages do.
 const DISTRO_DEFAULTS_FILES: [&str; 2] = ["/etc/mysql/my.cnf", "/etc/my.cnf"];
 
-/// Whether this is the command line of a server.
 fn is_server_command(arguments: &[String]) -> bool {
     let name = arguments.first().and_then(|program| Path::new(program).file_name());
     name.is_some_and(|name| SERVER_PROGRAM_NAMES.iter().any(|server| name == *server))
 }
 
-/// Whether a server with these arguments has this defaults file.
+/// Returns whether a server with these arguments reads `defaults_file`, explicitly or by default.
 fn uses_defaults_file(arguments: &[String], defaults_file: &Path) -> bool {
     match arguments.iter().find_map(|a| a.strip_prefix("--defaults-file=")) {
         Some(given) => Path::new(given) == defaults_file,
@@ -98,7 +97,7 @@ fn uses_defaults_file(arguments: &[String], defaults_file: &Path) -> bool {
     }
 }
 
-/// The `mariadbd` that runs with this defaults file, and what its command line tells.
+/// Finds the running `mariadbd` that uses `defaults_file`, and parses its command line.
 pub fn find_mariadbd(defaults_file: &Path) -> Option<(ProcessHandle, ServerProcess)> {
     let mut found: Vec<(ProcessHandle, ServerProcess)> = all_pids()
         .filter_map(|pid| {
@@ -108,12 +107,12 @@ pub fn find_mariadbd(defaults_file: &Path) -> Option<(ProcessHandle, ServerProce
             Some((handle, parse_server_process(handle.process_id(), &arguments)))
         })
         .collect();
-    // A recovery beside a server would be the lesser fact.
+    // Prefer a real server to a position recovery that runs at the same time.
     found.sort_by_key(|(handle, process)| (process.is_offline_run, handle.start_ticks));
     found.into_iter().next()
 }
 
-/// The `garbd` that runs with this working directory, and the name of its group.
+/// Finds the running `garbd` that uses `workdir`. Returns its handle and its Galera group name.
 pub fn find_garbd(workdir: &Path) -> Option<(ProcessHandle, String)> {
     let wanted = format!("--workdir={}", workdir.display());
     all_pids().find_map(|pid| {
@@ -125,21 +124,23 @@ pub fn find_garbd(workdir: &Path) -> Option<(ProcessHandle, String)> {
     })
 }
 
-/// In the environment of each `mariadbd` that is started here, and of all that it starts: its data directory.
-pub const DATADIR_TAG_ENV_VAR: &str = "MARIADB_GALERA_BELOW";
-/// What forks while it is killed is met in another round.
+/// Environment variable that tags each `mariadbd` started by this release, and its descendants, with the data
+/// directory.
+pub const DATADIR_TAG_ENV_VAR: &str = "MARIADB_GALERA_ANCESTOR";
+/// Maximum number of kill passes. Repeating catches processes that fork while being killed.
 const MAX_KILL_ROUNDS: usize = 5;
 
-/// Ends what a `mariadbd` left behind when it died, none if one runs on this data directory. The scripts of state
-/// transfers live on, hold the port, and keep the other side's transfer waiting; so does what they started, which need
-/// not be in their group: `timeout` makes one of its own. Returns how many there were.
+/// Kills the SST processes left behind by a dead `mariadbd`. Returns their number, or `None` if a server is running.
+///
+/// Orphaned SST scripts keep the port open and keep the other side of the transfer waiting. So do their children, which
+/// may be in another process group, because `timeout` creates its own.
 pub fn kill_orphaned_sst_processes(defaults_file: &Path, data_dir: &Path) -> Option<usize> {
     if find_mariadbd(defaults_file).is_some() {
         return None;
     }
     let mut killed = 0;
     for _ in 0..MAX_KILL_ROUNDS {
-        // One that was begun by somebody else than us has no mark: then a script's group tells what is below it.
+        // A server that was started manually has no tag, so also kill the process groups of its SST scripts.
         let scripts =
             all_pids().filter(|pid| read_cmdline(*pid).is_some_and(|a| is_sst_script_for_datadir(&a, data_dir)));
         let groups: Vec<Pid> = scripts.filter_map(|pid| nix::unistd::getpgid(Some(Pid::from_raw(pid))).ok()).collect();
@@ -169,7 +170,7 @@ fn is_sst_script_for_datadir(arguments: &[String], data_dir: &Path) -> bool {
     is_sst_script(arguments) && arguments.iter().any(|argument| Path::new(argument) == data_dir)
 }
 
-/// Whether this is a script of a state transfer, which a shell runs.
+/// Returns whether a command line is a shell running a `wsrep_sst_*` script.
 fn is_sst_script(arguments: &[String]) -> bool {
     arguments.iter().take(3).any(|argument| argument.contains("wsrep_sst_"))
 }
@@ -184,7 +185,7 @@ fn parse_server_process(process_id: ProcessId, arguments: &[String]) -> ServerPr
         pid: process_id.pid,
         start_ticks: process_id.start_ticks,
         has_new_cluster_flag: has("--wsrep-new-cluster"),
-        // `--bootstrap` runs statements on data at rest, and has nothing to do with Galera's bootstrap.
+        // `--bootstrap` runs SQL statements offline and is unrelated to a Galera bootstrap.
         is_offline_run: has("--wsrep-recover") || has("--bootstrap"),
         start_position: value("--wsrep-start-position").and_then(|p| p.parse().ok()),
         group_name: value("--wsrep-cluster-name").map(str::to_owned),
@@ -194,7 +195,7 @@ fn parse_server_process(process_id: ProcessId, arguments: &[String]) -> ServerPr
     }
 }
 
-/// The process of this program that was given this file, and not one that it forked itself.
+/// Finds the top-level process of `program` that has `file` as an argument, ignoring its forked children.
 pub fn find_root_process(program: &str, file: &Path) -> Option<ProcessHandle> {
     let matches_program = |pid: i32| {
         let arguments = read_cmdline(pid).unwrap_or_default();
@@ -206,14 +207,15 @@ pub fn find_root_process(program: &str, file: &Path) -> Option<ProcessHandle> {
         .find_map(ProcessHandle::from_pid)
 }
 
-/// Ends this program, with all that it started, where it was given this socket. Whether there was one.
+/// Kills every instance of `program` that was started with `--socket=<socket>`, and its process group. Returns whether
+/// any was found.
 pub fn kill_clients_of_socket(program: &Path, socket: &Path) -> bool {
     let wanted = format!("--socket={}", socket.display());
     let uses_socket = |pid: &i32| {
         read_cmdline(*pid)
             .is_some_and(|a| a.first().is_some_and(|first| Path::new(first) == program) && a.contains(&wanted))
     };
-    // It leads its group; a process that it forked and that has its arguments still goes with it.
+    // The client leads its process group, so this also kills forked children that still have its arguments.
     let found: Vec<ProcessHandle> = all_pids().filter(uses_socket).filter_map(ProcessHandle::from_pid).collect();
     for handle in &found {
         let _ = handle.send_signal_to_group(Signal::SIGKILL);
@@ -221,7 +223,7 @@ pub fn kill_clients_of_socket(program: &Path, socket: &Path) -> bool {
     !found.is_empty()
 }
 
-/// All processes below this one.
+/// Returns the PIDs of all direct and indirect children of `pid`.
 fn descendants(pid: i32) -> Vec<i32> {
     let parents: Vec<(i32, i32)> = all_pids().filter_map(|p| Some((p, parent_pid(p)?))).collect();
     let mut descendant_pids = vec![pid];
@@ -242,13 +244,15 @@ fn all_pids() -> impl Iterator<Item = i32> {
     fs::read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
-/// The command lines of servers that were read, by process.
+/// Cached command lines of MariaDB server processes, keyed by PID.
 static SERVER_CMDLINE_CACHE: Mutex<BTreeMap<i32, (ProcessId, Vec<String>)>> = Mutex::new(BTreeMap::new());
 
-/// The command line; that of a server is read once. The kernel waits for a lock of the process's memory there, which
-/// may be held for as long as a disk hangs of which it has a file in its memory, as Galera has its cache.
+/// Reads a process's command line, which is cached for MariaDB servers.
+///
+/// Reading `/proc/PID/cmdline` takes the process's memory map lock. That lock can be held indefinitely if a disk with a
+/// memory-mapped file, such as the gcache, hangs.
 fn read_cmdline(pid: i32) -> Option<Vec<String>> {
-    // What a server has just forked has its command line too, and another name once it has its own.
+    // A child forked by the server shares its command line until exec, which also changes the process name.
     let server = read_handle_and_name(pid)
         .filter(|(_, name)| SERVER_PROGRAM_NAMES.contains(&name.as_str()))
         .map(|(handle, _)| handle.process_id());
@@ -269,11 +273,11 @@ fn read_cmdline(pid: i32) -> Option<Vec<String>> {
     let raw = fs::read(format!("/proc/{pid}/cmdline")).ok()?;
     let arguments: Vec<String> =
         raw.split(|b| *b == 0).filter(|a| !a.is_empty()).map(|a| String::from_utf8_lossy(a).into_owned()).collect();
-    // A thread of the kernel has none, nor has a program that is just being loaded.
+    // Kernel threads, and processes in the middle of exec, have no command line.
     if arguments.is_empty() {
         return None;
     }
-    // A script in front of the server has its name too, and becomes the server under the same number.
+    // Do not cache a wrapper script: it has the server's name, and later execs the server under the same PID.
     if let (Some(process_id), Ok(mut cache)) =
         (server.filter(|_| is_server_command(&arguments)), SERVER_CMDLINE_CACHE.lock())
     {
@@ -285,26 +289,20 @@ fn read_cmdline(pid: i32) -> Option<Vec<String>> {
     Some(arguments)
 }
 
-/// A process as a report shows it.
+/// One row of the process list in an incident report.
 #[derive(Debug, Clone)]
 pub struct ProcessListEntry {
-    /// Process id.
     pub pid: i32,
-    /// Its parent.
     pub parent_pid: i32,
-    /// The user that it runs as.
     pub uid: u32,
-    /// One letter of proc(5): `D` waits for a disk.
+    /// Process state letter from proc(5). For example, `D` means uninterruptible disk wait.
     pub state: char,
-    /// Memory.
     pub resident_kib: u64,
-    /// Its short name.
     pub name: String,
-    /// Its command line; none of a thread of the kernel.
+    /// Command-line arguments; empty for a kernel thread.
     pub arguments: Vec<String>,
 }
 
-/// All processes.
 pub fn list_processes() -> Vec<ProcessListEntry> {
     let mut found: Vec<ProcessListEntry> = all_pids()
         .filter_map(|pid| {
@@ -328,9 +326,10 @@ pub fn list_processes() -> Vec<ProcessListEntry> {
     found
 }
 
-/// How many bytes the state transfer scripts below a server, and all that they started, have made the disk write;
-/// none where no script runs. Only this is progress: a script that waits looks around every second, and a joiner
-/// that waits talks to its group.
+/// Returns the bytes written to disk by the descendants of `server`, or `None` if no SST script is running.
+///
+/// Only disk writes count as SST progress: a waiting script still polls every second, and a waiting joiner still
+/// exchanges group messages.
 pub fn sst_bytes_written(server: i32) -> Option<u64> {
     let descendant_pids = descendants(server);
     let script = |pid: &i32| read_cmdline(*pid).is_some_and(|a| is_sst_script(&a));
@@ -340,7 +339,7 @@ pub fn sst_bytes_written(server: i32) -> Option<u64> {
         .then(|| descendant_pids.iter().map(|pid| sum_io_counters(*pid, &["write_bytes"])).sum())
 }
 
-/// What this server gives, where a script of a donor runs.
+/// Samples the donor SST scripts of `server` and the bytes that they have sent. Returns `None` if it is not donating.
 pub fn donor_sst_progress(server: i32) -> Option<DonorSample> {
     const SENDER_PROGRAMS: [&str; 5] = ["socat", "rsync", "openssl", "stunnel", "stunnel4"];
     let scripts = donor_script_pids(server);
@@ -367,38 +366,38 @@ fn is_donor_script(arguments: &[String]) -> bool {
     is_sst_script(arguments) && arguments.windows(2).any(role)
 }
 
-/// Ends the scripts by which this server gives its state, with all that they started; the server goes on without.
+/// Kills the donor SST scripts of `server` and their descendants, but not the server. Returns the number of scripts.
 pub fn kill_donor_scripts(server: i32) -> usize {
     let scripts = donor_script_pids(server);
     scripts.iter().for_each(|pid| kill_process_tree(*pid));
     scripts.len()
 }
 
-/// Ends a process, with all that it started.
+/// Sends SIGKILL to a process and all its descendants.
 pub fn kill_process_tree(pid: i32) {
-    // It first, or it would start more.
+    // Kill the parent first, so that it cannot spawn more children.
     for handle in std::iter::once(pid).chain(descendants(pid)).filter_map(ProcessHandle::from_pid) {
         let _ = handle.send_signal(Signal::SIGKILL);
     }
 }
 
-/// How many bytes a process has read and written so far, sockets left out where the kernel counts them apart. It grows
-/// while a storage engine recovers, and not while it merely computes.
+/// Returns the bytes that a process has read and written, excluding socket I/O that the kernel counts separately. The
+/// value grows during storage engine recovery, but not while the process only uses CPU.
 pub fn total_io_bytes(pid: i32) -> u64 {
     sum_io_counters(pid, &["rchar", "wchar", "read_bytes", "write_bytes"])
 }
 
-/// The same, with all that it started.
+/// Returns the sum of [`total_io_bytes`] over a process and all its descendants.
 pub fn process_tree_io_bytes(pid: i32) -> u64 {
     descendants(pid).into_iter().chain([pid]).map(total_io_bytes).sum()
 }
 
-/// How many bytes it has had its disk read and write.
+/// Returns the bytes that a process has read from and written to block devices.
 pub fn disk_io_bytes(pid: i32) -> u64 {
     sum_io_counters(pid, &["read_bytes", "write_bytes"])
 }
 
-/// The sum of these lines of /proc/PID/io; those of the children that it has reaped are in it.
+/// Sums the given counters in `/proc/PID/io`. They include the I/O of children that the process has reaped.
 fn sum_io_counters(pid: i32, keys: &[&str]) -> u64 {
     let io = fs::read_to_string(format!("/proc/{pid}/io")).unwrap_or_default();
     io.lines()
@@ -437,7 +436,7 @@ mod tests {
 
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data");
-        // As a script does it: `timeout` has a group of its own, and its parent is gone.
+        // Mimic an SST script: `timeout` runs in its own process group, and its parent has exited.
         let mut script = std::process::Command::new("sh")
             .args(["-c", "timeout 60 sleep 60 & echo $!"])
             .env(DATADIR_TAG_ENV_VAR, &data)
@@ -456,7 +455,7 @@ mod tests {
         assert_eq!(
             kill_orphaned_sst_processes(unused_defaults_file, Path::new("/nowhere")),
             Some(0),
-            "of another data directory"
+            "processes of another data directory are not killed"
         );
         assert!(kill_orphaned_sst_processes(unused_defaults_file, &data).is_some_and(|killed| killed >= 1));
         let gone = (0..200).any(|_| {
@@ -512,7 +511,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let (program, socket) = (dir.path().join("upgrade"), dir.path().join("sock"));
         let socket_arg = format!("--socket={}", socket.display());
-        // Its shell has the program's name, and what does the work is below it.
+        // The shell takes the program's name, and a child process does the work.
         let mut child = std::process::Command::new("sh")
             .arg0(&program)
             .args(["-c", "sleep 60; :", "--", &socket_arg])
@@ -545,7 +544,7 @@ mod tests {
         assert!(handle.is_alive());
         assert!(
             !ProcessHandle { start_ticks: handle.start_ticks + 1, ..handle }.is_alive(),
-            "a reused number is another process"
+            "a reused PID is a different process"
         );
         let mut child = std::process::Command::new("true").spawn().unwrap();
         let pid = i32::try_from(child.id()).unwrap();

@@ -1,5 +1,6 @@
-//! What root may believe, and where it may write: only what nobody but root can change under its hands. Most folders
-//! of a VM belong to the user that runs the database, and whoever gets hold of that user must not get root with it.
+//! Path checks for code that runs as root. Root reads and writes only paths that no other user can modify.
+//!
+//! Most directories on the VM belong to the database user, and compromising that user must not lead to root.
 
 use std::ffi::OsString;
 use std::fs;
@@ -13,43 +14,43 @@ use nix::fcntl::{AtFlags, OFlag, open, openat, readlinkat};
 use nix::sys::stat::{Mode, fstat, fstatat, mkdirat};
 use nix::unistd::Uid;
 
-/// The bit of a folder in which everybody removes and renames only what is his own.
+/// Mode bit of a directory in which users can only remove or rename their own entries.
 const STICKY_BIT: u32 = 0o1000;
-/// Others than the owner may write.
 const GROUP_OTHER_WRITE_BITS: u32 = 0o022;
 const FILE_TYPE_MASK: u32 = 0o170_000;
 const TYPE_REGULAR: u32 = 0o100_000;
 const TYPE_SYMLINK: u32 = 0o120_000;
-/// So many links a way may have, as the kernel has it.
+/// Maximum number of symlinks in one path, the same as the kernel's limit.
 const MAX_SYMLINKS: u32 = 40;
 
-/// Whether nobody but root and ourselves can change this file, by writing it or by putting another one in its place.
-/// Returns it as it is called without links.
+/// Returns the canonical form of `path`. Fails if any user other than root or the current user can modify or replace
+/// the file.
 pub fn resolve_trusted_path(path: &Path) -> Result<PathBuf> {
-    let real = fs::canonicalize(path).context("look at it")?;
+    let real = fs::canonicalize(path).context("inspect the path")?;
     for ancestor in real.ancestors() {
-        let (meta, shown) = (fs::symlink_metadata(ancestor).context("look at it")?, ancestor.display());
+        let (meta, shown) = (fs::symlink_metadata(ancestor).context("inspect the path")?, ancestor.display());
         let trusted_owner = meta.uid() == 0 || meta.uid() == Uid::effective().as_raw();
-        ensure!(trusted_owner, "{shown} belongs to another user than root");
+        ensure!(trusted_owner, "{shown} is owned by another user, not root");
         let writable_by_others =
             meta.mode() & GROUP_OTHER_WRITE_BITS != 0 && !(meta.is_dir() && meta.mode() & STICKY_BIT != 0);
-        ensure!(!writable_by_others, "others than its owner may write {shown}");
+        ensure!(!writable_by_others, "users other than the owner can write to {shown}");
     }
     Ok(real)
 }
 
-/// How far root may go on a way.
+/// Result of opening a directory through path components that only root can modify.
 #[derive(Debug)]
 pub enum SafeDirLookup {
-    /// To its end: nobody but root can change what leads there.
+    /// The directory was opened, and only root can change the path to it.
     Opened(OwnedFd),
-    /// To a folder that somebody else can write. What lies in it is for those who own it.
+    /// The path passes through a directory that another user can write to, so root must leave its contents alone.
     UntrustedAncestor,
 }
 
-/// Opens a folder, and makes it where it is missing and `make` says so, without following what another user put there.
+/// Opens a directory without following anything that another user could have planted in its path. With `create`,
+/// missing directories are created.
 pub fn open_dir_safely(path: &Path, create: bool) -> Result<SafeDirLookup> {
-    walk_path(path, create).with_context(|| format!("{} {}", if create { "make" } else { "open" }, path.display()))
+    walk_path(path, create).with_context(|| format!("{} {}", if create { "create" } else { "open" }, path.display()))
 }
 
 fn walk_path(path: &Path, create: bool) -> Result<SafeDirLookup> {
@@ -62,10 +63,14 @@ fn walk_path(path: &Path, create: bool) -> Result<SafeDirLookup> {
             return Ok(SafeDirLookup::UntrustedAncestor);
         }
         match fstatat(&dir, name.as_os_str(), AtFlags::AT_SYMLINK_NOFOLLOW) {
-            // Root's own links are followed: /var/vcap/sys is one on a stemcell.
+            // Follow symlinks owned by root: `/var/vcap/sys` is one on a stemcell.
             Ok(stat) if stat.st_mode & FILE_TYPE_MASK == TYPE_SYMLINK => {
                 links += 1;
-                ensure!(stat.st_uid == 0 && links <= MAX_SYMLINKS, "{} is a link of another user", name.display());
+                ensure!(
+                    stat.st_uid == 0 && links <= MAX_SYMLINKS,
+                    "{} is a symlink owned by another user",
+                    name.display()
+                );
                 let target = PathBuf::from(readlinkat(&dir, name.as_os_str())?);
                 if target.is_absolute() {
                     dir = root()?;
@@ -93,26 +98,26 @@ fn reversed_components(path: &Path) -> Vec<OsString> {
     path.components().rev().filter_map(name).collect()
 }
 
-/// Whether nobody else can put anything in place of what root looks at in this folder.
+/// Returns whether only root can replace root's entries in this directory.
 pub fn is_writable_only_by_root(folder: &OwnedFd) -> Result<bool> {
     let stat = fstat(folder)?;
     Ok(stat.st_uid == 0 && (stat.st_mode & GROUP_OTHER_WRITE_BITS == 0 || stat.st_mode & STICKY_BIT != 0))
 }
 
-/// Opens a file in this folder, whoever can write there, and nothing that lies elsewhere: no link, and no second name
-/// of another file.
+/// Opens a regular file in a directory that other users may control. Rejects symlinks and hard links, which could lead
+/// to a file elsewhere.
 pub fn open_file_no_follow(folder: &OwnedFd, name: &Path, flags: OFlag, mode: u32) -> Result<OwnedFd> {
     let flags = flags | OFlag::O_NOFOLLOW | OFlag::O_NONBLOCK | OFlag::O_CLOEXEC;
     let file = match openat(folder, name, flags, Mode::from_bits_truncate(mode)) {
-        Err(Errno::ELOOP) => bail!("{} is a link", name.display()),
+        Err(Errno::ELOOP) => bail!("{} is a symlink", name.display()),
         opened => opened?,
     };
     let stat = fstat(&file)?;
-    ensure!(stat.st_mode & FILE_TYPE_MASK == TYPE_REGULAR, "{} is no file", name.display());
-    // A second name may have been taken away after the first was opened.
+    ensure!(stat.st_mode & FILE_TYPE_MASK == TYPE_REGULAR, "{} is not a regular file", name.display());
+    // Check the name again, because a hard link could have been removed after it was opened.
     let named = fstatat(folder, name, AtFlags::AT_SYMLINK_NOFOLLOW)?;
     let same = (named.st_dev, named.st_ino) == (stat.st_dev, stat.st_ino);
-    ensure!(same && named.st_nlink == 1, "{} is not what it was, or has other names as well", name.display());
+    ensure!(same && named.st_nlink == 1, "{} was replaced, or has other hard links", name.display());
     Ok(file)
 }
 
@@ -135,14 +140,17 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path_of = |name: &str| dir.path().join(name);
         let is_opened = |path: &Path, create| matches!(open_dir_safely(path, create), Ok(SafeDirLookup::Opened(_)));
-        assert!(is_opened(&path_of("a/b"), true) && path_of("a/b").is_dir(), "made");
+        assert!(is_opened(&path_of("a/b"), true) && path_of("a/b").is_dir(), "missing directories are created");
         assert!(open_dir_safely(&path_of("none"), false).is_err());
         symlink("a/../a/b", path_of("own")).unwrap();
-        assert!(is_opened(&path_of("own"), false), "a link of root's is followed");
+        assert!(is_opened(&path_of("own"), false), "a symlink owned by root is followed");
         fs::create_dir(path_of("theirs")).unwrap();
         chown(path_of("theirs"), Some(65_534), None).unwrap();
         symlink("/etc", path_of("theirs/x")).unwrap();
-        assert!(is_opened(&path_of("theirs"), false), "it is itself where root put it");
+        assert!(
+            is_opened(&path_of("theirs"), false),
+            "another user's directory can be opened if root controls its parent"
+        );
         for path in ["theirs/x", "theirs/new"] {
             assert!(matches!(open_dir_safely(&path_of(path), true), Ok(SafeDirLookup::UntrustedAncestor)), "{path}");
         }
@@ -154,7 +162,8 @@ mod tests {
         std::os::unix::fs::lchown(path_of("own"), Some(65_534), None).unwrap();
         set_mode(dir.path(), 0o1777);
         assert!(
-            format!("{:#}", open_dir_safely(&path_of("own"), false).unwrap_err()).contains("is a link of another user")
+            format!("{:#}", open_dir_safely(&path_of("own"), false).unwrap_err())
+                .contains("is a symlink owned by another user")
         );
     }
 
@@ -168,7 +177,7 @@ mod tests {
         symlink("a", path_of("link")).unwrap();
         assert_eq!(resolve_trusted_path(&path_of("link/x")).unwrap(), fs::canonicalize(path_of("a/x")).unwrap());
         for (path, bits, expected) in
-            [("a/x", 0o660, "may write"), ("a", 0o777, "may write"), ("a", 0o775, "may write")]
+            [("a/x", 0o660, "can write"), ("a", 0o777, "can write"), ("a", 0o775, "can write")]
         {
             let before = fs::metadata(path_of(path)).unwrap().permissions();
             set_mode(&path_of(path), bits);

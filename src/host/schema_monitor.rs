@@ -1,5 +1,5 @@
-//! Finds the [`Schema`] of this member, on a thread: there may be very many tables. The server is asked only when the
-//! file of a definition has changed.
+//! Computes the local member's [`SchemaSummary`] on a background thread, because there may be many tables. The server
+//! is queried only after a `.frm` file has changed.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -12,15 +12,16 @@ use crate::config::MariaDbConfig;
 use crate::datadir::DataDir;
 use crate::{log, sql, unsupported_tables};
 
-/// The shortest pause between two looks.
 const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);
-/// A pause is so many times as long as the shorter of the last two looks: one slow look may only have met a stall.
+/// The scan interval is this factor times the shorter of the last two scan durations. A single slow scan may only have
+/// hit a stall.
 const INTERVAL_TO_DURATION_RATIO: u32 = 50;
-/// The longest pause.
 const MAX_SCAN_INTERVAL: Duration = Duration::from_secs(3600);
-/// From InnoDB's own dictionary, which locks no table. Never from `information_schema.COLUMNS`: that prepares each
-/// view, and runs a client's functions in it with the rights of whoever asks. The tables behind a full-text index have
-/// numbers in their names that differ between members.
+/// Checksums the schema from InnoDB's data dictionary, which locks no tables.
+///
+/// Never use `information_schema.COLUMNS` here: it prepares every view, and runs client-defined functions with the
+/// caller's privileges. Full-text index tables are excluded because their names contain IDs that differ between
+/// members.
 const SCHEMA_CHECKSUM_QUERY: &str = "SET STATEMENT max_statement_time = 300 FOR \
     SELECT VERSION(), CONCAT(COUNT(*), '-', COALESCE(SUM(CRC32(CONCAT(name, ' ', parts))), 0)) FROM ( \
       SELECT MAX(name) AS name, SUM(part) AS parts FROM ( \
@@ -32,19 +33,18 @@ const SCHEMA_CHECKSUM_QUERY: &str = "SET STATEMENT max_statement_time = 300 FOR 
       ) AS of_tables GROUP BY TABLE_ID \
     ) AS all_tables WHERE name LIKE '%/%' AND BINARY name NOT RLIKE '^(mysql|sys)/|/(FTS_[0-9a-f]{16}_|#sql)'";
 
-/// A schema, and the files that it was found with.
+/// A schema summary and the fingerprint of the `.frm` files from which it was computed.
 type SchemaScan = (SchemaSummary, DatadirFingerprint);
 
-/// Looks from time to time.
+/// Periodically checksums the local schema, so that schemas can be compared across members.
 #[derive(Debug)]
 pub struct SchemaMonitor(Mutex<SchemaMonitorState>);
 
 #[derive(Debug)]
 struct SchemaMonitorState {
     last_scan: Option<SchemaScan>,
-    /// How long the last look took.
     last_scan_duration: Duration,
-    /// When the next one begins; never while one is under way.
+    /// Start time of the next scan; `None` while a scan is running.
     next_scan_at: Option<Instant>,
 }
 
@@ -59,7 +59,8 @@ impl Default for SchemaMonitor {
 }
 
 impl SchemaMonitor {
-    /// What was last found, at once. The member is Synced, and has committed up to `seqno`.
+    /// Returns the last schema summary without blocking, and starts a scan if one is due. The member must be Synced and
+    /// have committed up to `seqno`.
     pub fn poll(self: &Arc<Self>, server: &MariaDbConfig, seqno: u64) -> Option<SchemaSummary> {
         let mut state = self.0.lock().ok()?;
         let SchemaMonitorState { last_scan, next_scan_at, .. } = &mut *state;
@@ -85,7 +86,8 @@ impl SchemaMonitor {
     }
 }
 
-/// None where that cannot be told now.
+/// Computes the schema summary, or reuses `previous` if no `.frm` file has changed. Returns `None` during a DDL or
+/// after an error.
 fn scan_schema(server: &MariaDbConfig, last_seqno: u64, previous: Option<SchemaScan>) -> Option<SchemaScan> {
     let datadir = DataDir::new(&server.data_dir);
     let frm_fingerprint = || datadir.schema_fingerprint().ok().filter(|_| !datadir.inspect().is_ddl_in_progress());
@@ -96,11 +98,11 @@ fn scan_schema(server: &MariaDbConfig, last_seqno: u64, previous: Option<SchemaS
     let mut connection = sql::connect_for_long_statements(&server.socket, &server.admin_user).ok()?;
     let (version, checksum) = connection
         .query_first(SCHEMA_CHECKSUM_QUERY)
-        .map_err(|e| log::warn("schema.not_read", &[("why", &sql::to_readable_error(e))]))
+        .map_err(|e| log::warn("schema.read_failed", &[("reason", &sql::to_readable_error(e))]))
         .ok()??;
-    // Schemas are compared also without these.
+    // A failure here must not prevent the schema comparison.
     let unsupported_tables = unsupported_tables::find_unsupported_tables(&mut connection, &server.data_dir)
-        .map_err(|e| log::warn("schema.not_read", &[("why", &e)]))
+        .map_err(|e| log::warn("schema.read_failed", &[("reason", &e)]))
         .unwrap_or_default();
     let first_seqno = sql::query_last_committed(&mut connection)?;
     (frm_fingerprint()? == fingerprint).then_some((

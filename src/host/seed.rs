@@ -1,5 +1,5 @@
-//! Databases and users that a cluster must have. Asked for at every start of a Synced member, changed
-//! only where something differs: DDL is replicated and blocks the whole cluster.
+//! Creates the configured databases and users. Seeding runs each time a member starts and reaches Synced, but executes
+//! DDL only if something differs, because replicated DDL blocks the whole cluster.
 
 use std::path::{Path, PathBuf};
 
@@ -12,11 +12,11 @@ use crate::config::{SeedConfig, SeedUser, SeedUserRole};
 use crate::files::{read_if_exists, write_atomically};
 use crate::sql::{LossyText, quote_identifier, quote_literal};
 
-/// Our own database: one row, written and read to see that writes reach every member.
+/// This release's own database. Its `heartbeat` table is used to check that writes replicate to every member.
 const HEARTBEAT_DATABASE: &str = "mariadb_galera";
 
-/// Which configuration was last seeded from here. In the middle of a deployment the members that are yet to be updated
-/// still have the old one: started again, they must not take the new passwords back.
+/// Records which `seed.yml` this member last applied. During a rolling deploy, a member that restarts with the old
+/// configuration must not revert the new passwords.
 #[derive(Debug)]
 pub struct SeedMarker {
     path: PathBuf,
@@ -25,7 +25,7 @@ pub struct SeedMarker {
 }
 
 impl SeedMarker {
-    /// As this state directory has it.
+    /// Loads the digest of the last applied `seed.yml` from `state_dir`, and computes that of `seed_file`.
     pub fn load(state_dir: &Path, seed_file: &Path) -> Result<SeedMarker> {
         let text = std::fs::read(seed_file).with_context(|| format!("read {}", seed_file.display()))?;
         let current_digest = Sha1::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();
@@ -34,12 +34,12 @@ impl SeedMarker {
         Ok(SeedMarker { path, applied_digest, current_digest })
     }
 
-    /// Whether it is the one that there is.
+    /// Returns whether this member has already applied the current `seed.yml`.
     pub fn is_current_config_applied(&self) -> bool {
         self.applied_digest.as_ref() == Some(&self.current_digest)
     }
 
-    /// The one that there is was seeded.
+    /// Persists that this member has applied the current `seed.yml`.
     pub fn mark_applied(&self) -> Result<()> {
         if self.is_current_config_applied() {
             Ok(())
@@ -49,15 +49,15 @@ impl SeedMarker {
     }
 }
 
-/// Makes what is missing, and where this configuration is not `known` changes what there is; returns what was changed,
-/// in words without secrets.
+/// Creates missing databases and users. Unless `already_applied` is set, also updates existing users and drops removed
+/// ones. Returns a description of each change, without secrets.
 pub fn seed_databases_and_users(
     connection: &mut Conn,
     wanted: &SeedConfig,
     already_applied: bool,
 ) -> Result<Vec<String>> {
-    // Known quoting rules, whatever the server's mode is.
-    connection.query_drop("SET SESSION sql_mode = ''").context("set the session's mode")?;
+    // Reset `sql_mode`, so that quoting does not depend on the server's configuration.
+    connection.query_drop("SET SESSION sql_mode = ''").context("set the session's sql_mode")?;
     let mut changed = Vec::new();
     let existing: Vec<LossyText> =
         connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("list databases")?;
@@ -74,11 +74,14 @@ pub fn seed_databases_and_users(
             "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = 'heartbeat'",
             (HEARTBEAT_DATABASE,),
         )
-        .context("look for our own table")?;
+        .context("check for the heartbeat table")?;
     if heartbeat_table.is_none() {
         connection
-            .query_drop(format!("CREATE TABLE IF NOT EXISTS {HEARTBEAT_DATABASE}.heartbeat (id INT PRIMARY KEY, token CHAR(36) NOT NULL) ENGINE=InnoDB"))
-            .context("create our own table")?;
+            .query_drop(format!(
+                "CREATE TABLE IF NOT EXISTS {HEARTBEAT_DATABASE}.heartbeat \
+                 (id INT PRIMARY KEY, token CHAR(36) NOT NULL) ENGINE=InnoDB"
+            ))
+            .context("create the heartbeat table")?;
         changed.push(format!("table {HEARTBEAT_DATABASE}.heartbeat"));
     }
     for user in &wanted.users {
@@ -100,21 +103,22 @@ pub fn seed_databases_and_users(
     Ok(changed)
 }
 
-/// From where a user of this name may come: each is an account of its own.
+/// Returns the host part of every account with this user name.
 fn account_hosts(connection: &mut Conn, name: &str) -> Result<Vec<String>> {
     connection
         .exec(
             "SELECT Host FROM mysql.global_priv WHERE User = ? AND NOT COALESCE(JSON_VALUE(Priv, '$.is_role'), 0)",
             (name,),
         )
-        .with_context(|| format!("look for user {name}"))
+        .with_context(|| format!("look up user {name}"))
 }
 
 fn seed_user(connection: &mut Conn, user: &SeedUser, already_applied: bool) -> Result<bool> {
-    // Made here: a password in a statement would be in the server's logs, and for a moment in its list of processes.
+    // Hash locally: a plaintext password in a statement would appear in the server's logs and process list.
     let hash = native_password_hash(user.password.reveal());
     let current: Option<(String, u32)> = connection.exec_first(
-        "SELECT COALESCE(JSON_VALUE(Priv, '$.authentication_string'), ''), COALESCE(JSON_VALUE(Priv, '$.max_user_connections'), 0) \
+        "SELECT COALESCE(JSON_VALUE(Priv, '$.authentication_string'), ''), \
+         COALESCE(JSON_VALUE(Priv, '$.max_user_connections'), 0) \
          FROM mysql.global_priv WHERE User = ? AND Host = ?",
         (&user.name, &user.host),
     )?;
@@ -154,7 +158,7 @@ fn seed_user(connection: &mut Conn, user: &SeedUser, already_applied: bool) -> R
         }
         SeedUserRole::Schema => {
             for database in &user.databases {
-                // In a grant, _ and % are wildcards unless escaped.
+                // In a GRANT, `_` and `%` are wildcards unless escaped.
                 let name = quote_identifier(&database.replace('\\', "\\\\").replace('_', "\\_").replace('%', "\\%"));
                 if !has(&format!("GRANT ALL PRIVILEGES ON {name}.*")) {
                     connection.query_drop(format!("GRANT ALL PRIVILEGES ON {name}.* TO {account}"))?;
@@ -166,7 +170,8 @@ fn seed_user(connection: &mut Conn, user: &SeedUser, already_applied: bool) -> R
     Ok(changed)
 }
 
-/// What `mysql_native_password` keeps of a password: `*` and the SHA-1 of its SHA-1; of an empty one nothing.
+/// Computes the `mysql_native_password` hash: `*` followed by SHA1(SHA1(password)) in hex. An empty password has an
+/// empty hash.
 fn native_password_hash(password: &str) -> String {
     if password.is_empty() {
         return String::new();
@@ -175,7 +180,7 @@ fn native_password_hash(password: &str) -> String {
     twice.iter().fold(String::from("*"), |hash, byte| format!("{hash}{byte:02X}"))
 }
 
-/// What these roles may do in all databases, in the words of `SHOW GRANTS`.
+/// Returns the global privileges of the reader and backup roles, spelled as in `SHOW GRANTS`.
 fn global_privileges(role: SeedUserRole) -> &'static [&'static str] {
     match role {
         SeedUserRole::Reader => &["SELECT", "PROCESS", "BINLOG MONITOR"],
@@ -194,18 +199,18 @@ fn has_global_privileges(granted: &[String], privileges: &[&str]) -> bool {
     })
 }
 
-/// Writes a token, to be read on every member.
+/// Writes a token to the heartbeat table, for the other members to read back as a replication check.
 pub fn write_heartbeat_token(connection: &mut Conn, token: &str) -> mysql::Result<()> {
     connection.exec_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (1, ?)"), (token,))
 }
 
-/// Commits something, so that InnoDB and the binary logs of all members tell a seqno. A row that stays the same is not
-/// logged.
+/// Commits a dummy transaction, so that InnoDB and the binlog of every member record a seqno. Uses `UUID()` because an
+/// unchanged row is not logged.
 pub fn commit_marker_transaction(connection: &mut Conn) -> mysql::Result<()> {
     connection.query_drop(format!("REPLACE INTO {HEARTBEAT_DATABASE}.heartbeat (id, token) VALUES (2, UUID())"))
 }
 
-/// Reads the token, after everything that the cluster committed before has been applied here.
+/// Reads the heartbeat token, after waiting for this member to apply all earlier cluster commits.
 pub fn read_heartbeat_token(connection: &mut Conn) -> mysql::Result<Option<String>> {
     connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
     connection.query_first(format!("SELECT token FROM {HEARTBEAT_DATABASE}.heartbeat WHERE id = 1"))

@@ -1,17 +1,17 @@
-//! SIGTERM and SIGINT, by which monit, init and people ask a program to end.
+//! Handles SIGTERM and SIGINT, the shutdown requests from monit, init and operators.
 
 use anyhow::{Context, Result};
 use nix::sys::signal::{SigSet, Signal};
 use signal_hook::consts::{SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 
-/// Tells of each; until `tell` says that nobody listens any more.
+/// Calls `notify` on a background thread for each SIGTERM or SIGINT, until it returns `false`.
 ///
-/// By a handler. Signals that are blocked stay so in each program that is started, and `garbd` does not unblock them:
-/// it would never leave its group when it is asked to.
+/// Uses a signal handler instead of blocking the signals. Child processes inherit blocked signals, and `garbd` does not
+/// unblock them, so it would never leave the cluster on SIGTERM.
 pub fn on_termination_signal(mut notify: impl FnMut() -> bool + Send + 'static) -> Result<()> {
     let mut signals = Signals::new([SIGTERM, SIGINT]).context("catch signals")?;
-    // Whoever started this program may have blocked them.
+    // The parent process may have blocked these signals.
     SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]).thread_unblock().context("unblock signals")?;
     std::thread::Builder::new()
         .name("signals".into())

@@ -1,4 +1,4 @@
-//! SQL over the Unix socket: a fresh connection each time, every step bounded.
+//! SQL access to the local server over its Unix socket. Each operation opens a new connection and has a timeout.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -16,13 +16,14 @@ use protocol::types::observation::SqlProbe;
 
 use crate::write_stalls::{MetadataLock, ProcesslistSession};
 
-/// No single step of a query takes longer.
+/// Timeout for each read or write on a SQL connection.
 pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
-/// Nor do all steps of a connect together. More than one step, so that what a server says late is still heard.
+/// Total timeout for establishing a SQL connection. Longer than `SQL_IO_TIMEOUT`, so that a late server response is
+/// still received.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 
-/// A column with what a client chose: a name, or a statement. MariaDB's UTF-8 has surrogates, and the library panics
-/// where it is to make a `String` of these.
+/// A text column with client-controlled content, decoded lossily. MariaDB's UTF-8 allows surrogates, and the `mysql`
+/// crate panics when it converts those to a `String`.
 #[derive(Debug, Default)]
 pub struct LossyText(pub String);
 
@@ -36,19 +37,19 @@ impl FromValue for LossyText {
     type Intermediate = Vec<u8>;
 }
 
-/// A new connection as the local administrator, in bounded time.
+/// Connects as the local administrator, with a timeout.
 ///
-/// The client connects before it sets its time-outs, so a `mariadbd` that accepts nobody (stopped, frozen, writing its
-/// core) would hold whoever asks without end once its queue is full. It is done on a thread, which is left behind;
-/// while one is, nobody else is sent after it.
+/// The `mysql` crate sets its timeouts only after connecting, so it would block forever on the full accept queue of a
+/// stopped, frozen or core-dumping `mariadbd`. The connect therefore runs on a thread, which is abandoned on timeout.
+/// While that thread hangs, further connects to the socket fail immediately.
 pub fn connect(socket: &Path, user: &str) -> mysql::Result<Conn> {
     connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT)
 }
 
-/// The same for statements that wait for others, as `CREATE USER` does for an `ALTER TABLE` of an hour. Whoever gave up
-/// would leave the session behind, and the next one beside it.
+/// Connects with a 24-hour read timeout, for statements that can block, such as `CREATE USER` behind a long `ALTER
+/// TABLE`. With a short timeout, each retry would leave another session waiting on the server.
 pub fn connect_for_long_statements(socket: &Path, user: &str) -> mysql::Result<Conn> {
-    // One that accepts nobody is met here, within seconds.
+    // Detect a hung server within seconds, before using the long timeout.
     drop(connect(socket, user)?);
     connect_with_read_timeout(socket, user, Duration::from_secs(24 * 3600))
 }
@@ -71,7 +72,7 @@ fn connect_with_read_timeout(socket: &Path, user: &str, read_timeout: Duration) 
         }
     })?;
     connected.recv_timeout(CONNECT_TIMEOUT).unwrap_or_else(|_| {
-        // Under the lock: it either ended, and is no hanging one, or takes its entry away when it ends.
+        // With the lock held, the thread has either delivered its result or will remove the entry when it finishes.
         let mut hung = hung_sockets();
         match connected.try_recv() {
             Ok(connected) => connected,
@@ -84,7 +85,7 @@ fn connect_with_read_timeout(socket: &Path, user: &str, read_timeout: Duration) 
     })
 }
 
-/// The sockets at which a connect hangs.
+/// Locks the list of socket paths on which a connect is currently hanging.
 fn hung_sockets() -> MutexGuard<'static, Vec<PathBuf>> {
     static HUNG_SOCKETS: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
     HUNG_SOCKETS.lock().unwrap_or_else(PoisonError::into_inner)
@@ -96,27 +97,26 @@ fn connect_blocking(socket: &Path, user: &str, read_timeout: Duration) -> mysql:
         .user(Some(user))
         .read_timeout(Some(read_timeout))
         .write_timeout(Some(SQL_IO_TIMEOUT))
-        // Given, so that the client does not ask the server for it.
+        // Set explicitly, so that the client does not query the server for it.
         .max_allowed_packet(Some(16 * 1024 * 1024))
         .prefer_socket(false);
     Conn::new(options)
 }
 
-/// What a fresh connection met, and Galera's status if it answered.
+/// Probes the server with a new connection. Returns the outcome, and the wsrep status if the server responded.
 pub fn probe_server(socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>) {
     SqlProber::default().probe_server(socket, user)
 }
 
-/// What is asked of a server again and again. The connection of one question stays until the next: where clients have
-/// taken every place since (error 1040), the one that is there is asked. Whoever holds connections open takes nobody's
-/// sight away, nor keeps anybody from what has to be done.
+/// Runs recurring queries, and keeps the previous connection open as a fallback. If clients exhaust `max_connections`
+/// (error 1040), monitoring and administrative statements continue on that connection.
 #[derive(Debug, Default)]
 pub struct SqlProber {
     fallback_connection: Mutex<Option<Conn>>,
 }
 
 impl SqlProber {
-    /// As [`probe_server`]. A server that turns the fresh connection away may have told its status all the same.
+    /// Like [`probe_server`], but can still return the wsrep status if the server rejects new connections.
     pub fn probe_server(&self, socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>) {
         let started_at = Instant::now();
         let (result, rejection) = self.run_query(socket, user, query_wsrep_status);
@@ -131,41 +131,43 @@ impl SqlProber {
         (sql, result.ok().and_then(|(wsrep, _)| wsrep))
     }
 
-    /// What all sessions are at, for [`crate::host::write_stalls`].
+    /// Lists all other sessions from the process list, for [`crate::write_stalls`].
     pub fn list_sessions(&self, socket: &Path, user: &str) -> mysql::Result<Vec<ProcesslistSession>> {
         self.run_query(socket, user, query_sessions).0
     }
 
-    /// The locks that are held on tables; none where the server has no plugin to tell.
+    /// Lists the held table metadata locks. Empty if the `metadata_lock_info` plugin is not installed.
     pub fn list_metadata_locks(&self, socket: &Path, user: &str) -> mysql::Result<Vec<MetadataLock>> {
         self.run_query(socket, user, query_metadata_locks).0
     }
 
-    /// Its counts and settings.
     pub fn fetch_global_status(&self, socket: &Path, user: &str) -> mysql::Result<GlobalStatus> {
         self.run_query(socket, user, query_global_status).0
     }
 
-    /// Makes the component that this server is in primary. Galera ignores it where it is primary already.
+    /// Makes this server's component primary with `pc.bootstrap`. Galera ignores this in a component that is already
+    /// primary.
     pub fn promote_to_primary(&self, socket: &Path, user: &str) -> mysql::Result<()> {
         self.set_provider_option(socket, user, "pc.bootstrap=YES")
     }
 
-    /// Sets an option of Galera's, as `NAME=VALUE`. It is in force once this returns.
+    /// Sets a Galera provider option, given as `NAME=VALUE`. The option is in effect when this returns.
     pub fn set_provider_option(&self, socket: &Path, user: &str, option: &str) -> mysql::Result<()> {
         let statement = format!("SET GLOBAL wsrep_provider_options='{option}'");
         self.run_query(socket, user, |connection| connection.query_drop(statement)).0
     }
 
-    /// How many connections of clients there are: neither ours, nor threads of the server.
+    /// Counts client connections, excluding those of the administrator `user` and the server's own threads.
     pub fn count_client_connections(&self, socket: &Path, user: &str) -> mysql::Result<u64> {
-        let statement = "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER NOT IN (?, 'system user', 'event_scheduler')";
+        let statement = "SELECT COUNT(*) FROM information_schema.PROCESSLIST \
+            WHERE USER NOT IN (?, 'system user', 'event_scheduler')";
         self.run_query(socket, user, |connection| connection.exec_first(statement, (user,)))
             .0
             .map(Option::unwrap_or_default)
     }
 
-    /// The answer, and what turned a fresh connection away, where it came from the one that was there before.
+    /// Runs `query` on a new connection, or on the previous one if the server rejects the new one. The second value is
+    /// that rejection, if the fallback was used.
     fn run_query<T>(
         &self,
         socket: &Path,
@@ -174,7 +176,7 @@ impl SqlProber {
     ) -> (mysql::Result<T>, Option<SqlProbe>) {
         let mut slot = self.fallback_connection.lock().unwrap_or_else(PoisonError::into_inner);
         let previous = slot.take();
-        // Whoever drops our account, or loads a dump over all of them, takes nobody's sight away either: it replicates.
+        // Also fall back on access denied: dropping our account, or loading a dump over it, replicates to all members.
         let server_is_alive = |probe: &SqlProbe| matches!(probe, SqlProbe::TooManyConnections | SqlProbe::AccessDenied);
         let (mut connection, rejection) = match connect(socket, user) {
             Ok(fresh) => (fresh, None),
@@ -191,19 +193,19 @@ impl SqlProber {
     }
 }
 
-/// Galera's status, and whether clients have taken every place. MariaDB keeps one above `max_connections` for whoever
-/// may administer it, so a fresh connection of ours tells nothing of theirs.
+/// Returns the wsrep status, and whether clients have exhausted `max_connections`. MariaDB reserves one extra
+/// connection for administrators, so a successful admin connection does not show that clients can connect.
 fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatus>, bool)> {
-    // These answer without quorum; a query on a table would not (error 1047).
+    // SHOW statements work without quorum, whereas a table query fails with error 1047.
     let rows: Vec<(String, String)> = connection
         .query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name = 'Threads_connected'")?;
     let variables: Vec<(String, String)> = connection.query(
         "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' OR Variable_name IN ('read_only', 'max_connections')",
     )?;
-    // Where a name is both, the status counts.
+    // If a name is both a variable and a status value, the status value wins.
     let rows: BTreeMap<String, String> = variables.into_iter().chain(rows).collect();
     let number = |name: &str| rows.get(name).and_then(|n| n.parse::<u64>().ok());
-    // Ours is one of them.
+    // `Threads_connected` includes this connection.
     let at_connection_limit = number("Threads_connected")
         .zip(number("max_connections"))
         .is_some_and(|(connected, max_connections)| connected > max_connections);
@@ -222,15 +224,16 @@ fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
     Ok(GlobalStatus::from_rows(variables.into_iter().chain(status)))
 }
 
-/// The rows of a statement that answers with names and values.
+/// Runs a statement that returns name and value columns, such as `SHOW STATUS`.
 pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::Result<Vec<(String, String)>> {
     connection.query(statement)
 }
 
-/// Who is connected and what for, one line each. Not the statements: they may hold data.
+/// Formats the process list, one line per session. Statement text is omitted because it may contain user data.
 pub fn format_processlist(connection: &mut Conn) -> mysql::Result<Vec<String>> {
     type ConnectionRow = (u64, LossyText, LossyText, Option<LossyText>, String, Option<i64>, Option<LossyText>);
-    let statement = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE FROM information_schema.PROCESSLIST ORDER BY TIME DESC LIMIT 500";
+    let statement = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE FROM information_schema.PROCESSLIST \
+        ORDER BY TIME DESC LIMIT 500";
     let rows: Vec<ConnectionRow> = connection.query(statement)?;
     let line = |(id, LossyText(user), LossyText(host), db, command, time, state): ConnectionRow| {
         let (db, time) = (db.map_or("-".into(), |db| db.0), time.unwrap_or_default());
@@ -241,7 +244,8 @@ pub fn format_processlist(connection: &mut Conn) -> mysql::Result<Vec<String>> {
 
 fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
     type SessionRow = (u64, u64, LossyText, String, Option<i64>, Option<LossyText>, Option<LossyText>);
-    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TIME, STATE, LEFT(INFO, 64) FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
+    let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TIME, STATE, LEFT(INFO, 64) \
+        FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<SessionRow> = connection.query(statement)?;
     let session =
         |(id, query_id, LossyText(user), command, seconds, state, statement): SessionRow| ProcesslistSession {
@@ -265,14 +269,14 @@ fn query_metadata_locks(connection: &mut Conn) -> mysql::Result<Vec<MetadataLock
         Some(MetadataLock { session_id, mode, table: (schema, table) })
     };
     match connection.query_map(statement, lock) {
-        // As an error it would cost the connection that is kept.
+        // The plugin is not installed. Returning an error would discard the fallback connection.
         Err(mysql::Error::MySqlError(e)) if e.code == ER_UNKNOWN_TABLE => Ok(Vec::new()),
-        // All or none: a part of them could make the wrong session the only one.
+        // Return all locks or none: a partial list could make the wrong session look like the only holder.
         result => Ok(result?.into_iter().collect::<Option<_>>().unwrap_or_default()),
     }
 }
 
-/// Ends a session if it has still been idle for so long, and tells whose it was.
+/// Kills a session if it has been idle for at least `min_idle`. Returns its user name, or `None` if it was not killed.
 pub fn kill_session_if_idle(
     socket: &Path,
     user: &str,
@@ -280,7 +284,7 @@ pub fn kill_session_if_idle(
     min_idle: Duration,
 ) -> mysql::Result<Option<String>> {
     let mut connection = connect(socket, user)?;
-    // Not prepared: any client can use up `max_prepared_stmt_count`.
+    // Avoid a prepared statement, because any client can exhaust `max_prepared_stmt_count`.
     let owner: Option<LossyText> = connection.query_first(format!(
         "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = {session} AND COMMAND = 'Sleep' AND TIME >= {}",
         min_idle.as_secs()
@@ -291,21 +295,20 @@ pub fn kill_session_if_idle(
     Ok(owner.map(|LossyText(name)| name))
 }
 
-/// Waits until all that the group had delivered by now is applied here; or fails, in bounded time.
+/// Waits until the server has applied every write set delivered so far (`wsrep_sync_wait`). Fails on timeout.
 pub fn wait_until_applied(socket: &Path, user: &str) -> mysql::Result<()> {
     let mut connection = connect(socket, user)?;
     connection.query_drop("SET SESSION wsrep_sync_wait = 1")?;
     connection.query_drop("SELECT 1")
 }
 
-/// Which logs of statements the server writes.
+/// Whether the general query log and the slow query log are enabled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct QueryLogSettings {
     general_log: bool,
     slow_query_log: bool,
 }
 
-/// Which logs of statements it writes now.
 pub fn get_query_log_settings(socket: &Path, user: &str) -> mysql::Result<QueryLogSettings> {
     let row: Option<(bool, bool)> =
         connect(socket, user)?.query_first("SELECT @@global.general_log, @@global.slow_query_log")?;
@@ -313,7 +316,6 @@ pub fn get_query_log_settings(socket: &Path, user: &str) -> mysql::Result<QueryL
         .ok_or_else(|| mysql::Error::IoError(ErrorKind::UnexpectedEof.into()))
 }
 
-/// Has it write these.
 pub fn set_query_log_settings(
     socket: &Path,
     user: &str,
@@ -323,7 +325,7 @@ pub fn set_query_log_settings(
         .query_drop(format!("SET GLOBAL general_log = {general_log}, GLOBAL slow_query_log = {slow_query_log}"))
 }
 
-/// Those of these tables of `mysql` that the server cannot read.
+/// Returns those of the given tables in the `mysql` database that fail `CHECK TABLE`.
 pub fn find_corrupt_system_tables<'a>(socket: &Path, user: &str, tables: &[&'a str]) -> mysql::Result<Vec<&'a str>> {
     let mut connection = connect(socket, user)?;
     let mut found = Vec::new();
@@ -337,21 +339,22 @@ pub fn find_corrupt_system_tables<'a>(socket: &Path, user: &str, tables: &[&'a s
     Ok(found)
 }
 
-/// Takes these tables of `mysql` away on this member alone.
+/// Drops tables of the `mysql` database on this member only, without replication or binary logging.
 pub fn drop_system_tables_locally(socket: &Path, user: &str, tables: &[&str]) -> mysql::Result<()> {
     let mut connection = connect(socket, user)?;
     connection.query_drop("SET SESSION wsrep_on = OFF, SESSION sql_log_bin = OFF")?;
     for table in tables {
         let statement = format!("DROP TABLE IF EXISTS mysql.{table}");
-        // Where the index is torn this takes data and index away, and fails with error 130; the next takes the rest.
+        // With a corrupt index, the first DROP removes data and index but fails with error 130. The second removes the
+        // rest.
         let _ = connection.query_drop(&statement);
         connection.query_drop(&statement)?;
     }
     Ok(())
 }
 
-/// Changes a table on this member alone. Galera desyncs it for the time of the statement, however that ends. Returns
-/// false where a session has held the table for as long as `lock_wait`: nothing is changed then.
+/// Runs a DDL statement on this member only (rolling schema upgrade). Galera desyncs the member until the statement
+/// ends, even if it fails. Returns `false`, with nothing changed, if the table stays locked for `lock_wait`.
 pub fn run_ddl_with_rsu(socket: &Path, user: &str, statement: &str, lock_wait: Duration) -> mysql::Result<bool> {
     const ER_LOCK_WAIT_TIMEOUT: u16 = 1205;
     let (mut connection, seconds) = (connect_for_long_statements(socket, user)?, lock_wait.as_secs());
@@ -362,13 +365,13 @@ pub fn run_ddl_with_rsu(socket: &Path, user: &str, statement: &str, lock_wait: D
     }
 }
 
-/// The server's or the network's own words, without the library's name for their kind.
+/// Converts a `mysql` error to the server's or the OS's message, without the crate's variant name.
 pub fn to_readable_error(error: mysql::Error) -> anyhow::Error {
     match error {
         mysql::Error::MySqlError(e) => anyhow::anyhow!("error {}: {}", e.code, e.message),
         mysql::Error::DriverError(e) => anyhow::anyhow!("{e}"),
         mysql::Error::IoError(e) => anyhow::anyhow!("{e}"),
-        mysql::Error::CodecError(e) => anyhow::anyhow!("the connection broke: {e}"),
+        mysql::Error::CodecError(e) => anyhow::anyhow!("connection lost: {e}"),
         other => other.into(),
     }
 }
@@ -399,18 +402,17 @@ fn classify_error(error: &mysql::Error) -> SqlProbe {
     }
 }
 
-/// A text as an SQL literal, for statements that take no parameters. The session must not have
-/// `NO_BACKSLASH_ESCAPES`, which [`crate::host::seed`] sees to.
+/// Quotes text as a SQL string literal, for statements that cannot take parameters. The session must not use
+/// `NO_BACKSLASH_ESCAPES`; [`crate::seed`] ensures that.
 pub fn quote_literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
 
-/// A name as an SQL identifier.
 pub fn quote_identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// The seqno of the last transaction that this server has applied; none where it does not tell.
+/// Returns `wsrep_last_committed`, the seqno of the last applied transaction, or `None` if it cannot be read.
 pub fn query_last_committed(connection: &mut Conn) -> Option<u64> {
     let (_, seqno): (String, String) =
         connection.query_first("SHOW GLOBAL STATUS LIKE 'wsrep_last_committed'").ok()??;
@@ -427,7 +429,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mysqld.sock");
         assert!(matches!(probe_server(&path, "x").0, SqlProbe::Closed { .. }));
-        // A dead server's socket file stays behind.
+        // A crashed server leaves its socket file behind.
         drop(std::os::unix::net::UnixListener::bind(&path).unwrap());
         assert!(path.exists());
         assert!(matches!(probe_server(&path, "x").0, SqlProbe::Closed { .. }));
@@ -442,9 +444,9 @@ mod tests {
         assert_eq!(probe_server(&path, "x").0, SqlProbe::TimedOut);
     }
 
-    #[test]
-    // B1: the accept queue of a hung server fills up.
+    // The accept queue of a hung server fills up.
     // Covers: B1
+    #[test]
     fn full_backlog_times_out_and_later_probes_fail_fast() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("mysqld.sock");
@@ -454,8 +456,12 @@ mod tests {
         assert!(started_at.elapsed() < 2 * CONNECT_TIMEOUT, "{:?}", started_at.elapsed());
         let started_at = Instant::now();
         assert_eq!(probe_server(&path, "x").0, SqlProbe::TimedOut);
-        assert!(started_at.elapsed() < Duration::from_secs(1), "one hangs already: {:?}", started_at.elapsed());
-        // Once the server is gone, what hung ends, and the next look is a look again.
+        assert!(
+            started_at.elapsed() < Duration::from_secs(1),
+            "must fail fast while a connect hangs: {:?}",
+            started_at.elapsed()
+        );
+        // Once the server is gone, the hung connect ends and probes reach the socket again.
         drop(listener);
         while probe_server(&path, "x").0 == SqlProbe::TimedOut {
             std::thread::yield_now();

@@ -1,6 +1,7 @@
-//! What `mariadb-backup` streams, on its way: compressed for a state transfer, and with its end mended. Donor and
-//! joiner do not tell each other how they are configured, and while a deployment changes that they differ: so a joiner
-//! takes both what is compressed and what is not.
+//! Filters for the `mariadb-backup` stream of an SST: zstd compression, and repair of the stream's trailing chunks.
+//!
+//! Donor and joiner do not negotiate compression, and their settings differ during a rolling deploy. A joiner therefore
+//! accepts both compressed and uncompressed streams.
 
 use std::fmt;
 use std::io::{BufWriter, Read, Write, copy};
@@ -8,30 +9,30 @@ use std::io::{BufWriter, Read, Write, copy};
 use anyhow::{Context, Result, ensure};
 use galera::mbstream::{self, DroppedDatabaseTracker, MbstreamChunkKind};
 
-/// What a frame of zstd begins with (RFC 8878).
+/// Magic number at the start of a zstd frame (RFC 8878).
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
-/// The quickest one: a donor serves clients meanwhile.
+/// The fastest compression level, because the donor keeps serving clients during the SST.
 const ZSTD_LEVEL: i32 = 1;
-/// Bytes that are written at once.
 const WRITE_BUFFER_BYTES: usize = 256 << 10;
 
-/// The stream ends in the middle of a chunk.
+/// Error for an mbstream that ends in the middle of a chunk.
 #[derive(Debug)]
 pub struct TruncatedStream;
 
 impl fmt::Display for TruncatedStream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("the stream broke off")
+        f.write_str("the stream is truncated")
     }
 }
 
-/// Compresses all of it.
+/// Compresses `input` to `output` with zstd.
 pub fn compress(mut input: impl Read, output: impl Write) -> Result<()> {
-    let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).context("begin to compress")?;
+    let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).context("start compression")?;
     copy(&mut input, &mut encoder).and_then(|_| encoder.finish()?.flush()).context("send the state transfer")
 }
 
-/// [`repair_dropped_databases`]s what was packed, or what comes as it is. A stream that breaks off is an error.
+/// Decompresses an SST stream if it is zstd-compressed, and passes it through [`repair_dropped_databases`]. Fails if
+/// the stream is truncated.
 pub fn decompress_and_repair(mut input: impl Read, output: impl Write) -> Result<()> {
     let head = read_at_most(&mut input, ZSTD_MAGIC.len() as u64).context("receive the state transfer")?;
     let all = head.chain(input);
@@ -43,7 +44,8 @@ pub fn decompress_and_repair(mut input: impl Read, output: impl Write) -> Result
     .context("receive the state transfer")
 }
 
-/// Passes the stream on, with the end that [`mbstream`] gives it. What is no such stream passes as it is.
+/// Copies an mbstream, rewriting its trailing chunks as described in [`mbstream`]. Input in any other format is copied
+/// unchanged.
 pub fn repair_dropped_databases(mut input: impl Read, output: impl Write) -> Result<()> {
     let (mut output, mut tracker) =
         (BufWriter::with_capacity(WRITE_BUFFER_BYTES, output), DroppedDatabaseTracker::default());
@@ -53,7 +55,7 @@ pub fn repair_dropped_databases(mut input: impl Read, output: impl Write) -> Res
         return Ok(output.flush()?);
     }
     while !magic.is_empty() {
-        ensure!(magic == mbstream::CHUNK_MAGIC, "the stream is damaged");
+        ensure!(magic == mbstream::CHUNK_MAGIC, "the stream is corrupt");
         forward_chunk(MbstreamChunkReader { input: &mut input, consumed: magic }, &mut output, &mut tracker)?;
         magic = read_at_most(&mut input, 8)?;
     }
@@ -87,7 +89,7 @@ fn forward_chunk(
     Ok(())
 }
 
-/// One that is being read, and its bytes so far.
+/// Reads one mbstream chunk and buffers the consumed bytes, so that they can be forwarded.
 struct MbstreamChunkReader<R> {
     input: R,
     consumed: Vec<u8>,
@@ -106,9 +108,9 @@ impl<R: Read> MbstreamChunkReader<R> {
         self.read_name(length.into())
     }
 
-    /// MariaDB writes the names of databases and tables in ASCII.
+    /// Reads a path or table name of `length` bytes. MariaDB encodes these names in ASCII.
     fn read_name(&mut self, length: u64) -> Result<String> {
-        ensure!(length < mbstream::PATH_LENGTH_LIMIT, "the stream is damaged");
+        ensure!(length < mbstream::PATH_LENGTH_LIMIT, "the stream is corrupt");
         let name = read_at_most(&mut self.input, length)?;
         ensure!(name.len() as u64 == length, TruncatedStream);
         self.consumed.extend(&name);
@@ -134,7 +136,8 @@ mod tests {
         decompress_and_repair(stream, &mut out).ok().map(|()| out)
     }
 
-    /// `a/t.ibd` is a file, `a/t.ren=b/t` one with content, `-a` a removal, and `a/t.ibd>b/t.new` a renaming.
+    /// Builds an mbstream from words: `a/t.ibd` is a file, `a/t.ren=b/t` a file with content, `-a` a removal, and
+    /// `a/t.ibd>b/t.new` a rename.
     fn build_stream(chunks: &str) -> Vec<u8> {
         let file = |path, text: &str| {
             let length = (text.len() as u64).to_le_bytes();
@@ -168,7 +171,7 @@ mod tests {
         let whole = build_stream("a/t.ibd");
         let accepted_lengths: Vec<_> =
             (8..=whole.len()).filter(|length| try_decompress(&whole[..*length]).is_some()).collect();
-        assert_eq!(accepted_lengths, [45, 66, whole.len()], "where its three chunks end");
+        assert_eq!(accepted_lengths, [45, 66, whole.len()], "only the three chunk boundaries are valid ends");
         assert!(decompress_and_repair(&whole[..44], Vec::new()).unwrap_err().is::<TruncatedStream>());
     }
 

@@ -1,7 +1,8 @@
-//! What a member remembers outside the data directory: memory, hold, and how the last order ended.
+//! Persists a member's state outside the data directory: the member state, the fence, the maintenance records and the
+//! last operation's outcome.
 //!
-//! Each is one versioned JSON file, written atomically. A file that cannot be read is never taken for
-//! an absent one: the memory is then [`Memory::damaged`], and nothing is bootstrapped from here.
+//! Each is a versioned JSON file that is written atomically. An unreadable member state is never treated as absent: it
+//! loads as [`MemberState::unreadable`], which prevents a bootstrap from this member.
 
 use std::path::{Path, PathBuf};
 
@@ -16,14 +17,12 @@ use serde::{Deserialize, Serialize};
 use crate::clock::BootInstant;
 use crate::files::{read_if_exists, remove_durably, rename_durably, write_atomically};
 
-/// What a member remembers.
-const STATE_FILE: &str = "memory.json";
-/// The same before its last change.
-const PREVIOUS_STATE_FILE: &str = "memory.json.earlier";
-/// The version of the files' format.
+const STATE_FILE: &str = "member-state.json";
+/// Copy of the member state from before its last change.
+const PREVIOUS_STATE_FILE: &str = "member-state.json.previous";
 const FORMAT_VERSION: u32 = 1;
 
-/// The state directory.
+/// Reads and writes the JSON files in a member's state directory.
 #[derive(Debug, Clone)]
 pub struct StateStore {
     dir: PathBuf,
@@ -36,7 +35,7 @@ struct VersionedFile<T> {
     content: T,
 }
 
-/// A hold as it lies on disk, with the moment to count from.
+/// On-disk form of a fence, with the uptime from which its TTL counts.
 #[derive(Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FenceFile {
@@ -45,17 +44,15 @@ struct FenceFile {
 }
 
 impl StateStore {
-    /// The store in this directory.
     pub fn in_dir(dir: impl Into<PathBuf>) -> StateStore {
         StateStore { dir: dir.into() }
     }
 
-    /// The directory.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// What this member remembers.
+    /// Loads the member state. A missing file gives the default state, and an unreadable one sets `read_error`.
     pub fn load_member_state(&self) -> MemberState {
         match self.read_versioned::<MemberState>(STATE_FILE) {
             Ok(member_state) => member_state.unwrap_or_default(),
@@ -63,56 +60,57 @@ impl StateStore {
         }
     }
 
-    /// What it remembered before the last change, where that can be read: what is past stays so.
+    /// Loads the member state from before its last change, if readable. The history that it records is still valid.
     pub fn load_previous_member_state(&self) -> Option<MemberState> {
         self.read_versioned::<MemberState>(PREVIOUS_STATE_FILE).ok().flatten()
     }
 
-    /// Copies what this member remembers into this folder, as it is.
+    /// Copies the member state file unchanged into `target_dir`, if it exists.
     pub fn copy_member_state_to(&self, target_dir: &Path) -> Result<()> {
         let path = self.dir.join(STATE_FILE);
         let text = read_if_exists(&path).with_context(|| format!("read {}", path.display()))?;
         text.map_or(Ok(()), |text| write_atomically(&target_dir.join(STATE_FILE), text.as_bytes(), 0o640))
     }
 
-    /// Keeps what this member remembers. A damaged memory is never written over: it says that
-    /// something was lost.
+    /// Saves the member state. Fails if `member_state` came from an unreadable file, because saving it would hide that
+    /// information was lost.
     pub fn save_member_state(&self, member_state: &MemberState) -> Result<()> {
-        if let Some(damage) = &member_state.read_error {
-            anyhow::bail!("what this member remembers is damaged and is not written over: {damage}");
+        if let Some(read_error) = &member_state.read_error {
+            anyhow::bail!("the member state file is corrupt and will not be overwritten: {read_error}");
         }
         match self.read_versioned::<MemberState>(STATE_FILE) {
-            // A second copy, one change older: should a disk spoil the first, it still tells of the past.
+            // Keep the previous version, so that the history survives if the main file is corrupted.
             Ok(Some(before)) => self.write_versioned(PREVIOUS_STATE_FILE, &before)?,
             Ok(None) => {}
-            Err(_) => rename_durably(&self.dir.join(STATE_FILE), &self.dir.join("memory.json.damaged"))?,
+            Err(_) => rename_durably(&self.dir.join(STATE_FILE), &self.dir.join("member-state.json.corrupt"))?,
         }
         self.write_versioned(STATE_FILE, member_state)
     }
 
-    /// The hold that was granted, with the seconds that are left at `now`; none if it has ended. A wall clock says
-    /// nothing about that: it may be set at any boot. A hold from before the VM was restarted has all of its time
-    /// again, since whoever holds still counts on it.
+    /// Loads the fence with its TTL reduced to the time remaining at `now`. Returns `None` if there is none or it has
+    /// expired.
+    ///
+    /// Expiry uses uptime, because the wall clock can jump at any boot. A fence granted before a reboot gets its full
+    /// TTL again, because its owner still relies on it.
     pub fn load_active_fence(&self, now: &BootInstant) -> Result<Option<Fence>> {
-        let Some(file) = self.read_versioned::<FenceFile>("hold.json")? else {
+        let Some(file) = self.read_versioned::<FenceFile>("fence.json")? else {
             return Ok(None);
         };
         let remaining_secs = file.fence.ttl_secs.saturating_sub(now.secs_since(&file.granted_at).unwrap_or_default());
         Ok((remaining_secs > 0).then_some(Fence { ttl_secs: remaining_secs, ..file.fence }))
     }
 
-    /// Keeps a hold that counts from `now`.
+    /// Persists a fence whose TTL starts at `now`.
     pub fn save_fence(&self, fence: &Fence, now: BootInstant) -> Result<()> {
-        self.write_versioned("hold.json", FenceFile { fence: fence.clone(), granted_at: now })
+        self.write_versioned("fence.json", FenceFile { fence: fence.clone(), granted_at: now })
     }
 
-    /// Forgets the hold.
     pub fn remove_fence(&self) -> Result<()> {
-        remove_durably(&self.dir.join("hold.json"))
+        remove_durably(&self.dir.join("fence.json"))
     }
 
-    /// What this member keeps of maintenance of this cluster, read at `now` (seconds since the epoch). A member that is
-    /// removed takes its own along: a later one of the same name has nothing to do with it.
+    /// Loads this member's maintenance records. Records about members that are no longer in `cluster` are dropped, so
+    /// that they do not apply to a later member with the same name.
     pub fn load_maintenance(&self, read_at_unix_secs: u64, cluster: &ClusterTopology) -> LocalMaintenance {
         match self.read_versioned::<MaintenanceRecords>("maintenance.json") {
             Ok(records) => {
@@ -127,22 +125,20 @@ impl StateStore {
         }
     }
 
-    /// Keeps notices of maintenance.
     pub fn save_maintenance(&self, records: &MaintenanceRecords) -> Result<()> {
         self.write_versioned("maintenance.json", records)
     }
 
-    /// Sets notices that cannot be read aside, as a person decided.
+    /// Renames an unreadable maintenance file to `maintenance.json.corrupt`, on an operator's request.
     pub fn quarantine_corrupt_maintenance_file(&self) -> Result<()> {
-        rename_durably(&self.dir.join("maintenance.json"), &self.dir.join("maintenance.json.damaged"))
+        rename_durably(&self.dir.join("maintenance.json"), &self.dir.join("maintenance.json.corrupt"))
     }
 
-    /// How the last order ended.
+    /// Loads the outcome of the last fenced operation. Returns `None` if the file is missing or unreadable.
     pub fn load_last_outcome(&self) -> Option<OperationOutcome> {
         self.read_versioned("outcome.json").ok().flatten()
     }
 
-    /// Keeps how an order ended.
     pub fn save_last_outcome(&self, outcome: &OperationOutcome) -> Result<()> {
         self.write_versioned("outcome.json", outcome)
     }
@@ -152,11 +148,11 @@ impl StateStore {
         let Some(text) = read_if_exists(&path).with_context(|| format!("read {}", path.display()))? else {
             return Ok(None);
         };
-        let file: VersionedFile<T> =
-            serde_json::from_str(&text).with_context(|| format!("{} is torn or not ours", path.display()))?;
+        let file: VersionedFile<T> = serde_json::from_str(&text)
+            .with_context(|| format!("{} is corrupt or has an unknown format", path.display()))?;
         anyhow::ensure!(
             file.version == FORMAT_VERSION,
-            "{} has format {}, this program knows {FORMAT_VERSION}",
+            "{} has format version {}, but this program supports {FORMAT_VERSION}",
             path.display(),
             file.version
         );
@@ -199,11 +195,11 @@ mod tests {
             std::fs::write(&path, corrupt).unwrap();
             let member_state = store.load_member_state();
             assert!(member_state.read_error.is_some() && member_state.has_been_in_cluster());
-            assert!(store.save_member_state(&member_state).is_err(), "damage is not written over");
+            assert!(store.save_member_state(&member_state).is_err(), "a corrupt file must not be overwritten");
         }
         store.save_member_state(&MemberState::default()).unwrap();
         assert_eq!(store.load_member_state(), MemberState::default());
-        assert!(temp.path().join("memory.json.damaged").exists(), "and is kept");
+        assert!(temp.path().join("member-state.json.corrupt").exists(), "the corrupt file is preserved");
     }
 
     // Covers: H1
@@ -214,7 +210,7 @@ mod tests {
             ClusterMaintenance::from_member("mysql/0", &store.load_maintenance(5, &cluster_of_size(3)))
                 .active_for_member("mysql/0")
         };
-        assert_eq!(maintenance_reason(&store), None, "a first boot: never set");
+        assert_eq!(maintenance_reason(&store), None, "maintenance mode is off on first boot");
         let records = MaintenanceRecords::from(vec![maintenance_on_record(MaintenanceScope::Cluster, 1)]);
         store.save_maintenance(&records).unwrap();
         assert_eq!(
@@ -230,7 +226,7 @@ mod tests {
         assert_eq!(
             store.load_maintenance(5, &cluster_of_size(3)).records,
             MaintenanceRecords::default(),
-            "of a member that was removed"
+            "records of a removed member are dropped"
         );
         let path = temp.path().join("maintenance.json");
         let intact = std::fs::read(&path).unwrap();
@@ -241,12 +237,11 @@ mod tests {
         });
         store.quarantine_corrupt_maintenance_file().unwrap();
         assert_eq!(maintenance_reason(&store), None);
-        assert!(temp.path().join("maintenance.json.damaged").exists(), "and is kept");
+        assert!(temp.path().join("maintenance.json.corrupt").exists(), "the corrupt file is preserved");
     }
 
-    #[test]
-    // A13: only the VM's own time since its boot counts.
     // Covers: A13
+    #[test]
     fn fence_expires_by_uptime_not_wall_clock() {
         let (_temp, store) = temp_store();
         let fence = Fence {
@@ -262,20 +257,20 @@ mod tests {
         store.save_fence(&fence, at("a", 1000)).unwrap();
         let rows = [
             (at("a", 1010), Some(50), "ten seconds later"),
-            (at("a", 1060), None, "its time is over"),
-            (at("b", 3), Some(60), "the VM was restarted: whoever holds may count on it still"),
-            (at("b", 100_000), Some(60), "however long ago that seems"),
+            (at("a", 1060), None, "the fence has expired"),
+            (at("b", 3), Some(60), "after a reboot the owner may still rely on the fence"),
+            (at("b", 100_000), Some(60), "after a reboot, regardless of uptime"),
         ];
         check_all_rows(rows, |(now, remaining_secs, case)| {
-            assert_eq!(store.load_active_fence(&now).unwrap().map(|h| h.ttl_secs), remaining_secs, "{case}");
+            assert_eq!(store.load_active_fence(&now).unwrap().map(|fence| fence.ttl_secs), remaining_secs, "{case}");
         });
         store.remove_fence().unwrap();
         assert_eq!(store.load_active_fence(&at("a", 1010)).unwrap(), None);
     }
 
-    #[test]
-    // B5: what a spoiled memory told of the past is in the copy before it.
+    // The previous copy preserves the history if the member state file is corrupted.
     // Covers: B5
+    #[test]
     fn previous_member_state_is_kept_as_backup() {
         let (temp, store) = temp_store();
         assert!(store.load_previous_member_state().is_none());

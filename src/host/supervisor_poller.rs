@@ -1,4 +1,4 @@
-//! What `galera-start` says, asked without end by whoever observes.
+//! Polls the local supervisor's status for the agent, without blocking on a hung supervisor.
 
 use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
@@ -6,16 +6,18 @@ use std::time::{Duration, Instant};
 
 use protocol::types::observation::SupervisorPoll;
 
-/// What is said of one that gives no answer.
-pub const UNRESPONSIVE_MESSAGE: &str = "galera-start runs and does not answer: its disk may hang";
-/// How long an observation waits for an answer.
+/// Reason reported for a supervisor that is running but does not respond.
+pub const UNRESPONSIVE_MESSAGE: &str = "galera-start is running but not responding: its disk may be hung";
+/// Time that an observation waits for the supervisor's response.
 const RESPONSE_TIMEOUT: Duration = Duration::from_millis(1500);
-/// For how long the last answer stands for one that does not come.
+/// Time for which the supervisor's last response is reused while it does not respond.
 const CACHED_STATUS_TTL: Duration = Duration::from_secs(30);
 
-/// Asks `galera-start`, one question at a time. It does not answer while it writes to a disk that hangs; an observation
-/// that waited for it would come too late to tell of the disk. What it said last is still so: it does nothing else
-/// meanwhile, and if it had ended there would be an answer at once.
+/// Polls the supervisor with at most one request in flight, and falls back to its last response.
+///
+/// The supervisor does not respond while it is blocked on a hung disk, and waiting for it would delay reporting that
+/// disk. Its last response remains accurate, because it does nothing else while blocked. If it had exited, the request
+/// would fail immediately.
 #[derive(Debug, Default)]
 pub struct SupervisorPoller {
     state: Mutex<SupervisorPollerState>,
@@ -28,7 +30,8 @@ struct SupervisorPollerState {
 }
 
 impl SupervisorPoller {
-    /// What it says, or said last. The question gives none where no answer came in time.
+    /// Returns the supervisor's current status, or the cached one if it does not respond in time. `request` must return
+    /// `None` on timeout.
     pub fn poll(
         self: &Arc<SupervisorPoller>,
         request: impl FnOnce() -> Option<SupervisorPoll> + Send + 'static,
@@ -42,7 +45,7 @@ impl SupervisorPoller {
                 poller.record_response(response.clone());
                 let _ = sender.send(response);
             };
-            if std::thread::Builder::new().name("asking".into()).spawn(work).is_err() {
+            if std::thread::Builder::new().name("supervisor-poll".into()).spawn(work).is_err() {
                 self.record_response(None);
             } else if let Ok(Some(response)) = receiver.recv_timeout(RESPONSE_TIMEOUT) {
                 return response;
@@ -78,17 +81,17 @@ mod tests {
     fn hung_supervisor_is_polled_once_and_cached_response_is_used() {
         let poller = Arc::new(SupervisorPoller::default());
         assert_eq!(poller.poll(|| Some(absent_with_reason("one"))), absent_with_reason("one"));
-        assert_eq!(poller.poll(|| None), absent_with_reason("one"), "it gave no answer in time");
+        assert_eq!(poller.poll(|| None), absent_with_reason("one"), "the request timed out");
         let (unblock, blocked) = channel::<()>();
         let hanging = move || {
             let _ = blocked.recv();
             Some(absent_with_reason("two"))
         };
-        assert_eq!(poller.poll(hanging), absent_with_reason("one"), "it hangs");
+        assert_eq!(poller.poll(hanging), absent_with_reason("one"), "the request hangs");
         assert_eq!(
             poller.poll(|| Some(absent_with_reason("never asked"))),
             absent_with_reason("one"),
-            "it hangs still"
+            "the earlier request is still hanging"
         );
         drop(unblock);
         while poller.state.lock().unwrap().in_flight {
@@ -104,8 +107,7 @@ mod tests {
     fn supervisor_that_never_responded_is_reported_unresponsive() {
         let poller = Arc::new(SupervisorPoller::default());
         poller.state.lock().unwrap().in_flight = true;
-        assert!(
-            matches!(poller.poll(|| Some(absent_with_reason("x"))), SupervisorPoll::Absent { reason } if reason.contains("does not answer"))
-        );
+        let result = poller.poll(|| Some(absent_with_reason("x")));
+        assert!(matches!(result, SupervisorPoll::Absent { reason } if reason.contains("not responding")));
     }
 }

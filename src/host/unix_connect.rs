@@ -1,5 +1,5 @@
-//! A connect to a Unix socket that takes bounded time. The kernel lets a plain one wait without end once the queue of a
-//! server that accepts nobody is full, and whatever time-outs the stream is given afterwards come too late.
+//! Connects to a Unix socket with a timeout. A plain connect blocks forever if the server's accept queue is full, and
+//! timeouts set on the stream afterwards come too late.
 
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -8,10 +8,10 @@ use std::time::Duration;
 use rustix::net::sockopt::{Timeout, set_socket_timeout};
 use rustix::net::{AddressFamily, SocketAddrUnix, SocketFlags, SocketType, connect, socket_with};
 
-/// Connects; `limit` bounds the connect, and each read and write after it.
+/// Connects to a Unix socket. `timeout` applies to the connect and to each later read and write.
 pub fn connect_with_timeout(path: &Path, timeout: Duration) -> std::io::Result<UnixStream> {
     let socket = socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
-    // Linux waits for a place in a server's queue as long as a send may take: see unix(7) and SO_SNDTIMEO.
+    // On Linux, SO_SNDTIMEO also limits the wait for a slot in the accept queue; see unix(7).
     set_socket_timeout(&socket, Timeout::Send, Some(timeout))?;
     set_socket_timeout(&socket, Timeout::Recv, Some(timeout))?;
     connect(&socket, &SocketAddrUnix::new(path)?)?;
@@ -24,7 +24,7 @@ pub(super) mod tests {
 
     use super::*;
 
-    /// A server whose queue is full. It lives as long as what is returned.
+    /// Creates a listener with a full accept queue. It stays open until the returned value is dropped.
     pub(crate) fn listener_with_full_backlog(path: &Path) -> (rustix::fd::OwnedFd, Vec<UnixStream>) {
         let server = rustix::net::socket(AddressFamily::UNIX, SocketType::STREAM, None).unwrap();
         rustix::net::bind(&server, &SocketAddrUnix::new(path).unwrap()).unwrap();
@@ -36,9 +36,8 @@ pub(super) mod tests {
         (server, waiting)
     }
 
-    #[test]
-    // B1: a connect has a deadline of its own.
     // Covers: B1
+    #[test]
     fn connect_times_out_when_backlog_is_full() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("s");

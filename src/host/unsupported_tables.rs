@@ -1,4 +1,4 @@
-//! Finds the tables that Galera replicates badly, or not at all. No table is opened for it: that would wait for a DDL.
+//! Finds tables that Galera replicates poorly or not at all. No table is opened, because that would block behind a DDL.
 
 use std::fs;
 use std::io::Read;
@@ -11,8 +11,8 @@ use protocol::types::schema::{TableSample, UnsupportedTables};
 use crate::datadir::DataDir;
 use crate::sql::{self, LossyText};
 
-/// InnoDB makes the index `GEN_CLUST_INDEX` where a table has neither a primary key, nor a unique one that can stand
-/// for it. A sequence has it too, and is told by `DICT_TF_MASK_NO_ROLLBACK`. A `#` begins a partition's name.
+/// Lists InnoDB tables that have `GEN_CLUST_INDEX`, which InnoDB creates if there is no primary key or usable unique
+/// key. Sequences have it too, and are excluded by `DICT_TF_MASK_NO_ROLLBACK`. A `#` starts a partition suffix.
 const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FOR \
     SELECT DISTINCT SUBSTRING_INDEX(name, '#', 1) FROM ( \
       SELECT MAX(name) AS name FROM ( \
@@ -21,7 +21,7 @@ const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FO
       ) AS of_tables GROUP BY TABLE_ID HAVING COUNT(*) = 2 \
     ) AS all_tables WHERE name LIKE '%/%' AND BINARY name NOT RLIKE '^(mysql|sys)/|/#sql'";
 
-/// Those of the server on this data directory.
+/// Finds the user tables that have no primary key or do not use InnoDB.
 pub fn find_unsupported_tables(connection: &mut Conn, data_dir: &Path) -> anyhow::Result<UnsupportedTables> {
     let without_pk = TableSample::from_names(
         connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyText(name)| name).map_err(sql::to_readable_error)?,
@@ -43,7 +43,8 @@ fn find_non_innodb_tables(data_dir: &Path) -> std::io::Result<Vec<String>> {
     Ok(found)
 }
 
-/// A definition names its engine in byte 3, and that of its partitions in byte 61 (sql/table.cc). A view's is text.
+/// Returns whether a `.frm` file defines a table with an engine other than InnoDB. The engine is in byte 3, or in byte
+/// 61 for a partitioned table (sql/table.cc). A view's `.frm` is text and returns `false`.
 fn is_non_innodb_frm(frm_path: &Path) -> bool {
     const DB_TYPE_INNODB: u8 = 12;
     const DB_TYPE_PARTITIONED: u8 = 20;

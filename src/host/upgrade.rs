@@ -1,4 +1,4 @@
-//! The upgrade step: after a new version of the server, its system tables are changed to what it expects.
+//! MariaDB version changes: checks before the server starts, and running `mariadb-upgrade` on the system tables.
 
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
@@ -16,56 +16,55 @@ use protocol::rules::upgrade_check::UpgradeBlocker;
 
 use crate::config::MemberConfig;
 use crate::datadir::DataDir;
-use crate::datadir_refusal::DatadirRefusal;
-use crate::log_reason::LogReason;
 use crate::mariadbd::{ProgressCounter, read_server_version, search_path, wait_with_stall_timeout};
 use crate::sql::{self, QueryLogSettings, SqlProber};
 use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_client_progressing};
 use crate::{log, processes};
 
-/// Pause between two looks at whether it has ended.
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Pause between two looks at what its sessions are at, and whether an applier waits for a lock.
+/// Interval between process list polls, which check the upgrade's progress and look for a blocked applier.
 const SESSION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How often it is run where it has to make way, and the pause before it is run again.
+/// Maximum number of `mariadb-upgrade` runs. It is rerun after it yields to a blocked applier.
 const MAX_ATTEMPTS: u32 = 20;
 const RETRY_DELAY: Duration = Duration::from_secs(3);
 
-/// The tables of `mysql` that are kept without a log (`transactional=0` in mysql_system_tables.sql): a power loss may
-/// tear them, and nothing brings them back. The upgrade fails where one cannot be read, and makes those that are not
-/// there. What is lost with them are texts of HELP, and statistics that ANALYZE collects again.
+/// System tables that are not crash-safe (`transactional=0` in mysql_system_tables.sql), so a power loss can corrupt
+/// them permanently. `mariadb-upgrade` fails on a corrupt one but recreates a missing one. Dropping them loses only
+/// HELP texts and statistics that ANALYZE collects again.
 const NON_CRASH_SAFE_TABLES: [&str; 7] =
     ["column_stats", "index_stats", "table_stats", "help_category", "help_keyword", "help_relation", "help_topic"];
 
-/// How one run ended.
 enum UpgradeAttemptOutcome {
     Done,
-    /// Why.
+    /// `mariadb-upgrade` exited with an error, described by the message.
     Failed(String),
-    /// What the group applies waited for a lock meanwhile; in words.
+    /// `mariadb-upgrade` was killed because a Galera applier was waiting for a lock. Describes the applier.
     YieldedToApplier(String),
 }
 
-/// Fails where the data was written by a later series than the server's, which would begin to change it before it finds
-/// out.
+/// Fails if the data was written by a newer MariaDB series than the installed one. The older server would modify the
+/// data before it detected the mismatch.
 pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
     let Some(data_series) = DataDir::new(&config.mariadb.data_dir).latest_release_series()? else { return Ok(()) };
     match ReleaseSeries::find_in_version_text(&read_server_version(config, Duration::from_secs(30))?) {
         Some(server_series) if server_series < data_series => {
-            bail!(DatadirRefusal::Downgrade { data_series, server_series })
+            bail!(
+                "the data was written by MariaDB {data_series}, and this server is MariaDB {server_series}. \
+                 A downgrade would damage it. The data was not touched: deploy MariaDB {data_series} again"
+            )
         }
         _ => Ok(()),
     }
 }
 
-/// The text of `my.cnf`.
 pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
     let path = &config.mariadb.defaults_file;
     fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
 }
 
-/// Fails where 11.8 would end for an option. It opens the data first, and then there is no way back.
+/// Fails if `my.cnf` has an option that MariaDB 11.8 rejects. The server opens the data before it rejects the option,
+/// and a rollback is impossible after that.
 pub fn ensure_options_supported(config: &MemberConfig) -> Result<()> {
     if config.mariadb.series < Some(ReleaseSeries::V11_8) {
         return Ok(());
@@ -76,19 +75,19 @@ pub fn ensure_options_supported(config: &MemberConfig) -> Result<()> {
     {
         bail!(UpgradeBlocker::RemovedOption(option, effect));
     }
-    // Only before that step: without the data it knows no plugin that `INSTALL SONAME` has brought.
+    // Do the dry run only before the upgrade to 11.8: without the data, plugins added by `INSTALL SONAME` are unknown.
     if DataDir::new(&config.mariadb.data_dir).latest_release_series()?.is_some_and(|data| data < ReleaseSeries::V11_8) {
-        let (succeeded, stderr) = dry_run_server_options(config).context("have mariadbd read its options")?;
+        let (succeeded, stderr) = dry_run_server_options(config).context("check the options with mariadbd --help")?;
         let option = find_rejected_option(&stderr).map(str::to_owned);
         ensure!(succeeded && option.is_none(), UpgradeBlocker::ConfigRejected(option));
     }
     Ok(())
 }
 
-/// Whether the server ends well that only reads its options, in an empty directory, and what it says.
+/// Makes `mariadbd` parse its options against an empty data directory. Returns whether it succeeded, and its stderr.
 fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
     let empty = tempfile::tempdir_in(&config.paths.tmp_dir)?;
-    let stderr_path = empty.path().join("said");
+    let stderr_path = empty.path().join("stderr");
     let mut child = Command::new(&config.mariadb.program)
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
         .arg(format!("--datadir={}", empty.path().display()))
@@ -107,27 +106,27 @@ fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
     Ok((status.success(), String::from_utf8_lossy(&fs::read(stderr_path)?).into_owned()))
 }
 
-/// Runs `mariadb-upgrade`, which ends at once where its mark in the data directory is of this version. Each member does
-/// so for itself: it does not replicate what it changes, because others may still run the version before.
+/// Runs `mariadb-upgrade`, which exits immediately if the data directory is already at this version. Each member runs
+/// it locally without replication, because other members may still run the previous version.
 ///
-/// It makes way for what the group applies. Its `ALTER TABLE mysql.proc`, say, and another member's `DROP DATABASE`
-/// wait for each other for ever: one has the lock of the table and wants the one of its definition, the other the other
-/// way round; Galera aborts no session that has `wsrep_on=OFF`, and flow control then stops the writes of all members.
-/// The server rolls the statement back once its client is gone, and what was done is not done again.
+/// The upgrade is killed and retried if it blocks a Galera applier. For example, its `ALTER TABLE mysql.proc` deadlocks
+/// with a replicated `DROP DATABASE`, because they take the table lock and the metadata lock in opposite order. Galera
+/// does not abort sessions with `wsrep_on=OFF`, so flow control would then stop writes on all members. The server rolls
+/// the statement back when its client disconnects, and completed steps are not repeated.
 ///
-/// `steps` grows while it comes further; it is given up where it has not for as long as a start may stand still. How
-/// long it takes in all is the size of the data's affair: it checks every table, and rewrites those that need it.
+/// `progress_count` is incremented while the upgrade advances. The upgrade fails after `timeouts.join_stall` without
+/// progress. There is no overall timeout, because it checks every table and rewrites those that need it.
 pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) -> Result<()> {
     let started_at = Instant::now();
     let mut reason = String::new();
     let (socket, user) = (&config.mariadb.socket, &config.mariadb.admin_user);
-    // One that a supervisor left behind when it died would be beside ours, and nobody would look whether it makes way.
+    // An upgrade orphaned by a dead supervisor would run alongside this one, and would never yield to an applier.
     if processes::kill_clients_of_socket(&config.mariadb.upgrade_program, socket) {
-        log::warn("upgrade.ended_one_left_behind", &[("logs", &LogReason::QueryLogsMayBeOff)]);
+        log::warn("upgrade.orphan_killed", &[("logs", &"general_log and slow_query_log may have been left disabled")]);
     }
     let log_settings = sql::get_query_log_settings(socket, user)
         .map_err(sql::to_readable_error)
-        .context("ask which logs the server writes")?;
+        .context("read the query log settings")?;
     for attempt in 1..=MAX_ATTEMPTS {
         match run_mariadb_upgrade(config, log_settings, progress_count)? {
             UpgradeAttemptOutcome::Done => {
@@ -141,20 +140,26 @@ pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) 
                 if corrupt_tables.is_empty() {
                     bail!("{error}");
                 }
-                log::warn("upgrade.torn_tables", &[("dropped", &corrupt_tables.join(", ")), ("why", &error)]);
+                log::warn(
+                    "upgrade.corrupt_tables_dropped",
+                    &[("dropped", &corrupt_tables.join(", ")), ("reason", &error)],
+                );
                 sql::drop_system_tables_locally(socket, user, &corrupt_tables)
                     .map_err(sql::to_readable_error)
-                    .context("drop what a power loss tore")?;
+                    .context("drop the corrupt system tables")?;
                 reason = error;
             }
             UpgradeAttemptOutcome::YieldedToApplier(blocked_applier) => {
-                log::warn("upgrade.made_way", &[("tried", &attempt), ("waits", &blocked_applier)]);
-                reason = format!("it made way for what the group applies: {blocked_applier}");
+                log::warn(
+                    "upgrade.yielded_to_applier",
+                    &[("attempt", &attempt), ("blocked_applier", &blocked_applier)],
+                );
+                reason = format!("it was stopped to unblock a Galera applier: {blocked_applier}");
                 std::thread::sleep(RETRY_DELAY);
             }
         }
     }
-    bail!("mariadb-upgrade was not done in {MAX_ATTEMPTS} tries; the last time {reason}")
+    bail!("mariadb-upgrade did not finish in {MAX_ATTEMPTS} attempts; last attempt: {reason}")
 }
 
 fn run_mariadb_upgrade(
@@ -166,16 +171,16 @@ fn run_mariadb_upgrade(
     let output = open_log_file(&path)?;
     let mut child = Command::new(&config.mariadb.upgrade_program)
         .arg("--no-defaults")
-        // Since 11.4 a client demands TLS also on the socket, and an operator may have switched it off.
+        // Since 11.4 the client requires TLS even on the Unix socket, and the operator may have disabled TLS.
         .arg("--skip-ssl")
         .arg(format!("--socket={}", config.mariadb.socket.display()))
         .arg(format!("--user={}", config.mariadb.admin_user))
         .env("PATH", search_path(config))
         .current_dir(&config.mariadb.data_dir)
-        // It starts others, which do the work; they are ended with it.
+        // Child processes do the actual work, and must be killed together with it.
         .process_group(0)
         .stdin(Stdio::null())
-        .stdout(output.try_clone().context("share a log")?)
+        .stdout(output.try_clone().context("duplicate the log file descriptor")?)
         .stderr(output)
         .spawn()
         .with_context(|| format!("start {}", config.mariadb.upgrade_program.display()))?;
@@ -186,16 +191,16 @@ fn run_mariadb_upgrade(
         match child.try_wait().context("wait for mariadb-upgrade")? {
             Some(status) if status.success() => return Ok(UpgradeAttemptOutcome::Done),
             Some(status) => {
-                let error = format!("mariadb-upgrade ended with {status}; {} tells why", path.display());
+                let error = format!("mariadb-upgrade ended with {status}; see {}", path.display());
                 return Ok(UpgradeAttemptOutcome::Failed(error));
             }
             None if last_progress_at.elapsed() >= config.timeouts.join_stall => {
                 kill_and_restore_log_settings(&mut child, config, log_settings);
                 let seconds = last_progress_at.elapsed().as_secs();
-                bail!("mariadb-upgrade came no further for {seconds} s; {} tells how far it came", path.display())
+                bail!("mariadb-upgrade made no progress for {seconds} s; see {}", path.display())
             }
             None if last_polled_at.elapsed() >= SESSION_POLL_INTERVAL => {
-                // Without an answer nothing is known of them; the next look tells.
+                // If the query fails, treat the list as empty and try again at the next poll.
                 let current =
                     prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
                 if let Some(blocked_applier) = find_blocked_applier(&previous, &current) {
@@ -213,7 +218,7 @@ fn run_mariadb_upgrade(
     }
 }
 
-/// It switches the server's logs off while it alters their tables, and on again; whoever ends it in between does that.
+/// Kills `mariadb-upgrade` and restores the query log settings, which it disables while altering the log tables.
 fn kill_and_restore_log_settings(child: &mut Child, config: &MemberConfig, log_settings: QueryLogSettings) {
     if let Ok(pid) = i32::try_from(child.id()) {
         let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
@@ -221,8 +226,8 @@ fn kill_and_restore_log_settings(child: &mut Child, config: &MemberConfig, log_s
     let _ = child.wait();
     if let Err(e) = sql::set_query_log_settings(&config.mariadb.socket, &config.mariadb.admin_user, log_settings) {
         log::warn(
-            "upgrade.logs_not_set_back",
-            &[("logs", &format!("{log_settings:?}")), ("why", &sql::to_readable_error(e))],
+            "upgrade.log_settings_restore_failed",
+            &[("logs", &format!("{log_settings:?}")), ("reason", &sql::to_readable_error(e))],
         );
     }
 }

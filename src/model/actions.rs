@@ -1,4 +1,5 @@
-//! What can happen: faults, each at a price, and what members, leaders and Galera do by themselves.
+//! The transitions of the model: faults, which consume the fault budget, and the steps of supervisors, coordinators,
+//! the operator and Galera.
 
 use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
@@ -15,11 +16,11 @@ use crate::coordinator::{advance_coordinator, execute_coordinator_command, step_
 use crate::world::{EffectInterruption, SimGrastate, SimNode, SimServerState, SimVmState, SimWorld, member_indices};
 use crate::{ModelRules, observe, operator};
 
-/// One thing that happens.
+/// One step of the model. A bare `usize` is a member index, or a coordinator index in the coordinator actions.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ModelAction {
     Commit,
-    /// The VM is off at once; its last commit, if another member answered for it, may be lost.
+    /// A VM loses power. With `loses_unflushed`, it loses its last commit if another member acknowledged that commit.
     PowerOff {
         member: usize,
         loses_unflushed: bool,
@@ -27,75 +28,71 @@ pub enum ModelAction {
     PowerLoss {
         loses_unflushed: bool,
     },
-    /// `bosh stop`.
     BoshStop(usize),
-    /// Two members are stopped in the same moment: none of them sees the view without the other.
+    /// Two members stop simultaneously, so neither sees a view without the other.
     BoshStopBoth(usize, usize),
     Boot(usize),
-    /// A new VM with an empty disk.
+    /// The member gets a new VM with an empty disk.
     Recreate(usize),
     DeleteGvwstate(usize),
     Isolate(usize),
     HealNetwork,
-    /// The network heals, and Galera is the first to notice.
+    /// The partition heals for Galera, but not yet for the agents.
     HealGaleraLinkOnly,
     DecideStart(usize),
-    /// All of a joiner's state has come.
     CompleteTransfer(usize),
-    /// No donor has what this joiner missed: a full copy writes over its data.
+    /// No donor can serve this joiner by IST, so an SST starts to overwrite its data.
     FallBackToSst(usize),
-    /// A live member without quorum asks itself what to do.
+    /// The supervisor of a running member without quorum decides what to do.
     DecideNonPrimary(usize),
-    /// Galera makes this member's component primary, as it was asked to.
+    /// Galera executes a pending `pc.bootstrap`.
     CompletePromotion(usize),
-    /// It drops that without a word, as it does while its view changes.
+    /// Galera silently drops a pending `pc.bootstrap`, as it does during a view change.
     DropPromotion(usize),
-    /// The supervisor of a member that is still not primary looks after its promotion.
+    /// The supervisor of a member that is still non-primary retries or ends its promotion.
     DrivePromotion(usize),
     AbortStart(usize),
     RecordOrigin(usize),
     ApplyBacklog,
     StepCoordinator(usize),
     CrashCoordinator(usize),
-    /// A leader's message does not arrive; or it does, and the answer does not.
+    /// A coordinator's request is lost or, if `delivered`, its reply is lost.
     LoseMessage {
         coordinator: usize,
         delivered: bool,
     },
     ExpireFence(usize),
-    /// An operator runs the errand on this member.
+    /// The operator runs the bootstrap errand on this member.
     RunErrand(usize),
     ForceBootstrap(usize),
-    /// That errand tries again.
     RetryForcedBootstrap,
-    /// A person looks whether this member's data may be given up; and the order for that arrives.
+    /// The operator's `rejoin --abandon-data` runs its check. `DeliverAbandon` delivers the resulting request.
     CheckAbandon(usize),
     DeliverAbandon,
-    /// A person takes the cluster back to a backup, on this member.
     RestoreBackup(usize),
-    /// A person starts the server of this member alone, as the first of a component, behind its supervisor's back.
+    /// The operator bootstraps this member's server manually, bypassing its supervisor.
     ManualBootstrap(usize),
-    /// The same where no supervisor runs. A client writes, and the server is stopped, or dies, before one does.
+    /// A manual bootstrap while no supervisor runs. A client commits, and the server stops or crashes before the
+    /// supervisor starts.
     UnsupervisedBootstrap {
         member: usize,
         crashes: bool,
     },
-    /// Galera notices on this member who is lost.
+    /// Galera on this member detects that other members were lost.
     DetectMemberLoss(usize),
-    /// This leader's next look is answered with what was seen before.
+    /// This coordinator's next poll returns observations from before the fence.
     DeliverStalePoll(usize),
-    /// What this member remembers is torn; whether an earlier copy can be read.
+    /// The member's state file becomes corrupt. The flag is true if the previous copy is still readable.
     CorruptState(usize, bool),
-    /// Its saved view is torn.
     CorruptGvwstate(usize),
-    /// The agent of this member stops to answer.
     FailAgent(usize),
     RecoverAgent,
-    /// The supervisor of a member that is on its way up dies, and the next one takes its server over.
+    /// The supervisor of a starting member crashes, and its successor adopts the running server.
     RestartSupervisor(usize),
-    /// The second follows so closely that no supervisor sees what the first one led to.
+    /// Two actions in such quick succession that no supervisor observes the state between them.
     BackToBack(Box<[ModelAction; 2]>),
-    /// What this member does by this act breaks off after so many effects: its power goes, or its disk takes no more.
+    /// `action` is interrupted on `member` after `after_effects` effects: by a power loss if `power_off`, otherwise by
+    /// a disk error.
     Interrupted {
         action: Box<ModelAction>,
         member: usize,
@@ -104,10 +101,10 @@ pub enum ModelAction {
     },
 }
 
-/// Everything that may happen next.
+/// Appends every action that is possible in `world` to `actions`.
 pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
     let up = |i: usize| world.nodes[i].vm == SimVmState::Up;
-    let operation_ids: Vec<Uuid> = world.coordinators.iter().map(|l| l.machine.operation_id()).collect();
+    let operation_ids: Vec<Uuid> = world.coordinators.iter().map(|c| c.machine.operation_id()).collect();
     if world.write_budget > 0 && !world.primary_components().is_empty() {
         actions.push(ModelAction::Commit);
     }
@@ -149,17 +146,17 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
         let node = &world.nodes[i];
         match node.server {
             _ if !up(i) => actions.push(ModelAction::Boot(i)),
-            SimServerState::Down if node.fence.as_ref().is_none_or(|h| h.start_allowed) => {
+            SimServerState::Down if node.fence.as_ref().is_none_or(|f| f.start_allowed) => {
                 actions.push(ModelAction::DecideStart(i))
             }
             SimServerState::Down => {}
             SimServerState::Joining { .. } if world.find_donor(i).is_some() => {
                 actions.push(ModelAction::CompleteTransfer(i))
             }
-            // Whoever has them begin together stops them long before they give up.
+            // The coordinator of a joint bootstrap stops its members long before their own timeout expires.
             SimServerState::PcRecovering
                 if node.is_awaiting_joint_view()
-                    && node.fence.as_ref().is_some_and(|h| operation_ids.contains(&h.operation_id)) => {}
+                    && node.fence.as_ref().is_some_and(|f| operation_ids.contains(&f.operation_id)) => {}
             SimServerState::PcRecovering | SimServerState::Joining { .. } => actions.push(ModelAction::AbortStart(i)),
             SimServerState::Live { .. } if node.stale_view.is_some() => actions.push(ModelAction::DetectMemberLoss(i)),
             SimServerState::Live { primary: false, .. } if node.member_state.pending_epoch.is_some() => {
@@ -170,7 +167,7 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
             SimServerState::Live { origin_recorded: false, .. } => actions.push(ModelAction::RecordOrigin(i)),
             SimServerState::Live { .. } => {}
         }
-        if node.fence.as_ref().is_some_and(|h| !operation_ids.contains(&h.operation_id)) {
+        if node.fence.as_ref().is_some_and(|f| !operation_ids.contains(&f.operation_id)) {
             actions.push(ModelAction::ExpireFence(i));
         }
         if world.errand_budget > 0 && up(i) && world.primary_components().is_empty() {
@@ -184,9 +181,9 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
         );
         actions.extend((world.may_restore_backup && up(i)).then_some(ModelAction::RestoreBackup(i)));
         let idle = node.server == SimServerState::Down && node.commits.is_some() && node.fence.is_none();
-        // Beside one that lives, or is about to be started, Galera itself would merge both, whatever they have.
+        // Galera would merge a manual bootstrap with a running or starting server, regardless of their data.
         let quiet = world.nodes.iter().all(|n| n.server == SimServerState::Down)
-            && world.coordinators.iter().all(|l| l.machine.bootstrap_sequence().is_none());
+            && world.coordinators.iter().all(|c| c.machine.bootstrap_sequence().is_none());
         if world.may_bootstrap_manually && (up(i) || node.vm == SimVmState::Stopped) && idle && quiet {
             actions.push(ModelAction::ManualBootstrap(i));
             if !up(i) && world.write_budget > 0 {
@@ -250,7 +247,7 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
                 actions.extend([true, false].map(|has_previous_copy| ModelAction::CorruptState(i, has_previous_copy)));
             }
         }
-        if node.fence.as_ref().is_some_and(|h| operation_ids.contains(&h.operation_id)) {
+        if node.fence.as_ref().is_some_and(|f| operation_ids.contains(&f.operation_id)) {
             actions.push(ModelAction::ExpireFence(i));
         }
     }
@@ -277,7 +274,7 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
     }
 }
 
-/// Each of these may also break off, anywhere.
+/// Adds a variant of each action in `actions` for every point at which it can be interrupted.
 fn add_interrupted_variants(world: &SimWorld, actions: &mut Vec<ModelAction>) {
     let interrupted: Vec<ModelAction> = actions
         .iter()
@@ -287,7 +284,8 @@ fn add_interrupted_variants(world: &SimWorld, actions: &mut Vec<ModelAction>) {
     actions.extend(interrupted);
 }
 
-/// The member whose disk is written to by an act, and how many effects that has at most.
+/// Returns the member whose disk `action` writes to and an upper bound on its effects; `None` if the action is not
+/// interruptible.
 fn acting_member_and_max_effects(world: &SimWorld, action: &ModelAction) -> Option<(usize, u8)> {
     match action {
         ModelAction::DecideStart(i) => Some((*i, 6)),
@@ -305,7 +303,7 @@ fn acting_member_and_max_effects(world: &SimWorld, action: &ModelAction) -> Opti
 }
 
 fn interruptions_of((action, (member, effects)): (&ModelAction, (usize, u8))) -> impl Iterator<Item = ModelAction> {
-    // A disk that takes no more is found out while a member is about to start; power goes at any moment.
+    // Disk errors are injected only while a member prepares to start. A power loss can occur in any action.
     let starts = matches!(
         action,
         ModelAction::DecideStart(_)
@@ -324,7 +322,7 @@ fn interruptions_of((action, (member, effects)): (&ModelAction, (usize, u8))) ->
     )
 }
 
-/// Whether a member of a primary component has something left to apply.
+/// Returns whether a member of a primary component has an unflushed commit or lacks a checkpoint for its view.
 fn has_apply_backlog(node: &SimNode) -> bool {
     let checkpointed = node.member_state.apply_checkpoint.map(|c| c.view) == node.saved_view.as_ref().map(|v| v.id());
     matches!(node.server, SimServerState::Live { primary: true, .. }) && !(node.last_commit_flushed && checkpointed)
@@ -333,10 +331,10 @@ fn has_apply_backlog(node: &SimNode) -> bool {
 fn bootstrap_manually(world: &mut SimWorld, i: usize) {
     world.may_bootstrap_manually = false;
     record_operator_decision(world, i, &[]);
-    // Nobody else knows, nor is asked; what is promised is that nothing is overwritten by it.
+    // A manual bootstrap bypasses the protocol. The only remaining guarantee is that no data gets overwritten.
     world.operator_caused_split_brain = true;
     let node = &mut world.nodes[i];
-    // Its connection to the group is another one, and its process none of ours.
+    // The server has a new gcomm connection, and the supervisor did not start its process.
     node.member_state.last_recorded_gcomm_uuid = Some(Uuid::NIL);
     (node.vm, node.grastate.has_state_uuid, node.grastate.safe_to_bootstrap) = (SimVmState::Up, true, true);
     let position = node.data_position();
@@ -354,14 +352,14 @@ fn spend_fault(world: &mut SimWorld) {
     world.fault_budget = world.fault_budget.saturating_sub(1);
 }
 
-/// Lets it happen, and supervisors see what came of it.
+/// Applies `action`, then lets each running supervisor probe its server.
 pub fn apply_and_observe(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) {
     if let ModelAction::Interrupted { action, member, after_effects, power_off: power } = action {
         let before = world.clone();
         world.interruption =
             Some(EffectInterruption { member: *member, effects_remaining: *after_effects, triggered: false });
         apply_action(rules, world, action);
-        if !world.interruption.take().is_some_and(|cut| cut.triggered) {
+        if !world.interruption.take().is_some_and(|interruption| interruption.triggered) {
             *world = before;
             return;
         }
@@ -404,7 +402,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         ModelAction::PowerLoss { loses_unflushed } => {
             spend_fault(world);
             world.power_lost = true;
-            // All at the same moment: nobody is left to form another view.
+            // All members fail simultaneously, so no intermediate view forms.
             for node in &mut world.nodes {
                 if let SimServerState::Live { primary, .. } = &mut node.server {
                     *primary = false;
@@ -419,7 +417,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         }
         ModelAction::BoshStop(i) => {
             spend_fault(world);
-            world.coordinators.retain(|l| l.host != i);
+            world.coordinators.retain(|c| c.host != i);
             world.stop_server(i, &StopReason::Leave(String::new()));
             world.nodes[i].vm = SimVmState::Stopped;
         }
@@ -442,14 +440,14 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
                 (SimGrastate::default(), Default::default(), false, None);
             node.gvwstate_corrupt = false;
             if world.nodes.iter().all(|n| n.commits.is_none()) {
-                // The only copy there ever was is gone, and with it all that could tell of it.
+                // The last copy of the data is gone, and with it all evidence that the commits existed.
                 world.acknowledged_commits.clear();
             }
         }
         ModelAction::DeleteGvwstate(i) => {
             spend_fault(world);
             world.nodes[i].saved_view = None;
-            // Beside a member that is empty nothing else tells what that one had.
+            // If a member is empty, the saved view was the only evidence of what that member had.
             world.disk_lost |= world.nodes.iter().any(|n| n.commits.is_none());
         }
         ModelAction::CorruptGvwstate(i) => {
@@ -495,14 +493,14 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
             let effects = world.transitions(i).on_non_primary_decision(&decision, &peers);
             world.execute_effects(i, effects);
         }
-        // Whatever it is that tells so: it may be concluded at any moment.
+        // The model has no clock, so a start can be aborted at any time. The reason does not matter.
         ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(AbortReason::NoPrimaryToJoin)),
         ModelAction::RecordOrigin(i) => world.record_origin(i),
         ModelAction::ApplyBacklog => {
             let lagging: Vec<usize> = world.member_range().filter(|i| has_apply_backlog(&world.nodes[*i])).collect();
             for i in lagging {
                 world.nodes[i].last_commit_flushed = true;
-                // Whoever knows how its component came about goes on to know it in each view that grows out of it.
+                // A member that has recorded its component's origin also records each later view of that component.
                 if matches!(world.nodes[i].server, SimServerState::Live { origin_recorded: true, .. }) {
                     world.record_origin(i);
                 }
@@ -513,20 +511,20 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
             spend_fault(world);
             world.coordinators.remove(index);
         }
-        // It gives up, and releases whom it knows to be held.
+        // The coordinator aborts and releases the fences that it knows about.
         ModelAction::LoseMessage { coordinator: index, delivered } => {
             spend_fault(world);
-            let leader = world.coordinators[index].clone();
-            if delivered && let Ok(command) = leader.machine.next_command() {
-                execute_coordinator_command(rules, world, &leader, &command);
+            let coordinator = world.coordinators[index].clone();
+            if delivered && let Ok(command) = coordinator.machine.next_command() {
+                execute_coordinator_command(rules, world, &coordinator, &command);
             }
-            advance_coordinator(rules, world, &leader, CommandResult::Refused(String::new()));
+            advance_coordinator(rules, world, &coordinator, CommandResult::Refused(String::new()));
         }
         ModelAction::ExpireFence(i) => {
             if world
                 .coordinators
                 .iter()
-                .any(|l| world.nodes[i].fence.as_ref().is_some_and(|h| h.operation_id == l.machine.operation_id()))
+                .any(|c| world.nodes[i].fence.as_ref().is_some_and(|f| f.operation_id == c.machine.operation_id()))
             {
                 spend_fault(world);
             }
@@ -555,16 +553,22 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         }
         ModelAction::DetectMemberLoss(i) => world.nodes[i].stale_view = None,
         ModelAction::DeliverStalePoll(index) => {
-            let leader = world.coordinators[index].clone();
-            let before = SimWorld { nodes: leader.nodes_before_fence.clone(), ..world.clone() };
-            advance_coordinator(rules, world, &leader, CommandResult::Polled(rules.coordinator_poll(&before, &leader)));
-            let operation_id = leader.machine.operation_id();
+            let coordinator = world.coordinators[index].clone();
+            let before = SimWorld { nodes: coordinator.nodes_before_fence.clone(), ..world.clone() };
+            advance_coordinator(
+                rules,
+                world,
+                &coordinator,
+                CommandResult::Polled(rules.coordinator_poll(&before, &coordinator)),
+            );
+            let operation_id = coordinator.machine.operation_id();
             let bootstraps = world.coordinators.iter().any(|other| {
                 other.machine.operation_id() == operation_id && other.machine.bootstrap_sequence().is_some()
             });
             let was_fenced =
                 |i: &usize| before.nodes[*i].fence.as_ref().is_some_and(|fence| fence.operation_id == operation_id);
-            world.decided_on_unfenced_data |= bootstraps && !leader.machine.fenced_members().iter().all(was_fenced);
+            world.decided_on_unfenced_data |=
+                bootstraps && !coordinator.machine.fenced_members().iter().all(was_fenced);
         }
         ModelAction::CorruptState(i, has_previous_copy) => {
             spend_fault(world);
@@ -578,7 +582,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         }
         ModelAction::RestartSupervisor(i) => {
             spend_fault(world);
-            world.coordinators.retain(|leader| leader.host != i);
+            world.coordinators.retain(|coordinator| coordinator.host != i);
             let node = &world.nodes[i];
             let from =
                 node.member_state.pending_join.as_ref().map_or(node.data_position(), |joining| joining.start_position);
@@ -589,29 +593,31 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         ModelAction::Interrupted { .. } => {}
     }
     if !rules.fence_before_bootstrap {
-        // Whoever decides orders at once.
+        // Weakened rule: the coordinator skips fencing and bootstraps immediately.
         for index in 0..world.coordinators.len() {
-            let leader = world.coordinators[index].clone();
-            if let Ok(CoordinatorCommand::Fence(_)) = leader.machine.next_command() {
+            let coordinator = world.coordinators[index].clone();
+            if let Ok(CoordinatorCommand::Fence(_)) = coordinator.machine.next_command() {
                 let cluster = ModelRules::cluster_for(world);
-                let statuses =
-                    rules.distort_statuses(observe::poll_all_members(world, leader.host), FenceCheck::AssumeFenced);
+                let statuses = rules
+                    .distort_statuses(observe::poll_all_members(world, coordinator.host), FenceCheck::AssumeFenced);
                 let unfenced = find_proof(&BootstrapEvidence::new(cluster, &statuses, FenceCheck::AssumeFenced))
                     .ok()
                     .and_then(|proof| {
-                        let operation_id = leader.machine.operation_id();
+                        let operation_id = coordinator.machine.operation_id();
                         Coordinator::new_unfenced(operation_id, proof, &statuses, cluster, world.epoch_stamp())
                     });
-                world.coordinators[index].machine = unfenced.unwrap_or(leader.machine);
+                world.coordinators[index].machine = unfenced.unwrap_or(coordinator.machine);
             }
         }
     }
 }
 
-/// Whether somebody who is up, connected and undamaged can still get somewhere. What a person forced,
-/// maintenance, a lost disk, a VM that is off or cut off, and a hold that has not ended yet, are reasons to stand.
+/// Returns whether healthy, connected members can make progress.
+///
+/// Waiting is legitimate after an operator's intervention or a lost disk, in maintenance mode, and while a VM is down,
+/// a member is isolated or a fence has not expired.
 pub fn is_deadlock_free(rules: &ModelRules, world: &SimWorld) -> bool {
-    // An empty disk beside a view that ended before anybody had settled in it tells nothing of what it had.
+    // If no member reached a checkpoint in the newest view, there is no bound on what an empty member had.
     let newest = world
         .nodes
         .iter()
@@ -624,7 +630,7 @@ pub fn is_deadlock_free(rules: &ModelRules, world: &SimWorld) -> bool {
     let excused = world.operator_intervened
         || world.failed_agent.is_some()
         || world.nodes.iter().any(|n| has_apply_backlog(n) || n.stale_view.is_some())
-        // Nobody begins beside it, and a person tells what becomes of it.
+        // An unreadable state file blocks any bootstrap until the operator decides.
         || world.nodes.iter().any(|n| n.member_state.read_error.is_some())
         || world.maintenance_on
         || world.disk_lost
@@ -659,24 +665,25 @@ fn commit_write(world: &mut SimWorld) {
     for (index, i) in serving.into_iter().enumerate() {
         let node = &mut world.nodes[i];
         node.commits.get_or_insert_default().push(id);
-        // The one that answered the client has it on disk.
+        // Only the member that acknowledged the commit has flushed it.
         node.last_commit_flushed = index == 0;
     }
 }
 
 fn power_off_vm(world: &mut SimWorld, i: usize, loses_unflushed: bool) {
-    world.coordinators.retain(|l| l.host != i);
+    world.coordinators.retain(|c| c.host != i);
     world.crash_server(i, loses_unflushed);
     world.nodes[i].vm = SimVmState::Off;
 }
 
-/// A person begins something from member `i`, and gives up what the named members have and this one has not.
+/// Records that the operator bootstraps from member `i`, accepting the loss of commits that only the `accepted` members
+/// have.
 pub fn record_operator_decision(world: &mut SimWorld, i: usize, accepted: &[String]) {
     if world.primary_since_force {
         return;
     }
     world.operator_intervened = true;
-    // Nor does a majority that is left out know of it: it may go on by itself.
+    // An excluded majority does not learn of the bootstrap, and may form its own primary component.
     let named = |j: usize| accepted.contains(&format!("mysql/{j}"));
     let is_left_out = |j: usize| world.excluded_from_restore.map_or(named(j), |missing| missing & 1 << j != 0);
     let left_out = world.member_range().filter(|j| is_left_out(*j) && world.nodes[*j].commits.is_some());
@@ -684,10 +691,9 @@ pub fn record_operator_decision(world: &mut SimWorld, i: usize, accepted: &[Stri
     world.operator_caused_split_brain |= majority;
     let kept = world.nodes[i].commits.clone().unwrap_or_default();
     let discarded: Vec<u8> = world.acknowledged_commits.iter().filter(|c| !kept.contains(c)).copied().collect();
-    // Whoever has it, and whoever has lost a disk that may have had it.
     let has = |j: usize, c: &u8| world.nodes[j].commits.as_ref().is_some_and(|d| d.contains(c));
     let unnamed = |c: &u8| world.member_range().any(|j| j != i && has(j, c) && !named(j));
-    // Who goes back to a backup gives up all.
+    // A backup restore discards the data of all members, named or not.
     world.unnamed_data_discarded |=
         !accepted.is_empty() && world.excluded_from_restore.is_none() && discarded.iter().any(unnamed);
     world.acknowledged_commits.retain(|c| kept.contains(c));

@@ -1,4 +1,4 @@
-//! Whoever recovers the cluster in the model: production's [`Leading`], whose deeds are carried out here, one a step.
+//! Simulated coordinator: drives the production [`Coordinator`] and executes one of its commands per model step.
 
 use std::time::Duration;
 
@@ -19,25 +19,25 @@ use crate::world::{
 };
 use crate::{ModelRules, observe};
 
-/// An order that nobody has, nor remembers.
+/// Returns an operation ID that no member or coordinator refers to.
 pub fn unused_operation_id(world: &SimWorld) -> Uuid {
     let references = |node: &SimNode, operation_id: Uuid| {
         let mut joint_bootstraps =
             node.member_state.bootstrap_intents.iter().filter_map(|a| a.joint_bootstrap.as_ref());
         let promoted_by = node.promotion.is_some_and(|promotion| promotion.operation_id == operation_id);
         promoted_by
-            || node.fence.as_ref().is_some_and(|h| h.operation_id == operation_id)
+            || node.fence.as_ref().is_some_and(|f| f.operation_id == operation_id)
             || joint_bootstraps.any(|joint| joint.operation_id == operation_id)
     };
     let known = |operation_id: &Uuid| {
-        world.coordinators.iter().any(|l| l.machine.operation_id() == *operation_id)
+        world.coordinators.iter().any(|c| c.machine.operation_id() == *operation_id)
             || world.nodes.iter().any(|n| references(n, *operation_id))
     };
     (1000..).map(Uuid::from_u128).find(|operation_id| !known(operation_id)).unwrap()
 }
 
 impl SimWorld {
-    /// A member, or an errand on it, begins to bring the cluster back.
+    /// Starts a coordinator, for a supervisor or an errand, on the VM of member `host`.
     pub fn start_coordinator(&mut self, host: usize, force: Option<ForcedBootstrap>) {
         let to_fence: Vec<usize> = self.member_range().filter(|j| can_reach(self, host, *j)).collect();
         let machine = Coordinator::new(unused_operation_id(self), force, &to_fence);
@@ -51,7 +51,7 @@ pub fn can_reach(world: &SimWorld, host: usize, i: usize) -> bool {
     world.is_agent_reachable(host, i) && world.nodes[i].vm == SimVmState::Up
 }
 
-/// The leader's next message, or its next look.
+/// Executes the next request or poll of coordinator `index`.
 pub fn step_coordinator(rules: &ModelRules, world: &mut SimWorld, index: usize) {
     let coordinator = world.coordinators[index].clone();
     let Ok(command) = coordinator.machine.next_command() else { return };
@@ -59,13 +59,13 @@ pub fn step_coordinator(rules: &ModelRules, world: &mut SimWorld, index: usize) 
     advance_coordinator(rules, world, &coordinator, result);
 }
 
-/// How long a leader waits is of no matter here, but that it looks after its holds and orders meanwhile, and does not
-/// wait for ever.
+/// Coordinator timeouts. The values are arbitrary: they only have to be finite and long enough for the coordinator to
+/// renew its fences and repeat its requests while it waits.
 const TIMEOUTS: CoordinatorTimeouts =
     CoordinatorTimeouts { stop: LONG_TIMEOUT, bootstrap_stall: LONG_TIMEOUT, join_stall: LONG_TIMEOUT };
 const LONG_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// What follows for the leader, up to the next thing that may come too late, or see something else.
+/// Passes `result` to the coordinator and runs it up to the next command whose timing can affect the outcome.
 pub fn advance_coordinator(
     rules: &ModelRules,
     world: &mut SimWorld,
@@ -74,12 +74,12 @@ pub fn advance_coordinator(
 ) {
     let cluster = ModelRules::cluster_for(world);
     let Some(index) =
-        world.coordinators.iter().position(|l| l.machine.operation_id() == coordinator.machine.operation_id())
+        world.coordinators.iter().position(|c| c.machine.operation_id() == coordinator.machine.operation_id())
     else {
-        // Its own VM is off since.
+        // The coordinator's own VM went down in the meantime.
         return;
     };
-    // Nobody waits for a member of that name.
+    // A gcomm UUID is free if no server uses it and no saved view lists it.
     let is_free = |name: &Uuid| {
         let knows = |node: &SimNode| {
             node.gcomm_uuid.is_same_member(*name)
@@ -92,7 +92,7 @@ pub fn advance_coordinator(
     let (mut machine, mut now, mut idle_rounds) = (coordinator.machine.clone(), coordinator.clock, 0);
     loop {
         let before = machine.clone();
-        machine.result(
+        machine.on_result(
             result.clone(),
             &CoordinatorContext {
                 cluster,
@@ -106,8 +106,8 @@ pub fn advance_coordinator(
             if machine.awaited_members().iter().any(|i| can_make_progress(rules, world, *i)) {
                 break;
             }
-            // It waits for members of whom none gets any further.
-            assert!(idle_rounds < 2, "it waits for ever: {machine:?}");
+            // None of the awaited members can make progress, so advance the clock.
+            assert!(idle_rounds < 2, "the coordinator never times out: {machine:?}");
             let unpromoted = |i: &usize| {
                 world.nodes[*i].promotion.is_some_and(|promotion| promotion.operation_id == machine.operation_id())
             };
@@ -120,8 +120,8 @@ pub fn advance_coordinator(
         if let (None, Some(step), Some(_)) =
             (before.bootstrap_sequence(), machine.bootstrap_sequence(), machine.forced_bootstrap())
         {
-            // One that lives where nobody can look is nobody's fault; one whose ports are open is seen, whatever its
-            // agent does.
+            // A split brain is excused only if the existing primary component is unreachable. A member with open ports
+            // is detectable even if its agent has failed.
             let is_unreachable =
                 |group: &MemberBitset| member_indices(*group).all(|j| !world.are_connected(step.bootstrap_member(), j));
             world.operator_caused_split_brain |=
@@ -143,12 +143,12 @@ pub fn advance_coordinator(
     (world.coordinators[index].machine, world.coordinators[index].clock) = (machine, now);
 }
 
-/// Whether this member gets any further by itself, under its hold.
+/// Returns whether member `i` can make progress without a further command from the coordinator.
 fn can_make_progress(rules: &ModelRules, world: &SimWorld, i: usize) -> bool {
     let node = &world.nodes[i];
     match node.server {
         _ if node.vm != SimVmState::Up || node.stale_view.is_some() => true,
-        // Whoever it waits for is there, or does not come.
+        // PC recovery either completed when the server started, or waits for a member that will not come.
         SimServerState::PcRecovering => false,
         SimServerState::Joining { .. } | SimServerState::Live { primary: true, origin_recorded: false, .. } => true,
         SimServerState::Live { primary: true, .. } => false,
@@ -160,7 +160,6 @@ fn can_make_progress(rules: &ModelRules, world: &SimWorld, i: usize) -> bool {
     }
 }
 
-/// What comes of what a leader does.
 pub fn execute_coordinator_command(
     rules: &ModelRules,
     world: &mut SimWorld,
@@ -187,7 +186,7 @@ pub fn execute_coordinator_command(
     if done { CommandResult::Done } else { CommandResult::Refused(String::new()) }
 }
 
-/// What a leader asks for.
+/// Returns the fence that a simulated coordinator requests.
 pub fn coordinator_fence(operation_id: Uuid) -> Fence {
     Fence {
         operation_id,
@@ -219,7 +218,7 @@ fn request_fence(
     }
 }
 
-/// A message arrives, however late: whether it is obeyed.
+/// Delivers a possibly delayed command to member `i`. Returns whether the member accepted it.
 fn deliver_message(
     rules: &ModelRules,
     world: &mut SimWorld,
@@ -260,7 +259,7 @@ fn deliver_message(
     };
     let Ok(effects) = result else { return false };
     if let (MemberCommand::Bootstrap(_, request), Some(force)) = (message, coordinator.machine.forced_bootstrap()) {
-        // Members that begin together have begun nothing before they have found each other.
+        // A joint bootstrap takes effect only once its members have formed the view.
         match request.joint_bootstrap {
             Some(_) => world.pending_joint_force = Some((i, force.accept_missing.clone())),
             None => record_operator_decision(world, i, &force.accept_missing),
@@ -276,11 +275,11 @@ fn deliver_message(
     true
 }
 
-/// Gives back what can be reached; the rest ends by itself.
+/// Removes coordinator `index` and releases its fences on the reachable members. The other fences expire later.
 fn release_fences(world: &mut SimWorld, index: usize, fenced: &[usize]) {
     let coordinator = world.coordinators.remove(index);
     for i in fenced {
-        let ours = world.nodes[*i].fence.as_ref().is_some_and(|h| h.operation_id == coordinator.machine.operation_id());
+        let ours = world.nodes[*i].fence.as_ref().is_some_and(|f| f.operation_id == coordinator.machine.operation_id());
         if ours && can_reach(world, coordinator.host, *i) {
             world.nodes[*i].fence = None;
         }

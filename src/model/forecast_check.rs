@@ -1,5 +1,5 @@
-//! Do the machines do what a forecast says? It is made of a world that serves. Then the failure comes, and its repair,
-//! and all that members and Galera do by themselves, in every order.
+//! Checks `galera-ctl forecast` against the model. A forecast is made for a serving cluster. Each failure is then
+//! injected and repaired, and every ordering of the automatic actions must end as forecast.
 
 use std::collections::HashSet;
 
@@ -16,23 +16,24 @@ fn member_index(name: &String) -> usize {
     (0..8).position(|n| member(n).name == *name).unwrap()
 }
 
-/// Each member has a zone of its own, and syncs its commits.
+/// Returns the forecast for `world`, assuming one AZ per member and a log flush at every commit.
 fn forecast_cases(world: &SimWorld) -> Vec<ForecastCase> {
     let mut cluster = ModelRules::cluster_for(world).clone();
     cluster.members.iter_mut().for_each(|m| m.az = Some(m.name.clone()));
     let mut statuses = observe::poll_all_members(world, 0);
-    for view in &mut statuses {
-        if let Some(observation) = view.observation().cloned() {
-            *view = reachable(observation.with(|observation| observation.capacity.flushes_log_at_commit = Some(true)));
+    for status in &mut statuses {
+        if let Some(observation) = status.observation().cloned() {
+            *status =
+                reachable(observation.with(|observation| observation.capacity.flushes_log_at_commit = Some(true)));
         }
     }
-    // The model cuts off one member at most; and such a zone fails as its VM does.
+    // The model isolates at most one member. With one member per AZ, an AZ power loss equals a VM failure.
     let is_modeled =
         |case: &ForecastCase| ![FailureKind::FullPartition, FailureKind::AzPowerLoss].contains(&case.failure.kind);
     forecast_failures(&cluster, &statuses).unwrap().cases.into_iter().filter(is_modeled).collect()
 }
 
-/// The world in the failure, and the acts of its repair. Whoever is out today stays so.
+/// Returns the state during the failure and the actions that repair it. Members that were already down stay down.
 fn apply_failure(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool) -> (SimWorld, Vec<ModelAction>) {
     if case.failure.kind == FailureKind::AzPartition {
         return (
@@ -43,7 +44,7 @@ fn apply_failure(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool
     let off: Vec<usize> =
         case.failure.powered_off.iter().map(member_index).filter(|i| baseline.nodes[*i].is_live()).collect();
     let mut world = baseline.clone();
-    // In one moment: no view is formed in between. Of one VM the model's Galera knows that by itself.
+    // Simultaneous failures leave no time for an intermediate view. A single failure needs no special handling.
     if off.len() > 1 && 2 * off.len() >= member_indices(baseline.primary_components()[0]).count() {
         for node in &mut world.nodes {
             if let SimServerState::Live { primary, .. } = &mut node.server {
@@ -57,7 +58,7 @@ fn apply_failure(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool
     (world_after(world, &actions), off.into_iter().map(ModelAction::Boot).collect())
 }
 
-/// The worlds in which nothing happens any more without a person.
+/// Returns the states reachable from `initial` in which nothing further happens without an operator.
 fn quiescent_worlds(initial: SimWorld) -> Vec<SimWorld> {
     let (mut visited, mut frontier, mut quiescent) = (HashSet::from([initial.clone()]), vec![initial], Vec::new());
     while let Some(world) = frontier.pop() {
@@ -71,27 +72,34 @@ fn quiescent_worlds(initial: SimWorld) -> Vec<SimWorld> {
             frontier.extend(visited.insert(next.clone()).then_some(next));
         }
         quiescent.extend(is_quiescent.then_some(world));
-        assert!(visited.len() < 20_000, "it has no end");
+        assert!(visited.len() < 20_000, "too many reachable states");
     }
-    assert!(!quiescent.is_empty(), "it never rests");
+    assert!(!quiescent.is_empty(), "no quiescent state is reachable");
     quiescent
 }
 
 fn assert_forecast_matches_model(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool) {
     let serves = |world: &SimWorld| !world.primary_components().is_empty();
-    let predicts_service = |course: &FailureImpact| !matches!(course, FailureImpact::StaysDown(_));
+    let predicts_service = |impact: &FailureImpact| !matches!(impact, FailureImpact::StaysDown(_));
     let (world, repair) = apply_failure(baseline, case, loses_unflushed);
-    assert_eq!(serves(&world), case.during_failure == FailureImpact::KeepsQuorum, "at once: {case:?}");
+    assert_eq!(
+        serves(&world),
+        case.during_failure == FailureImpact::KeepsQuorum,
+        "immediately after the failure: {case:?}"
+    );
     for during_failure in quiescent_worlds(world) {
-        assert_eq!(serves(&during_failure), predicts_service(&case.during_failure), "meanwhile: {case:?}");
+        assert_eq!(serves(&during_failure), predicts_service(&case.during_failure), "during the failure: {case:?}");
         for end in quiescent_worlds(world_after(during_failure, &repair)) {
-            assert_eq!(serves(&end), predicts_service(&case.after_repair), "repaired: {case:?}");
+            assert_eq!(serves(&end), predicts_service(&case.after_repair), "after the repair: {case:?}");
             let survives =
                 |commit| end.nodes.iter().any(|node| node.commits.iter().flatten().any(|stored| stored == commit));
-            assert!(case.commit_loss.is_some() || baseline.acknowledged_commits.iter().all(survives), "lost: {case:?}");
-            for (name, back) in &case.rejoins {
+            assert!(
+                case.commit_loss.is_some() || baseline.acknowledged_commits.iter().all(survives),
+                "unexpected commit loss: {case:?}"
+            );
+            for (name, method) in &case.rejoins {
                 let joined = matches!(end.nodes[member_index(name)].server, SimServerState::Live { primary: true, .. });
-                assert_eq!(joined, !matches!(back, RejoinMethod::Blocked(_)), "{name}: {case:?}");
+                assert_eq!(joined, !matches!(method, RejoinMethod::Blocked(_)), "{name}: {case:?}");
             }
         }
     }
@@ -108,7 +116,7 @@ fn forecast_matches_model_behavior() {
     ];
     let worlds = [healthy(1), healthy(2), healthy(3), healthy(3).in_maintenance(), world_after(healthy(3), &one_out)];
     check_all_rows(worlds, |world| {
-        // One member has this commit on its disk, and the others in memory.
+        // One member has flushed this commit. The others have it only in memory.
         let baseline = world_after(world, &[ModelAction::Commit]);
         check_all_rows(forecast_cases(&baseline), |case| {
             [false, true]

@@ -1,4 +1,4 @@
-//! The little of Galera that matters here: quorum, saved views, who is promoted, who joins, what is transferred.
+//! A minimal simulation of Galera: quorum, saved views, PC recovery, joins and state transfers.
 
 use std::collections::BTreeSet;
 
@@ -13,7 +13,7 @@ use crate::world::{
 };
 
 impl SimWorld {
-    /// `mariadbd` is started.
+    /// Starts `mariadbd` on member `i`, and flags a wrong start position or wrong state files.
     pub fn start_server(&mut self, i: usize, options: &StartOptions) {
         let node = &mut self.nodes[i];
         let allowed = node.grastate.safe_to_bootstrap || !node.grastate.has_state_uuid;
@@ -23,7 +23,8 @@ impl SimWorld {
             node.member_state.last_recorded_pid,
         ];
         let pid = (1..).find(|pid| !known.contains(&Some(*pid))).unwrap();
-        // Galera takes a seqno in its file for true, and the one that it is told only where the file names the history.
+        // Galera prefers the seqno in grastate.dat. It uses the given start position only if that file has a state
+        // UUID.
         let start_seqno =
             node.grastate.seqno.or(options.position.filter(|_| node.grastate.has_state_uuid).map(|p| p.seqno()));
         let data_seqno = node.commits.as_ref().filter(|_| !node.partial_sst).map(|data| data.len() as u64);
@@ -32,13 +33,13 @@ impl SimWorld {
             None => data_seqno.is_some() && options.position.is_some(),
         };
         let finds_a_view = node.synthetic_view.is_some() || node.saved_view.is_some();
-        // Of a torn one it takes the same UUID as every other member does that has one.
+        // All members that start with a corrupt gvwstate.dat end up with the same gcomm UUID.
         self.wrong_start_files |= node.gvwstate_corrupt && node.synthetic_view.is_none();
         self.wrong_start_files |= match options.mode {
             StartMode::Bootstrap => !allowed,
             StartMode::Join => finds_a_view,
-            // Beside one that is promoted it waits without any.
-            StartMode::PcRecovery => {
+            // A member that waits for a peer's promotion must start without a view.
+            StartMode::PcRecovery | StartMode::JointBootstrap => {
                 finds_a_view
                     == node
                         .member_state
@@ -56,7 +57,7 @@ impl SimWorld {
             node.gcomm_uuid = view.my_uuid;
         }
         match options.mode {
-            // It waits for the members of that, whatever it was told, unless a primary component takes it along.
+            // With a saved view, Galera waits for its members in any start mode, unless a primary component admits it.
             StartMode::Join if node.saved_view.is_some() => {
                 node.server = SimServerState::PcRecovering;
                 self.merge_components();
@@ -66,16 +67,16 @@ impl SimWorld {
                 let candidates = member_indices(self.members_in_group(options.group_name.as_ref()))
                     .filter(serves)
                     .filter(|j| self.has_galera_link(i, *j));
-                // With whoever joins it already.
+                // Include the members that are already joining that component.
                 let reachable = candidates
                     .filter_map(|j| self.component_of(j))
                     .fold(0, |reachable, candidates| reachable | candidates);
-                // Where there is none by now it gives up.
+                // Without a reachable primary component, the start fails.
                 if reachable != 0 {
                     self.form_primary_component(reachable | 1 << i);
                 }
             }
-            StartMode::PcRecovery => {
+            StartMode::PcRecovery | StartMode::JointBootstrap => {
                 self.nodes[i].server = SimServerState::PcRecovering;
                 self.merge_components();
             }
@@ -90,10 +91,9 @@ impl SimWorld {
         }
     }
 
-    /// These become one primary component, and the view is written to disk. Whoever has less than the furthest asks it
-    /// for the rest.
+    /// Makes `members` one primary component and saves its view. Members that are behind request a state transfer.
     pub fn form_primary_component(&mut self, members: MemberBitset) {
-        // A component that is primary gives its state to whoever comes; without one, the furthest does.
+        // An existing primary component provides the data. Otherwise the most advanced member does.
         let primary = |i: &usize| matches!(self.nodes[*i].server, SimServerState::Live { primary: true, .. });
         let with_state =
             |i: &usize| !matches!(self.nodes[*i].server, SimServerState::Joining { .. }) && !self.nodes[*i].partial_sst;
@@ -102,7 +102,7 @@ impl SimWorld {
         let most_advanced = |candidates: &dyn Fn(&usize) -> bool| {
             member_indices(members).filter(candidates).filter_map(data).max_by_key(Vec::len)
         };
-        // Whoever restores a view has not joined yet, and is not asked beside one that has ("re-merge").
+        // In a "re-merge", Galera takes the data of a live member and ignores the members in PC recovery.
         let is_live = |i: &usize| self.nodes[*i].is_live();
         let most_advanced = primary_data.or_else(|| most_advanced(&is_live)).or_else(|| most_advanced(&with_state));
         self.last_view_seq += 1;
@@ -127,7 +127,7 @@ impl SimWorld {
                 node.server = SimServerState::Live { component: members, primary: true, origin_recorded };
                 continue;
             }
-            // Galera zeroes its file when it asks for the state, before anything comes.
+            // Galera zeroes grastate.dat when it requests a state transfer, before any data arrives.
             node.grastate = SimGrastate::default();
             node.server = SimServerState::Joining { component: members };
             let needs_sst = node.commits.is_none() || node.partial_sst;
@@ -138,13 +138,11 @@ impl SimWorld {
         }
     }
 
-    /// Who could give this joiner its state.
     pub fn find_donor(&self, i: usize) -> Option<usize> {
         let SimServerState::Joining { component } = self.nodes[i].server else { return None };
         member_indices(component).find(|j| matches!(self.nodes[*j].server, SimServerState::Live { primary: true, .. }))
     }
 
-    /// All of a joiner's state has come.
     pub fn complete_transfer(&mut self, i: usize) {
         let (Some(donor), SimServerState::Joining { component }) = (self.find_donor(i), self.nodes[i].server) else {
             return;
@@ -158,18 +156,18 @@ impl SimWorld {
     fn copy_data_from_donor(&mut self, donor: usize, i: usize) {
         let donor_data = self.nodes[donor].commits.clone().unwrap_or_default();
         let node = &mut self.nodes[i];
-        // Whoever has something else than the component loses it, and Galera does not mind.
+        // Galera silently overwrites any commits that the donor lacks.
         self.commits_overwritten |=
             !node.partial_sst && node.commits.as_ref().is_some_and(|own| !donor_data.starts_with(own));
         (node.commits, node.partial_sst, node.last_commit_flushed) = (Some(donor_data), false, true);
     }
 
-    /// What is left of a component of `before` when only `left` of it see each other.
+    /// Reduces the component `before` to its `remaining` members, which either keep or lose quorum.
     fn shrink_component(&mut self, before: MemberBitset, remaining: MemberBitset, graceful: bool) {
         if remaining == 0 {
             return;
         }
-        // Whoever joins has a vote like any other, and stays alone in it where all others leave in order.
+        // A joiner has a vote too, and remains primary alone if all other members leave gracefully.
         let was_primary = member_indices(remaining).any(|i| match self.nodes[i].server {
             SimServerState::Live { primary, .. } => primary,
             SimServerState::Joining { .. } => graceful,
@@ -204,8 +202,8 @@ impl SimWorld {
         }
     }
 
-    /// `mariadbd` dies; what it had not on disk may be lost with it. Of one that joins, what came may be torn, or
-    /// whole, and Galera's file tells of neither.
+    /// Crashes the server of member `i`, which loses unflushed data if `loses_unflushed` is set. A joiner is left with
+    /// partial or complete data, and `grastate.dat` does not show which.
     pub fn crash_server(&mut self, i: usize, loses_unflushed: bool) {
         if let (Some(donor), false) = (self.find_donor(i), loses_unflushed) {
             self.copy_data_from_donor(donor, i);
@@ -232,15 +230,16 @@ impl SimWorld {
         }
     }
 
-    /// This member outweighs its component, and cuts itself off: it stays primary, alone, and the others do not.
+    /// Isolates member `i` with a weight that exceeds the rest of its component: it stays primary alone, and the others
+    /// lose quorum.
     pub fn isolate_before_stop(&mut self, i: usize) {
         let Some(group) = self.component_of(i).filter(|group| *group != 1 << i) else { return };
         self.form_primary_component(1 << i);
         self.shrink_component(group, group & !(1 << i), false);
     }
 
-    /// `mariadbd` is asked to end, and does so in order: whether it was alone in a primary component. Galera removes
-    /// the saved view, also without quorum.
+    /// Shuts down the server of member `i`, and returns whether it was the last member of a primary component.
+    /// Galera removes `gvwstate.dat` on a graceful shutdown, even without quorum.
     pub fn stop_server_gracefully(&mut self, i: usize) -> bool {
         let SimServerState::Live { component, primary, .. } = self.nodes[i].server else { return false };
         let remaining = component & !(1 << i);
@@ -255,7 +254,7 @@ impl SimWorld {
         alone
     }
 
-    /// The network changes: components that are cut fall apart, those that see each other again may merge.
+    /// Splits the components that a partition divides, and merges those that are connected again.
     pub fn on_network_change(&mut self) {
         for i in 0..self.nodes.len() {
             if let Some(group) = self.component_of(i) {
@@ -269,15 +268,17 @@ impl SimWorld {
         self.merge_components();
     }
 
-    /// The members whose servers run, or ran last, in the group of this name.
+    /// Returns the members whose servers run, or last ran, with this Galera group name.
     fn members_in_group(&self, name: Option<&String>) -> MemberBitset {
         self.member_range().filter(|i| self.nodes[*i].group_name.as_ref() == name).fold(0, |set, i| set | 1 << i)
     }
 
-    /// Live components that see each other: those without quorum join the one that has it; without any, they
-    /// are primary again when all members of the last primary view are there, also as such that restore a view. Members
-    /// that restore one are promoted when exactly those of the view are there, and taken along by a primary component.
-    /// Nobody talks to a member of another group.
+    /// Merges connected components that have the same Galera group name.
+    ///
+    /// - An existing primary component admits all non-primary members and all members in PC recovery.
+    /// - Non-primary members regain quorum once every member of their last primary view is present, even if some of
+    ///   those are in PC recovery.
+    /// - Members in PC recovery become primary once exactly the members of their saved view are present.
     pub fn merge_components(&mut self) {
         let groups: BTreeSet<Option<String>> = self.nodes.iter().map(|node| node.group_name.clone()).collect();
         for name in groups {
@@ -304,7 +305,7 @@ impl SimWorld {
             return;
         }
         let live = reachable(self, |s| matches!(s, SimServerState::Live { .. } | SimServerState::Joining { .. }));
-        // Without quorum they find each other all the same.
+        // Members merge into one component even without quorum.
         for i in member_indices(live) {
             match &mut self.nodes[i].server {
                 SimServerState::Live { component, primary: false, .. } | SimServerState::Joining { component } => {
@@ -314,7 +315,7 @@ impl SimWorld {
             }
         }
         let gvwstate = |i: usize| self.nodes[i].synthetic_view.as_ref().or(self.nodes[i].saved_view.as_ref());
-        // Who was started without a view has a UUID that no view names.
+        // A member that started without a saved view has a new UUID, which no view lists.
         let is_present = |name: &Uuid| {
             member_indices(present).any(|i| gvwstate(i).is_some() && self.nodes[i].gcomm_uuid.is_same_member(*name))
         };
@@ -334,8 +335,7 @@ impl SimWorld {
         }
     }
 
-    /// Galera says of a view that was restored, or promoted with `pc.bootstrap`, that it is no outcome of its
-    /// arithmetic.
+    /// Sets the `bootstrap` flag in the members' saved views, as Galera does after PC recovery or `pc.bootstrap`.
     pub fn set_view_bootstrap_flag(&mut self, members: MemberBitset) {
         for i in member_indices(members) {
             let node = &mut self.nodes[i];

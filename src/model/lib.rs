@@ -1,13 +1,21 @@
-//! A model of the protocol, checked exhaustively within bounds: what members decide, hold and begin, while
-//! they crash, are stopped, cut off, recreated and forced. It holds only the world; every judgement is made by
-//! the functions that production calls.
+//! Bounded model checking of the cluster protocol, with `stateright`. Test code only; see `docs/model.md`.
 //!
-//! Each member is production's own machine ([`super::machine`]), whose effects are carried out here one by one, and
-//! break off anywhere: its power goes, or its disk takes no more.
+//! The model explores every interleaving of crashes, stops, partitions, lost disks and operator actions within a fault
+//! budget. Only the environment is simulated. Every decision is made by the production rules and by
+//! [`protocol::supervisor::transitions`], whose effects run one at a time and can be interrupted by a power loss or a
+//! disk error.
 //!
-//! What is simplified: agents are asked and members act in one step, except for the leader of a recovery,
-//! whose every message is a step of its own; members keep their UUID in the group, but for one that they are offered.
-//! Who is started without a view counts as none of an earlier one.
+//! Simplifications:
+//! - A member polls its peers and acts in one step. Only the coordinator's messages are separate steps.
+//! - A member keeps its gcomm UUID, unless a synthetic view gives it a new one.
+//! - A member that starts without a saved view does not count as a member of any earlier view.
+//!
+//! Modules:
+//! - `world`, `actions`: the state of the model and its transitions.
+//! - `galera_sim`, `promotion`: simulated Galera.
+//! - `supervisor`, `coordinator`, `operator`, `observe`: adapters between the model and the production code.
+//! - `tests`, `reordering`, `forecast_check`: the model runs.
+//! - `proptests`, `regressions`: tests that span several rules and do not use the model checker.
 #![cfg(test)]
 
 mod actions;
@@ -39,24 +47,23 @@ use stateright::{Model, Property};
 use crate::actions::ModelAction;
 use crate::world::{SimCoordinator, SimWorld};
 
-/// What is not production's own judgement, so that a test can put something weaker in its place and see that
-/// the checker bites.
+/// Hooks through which a test can weaken a production rule, to verify that the checker then finds a violation.
 #[derive(Clone)]
 pub struct ModelRules {
-    /// What a decider takes from what it sees of one member, itself included.
+    /// Alters each polled status, including the member's own, before a rule reads it.
     distort_status: fn(PeerStatus, FenceCheck) -> PeerStatus,
-    /// Which hold a member believes to have that is given this order.
+    /// Returns the fence that a member applies to a request, given its actual fence and the request's operation ID.
     effective_fence: fn(Option<&Fence>, Uuid) -> Option<Fence>,
-    /// Whether the leader holds the others, and looks again, before it begins.
+    /// Whether the coordinator fences the members and polls them again before it bootstraps.
     fence_before_bootstrap: bool,
-    /// Whether a forced bootstrap that leaves somebody out begins a group of its own.
+    /// Whether a forced bootstrap that excludes a member uses a new Galera group name.
     new_group_on_force: bool,
 }
 
 impl ModelRules {
     const PRODUCTION: ModelRules = ModelRules {
-        distort_status: |view, _| view,
-        effective_fence: |hold, _| hold.cloned(),
+        distort_status: |status, _| status,
+        effective_fence: |fence, _| fence.cloned(),
         fence_before_bootstrap: true,
         new_group_on_force: true,
     };
@@ -67,10 +74,10 @@ impl ModelRules {
     }
 
     fn distort_statuses(&self, statuses: Vec<PeerStatus>, check: FenceCheck) -> Vec<PeerStatus> {
-        statuses.into_iter().map(|view| (self.distort_status)(view, check)).collect()
+        statuses.into_iter().map(|status| (self.distort_status)(status, check)).collect()
     }
 
-    /// Member `i` and what it sees of the others.
+    /// Returns member `i`, its own observation and the statuses of its peers; `None` if it cannot observe itself.
     fn poll_from(&self, world: &SimWorld, i: usize) -> Option<(Member, Arc<Observation>, Vec<PeerStatus>)> {
         let statuses = self.distort_statuses(observe::poll_all_members(world, i), FenceCheck::AssumeFenced);
         let (mut own, peers): (Vec<_>, Vec<_>) = statuses.into_iter().partition(|v| v.member.index as usize == i);
@@ -80,7 +87,7 @@ impl ModelRules {
         }
     }
 
-    /// How member `i` would start, and what it sees of the others.
+    /// Returns the start decision of member `i` and the peer statuses that it is based on.
     fn start_decision(&self, world: &SimWorld, i: usize) -> (StartDecision, Vec<PeerStatus>) {
         let Some((local_member, own, peers)) = self.poll_from(world, i) else {
             return (StartDecision::Wait(WaitReason::NoSyncedMember(Vec::new())), Vec::new());
@@ -91,7 +98,7 @@ impl ModelRules {
         )
     }
 
-    /// What it would do that lives without quorum.
+    /// Returns the decision of member `i` while it runs without quorum, and the peer statuses that it is based on.
     fn non_primary_decision(&self, world: &SimWorld, i: usize) -> (NonPrimaryDecision, Vec<PeerStatus>) {
         let Some((local_member, own, peers)) = self.poll_from(world, i) else {
             return (NonPrimaryDecision::Wait(WaitReason::NoSyncedMember(Vec::new())), Vec::new());
@@ -108,7 +115,8 @@ impl ModelRules {
         )
     }
 
-    /// What a person would run who goes on from this member, as a page says it: everybody is named who must be.
+    /// Returns the forced bootstrap from member `i` that the diagnosis would suggest, with all required
+    /// `--accept-missing` names; `None` if forcing is refused.
     fn suggested_forced_bootstrap(&self, world: &SimWorld, i: usize) -> Option<ForcedBootstrap> {
         let (cluster, statuses) = (
             ModelRules::cluster_for(world),
@@ -124,7 +132,7 @@ impl ModelRules {
         }
     }
 
-    /// What a leader sees of all, who holds them.
+    /// Polls all members from the coordinator's VM.
     fn coordinator_poll(&self, world: &SimWorld, coordinator: &SimCoordinator) -> Vec<PeerStatus> {
         let statuses = observe::poll_all_members(world, coordinator.host);
         match coordinator.machine.is_evaluating_proof() {
@@ -134,19 +142,19 @@ impl ModelRules {
     }
 }
 
-const AT_MOST_ONE_PRIMARY: &str = "one primary component at most";
-const PRIMARY_HAS_ACKNOWLEDGED_COMMITS: &str = "every primary has all that was acknowledged";
-const NO_COMMITS_OVERWRITTEN: &str = "nobody's own commits are wiped";
-const ONLY_NAMED_DATA_DISCARDED: &str = "what a person gives up was named";
-const NO_DEADLOCK: &str = "nobody waits for ever";
-const START_POSITION_IS_CORRECT: &str = "Galera is told where the data stands";
-const START_FILES_ARE_CORRECT: &str = "Galera finds the files that its start needs";
-const DECISIONS_FOLLOW_FENCE: &str = "what a decision reads was observed after the fence";
-const DROPPED_PROMOTION_IS_RETRIED: &str = "a promotion that Galera drops is not waited for in vain";
-const NO_AUTO_START_IN_MAINTENANCE: &str = "in maintenance nothing is begun by itself";
-const PRIMARY_AFTER_POWER_LOSS: &str = "a primary after a power loss";
+const AT_MOST_ONE_PRIMARY: &str = "at most one primary component";
+const PRIMARY_HAS_ACKNOWLEDGED_COMMITS: &str = "every primary component has all acknowledged commits";
+const NO_COMMITS_OVERWRITTEN: &str = "no state transfer overwrites commits that the donor lacks";
+const ONLY_NAMED_DATA_DISCARDED: &str = "only data of members that the operator named is discarded";
+const NO_DEADLOCK: &str = "no deadlock";
+const START_POSITION_IS_CORRECT: &str = "the start position matches the data";
+const START_FILES_ARE_CORRECT: &str = "Galera's state files match the start mode";
+const DECISIONS_FOLLOW_FENCE: &str = "decisions use only observations taken after fencing";
+const DROPPED_PROMOTION_IS_RETRIED: &str = "a dropped promotion is retried";
+const NO_AUTO_START_IN_MAINTENANCE: &str = "nothing starts automatically in maintenance mode";
+const PRIMARY_AFTER_POWER_LOSS: &str = "a primary component forms after a power loss";
 
-/// The protocol with these rules, from this world on.
+/// A `stateright` model: a set of rules and the initial state to explore from.
 #[derive(Clone)]
 pub struct ProtocolModel {
     rules: ModelRules,
@@ -173,40 +181,44 @@ impl Model for ProtocolModel {
 
     fn properties(&self) -> Vec<Property<ProtocolModel>> {
         vec![
-            // H12, H11: two elections, or two writers.
+            // Covers: H11, H12
             Property::always(AT_MOST_ONE_PRIMARY, |_: &ProtocolModel, world: &SimWorld| {
                 world.operator_caused_split_brain || world.primary_components().len() <= 1
             }),
-            // G2, G10, H13: no bootstrap behind a commit that a client was told of, and that no person gave up.
+            // Covers: G2, G10, H13
             Property::always(PRIMARY_HAS_ACKNOWLEDGED_COMMITS, |_: &ProtocolModel, world: &SimWorld| {
                 world.operator_caused_split_brain
                     || world.primary_components().iter().all(|members| world.has_all_acknowledged_commits(*members))
             }),
-            // A1, A4, A10: a person loses nothing but what that person named.
+            // Covers: A1, A4, A10
             Property::always(ONLY_NAMED_DATA_DISCARDED, |_: &ProtocolModel, world: &SimWorld| {
                 !world.unnamed_data_discarded
             }),
-            // Q10, G14: also after a person forced a bootstrap elsewhere.
+            // Must also hold after an operator forced a bootstrap on another member.
+            // Covers: Q10, G14
             Property::always(NO_COMMITS_OVERWRITTEN, |_: &ProtocolModel, world: &SimWorld| !world.commits_overwritten),
-            // G6: from another position it would take, or give, other commits under the same numbers.
+            // With a wrong position, the member would send or receive different commits under the same seqnos.
+            // Covers: G6
             Property::always(START_POSITION_IS_CORRECT, |_: &ProtocolModel, world: &SimWorld| {
                 !world.wrong_start_position
             }),
-            // Whoever tries again and again, in vain each time, does not wait, and gets nowhere all the same.
+            // A member whose start keeps failing is never idle, so the deadlock check would miss it.
             Property::always(START_FILES_ARE_CORRECT, |_: &ProtocolModel, world: &SimWorld| !world.wrong_start_files),
-            // H14: before its hold a member may still have done anything.
+            // An observation from before the fence may be outdated in any way.
+            // Covers: H14
             Property::always(DECISIONS_FOLLOW_FENCE, |_: &ProtocolModel, world: &SimWorld| {
                 !world.decided_on_unfenced_data
             }),
-            // G8, G16: whoever is up, connected and not damaged gets somewhere.
+            // Covers: G8, G16
             Property::always(NO_DEADLOCK, |model: &ProtocolModel, world: &SimWorld| {
                 actions::is_deadlock_free(&model.rules, world)
             }),
-            // R1: whoever ordered it would wait for ten minutes.
+            // Without a retry, the coordinator would wait for its ten-minute timeout.
+            // Covers: R1
             Property::always(DROPPED_PROMOTION_IS_RETRIED, |_: &ProtocolModel, world: &SimWorld| {
                 !world.promotion_never_retried
             }),
-            // H1: whatever fails meanwhile.
+            // Covers: H1
             Property::always(NO_AUTO_START_IN_MAINTENANCE, |_: &ProtocolModel, world: &SimWorld| {
                 !world.auto_started_in_maintenance
             }),

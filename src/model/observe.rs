@@ -1,5 +1,4 @@
-//! What members see of each other, and what a supervisor finds of its own: the world, as the production's own
-//! observations.
+//! Converts the state of the model into the production observation types that agents and supervisors report.
 
 use std::cell::RefCell;
 use std::collections::HashMap;
@@ -23,7 +22,6 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
 use crate::world::{CopyOnWrite, MemberBitset, SimNode, SimServerState, SimVmState, SimWorld, member_indices};
 
-/// `grastate.dat`.
 pub fn grastate_file(node: &SimNode) -> FileState<Grastate> {
     if node.commits.is_none() {
         return FileState::Absent;
@@ -47,27 +45,25 @@ fn disk_snapshot(node: &SimNode) -> DatadirState {
     }
 }
 
-/// `gvwstate.dat`.
 pub fn gvwstate_file(node: &SimNode) -> FileState<SavedView> {
     let none = if node.gvwstate_corrupt { FileState::Corrupt(String::new()) } else { FileState::Absent };
     reported_view(node).cloned().map_or(none, FileState::Present)
 }
 
-/// Galera's saved view, as it is found at this moment.
+/// Returns the saved view that an observer would read now, which is outdated until Galera detects lost members.
 pub fn reported_view(node: &SimNode) -> Option<&SavedView> {
-    node.stale_view.as_ref().map_or(node.saved_view.as_ref(), |late| late.saved_view.as_ref())
+    node.stale_view.as_ref().map_or(node.saved_view.as_ref(), |stale| stale.saved_view.as_ref())
 }
 
-/// The component that its server tells of, and whether it calls that primary.
+/// Returns the component that the server reports and whether it claims to be primary; `None` if SQL is unavailable.
 pub fn reported_component(node: &SimNode) -> Option<(MemberBitset, bool)> {
     match (&node.stale_view, node.server) {
-        (Some(late), _) => Some((late.component, true)),
+        (Some(stale), _) => Some((stale.component, true)),
         (None, SimServerState::Live { component, primary, .. }) => Some((component, primary)),
         _ => None,
     }
 }
 
-/// The data as it is.
 pub fn datadir_fingerprint(node: &SimNode) -> DatadirFingerprint {
     let commits = node.commits.iter().flatten();
     DatadirFingerprint(
@@ -75,7 +71,7 @@ pub fn datadir_fingerprint(node: &SimNode) -> DatadirFingerprint {
     )
 }
 
-/// What its supervisor finds of a member that is down.
+/// Returns the result of the supervisor's inspection of a stopped member's data directory.
 pub fn inspect_datadir(node: &SimNode) -> DatadirInspection {
     let (disk, member_state, run) = (disk_snapshot(node), &node.member_state, node.last_run);
     let logged = |kind| match kind {
@@ -111,17 +107,17 @@ pub fn inspect_datadir(node: &SimNode) -> DatadirInspection {
     }
 }
 
-/// Which observation belongs to a member that is like this, of so many, in maintenance or not.
 type ObservationCache = HashMap<CopyOnWrite<SimNode>, Arc<Observation>>;
 
 thread_local! {
-    /// Most acts change one member, and the observations of all others are as before.
+    /// Observations, keyed by member index, cluster size and maintenance mode. Most actions change only one member, so
+    /// the other observations can be reused.
     static OBSERVATION_CACHE: RefCell<HashMap<(usize, usize, bool), ObservationCache>> = RefCell::default();
 }
 
-/// What the agent of a member reports.
+/// Returns the observation that the agent of member `i` reports.
 pub fn cached_observation(world: &SimWorld, i: usize) -> Arc<Observation> {
-    /// Some hundred megabytes.
+    /// Limits the cache to a few hundred megabytes.
     const MAX_CACHE_ENTRIES: usize = 20_000;
     let node = &world.nodes[i];
     OBSERVATION_CACHE.with_borrow_mut(|cache| {
@@ -160,14 +156,14 @@ fn build_observation(world: &SimWorld, i: usize) -> Observation {
         }
         SimServerState::Live { .. } if reported_component(node).is_some_and(|(_, primary)| primary) => {
             let group = reported_component(node).map_or(0, |(group, _)| group);
-            // What waits in its queue is delivered to it, and not in `wsrep_last_committed` yet.
+            // A commit in the receive queue is delivered, but not yet counted in `wsrep_last_committed`.
             let applied = if node.last_commit_flushed { seqno } else { seqno.saturating_sub(1) };
             primary_member(n, applied, &members(group)).with_phase(SupervisorPhase::Serving)
         }
         SimServerState::Live { component, .. } => {
             let observation = primary_member(n, seqno, &members(component))
                 .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized);
-            // Galera has had all the time that it needs to merge what can be merged.
+            // Report an old view, so that the rules assume Galera has finished any merge that was possible.
             observation.with_phase(SupervisorPhase::Serving).with_view_age(3600)
         }
     };
@@ -180,8 +176,8 @@ fn build_observation(world: &SimWorld, i: usize) -> Observation {
     if let Some(process) = &mut observation.process {
         (process.pid, process.start_ticks) = (node.last_run.pid, 1);
     }
-    // Whoever asks for it waits until it is so. A causal read needs the whole group (`spec/cluster/not_lost_spec.rb`,
-    // A2).
+    // The agent waits for this with a causal read, which needs every member of the view to respond
+    // (`spec/cluster/durability_spec.rb`, A2).
     observation.applied_all_delivered =
         node.last_commit_flushed && observation.wsrep.is_some() && node.stale_view.is_none();
     observation.disk = disk_snapshot(node);
@@ -209,7 +205,6 @@ fn set_state_uuid(observation: &mut Observation, state_uuid: Uuid) {
     }
 }
 
-/// What its supervisor is at.
 pub fn supervisor_phase(node: &SimNode) -> SupervisorPhase {
     match node.server {
         SimServerState::Down if node.fence.is_some() => SupervisorPhase::Fenced,
@@ -219,7 +214,7 @@ pub fn supervisor_phase(node: &SimNode) -> SupervisorPhase {
     }
 }
 
-/// What member `i` sees of all, itself included.
+/// Polls all members from member `i`, including `i` itself.
 pub fn poll_all_members(world: &SimWorld, i: usize) -> Vec<PeerStatus> {
     world.member_range().map(|j| poll_member(world, i, j)).collect()
 }

@@ -1,4 +1,4 @@
-//! A person who forces a bootstrap, gives a member's data up, or takes the whole cluster back to a backup.
+//! Simulated operator actions: forcing a bootstrap, abandoning a member's data and restoring a backup.
 
 use galera::position::Position;
 use protocol::backup::restore_rules::{
@@ -16,7 +16,7 @@ use crate::coordinator::{can_reach, coordinator_fence, unused_operation_id};
 use crate::world::{BACKUP_COMMITS, BACKUP_STATE_UUID, ForcedErrandRetry, MemberBitset, SimWorld, SupervisorMutation};
 use crate::{ModelRules, observe};
 
-/// The errand is run on member `i` with the command that a page names.
+/// Runs the bootstrap errand on member `i` with the force options that the diagnosis would suggest.
 pub fn force_bootstrap(rules: &ModelRules, world: &mut SimWorld, i: usize) {
     world.may_force = false;
     let (Some(force), mut expiry) = (rules.suggested_forced_bootstrap(world, i), ForceExpiry::default()) else {
@@ -28,7 +28,7 @@ pub fn force_bootstrap(rules: &ModelRules, world: &mut SimWorld, i: usize) {
     world.start_coordinator(i, Some(force));
 }
 
-/// Its first attempt is over, however it ended.
+/// Starts the second attempt of a forced bootstrap errand, regardless of how the first one ended.
 pub fn retry_forced_bootstrap(world: &mut SimWorld) {
     let Some(ForcedErrandRetry { host, force, mut expiry }) = world.pending_force_retry.take() else { return };
     let statuses = observe::poll_all_members(world, host);
@@ -36,7 +36,7 @@ pub fn retry_forced_bootstrap(world: &mut SimWorld) {
         Some(SupervisorMutation::IgnoreForceExpiry) => Some(force),
         _ => expiry.remaining_force(force, &statuses),
     };
-    // Beside a primary component it only waits for joiners, and tries again should that fall.
+    // While a primary component exists, the errand only waits for joiners. It retries if that component fails.
     match (find_primary_components(statuses.iter().filter_map(PeerStatus::observation)), still_valid) {
         (PrimaryComponents::None, still_valid) => world.start_coordinator(host, still_valid),
         (_, still_valid) => {
@@ -45,17 +45,16 @@ pub fn retry_forced_bootstrap(world: &mut SimWorld) {
     }
 }
 
-/// `galera-ctl rejoin --abandon-data` looks. Whatever happens may happen before its order arrives.
+/// Runs the check of `galera-ctl rejoin --abandon-data`. Any action can occur before the request is delivered.
 pub fn check_abandon(world: &mut SimWorld, i: usize) {
     let statuses = observe::poll_all_members(world, i);
-    let peers = statuses.iter().filter(|view| view.member.index as usize != i).filter_map(PeerStatus::observation);
+    let peers = statuses.iter().filter(|peer| peer.member.index as usize != i).filter_map(PeerStatus::observation);
     let own = observe::cached_observation(world, i);
     if join::check_abandon(&own, &find_primary_components(peers)).is_ok_and(|loss| loss != DataLoss::NoData) {
         (world.may_abandon, world.pending_abandon) = (false, Some((i, own.position_status.upper_bound())));
     }
 }
 
-/// Its order arrives.
 pub fn deliver_abandon_request(world: &mut SimWorld) {
     let Some((i, expected_position)) = world.pending_abandon.take() else { return };
     let node = &world.nodes[i];
@@ -69,8 +68,10 @@ pub fn deliver_abandon_request(world: &mut SimWorld) {
     }
 }
 
-/// `galera-ctl restore` on member `i`, with whoever it cannot reach named. It holds and stops all in one step, by the
-/// orders that a recovery gives too; what the member does then may break off, and the recovery is like any other.
+/// Runs `galera-ctl restore` on member `i`, accepting all unreachable members as missing.
+///
+/// Fencing and stopping the members is a single step, because it uses the same requests as a recovery. Installing the
+/// backup can be interrupted, and the bootstrap that follows uses an ordinary coordinator.
 pub fn restore_backup(rules: &ModelRules, world: &mut SimWorld, i: usize) {
     let (statuses, local_member) =
         (observe::poll_all_members(world, i), &ModelRules::cluster_for(world).members[i].name);
@@ -82,7 +83,7 @@ pub fn restore_backup(rules: &ModelRules, world: &mut SimWorld, i: usize) {
     {
         return;
     }
-    // One that lives where nobody can look is nobody's fault.
+    // A split brain is excused if the existing primary component is unreachable.
     let reached = fenced.iter().fold(0, |set: MemberBitset, j| set | 1 << j);
     world.operator_caused_split_brain |= world.primary_components().iter().any(|group| group & reached == 0);
     (world.may_restore_backup, world.excluded_from_restore) = (false, Some(!reached));
@@ -116,9 +117,9 @@ pub fn restore_backup(rules: &ModelRules, world: &mut SimWorld, i: usize) {
         return;
     };
     world.execute_effects_and_recover(i, effects);
-    // Where it broke off, its holds end by themselves.
+    // An interrupted restore leaves its fences to expire.
     if world.nodes[i].position_status.position() != Some(restored)
-        || world.interruption.is_some_and(|cut| cut.triggered)
+        || world.interruption.is_some_and(|interruption| interruption.triggered)
     {
         return;
     }

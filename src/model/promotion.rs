@@ -1,5 +1,5 @@
-//! A member that is to be made primary in place: Galera does it, or drops it without a word, and production's [`Life`]
-//! says whether it is asked again.
+//! Simulated in-place promotion with `pc.bootstrap`. Galera either executes the request or silently drops it, and the
+//! production [`RunningState`] decides whether to retry.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ use crate::observe::cached_observation;
 use crate::world::{SimPromotion, SimServerState, SimWorld, SupervisorMutation};
 
 impl SimWorld {
-    /// Galera makes the component of this member primary, also where the order has just ended.
+    /// Makes the component of member `i` primary, even if the operation that requested it has just ended.
     pub fn complete_promotion(&mut self, i: usize) {
         let SimServerState::Live { component, primary: false, .. } = self.nodes[i].server else { return };
         self.form_primary_component(component);
@@ -19,7 +19,8 @@ impl SimWorld {
         self.merge_components();
     }
 
-    /// What its supervisor does about a promotion some time after Galera has said OK to it.
+    /// Returns the supervisor's next step, a retry or the end of the promotion, ten seconds after `pc.bootstrap`
+    /// returned OK.
     pub fn next_promotion_command(&self, i: usize) -> Option<RunningCommand> {
         let node = &self.nodes[i];
         let timeouts = ServerTimeouts { pc_recovery: Duration::MAX, stall: Duration::MAX };
@@ -46,7 +47,7 @@ impl SimWorld {
             .find(|command| *command == RunningCommand::EndPromotion || *command == RunningCommand::Promote && retries)
     }
 
-    /// It does that.
+    /// Executes the command that [`Self::next_promotion_command`] returns.
     pub fn drive_promotion(&mut self, i: usize) {
         match self.next_promotion_command(i) {
             Some(RunningCommand::Promote) => self.set_promotion_in_flight(i, true),

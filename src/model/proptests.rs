@@ -1,6 +1,7 @@
-//! Situations that nobody thought of: clusters of members drawn at random, most of them impossible. What is decided of
-//! them is not compared with anything; it must hold together. Whoever hears in another order decides the same, two
-//! members never decide for different ones, nobody begins beside a primary component, and every page can be read.
+//! Property tests of the rules on random cluster states, most of which cannot occur in practice.
+//!
+//! There are no expected results, only consistency checks: decisions do not depend on the poll order, all members
+//! choose the same bootstrap member, nothing bootstraps beside a primary component, and every result is printable.
 
 use diagnostics::diagnosis::{MemberCode, diagnose};
 use proptest::prelude::*;
@@ -36,7 +37,7 @@ fn peers_except(peers: &[PeerStatus], n: usize) -> Vec<PeerStatus> {
     peers.iter().enumerate().filter(|(m, _)| *m != n).map(|(_, peer)| peer.clone()).collect()
 }
 
-/// What each of them decides for itself.
+/// Returns the start decision of each reachable member.
 fn start_decisions(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Vec<StartDecision> {
     observations(peers)
         .map(|(n, own)| {
@@ -53,6 +54,7 @@ fn bootstrap_proof(decision: &StartDecision) -> Option<&BootstrapProof> {
 }
 
 proptest! {
+    // Covers: G7
     #[test]
     fn decisions_agree_across_members_and_poll_order(peers in any_peer_statuses(), order in Just((0..MAX_MEMBERS as usize).collect::<Vec<_>>()).prop_shuffle()) {
         let cluster = cluster_for(&peers);
@@ -60,12 +62,12 @@ proptest! {
         let actual = find_proof(&evidence);
         let some_primary = !matches!(find_primary_components(observations(&peers).map(|(_, o)| o)), PrimaryComponents::None);
         if let Ok(actual) = &actual {
-            prop_assert!(!some_primary, "G7: {actual}");
-            prop_assert!(observations(&peers).any(|(_, o)| o.member.name == actual.member()), "{actual} names nobody that is seen");
+            prop_assert!(!some_primary, "bootstrap beside a primary component: {actual}");
+            prop_assert!(observations(&peers).any(|(_, o)| o.member.name == actual.member()), "{actual} names an unreachable member");
         }
         let decided = start_decisions(&cluster, &peers);
         let names: Vec<&str> = decided.iter().filter_map(bootstrap_proof).map(BootstrapProof::member).collect();
-        prop_assert!(names.windows(2).all(|pair| pair[0] == pair[1]), "they would begin from different members: {decided:#?}");
+        prop_assert!(names.windows(2).all(|pair| pair[0] == pair[1]), "members disagree on the bootstrap member: {decided:#?}");
 
         let shuffled: Vec<PeerStatus> = order.iter().filter_map(|n| peers.get(*n).cloned()).collect();
         let reordered = find_proof(&BootstrapEvidence::new(&cluster, &shuffled, FenceCheck::AssumeFenced));
@@ -83,7 +85,8 @@ proptest! {
         }
     }
 
-    // A supervisor looks at its own member without these (`host::observe::at_hand`); the others are told them.
+    // A supervisor observes its own member without these fields (`host::observe::observe_files_and_processes`), whereas
+    // its peers receive them from the agent.
     #[test]
     fn start_decision_ignores_agent_only_fields(peers in any_peer_statuses()) {
         let cluster = cluster_for(&peers);
@@ -122,7 +125,6 @@ proptest! {
         }
     }
 
-    // A page must not name what is refused.
     #[test]
     fn suggested_remedies_are_accepted_by_the_rules(peers in any_peer_statuses()) {
         let cluster = cluster_for(&peers);
@@ -141,11 +143,11 @@ proptest! {
             });
             let others = peers_except(&peers, n);
             let components = find_primary_components(others.iter().filter_map(PeerStatus::observation));
-            // Whom nobody may join yet, nobody gives anything up for.
+            // Data can be abandoned only if there is a primary component to join afterwards.
             let is_joinable = |primary: &PrimaryComponent| {
                 !primary.synced_members.is_empty() && check_join(&PositionStatus::Empty, &MemberState::default(), primary).is_ok()
             };
-            // Of one that lives beside its supervisor's absence the page says to start that first.
+            // For a server that runs without a supervisor, the diagnosis advises starting the supervisor first.
             let needs_operator = needs_operator && !diagnosed.is_some_and(|m| m.finding.is_unsupervised());
             if needs_operator && matches!(&components, PrimaryComponents::One(primary) if is_joinable(primary)) {
                 prop_assert!(check_abandon(own, &components).is_ok(), "{diagnosed:#?}: {:?}", check_abandon(own, &components));

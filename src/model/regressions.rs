@@ -1,4 +1,4 @@
-//! Sequences of events that broke a promise once, over several rules; each is named after the belief that it took.
+//! Regression scenarios that span several rules. Each test builds the observations directly, without the model checker.
 
 use galera::gvwstate::SavedView;
 use galera::log_markers::scan_last_run;
@@ -53,7 +53,7 @@ fn with_last_members(observation: Observation, ids: &[u32]) -> Observation {
     })
 }
 
-/// What mysql/1 is about to begin.
+/// Returns an intent to bootstrap from mysql/1.
 fn bootstrap_intent(epoch_id: Uuid) -> BootstrapIntent {
     let member_id = MemberId { name: "mysql/1".into(), instance_id: "id-1".into() };
     BootstrapIntent {
@@ -65,16 +65,15 @@ fn bootstrap_intent(epoch_id: Uuid) -> BootstrapIntent {
     }
 }
 
-/// The members of three, without this one, as the rest is configured after it was taken out.
+/// Returns the topology of a three-member cluster after `name` was removed from the deployment.
 fn cluster_without(name: &str) -> ClusterTopology {
     let mut shrunk = cluster_of_size(3);
     shrunk.members.retain(|m| m.name != name);
     shrunk
 }
 
+// Covers: A6, A7
 #[test]
-// A6, A7: a promotion by hand that nobody could record does not pass for known with the next view.
-// Covers: A7
 fn manual_promotion_stays_unrecorded_across_view_changes() {
     let with_recorded_view_9 = |o: Observation| {
         o.with(|o| o.member_state.last_recorded_view = saved_view(0, 9, &[0, 1, 2]).content().map(|v| v.id()))
@@ -82,7 +81,7 @@ fn manual_promotion_stays_unrecorded_across_view_changes() {
     let v20 = saved_view_with_flag(1, 20, &[0, 1], true);
     let b = with_recorded_view_9(primary_member(1, 38, &[0, 1])).with_saved_view(v20.clone());
     assert!(b.is_in_unrecorded_component());
-    // Its supervisor sees that view, and then the next one, which has no sign of it.
+    // The supervisor sees the promoted view, and then the next one, which has no bootstrap flag.
     let b = with_recorded_view_9(primary_member(1, 50, &[1]))
         .with(|o| o.member_state.record_primary_view(v20.content().cloned().unwrap()))
         .with_saved_view(saved_view_with_flag(1, 21, &[1], false));
@@ -93,7 +92,7 @@ fn manual_promotion_stays_unrecorded_across_view_changes() {
         check_join(&c.position_status, &c.member_state, &single_primary(&[&b])),
         Err(JoinRefused::BootstrapUnrecorded(_))
     ));
-    // At rest it is the same, and nothing is restored from it.
+    // The promotion is also detected while the server is down, and blocks PC recovery.
     let b = down_member(1, 50)
         .with(|o| o.member_state.record_primary_view(v20.content().cloned().unwrap()))
         .with_saved_view(saved_view_with_flag(1, 21, &[1], false));
@@ -104,9 +103,9 @@ fn manual_promotion_stays_unrecorded_across_view_changes() {
     ));
 }
 
-#[test]
-// A6: the same where its process died before anybody had settled it; the saved view says how it came about.
+// The server crashed before the promotion was recorded, so the flag in gvwstate.dat is the only evidence.
 // Covers: A6
+#[test]
 fn manually_promoted_saved_view_is_detected_after_crash() {
     let c = down_member(2, 45).with_saved_view(saved_view_with_flag(2, 20, &[2], true)).with(|o| {
         o.member_state.last_recorded_gcomm_uuid = Some(gcomm_uuid(2));
@@ -119,9 +118,9 @@ fn manually_promoted_saved_view_is_detected_after_crash() {
     ));
 }
 
-#[test]
-// A6: a member that only restores its view explains no promotion that somebody does beside it.
+// One member's PC recovery does not account for a manual promotion that includes other members.
 // Covers: A6
+#[test]
 fn pc_recovery_does_not_explain_manual_promotion() {
     let process_id = ProcessId { pid: 9, start_ticks: 1 };
     let a = primary_member(0, 50, &[0, 2]).with_saved_view(saved_view_with_flag(0, 20, &[0, 2], true)).with(|o| {
@@ -137,9 +136,9 @@ fn pc_recovery_does_not_explain_manual_promotion() {
     assert!(!matches!(determine_primary_origin("mysql/2", &[&a, &c]), PrimaryOrigin::KnownToPeers(_)));
 }
 
-#[test]
-// T2: the restore of a saved view carries the sign of a promotion, and is none by hand.
+// Galera sets the bootstrap flag after PC recovery too.
 // Covers: T2
+#[test]
 fn view_from_pc_recovery_is_not_a_manual_promotion() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(0, 9, &[0, 1, 2]).content().cloned().unwrap());
@@ -148,10 +147,10 @@ fn view_from_pc_recovery_is_not_a_manual_promotion() {
     assert!(member_state.knows_origin_of_saved_view(&restored));
     let mut died = member_state.clone();
     died.resolve_pending_epoch(Some(&restored));
-    assert!(died.knows_origin_of_saved_view(&restored), "also where it died before it was seen");
+    assert!(died.knows_origin_of_saved_view(&restored), "the server crashed before the view was observed");
     member_state.record_primary_view(restored.clone());
     assert!(member_state.unrecorded_bootstrap_view.is_none() && member_state.knows_origin_of_saved_view(&restored));
-    // With somebody else in it, it is another one.
+    // A flagged view with different members cannot come from this PC recovery.
     let mut other = state_with_epochs(&[(1, 0)]);
     other.record_primary_view(saved_view(0, 9, &[0, 1]).content().cloned().unwrap());
     other.prepare_server_start(true);
@@ -159,9 +158,8 @@ fn view_from_pc_recovery_is_not_a_manual_promotion() {
     assert!(other.unrecorded_bootstrap_view.is_some());
 }
 
-#[test]
-// T2: a restore that led nowhere hides nothing that somebody begins by hand after it.
 // Covers: T2
+#[test]
 fn failed_pc_recovery_does_not_hide_manual_bootstrap() {
     let log = "[Note] Starting MariaDB 10.11.19 source revision x as process 4711\n\
                [Note] WSREP: start_prim is enabled, turn off pc_recovery\n";
@@ -174,8 +172,9 @@ fn failed_pc_recovery_does_not_hide_manual_bootstrap() {
     assert!(has_unrecorded_bootstrap(&a.disk, &member_state, &last_run));
 }
 
+// The saved view stays usable, so the cluster can still recover once all members of that view are present.
+// Covers: K12
 #[test]
-// K12: nor is its view one that the member left: with all of its members there, the cluster comes back all the same.
 fn failed_pc_recovery_is_not_a_graceful_leave() {
     let status = down_member(0, 50).stopped_cleanly().position_status;
     let inspection = || DatadirInspection {
@@ -188,7 +187,7 @@ fn failed_pc_recovery_is_not_a_graceful_leave() {
         fingerprint: None,
     };
     let epoch_stamp = || EpochStamp { epoch_id: Uuid::from_u128(9), created_at: String::new() };
-    let rows = [(true, false, "its restore was given up"), (false, true, "somebody stopped it in order")];
+    let rows = [(true, false, "PC recovery was aborted"), (false, true, "graceful stop")];
     check_all_rows(rows, |(restored, left, case)| {
         let mut member_state = state_with_epochs(&[(1, 0)]);
         member_state.record_primary_view(saved_view(0, 9, &[0, 1]).content().cloned().unwrap());
@@ -212,10 +211,10 @@ fn failed_pc_recovery_is_not_a_graceful_leave() {
     });
 }
 
-#[test]
-// T2: who joins while the last member leaves in order is alone in the primary component, without its state. Nobody
-// began that.
+// If the last Synced member leaves gracefully during a join, the joiner remains alone in the primary component, without
+// complete data.
 // Covers: T2
+#[test]
 fn joiner_left_alone_is_not_a_manual_bootstrap() {
     let log = "[Note] Starting MariaDB 10.11.19 source revision x as process 17\n\
                [Note] WSREP: view(view_id(PRIM,4a357e8f-9928,10) memb {\n";
@@ -229,7 +228,7 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
         .with_member_state(member_state.clone());
     let last_run = LastRunEvidence::from_error_log(&scan_last_run(log), &member_state);
     assert!(!has_unrecorded_bootstrap(&joiner.disk, &member_state, &last_run));
-    // The same while it runs; what somebody begins alone is the first view of its group.
+    // The same holds while the server runs. A manual bootstrap would have produced view number 1.
     let process = primary_member(2, 38, &[2]).with(|o| {
         let process = o.process.as_mut().unwrap();
         (process.pid, process.start_ticks) = (17, 5);
@@ -242,12 +241,12 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
         )
     };
     assert!(explains(10) && !explains(1));
-    // What the others committed is ahead of it, and the view is not gone on from.
+    // The other members are ahead, so the joiner's view is not used for PC recovery.
     let others = [reachable(down_member(0, 41)), reachable(down_member(1, 143))];
     assert!(
         matches!(check_pc_recovery(&joiner, &others), PcRecoveryDecision::Blocked(PcRecoveryBlocked::MemberAhead(name, _)) if name == "mysql/0")
     );
-    // A process that it did not start, or one that says so, began it.
+    // A process that the supervisor did not start, or one that logs `start_prim`, does count as a manual bootstrap.
     let manual =
         LastRunEvidence::from_error_log(&scan_last_run(&log.replace("process 17", "process 18")), &member_state);
     assert!(has_unrecorded_bootstrap(&joiner.disk, &member_state, &manual));
@@ -258,9 +257,9 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
     assert!(has_unrecorded_bootstrap(&joiner.disk, &member_state, &bootstrapped));
 }
 
+// A running server whose status cannot be read may be primary, with or without a supervisor.
+// Covers: D3, B4
 #[test]
-// D3: a server that runs and tells nothing may be primary, with a supervisor or without.
-// Covers: D3
 fn force_is_not_advised_beside_unresponsive_server() {
     let full = |o: Observation| o.with(|o| o.sql = SqlProbe::TooManyConnections);
     let hung = |o: Observation| o.with(|o| o.sql = SqlProbe::TimedOut);
@@ -273,10 +272,10 @@ fn force_is_not_advised_beside_unresponsive_server() {
     let unsupervised = || running(2, 40).without_supervisor();
     let supervised = || running(2, 40).with_phase(SupervisorPhase::Serving);
     let rows = [
-        (full(unsupervised()), &accept, false, "it answers clients"),
-        (full(supervised()), &accept, false, "it answers clients, and has a supervisor"),
-        (full(supervised()), &alive, true, "and that person knows"),
-        (hung(supervised()), &accept, true, "B4: it answers nobody, and is named"),
+        (full(unsupervised()), &accept, false, "serving clients, no supervisor"),
+        (full(supervised()), &accept, false, "serving clients, supervised"),
+        (full(supervised()), &alive, true, "serving clients, named with --accept-alive"),
+        (hung(supervised()), &accept, true, "hung, named with --accept-missing"),
     ];
     check_all_rows(rows, |(c, force, allowed, case)| {
         let statuses = [reachable(down_member(0, 38)), reachable(down_member(1, 39)), reachable(c)];
@@ -293,9 +292,9 @@ fn force_is_not_advised_beside_unresponsive_server() {
     });
 }
 
-#[test]
-// A5: an instance that is in a saved view is not new, whoever had settled with it by then.
+// A member listed in a saved view is not new, even if no peer had recorded it as a known member yet.
 // Covers: A5
+#[test]
 fn emptied_member_of_last_view_blocks_bootstrap() {
     let observation_of =
         |n| with_last_members(down_member(n, 90).with_saved_view(saved_view(n, 9, &[0, 1, 2])), &[0, 1]);
@@ -304,11 +303,12 @@ fn emptied_member_of_last_view_blocks_bootstrap() {
     assert!(matches!(actual, Err(BootstrapRefused::MayHaveLostData(_))), "{actual:?}");
 }
 
-#[test]
-// A5: nor is one new that has left the view before anybody had settled with it.
+// A member that left the view before any peer recorded it as a known member is not new either.
 // Covers: A5
+#[test]
 fn emptied_member_of_previous_view_blocks_bootstrap() {
-    let rows: [(&[u32], bool, &str); 2] = [(&[0, 1, 2], false, "it came and died"), (&[0, 1], true, "it never came")];
+    let rows: [(&[u32], bool, &str); 2] =
+        [(&[0, 1, 2], false, "joined, then crashed"), (&[0, 1], true, "never joined")];
     check_all_rows(rows, |(before, proven, case)| {
         let observation_of = |n| {
             let statuses = [saved_view(n, 8, before), saved_view(n, 9, &[0, 1])];
@@ -327,9 +327,9 @@ fn emptied_member_of_previous_view_blocks_bootstrap() {
     });
 }
 
-#[test]
-// A5: what one heard long ago does not hide who came back since.
+// An old record that a member left gracefully does not prove that the member has not rejoined since.
 // Covers: A5
+#[test]
 fn stale_departure_does_not_hide_a_member() {
     let with_two_members =
         |o: Observation| o.with(|o| o.member.expected_members = vec!["mysql/0".into(), "mysql/2".into()]);
@@ -345,9 +345,9 @@ fn stale_departure_does_not_hide_a_member() {
     assert!(matches!(actual, Err(BootstrapRefused::Unreachable(_))), "{actual:?}");
 }
 
-#[test]
-// A5: the restore asks for who vanished as the proofs do.
+// PC recovery applies the same check for removed members as the bootstrap proofs.
 // Covers: A5
+#[test]
 fn pc_recovery_checks_for_removed_members() {
     let with_two_members =
         |o: Observation| o.with(|o| o.member.expected_members = vec!["mysql/0".into(), "mysql/1".into()]);
@@ -368,9 +368,8 @@ fn pc_recovery_checks_for_removed_members() {
     ));
 }
 
-#[test]
-// A5: in a split brain, and in maintenance too, a disk that has what nobody else is known to have stays.
 // Covers: A5
+#[test]
 fn scale_in_keeps_only_copy_in_split_brain_and_maintenance() {
     let scale_in = LeaveIntent { instance_deleted: true, ..LeaveIntent::default() };
     let split = [reachable(primary_member(0, 50, &[0, 1])), reachable(primary_member(1, 50, &[0, 1]))];
@@ -382,9 +381,9 @@ fn scale_in_keeps_only_copy_in_split_brain_and_maintenance() {
     ));
 }
 
-#[test]
-// A1: where a join broke off and the data is not there any more, there is none: that is no unknown position.
+// Missing data after an interrupted join is reported as an emptied data directory, not as a generic unknown position.
 // Covers: A1
+#[test]
 fn empty_datadir_after_interrupted_join_counts_as_no_data() {
     let joining = PendingJoin {
         is_ist: false,
@@ -406,9 +405,9 @@ fn empty_datadir_after_interrupted_join_counts_as_no_data() {
     );
 }
 
-#[test]
-// A2: a cluster went on without a member that was ahead; what it has at the same numbers is something else.
+// The cluster continued without a member that was ahead, so that member has different commits at the same seqnos.
 // Covers: A2
+#[test]
 fn superseded_member_is_never_bootstrapped_automatically() {
     let c = down_member(2, 100).with(|o| o.member_state.mark_diverged(Some(position_at(90))));
     let statuses = [reachable(down_member(0, 95)), reachable(down_member(1, 95)), reachable(c)];
@@ -416,16 +415,19 @@ fn superseded_member_is_never_bootstrapped_automatically() {
     assert!(matches!(actual, Err(BootstrapRefused::IneligibleMemberAhead(_))), "{actual:?}");
 }
 
-#[test]
-// A11: the first member that is updated from the release before joins those that still run it.
+// The first updated member must be able to join peers that still run the previous release.
 // Covers: A11
+#[test]
 fn rolling_update_accepts_previous_state_file_format() {
-    // memory.json as the release before wrote it.
+    // A state file that lacks the newer fields and has one obsolete field.
     let text = format!(
-        r#"{{"lineage":[{{"number":1,"id":"{STATE_UUID}","history":"{STATE_UUID}","began_at":0,"by":"mysql/0","at":"","proof":"FirstDeploy","left_out":[],"group":null}}],
-            "incarnation":"{STATE_UUID}","last_position":"{STATE_UUID}:48","joining":null,"founding":false,"bootstrapped":null,"begun":false,
-            "explained":null,"last_view":null,"caught_up":null,"left":false,"left_alone":null,"departed":[],
-            "voted_out":false,"superseded":false,"damaged":null}}"#
+        r#"{{"epoch_history":[{{"number":1,"id":"{STATE_UUID}","state_uuid":"{STATE_UUID}","start_seqno":0,
+            "bootstrapped_member":"mysql/0","created_at":"","proof":"FirstDeploy","excluded":[],"group_name":null}}],
+            "own_epoch_id":"{STATE_UUID}","last_durable_position":"{STATE_UUID}:48","pending_join":null,
+            "first_bootstrap_pending":false,"bootstrapped":null,"bootstrap_or_pc_recovery_started":false,
+            "last_recorded_view":null,"last_primary_view":null,"apply_checkpoint":null,"left_gracefully":false,
+            "last_to_leave_position":null,"gracefully_departed_members":[],
+            "inconsistent":false,"diverged":false,"read_error":null}}"#
     );
     let old: MemberState = serde_json::from_str(&text).unwrap();
     let observation_of = |n: u32| {
@@ -444,9 +446,8 @@ fn rolling_update_accepts_previous_state_file_format() {
 }
 
 #[test]
-// Whoever begins goes on from all that is remembered, not from what it remembers itself.
 fn bootstrap_extends_longest_known_epoch_history() {
-    // mysql/1 was ordered to begin at 50 and never served; mysql/0 is further, and never heard of that.
+    // mysql/1 recorded an epoch at seqno 50 but never served. mysql/0 is ahead and does not know that epoch.
     let (first, second) = (state_with_epochs(&[(1, 0)]), state_with_epochs(&[(1, 0), (2, 50)]));
     let short = |n| down_member(n, 50).with_member_state(first.clone());
     let statuses = [
@@ -464,12 +465,11 @@ fn bootstrap_extends_longest_known_epoch_history() {
     assert_eq!((proven.member(), epoch.number, &prior_epochs), ("mysql/0", 3, &second.epoch_history));
     assert!(
         prior_epochs.with_epoch(epoch).extends(&second.epoch_history),
-        "no branch is made that nobody's data is of"
+        "the epoch history must not fork if the data has not"
     );
 }
 
 #[test]
-// But not from a branch that a person leaves out with what is on it.
 fn forced_bootstrap_omits_epochs_of_excluded_fork() {
     let (first, second) = (state_with_epochs(&[(1, 0)]), state_with_epochs(&[(1, 0), (2, 50)]));
     let ahead = down_member(0, 60).with_member_state(first.clone());
@@ -486,17 +486,17 @@ fn forced_bootstrap_omits_epochs_of_excluded_fork() {
     let chosen =
         prove_forced(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced), &force)
             .unwrap();
-    assert_eq!(chosen.epoch_history(), &first.epoch_history, "its own 51 to 60 are not of incarnation 2");
+    assert_eq!(chosen.epoch_history(), &first.epoch_history, "mysql/0's commits 51 to 60 are not in epoch 2");
     let force =
         ForcedBootstrap { node: "mysql/2".into(), accept_missing: vec!["mysql/0".into(), "mysql/1".into()], ..force };
     let chosen =
         prove_forced(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced), &force)
             .unwrap();
-    assert_eq!(chosen.epoch_history(), &second.epoch_history, "its data is where both parted");
+    assert_eq!(chosen.epoch_history(), &second.epoch_history, "mysql/2 is exactly at the fork point");
 }
 
+// mysql/1 may have bootstrapped alone and been lost before any member joined it.
 #[test]
-// A member began alone and was lost before anybody joined it.
 fn bootstrap_intent_of_missing_member_blocks_bootstrap() {
     let id = Uuid::from_u128(9);
     let with_intent = |o: Observation| o.with(|o| o.member_state.record_bootstrap_intent(bootstrap_intent(id)));
@@ -510,22 +510,32 @@ fn bootstrap_intent_of_missing_member_blocks_bootstrap() {
     let idle = || down_member(1, 48);
     let without_intents = |o: Observation| o.with(|o| o.member_state.bootstrap_intents.clear());
     let cases = [
-        (unreachable_peer(1), with_intent(down_member(2, 48)), "not reachable: mysql/1", "it may have committed since"),
+        (
+            unreachable_peer(1),
+            with_intent(down_member(2, 48)),
+            "not reachable: mysql/1",
+            "mysql/1 may have committed since",
+        ),
         (
             reachable(empty_member(1)),
             with_intent(down_member(2, 48)),
             "unknown position: mysql/1",
-            "it has another disk by now",
+            "mysql/1 has a new disk",
         ),
-        (reachable(idle()), with_intent(down_member(2, 48)), "mysql/0", "nothing came of it"),
+        (reachable(idle()), with_intent(down_member(2, 48)), "mysql/0", "the bootstrap never happened"),
         (
             unreachable_peer(1),
             without_intents(with_intent(down_member(2, 48))),
             "mysql/0",
-            "it was accounted for in a component since",
+            "the intent was cleared in a later component",
         ),
-        (reachable(bootstrapped()), with_intent(down_member(2, 48)), "Diverged", "it is seen with what it has"),
-        (refusing_peer(1), down_member(2, 48), "mysql/0", "nobody was told of anything"),
+        (
+            reachable(bootstrapped()),
+            with_intent(down_member(2, 48)),
+            "Diverged",
+            "mysql/1 is reachable and has bootstrapped",
+        ),
+        (refusing_peer(1), down_member(2, 48), "mysql/0", "no intent was recorded"),
     ];
     let mut wrong = Vec::new();
     for (b, c, expected, case) in cases {
@@ -540,14 +550,13 @@ fn bootstrap_intent_of_missing_member_blocks_bootstrap() {
         }
         let restored = check_pc_recovery(&last(), &statuses[1..]);
         if matches!(restored, PcRecoveryDecision::Ready { .. }) && expected != "mysql/0" {
-            wrong.push(format!("{case}: restored"));
+            wrong.push(format!("{case}: PC recovery was allowed"));
         }
     }
     assert_eq!(wrong, [""; 0]);
 }
 
 #[test]
-// What a person is told of who learns of it.
 fn forced_bootstrap_warns_when_few_members_learn_of_it() {
     let force = |names: &[&str]| ForcedBootstrap {
         node: "mysql/1".into(),
@@ -559,19 +568,19 @@ fn forced_bootstrap_warns_when_few_members_learn_of_it() {
             vec![reachable(down_member(0, 60)), reachable(down_member(1, 50)), reachable(down_member(2, 60))],
             force(&["mysql/0", "mysql/2"]),
             false,
-            "both are held",
+            "both peers are fenced",
         ),
         (
             vec![unreachable_peer(0), reachable(down_member(1, 50)), reachable(down_member(2, 50))],
             force(&["mysql/0"]),
             false,
-            "one of two is held",
+            "one of two peers is fenced",
         ),
         (
             vec![unreachable_peer(0), reachable(down_member(1, 50)), unreachable_peer(2)],
             force(&["mysql/0", "mysql/2"]),
             true,
-            "nobody is",
+            "no peer is fenced",
         ),
         (
             vec![
@@ -581,7 +590,7 @@ fn forced_bootstrap_warns_when_few_members_learn_of_it() {
             ],
             force(&["mysql/0", "mysql/2"]),
             true,
-            "one is there, and cannot be told",
+            "one peer is reachable but has no supervisor",
         ),
     ];
     check_all_rows(rows, |(statuses, force, noted, case)| {
@@ -592,9 +601,9 @@ fn forced_bootstrap_warns_when_few_members_learn_of_it() {
     });
 }
 
-#[test]
-// A12: Galera gives a member that still receives what the others had the same state as one that lost its quorum.
+// Without quorum, Galera reports the same state for a joiner that was receiving an IST as for a Synced member.
 // Covers: A12
+#[test]
 fn non_primary_joiner_is_not_caught_up() {
     let lost = |joining: bool| {
         non_primary_member(1, 50, 1).with_saved_view(saved_view(1, 9, &[0, 1])).with(|o| {
@@ -610,27 +619,27 @@ fn non_primary_joiner_is_not_caught_up() {
     };
     let view = saved_view(1, 9, &[0, 1]).content().cloned().unwrap();
     check_all_rows(
-        [(false, true, "it was Synced"), (true, false, "it was receiving an IST")],
+        [(false, true, "was Synced"), (true, false, "was receiving an IST")],
         |(joining, caught_up, case)| {
             assert_eq!(lost(joining).is_caught_up_with(&view), caught_up, "{case}");
         },
     );
 }
 
-#[test]
-// A8: for some seconds those that are left go on to report the view before, with the member that was promoted apart.
+// For a few seconds after a member is promoted separately, its former peers still report the old view.
 // Covers: A8
+#[test]
 fn join_is_refused_while_component_may_be_forked() {
     let remaining = |n| primary_member(n, 50, &[0, 1, 2]);
     let promoted = primary_member(2, 55, &[2]).with_member_state(state_with_epochs(&[(1, 0), (9, 50)]));
     let joiner = down_member(3, 40);
     let rows = [
-        (primary_member(2, 50, &[2]), true, "one past, whatever the views: a view that is just changing"),
-        (promoted.clone(), false, "which of both would be joined is not known"),
+        (primary_member(2, 50, &[2]), true, "same epoch history, view change in progress"),
+        (promoted.clone(), false, "different views and epochs: either side could be joined"),
         (
             promoted.with_wsrep(|w| w.incoming_addresses = remaining(0).wsrep.unwrap().incoming_addresses),
             true,
-            "it is one view",
+            "same view",
         ),
     ];
     check_all_rows(rows, |(third, can_join, case)| {
@@ -644,8 +653,8 @@ fn join_is_refused_while_component_may_be_forked() {
     });
 }
 
+// The supervisor exited before the requested promotion took effect, so the promotion is no longer pending.
 #[test]
-// The supervisor of a member that was asked to promote ended before that came about; nobody asks any more.
 fn abandoned_bootstrap_intent_does_not_block_bootstrap() {
     let id = Uuid::from_u128(9);
     let set_pending_epoch = |o: &mut Observation, promotes: bool| {
@@ -654,13 +663,12 @@ fn abandoned_bootstrap_intent_does_not_block_bootstrap() {
         o.member_state.set_pending_epoch(epoch, prior_epochs, false);
         if promotes {
             o.member_state.mark_promotion_requested();
-            // Its successor finds that nobody asks for it any more.
+            // The restarted supervisor discards the pending epoch.
             o.member_state.resolve_pending_epoch(None);
         }
     };
     let with_intent = |o: Observation| o.with(|o| o.member_state.record_bootstrap_intent(bootstrap_intent(id)));
-    for (promotes, case) in [(false, "it failed before anything was started"), (true, "its supervisor ended meanwhile")]
-    {
+    for (promotes, case) in [(false, "failed before the promotion"), (true, "supervisor exited during it")] {
         let survivor = non_primary_member(1, 48, 1)
             .with_phase(SupervisorPhase::Serving)
             .with_view_age(90)
@@ -675,9 +683,8 @@ fn abandoned_bootstrap_intent_does_not_block_bootstrap() {
     }
 }
 
+// The promotion was observed but had no epoch yet when the server stopped gracefully, which removes gvwstate.dat.
 #[test]
-// Somebody promoted a member by hand; it was seen, and not recorded before it was stopped in order, which removes the
-// view.
 fn manual_promotion_is_still_detected_after_graceful_stop() {
     let stopped = |last: FileState<SavedView>| {
         down_member(0, 43).stopped_cleanly().with(|o| {
@@ -685,12 +692,12 @@ fn manual_promotion_is_still_detected_after_graceful_stop() {
             o.member_state.record_graceful_leave();
         })
     };
-    // One that records it, alone or for all.
+    // A member whose last view has the bootstrap flag, alone or with a peer.
     for last in [saved_view_with_flag(0, 20, &[0], true), saved_view_with_flag(0, 20, &[0, 1], true)] {
         let a = stopped(last);
         assert!(has_unrecorded_bootstrap(&a.disk, &a.member_state, &LastRunEvidence::default()));
     }
-    // And one that does not: what it has is of no past that is known.
+    // A member whose last view followed the promotion: its data belongs to no known epoch.
     let a = stopped(saved_view_with_flag(0, 21, &[0, 1, 3], false)).with(|o| {
         o.member_state.unrecorded_bootstrap_view = saved_view_with_flag(0, 20, &[0, 1], true).content().map(|v| v.id())
     });
@@ -706,8 +713,8 @@ fn manual_promotion_is_still_detected_after_graceful_stop() {
     assert!(actual.is_err(), "{actual:?}");
 }
 
+// The operator must name the target of a bootstrap intent even if that member was removed or lost its state file.
 #[test]
-// What may have been begun by somebody who is no member any more, or does not remember, is named by a person too.
 fn force_must_name_members_that_may_have_bootstrapped() {
     let id = Uuid::from_u128(9);
     let with_intent = |o: Observation| {
@@ -718,12 +725,12 @@ fn force_must_name_members_that_may_have_bootstrapped() {
         })
     };
     let force = ForcedBootstrap { node: "mysql/0".into(), ..ForcedBootstrap::default() };
-    // It was taken out of the deployment since.
+    // mysql/1 has been removed from the deployment.
     let statuses = [reachable(with_intent(down_member(0, 50))), reachable(with_intent(down_member(2, 50)))];
     let actual =
         prove_forced(&BootstrapEvidence::new(&cluster_without("mysql/1"), &statuses, FenceCheck::AssumeFenced), &force);
     assert!(matches!(actual, Err(BootstrapRefused::LossNotAccepted(_))), "{actual:?}");
-    // It has data, and its memory is lost.
+    // mysql/1 has data, but has lost its state file.
     let without_state = down_member(1, 48).with_member_state(MemberState::default());
     let statuses = [
         reachable(with_intent(down_member(0, 50))),
@@ -739,15 +746,15 @@ fn force_must_name_members_that_may_have_bootstrapped() {
     );
 }
 
+// The member was just promoted manually, and its peers have not yet noticed that it left their view.
 #[test]
-// Promoted by hand a moment ago, while the others have not noticed yet that it is not with them any more.
 fn scale_in_keeps_only_copy_in_undetected_split_brain() {
     let scale_in = LeaveIntent { instance_deleted: true, ..LeaveIntent::default() };
     let other_members = [reachable(primary_member(0, 50, &[0, 1, 2])), reachable(primary_member(1, 50, &[0, 1, 2]))];
     let alone = || primary_member(2, 55, &[2]);
     let recorded = alone().with_member_state(state_with_epochs(&[(1, 0), (9, 50)]));
     check_all_rows(
-        [(recorded, "it is recorded"), (alone().in_unrecorded_component(), "it is not recorded yet")],
+        [(recorded, "epoch recorded"), (alone().in_unrecorded_component(), "epoch not recorded yet")],
         |(own, case)| {
             let actual = check_leave(&own, &other_members, scale_in);
             assert!(matches!(actual, Err(LeaveRefused::OnlyCopy { .. })), "{case}: {actual:?}");
@@ -756,8 +763,8 @@ fn scale_in_keeps_only_copy_in_undetected_split_brain() {
     assert!(check_leave(&primary_member(2, 50, &[0, 1, 2]), &other_members, scale_in).is_ok(), "an ordinary scale-in");
 }
 
+// Galera saved a view just before the power loss, too late for the supervisor to observe it.
 #[test]
-// A view that came in the second before the power went was seen by nobody but Galera, and its restore is none by hand.
 fn pc_recovery_of_unobserved_view_is_not_manual() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(0, 9, &[0, 1, 2]).content().cloned().unwrap());
@@ -767,8 +774,8 @@ fn pc_recovery_of_unobserved_view_is_not_manual() {
     assert!(member_state.unrecorded_bootstrap_view.is_none());
 }
 
+// A coordinator promoted mysql/1 in place, together with mysql/2. Both lose power before mysql/2 records the epoch.
 #[test]
-// mysql/1 was promoted in place by order, and mysql/2 with it; both lose power before mysql/2 has settled.
 fn jointly_promoted_member_adopts_the_new_epoch() {
     let id = Uuid::from_u128(9);
     let (first, second) = (state_with_epochs(&[(1, 0)]), state_with_epochs(&[(1, 0), (9, 48)]));
@@ -794,7 +801,7 @@ fn jointly_promoted_member_adopts_the_new_epoch() {
     let statuses = [reachable(with_intent(down_member(0, 48))), reachable(coordinator), reachable(follower)];
     let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
     assert!(actual.as_ref().is_ok_and(|proof| proof.position() == Some(position_at(50))), "{actual:?}");
-    // A promotion by hand beside it, in another component, is none of that.
+    // A manual promotion in a different component does not match the intent.
     let other = with_intent(down_member(0, 48))
         .with(|o| o.member_state.resolve_pending_epoch(saved_view_with_flag(0, 20, &[0], true).content()));
     assert!(
@@ -803,8 +810,8 @@ fn jointly_promoted_member_adopts_the_new_epoch() {
     );
 }
 
+// Galera dropped the first promotion of mysql/1 and a second was requested. The peers recorded both intents.
 #[test]
-// Galera dropped the first promotion of mysql/1, and it was ordered anew; the others heard of both.
 fn member_adopts_epoch_of_latest_promotion_intent() {
     let (x, y) = (Uuid::from_u128(9), Uuid::from_u128(10));
     let intent_for = |id: u128| BootstrapIntent {
@@ -819,12 +826,12 @@ fn member_adopts_epoch_of_latest_promotion_intent() {
     assert_eq!(
         (member_state.own_epoch_id, member_state.epoch_history.contains(x)),
         (Some(y), false),
-        "or both remember different pasts for ever"
+        "otherwise the epoch histories would differ permanently"
     );
 }
 
+// A promotion never took effect, all members lost power, and PC recovery restored the earlier view.
 #[test]
-// A promotion came to nothing, all lost their power, and the view of before is restored with the same members.
 fn pc_recovery_does_not_adopt_promotion_intent() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(2, 9, &[0, 1, 2]).content().cloned().unwrap());
@@ -839,8 +846,8 @@ fn pc_recovery_does_not_adopt_promotion_intent() {
     assert_eq!((member_state.own_epoch_id, member_state.unrecorded_bootstrap_view), (Some(Uuid::from_u128(1)), None));
 }
 
+// `--accept-missing` can name a member that was removed from the deployment, but not a name that never existed.
 #[test]
-// Whoever was taken out of the deployment is named by a person like any other; a name that nobody has is refused.
 fn force_accepts_names_of_removed_members() {
     let with_two_members =
         |o: Observation| o.with(|o| o.member.expected_members = vec!["mysql/0".into(), "mysql/2".into()]);
@@ -856,10 +863,10 @@ fn force_accepts_names_of_removed_members() {
         ..ForcedBootstrap::default()
     };
     let actual = prove_forced(&evidence, &named("mysql/1"));
-    assert!(actual.is_ok(), "nobody would ever begin: {actual:?}");
+    assert!(actual.is_ok(), "the cluster could never be bootstrapped: {actual:?}");
     assert!(named("mysql/1").find_invalid_name(&shrunk).is_none());
     assert!(matches!(prove_forced(&evidence, &named("mysql/7")), Err(BootstrapRefused::CannotForce(_))));
-    // It was ordered to begin before it was taken out.
+    // mysql/1 was asked to bootstrap before it was removed.
     let id = Uuid::from_u128(9);
     let with_intent =
         |n| with_two_members(down_member(n, 90)).with(|o| o.member_state.record_bootstrap_intent(bootstrap_intent(id)));
@@ -868,8 +875,8 @@ fn force_accepts_names_of_removed_members() {
     assert!(actual.is_ok(), "{actual:?}");
 }
 
+// mysql/0 was in a manually promoted component that excluded mysql/2 and has no epoch.
 #[test]
-// mysql/0 was in a component that somebody made primary beside the others, and nobody has recorded that.
 fn force_must_name_members_outside_manual_promotion() {
     let unrecorded = down_member(0, 60).with(|o| {
         o.member_state.unrecorded_bootstrap_view = saved_view_with_flag(1, 20, &[0, 1], true).content().map(|v| v.id())
@@ -887,8 +894,9 @@ fn force_must_name_members_outside_manual_promotion() {
     assert!(prove_forced(&evidence, &force(&["mysql/1", "mysql/2"])).is_ok());
 }
 
+// After a forced bootstrap from a manually promoted member, the new view has a known origin, even if the server crashes
+// before it is recorded as Synced.
 #[test]
-// A person went on from such a member; what began by that order is known, also where it dies before it has settled.
 fn requested_bootstrap_clears_unrecorded_view() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view_with_flag(0, 20, &[0, 1], true).content().cloned().unwrap());
@@ -907,8 +915,8 @@ fn requested_bootstrap_clears_unrecorded_view() {
     assert!(member_state.unrecorded_bootstrap_view.is_none() && !a.is_in_unrecorded_component());
 }
 
+// Members that recorded the same epoch with different timestamps are not forked, even during a view change.
 #[test]
-// Members that each noted by themselves when an incarnation began remember one past, while a view changes.
 fn epoch_histories_are_compared_by_id() {
     let noted = |o: Observation, at: &str| {
         o.with(|o| {
@@ -923,7 +931,6 @@ fn epoch_histories_are_compared_by_id() {
 }
 
 #[test]
-// A view that followed a promotion by hand is the last one by then, and no restore.
 fn view_after_manual_promotion_is_not_pc_recovery() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(0, 9, &[0, 1, 2]).content().cloned().unwrap());
@@ -940,7 +947,6 @@ fn view_after_manual_promotion_is_not_pc_recovery() {
 }
 
 #[test]
-// What does not end by itself is nothing that is under way.
 fn permanent_conditions_are_not_reported_as_transient() {
     let branch = |n, id| primary_member(n, 50, &[0, 1]).with_member_state(state_with_epochs(&[(1, 0), (id, 48)]));
     let old = down_member(0, 9).with_recovery_failures(0).with(|o| {
@@ -951,11 +957,11 @@ fn permanent_conditions_are_not_reported_as_transient() {
     let rows = [
         (
             [reachable(branch(0, 9)), reachable(branch(1, 10)), reachable(down_member(2, 40))],
-            "one view, and different pasts",
+            "same view, different epoch histories",
         ),
         (
             [reachable(old), reachable(down_member(1, 8)), reachable(down_member(2, 7))],
-            "an earlier release does not tell how often it looked",
+            "an older release reports no count of recovery failures",
         ),
     ];
     check_all_rows(rows, |(statuses, case)| {
@@ -964,9 +970,9 @@ fn permanent_conditions_are_not_reported_as_transient() {
     });
 }
 
-#[test]
-// A6: one view is known by what Galera wrote of it, and not by the addresses that SQL tells, which may lag.
+// gvwstate.dat identifies a view reliably, whereas `wsrep_incoming_addresses` can lag behind.
 // Covers: A6
+#[test]
 fn views_are_compared_by_gvwstate() {
     let observation_of =
         |n: u32, seq, listed: &[u32]| primary_member(n, 50, listed).with_saved_view(saved_view(n, seq, &[0, 1, 2]));
@@ -975,25 +981,25 @@ fn views_are_compared_by_gvwstate() {
             observation_of(0, 9, &[0, 1, 2]),
             observation_of(1, 9, &[0, 1]),
             true,
-            "SQL of the other one lacks an address",
+            "the peer's address list is incomplete",
         ),
         (
             observation_of(0, 9, &[0, 1, 2]),
             observation_of(1, 10, &[0, 1, 2]),
             false,
-            "SQL of this one tells of the view before",
+            "the own address list is from the previous view",
         ),
         (
             observation_of(0, 9, &[0, 1, 2]),
             primary_member(1, 50, &[0, 1, 2]),
             true,
-            "there is no file, and SQL says the same",
+            "no gvwstate.dat, same wsrep status",
         ),
         (
             observation_of(0, 9, &[0, 1, 2]),
             primary_member(1, 50, &[1]),
             false,
-            "there is no file, and SQL says something else",
+            "no gvwstate.dat, different wsrep status",
         ),
     ];
     check_all_rows(rows, |(own, other, shared, case)| {
@@ -1001,9 +1007,9 @@ fn views_are_compared_by_gvwstate() {
     });
 }
 
-#[test]
-// A9: whoever was together with a member once is remembered, though one of both tells of a view before, or of fewer.
+// A peer is recorded as a known member even if it reports an earlier view or a shorter address list.
 // Covers: A9
+#[test]
 fn component_members_include_those_reporting_stale_views() {
     let own = primary_member(0, 50, &[0, 1, 2]).with_saved_view(saved_view(0, 9, &[0, 1, 2]));
     let lists_fewer = primary_member(2, 50, &[2]).with_saved_view(saved_view(2, 9, &[0, 1, 2]));
@@ -1014,9 +1020,9 @@ fn component_members_include_those_reporting_stale_views() {
     assert_eq!(names, ["mysql/0", "mysql/1", "mysql/2"]);
 }
 
-#[test]
-// S11: the list of a member that was receiving a full copy when the arbitrator came in is of the view before.
+// A member that was receiving an SST when the arbitrator joined keeps the address list of the previous view.
 // Covers: S11
+#[test]
 fn stale_address_list_does_not_count_arbitrator_as_member() {
     let complete =
         primary_member(0, 50, &[0, 1]).with_wsrep(|w| (w.cluster_size, w.incoming_addresses) = (3, "a:1,b:1,".into()));
@@ -1026,8 +1032,8 @@ fn stale_address_list_does_not_count_arbitrator_as_member() {
     assert_eq!((actual.data_member_count, actual.arbitrator_count), (2, 1));
 }
 
+// Hours of retried recoveries must not grow the state file, or drop the intent of a different member.
 #[test]
-// A recovery that is tried for hours fills no memory, and what another member may have begun stays open.
 fn only_latest_bootstrap_intent_per_member_is_kept() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     let other = BootstrapIntent {
@@ -1041,9 +1047,9 @@ fn only_latest_bootstrap_intent_per_member_is_kept() {
     assert_eq!(member_state.bootstrap_intents, [other, bootstrap_intent(Uuid::from_u128(98))]);
 }
 
-#[test]
-// S11: an arbitrator that one list lacks is no member that is waited for to tell how a component came about.
+// An arbitrator missing from one address list must not be mistaken for a data member that has yet to report.
 // Covers: S11
+#[test]
 fn origin_does_not_wait_for_arbitrator() {
     let observation_of = |n: u32, listed: &str| {
         primary_member(n, 50, &[0, 1]).in_unrecorded_component().with_saved_view(saved_view(n, 3, &[0, 1])).with_wsrep(

@@ -1,5 +1,5 @@
-//! Does it matter in which order a member does two things? Each pair is swapped, in worlds where the power goes between
-//! any two.
+//! Determines which orderings of a supervisor's effects matter. Each pair of effects is swapped, and the model is
+//! checked with an interruption between any two effects.
 
 use galera::table_test::check_all_rows;
 use protocol::supervisor::transitions::Effect;
@@ -12,7 +12,7 @@ use crate::tests::{
 };
 use crate::world::{SimWorld, SupervisorMutation};
 
-/// What is written to a disk, or done to `mariadbd`, in the order of production.
+/// Kinds of effects on the disk or on `mariadbd`, in the order in which production executes them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum EffectKind {
     SaveFence,
@@ -48,14 +48,14 @@ fn effect_kind(effect: &Effect) -> Option<EffectKind> {
     })
 }
 
-/// All of the first kind that came before one of the second comes right after that.
+/// Moves all effects of kind `first` that precede the first effect of kind `second` to just after that effect.
 pub fn swap_effects(mut effects: Vec<Effect>, first: EffectKind, second: EffectKind) -> Vec<Effect> {
     let Some(index) = effects.iter().position(|effect| effect_kind(effect) == Some(second)) else { return effects };
     effects[..=index].sort_by_key(|effect| effect_kind(effect) == Some(first));
     effects
 }
 
-/// In which all lists of effects come up that have both.
+/// Returns initial states that together reach every effect list containing both kinds.
 fn worlds_exercising(first: EffectKind, second: EffectKind) -> Vec<SimWorld> {
     let healthy = || SimWorld::healthy(3, 1, 1);
     if first == AbandonDatadir || second == InstallBackup {
@@ -80,7 +80,7 @@ fn worlds_exercising(first: EffectKind, second: EffectKind) -> Vec<SimWorld> {
     ]
 }
 
-/// The first thing that breaks where a member does the second before the first.
+/// Returns the first violation that the checker finds if `second` runs before `first`.
 fn violation_when_swapped((first, second): (EffectKind, EffectKind)) -> Option<String> {
     let weakened = |world| {
         SimWorld { only_interruption_faults: true, ..world }
@@ -90,11 +90,12 @@ fn violation_when_swapped((first, second): (EffectKind, EffectKind)) -> Option<S
         .into_iter()
         .find_map(|world| violations(weakened(world), ModelRules::PRODUCTION).pop());
     let property = violation.as_ref().and_then(|text| text.split(':').next());
-    println!("{second:?} before {first:?} breaks: {}", property.unwrap_or("nothing"));
+    println!("{second:?} before {first:?} violates: {}", property.unwrap_or("nothing"));
     violation
 }
 
-/// All is on disk before `mariadbd` runs, and a view is not set aside after it was offered.
+/// Pairs of effects whose order is essential: all files are written before `mariadbd` starts, and the old
+/// `gvwstate.dat` is moved away before a new one is written.
 const REQUIRED_ORDERINGS: [(EffectKind, EffectKind); 6] = [
     (SaveState, StartOrPromote),
     (WriteGrastate, StartOrPromote),
@@ -106,16 +107,17 @@ const REQUIRED_ORDERINGS: [(EffectKind, EffectKind); 6] = [
 
 // Covers: H12
 #[test]
+#[ignore = "run by ci/test --extended"]
 fn swapping_a_required_effect_ordering_violates_a_property() {
-    assert_eq!(violation_when_swapped((StartOrPromote, StartOrPromote)), None, "as in production");
+    assert_eq!(violation_when_swapped((StartOrPromote, StartOrPromote)), None, "production order");
     check_all_rows(REQUIRED_ORDERINGS, |pair| assert!(violation_when_swapped(pair).is_some(), "{pair:?}"));
 }
 
-/// No rule believes one of these files alone.
+// The other orderings are harmless because no rule trusts one of these files alone.
 // Covers: H12
 #[test]
-#[ignore = "takes long; ci/model runs it"]
-fn swapping_other_effect_orderings_is_harmless() {
+#[ignore = "run by ci/model"]
+fn exhaustive_swapping_other_effect_orderings_is_harmless() {
     let lists = [
         &[SaveFence, SaveState, WriteGrastate, SetSafeToBootstrap, MoveGvwstate, WriteGvwstate, StartOrPromote][..],
         &[AbandonDatadir, SaveState, InstallBackup],

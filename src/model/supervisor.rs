@@ -1,5 +1,5 @@
-//! The supervisors of the model: production's machine, whose effects are carried out here, and break off where that is
-//! wanted.
+//! Simulated supervisor: calls the production [`Transitions`] and executes their effects on the model, with optional
+//! interruptions and mutations.
 
 use std::sync::Arc;
 
@@ -26,12 +26,11 @@ use crate::world::{
     member_id, member_indices, process_id,
 };
 
-/// Names of members.
 pub const MEMBER_NAMES: [&str; 8] =
     ["mysql/0", "mysql/1", "mysql/2", "mysql/3", "mysql/4", "mysql/5", "mysql/6", "mysql/7"];
 
 impl SimNode {
-    /// Its data directory is another one, in which Galera finds no view.
+    /// Replaces the data directory with one that has no `gvwstate.dat`.
     fn replace_datadir(&mut self, data: Option<Vec<u8>>, grastate: SimGrastate) {
         (self.commits, self.grastate, self.partial_sst) = (data, grastate, false);
         (self.saved_view, self.synthetic_view, self.gvwstate_corrupt) = (None, None, false);
@@ -54,7 +53,7 @@ impl SimWorld {
         EpochStamp { epoch_id: self.unused_epoch_id(), created_at: String::new() }
     }
 
-    /// An incarnation's id that nobody has, nor remembers.
+    /// Returns an epoch ID that no member or coordinator refers to.
     pub fn unused_epoch_id(&self) -> Uuid {
         let references = |member_state: &MemberState, id: &Uuid| {
             member_state.epoch_history.contains(*id)
@@ -66,13 +65,12 @@ impl SimWorld {
         let known = |id: &Uuid| {
             self.coordinators
                 .iter()
-                .any(|l| l.machine.bootstrap_sequence().is_some_and(|step| step.request().epoch_id == *id))
+                .any(|c| c.machine.bootstrap_sequence().is_some_and(|step| step.request().epoch_id == *id))
                 || self.nodes.iter().any(|n| references(&n.member_state, id))
         };
         (2..).map(Uuid::from_u128).find(|id| !known(id)).unwrap()
     }
 
-    /// What a member has whose server is down.
     pub fn start_inputs(&self, i: usize) -> StartInputs<'_> {
         let node = &self.nodes[i];
         let regressed_from =
@@ -88,7 +86,7 @@ impl SimWorld {
         }
     }
 
-    /// Whether what this member does breaks off here.
+    /// Counts one effect of member `i`, and returns whether the injected interruption strikes before that effect.
     fn is_interrupted_here(&mut self, i: usize) -> bool {
         match &mut self.interruption {
             Some(interruption) if interruption.member == i && interruption.effects_remaining == 0 => {
@@ -103,7 +101,7 @@ impl SimWorld {
         }
     }
 
-    /// Carries it out; whether all of it was done.
+    /// Executes `effects` on member `i`. Returns false if they were interrupted.
     pub fn execute_effects(&mut self, i: usize, effects: Vec<Effect>) -> bool {
         let effects = match self.mutation {
             Some(SupervisorMutation::SwapEffects(first, second)) => swap_effects(effects, first, second),
@@ -159,7 +157,7 @@ impl SimWorld {
                         Some(BACKUP_COMMITS.to_vec()),
                         SimGrastate { has_state_uuid: true, seqno: Some(1), safe_to_bootstrap: false },
                     );
-                    // From here on they wait for that person.
+                    // From now on, the other members may have to wait for the operator.
                     self.operator_intervened = true;
                 }
                 Effect::StartServer(options) => {
@@ -175,11 +173,13 @@ impl SimWorld {
                     }
                 }
                 Effect::StopServer(reason) => self.stop_server(i, &reason),
-                Effect::CoordinateBootstrap(..) if self.coordinators.iter().all(|leader| leader.host != i) => {
+                Effect::CoordinateBootstrap(..)
+                    if self.coordinators.iter().all(|coordinator| coordinator.host != i) =>
+                {
                     self.start_coordinator(i, None)
                 }
                 Effect::Promote(operation_id) => node.promotion = Some(SimPromotion { operation_id, in_flight: true }),
-                // It decides when it does: that is what may happen next.
+                // Re-evaluation needs no effect: the next decision is a separate model action.
                 Effect::Reevaluate
                 | Effect::CoordinateBootstrap(..)
                 | Effect::Log(_)
@@ -189,8 +189,8 @@ impl SimWorld {
         true
     }
 
-    /// The same of a member that is down, and may be so afterwards: what it started got nowhere, say. Then it looks
-    /// anew.
+    /// Executes `effects` on a stopped member, then repeats position recovery if the server is still down, for example
+    /// after a failed start.
     pub fn execute_effects_and_recover(&mut self, i: usize, effects: Vec<Effect>) {
         let touched = effects.iter().any(Effect::requires_stopped_server);
         if self.execute_effects(i, effects) && touched {
@@ -198,12 +198,12 @@ impl SimWorld {
         }
     }
 
-    /// Changes what this member remembers.
+    /// Changes and persists the state of member `i`. Returns false if the write was interrupted.
     pub fn update_state(&mut self, i: usize, change: impl FnOnce(&mut MemberState)) -> bool {
         self.execute_effects(i, self.transitions(i).update_state(change))
     }
 
-    /// What its supervisor finds of a member that is down.
+    /// Runs position recovery on member `i` if its supervisor is up and its server is down.
     pub fn recover_position(&mut self, i: usize) {
         if self.nodes[i].server != SimServerState::Down || self.nodes[i].vm != SimVmState::Up {
             return;
@@ -219,7 +219,7 @@ impl SimWorld {
         }
     }
 
-    /// What its supervisor sees of a server that runs.
+    /// Lets the supervisor of member `i` probe its running server and act on the result.
     pub fn probe_server(&mut self, i: usize) {
         let node = &self.nodes[i];
         match node.server {
@@ -234,7 +234,7 @@ impl SimWorld {
                     saved_view: node.saved_view.as_ref(),
                 };
                 self.execute_effects(i, self.transitions(i).on_join_sample(&sample));
-                // What is written is on disk here.
+                // The model treats SST data as synced as soon as it is written.
                 self.update_state(i, MemberState::clear_unsynced_sst);
             }
             SimServerState::Live { .. } => {
@@ -259,12 +259,12 @@ impl SimWorld {
         }
     }
 
-    /// Its supervisor ends its server.
+    /// Stops the server of member `i` the way its supervisor would.
     pub fn stop_server(&mut self, i: usize, reason: &StopReason) {
         if self.nodes[i].server == SimServerState::Down {
             return;
         }
-        // SIGTERM is not heard before SQL is open.
+        // mariadbd ignores SIGTERM until it accepts SQL connections.
         let sql_was_open = self.nodes[i].is_live();
         if sql_was_open {
             self.isolate_from_joiners(i);
@@ -312,13 +312,13 @@ impl SimWorld {
             saved_view: node.saved_view.as_ref(),
         };
         let effects = self.transitions(i).on_exit(&exit);
-        // A supervisor that leaves looks at nothing any more.
+        // A supervisor that is shutting down does not run position recovery.
         if self.execute_effects(i, effects) && !matches!(reason, StopReason::Leave(_)) {
             self.recover_position(i);
         }
     }
 
-    /// Whoever alone has the state of its component leaves the others first.
+    /// Isolates member `i` before it stops, if all other members of its primary component are joiners.
     fn isolate_from_joiners(&mut self, i: usize) {
         let SimServerState::Live { component, primary: true, .. } = self.nodes[i].server else { return };
         let only_complete_state = member_indices(component & !(1 << i)).all(|j| !self.nodes[j].is_live());
@@ -326,14 +326,15 @@ impl SimWorld {
             return;
         }
         let peers = || {
-            observe::poll_all_members(self, i).into_iter().filter(|view| view.member.name != MEMBER_NAMES[i]).collect()
+            observe::poll_all_members(self, i).into_iter().filter(|peer| peer.member.name != MEMBER_NAMES[i]).collect()
         };
         if should_isolate_before_stop(Some(only_complete_state), peers) {
             self.isolate_before_stop(i);
         }
     }
 
-    /// What follows Synced: how the component came about, and its lineage.
+    /// Runs the supervisor's step after Synced: determines how the primary component formed and records its epoch
+    /// history.
     pub fn record_origin(&mut self, i: usize) {
         if self.nodes[i].stale_view.is_some() {
             return;
@@ -373,7 +374,7 @@ impl SimWorld {
         else {
             return;
         };
-        // What was committed some seconds ago is on disk.
+        // A commit from a few seconds ago has been flushed, so the position is durable.
         if self.execute_effects(i, effects)
             && (!self.nodes[i].last_commit_flushed
                 || self.update_state(i, |member_state| member_state.set_durable_position(position)))

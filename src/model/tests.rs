@@ -1,3 +1,8 @@
+//! Model runs and mutation tests.
+//!
+//! Small runs are ordinary tests. Larger ones are ignored by default and run by `ci/test --extended`. Tests named
+//! `exhaustive_*` take hours and are run by `ci/model`.
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -12,18 +17,19 @@ use super::*;
 use crate::actions::apply_and_observe;
 use crate::world::SupervisorMutation;
 
-/// Every property that some way through the model breaks, with that way: all ways are tried.
+/// Explores all states reachable from `initial`, and returns the violated properties with their counterexample traces.
 pub fn violations(initial: SimWorld, rules: ModelRules) -> Vec<String> {
     violations_within(usize::MAX, initial, rules)
 }
 
-/// The same, among so many worlds at most: a protocol that lacks a rule may have worlds without end.
+/// Like [`violations`], but stops after `max_states`, because a weakened protocol can have an unbounded state space.
 fn violations_within(max_states: usize, initial: SimWorld, rules: ModelRules) -> Vec<String> {
     let (model, started_at) = (ProtocolModel { rules, initial_world: initial }, Instant::now());
     let checker = model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures);
     let checker = checker.target_state_count(max_states).spawn_bfs().join();
     eprintln!(
-        "{} worlds, depth {}, {:.1} s",
+        "{}: {} states, depth {}, {:.1} s",
+        std::thread::current().name().unwrap_or("model"),
         checker.unique_state_count(),
         checker.max_depth(),
         started_at.elapsed().as_secs_f64()
@@ -40,7 +46,7 @@ fn describe_failures(checker: &impl Checker<ProtocolModel>) -> Vec<String> {
                 .map(|i| (end.nodes[i].server, rules.start_decision(&end, i).0, rules.non_primary_decision(&end, i).0))
         };
         let deadlock_detail = if name == NO_DEADLOCK {
-            format!(", and then {:#?}", decisions().collect::<Vec<_>>())
+            format!(", with final decisions {:#?}", decisions().collect::<Vec<_>>())
         } else {
             String::new()
         };
@@ -49,7 +55,7 @@ fn describe_failures(checker: &impl Checker<ProtocolModel>) -> Vec<String> {
     failures.map(describe).collect()
 }
 
-/// The first property that so many random ways break, with the way.
+/// Runs `walks` random walks of up to 100 actions, and returns the first violated property with its trace.
 fn random_walk_violation(initial: &SimWorld, walks: u64) -> Option<String> {
     let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: initial.clone() };
     (0..walks).find_map(|seed| {
@@ -74,7 +80,7 @@ fn random_walk_violation(initial: &SimWorld, walks: u64) -> Option<String> {
     })
 }
 
-/// A world in which this has happened, at no price.
+/// Applies `actions` to `world` without consuming its fault budget.
 pub fn world_after(mut world: SimWorld, actions: &[ModelAction]) -> SimWorld {
     let faults = world.fault_budget;
     for action in actions {
@@ -95,7 +101,7 @@ pub fn power_cycle_without_views() -> Vec<ModelAction> {
     actions
 }
 
-/// mysql/0 was alone in the last primary component, and its host is gone; mysql/2 has a new disk.
+/// Returns actions after which mysql/0, the last member of the primary component, is off, and mysql/2 has a new disk.
 fn lose_last_member_to_leave() -> Vec<ModelAction> {
     vec![
         ModelAction::BoshStop(1),
@@ -108,7 +114,7 @@ fn lose_last_member_to_leave() -> Vec<ModelAction> {
     ]
 }
 
-/// mysql/0 asks mysql/2 for its state, which alone has all of it.
+/// Returns a state in which mysql/0 is joining and mysql/2 is the only member with complete data.
 fn world_with_joiner() -> SimWorld {
     let actions = [
         ModelAction::BoshStop(0),
@@ -120,7 +126,7 @@ fn world_with_joiner() -> SimWorld {
     world_after(SimWorld::healthy(3, 2, 2).with_slow_transfers(), &actions)
 }
 
-/// mysql/2 lives, cut off from the two that went on and lost power.
+/// Returns a state in which mysql/2 runs isolated, while the other two committed without it and were power-cycled.
 fn world_with_partial_heal() -> SimWorld {
     let partitioned = [
         ModelAction::Isolate(2),
@@ -134,7 +140,7 @@ fn world_with_partial_heal() -> SimWorld {
     world_after(SimWorld::healthy(3, 0, 2).with_galera_healing_first(), &actions)
 }
 
-/// mysql/0 lives without quorum, and the other two are back from a crash without their views.
+/// Returns a state in which mysql/0 runs without quorum, and the other two rebooted without `gvwstate.dat`.
 fn world_with_non_primary_survivor(faults: u8) -> SimWorld {
     let actions = [
         power_off(1),
@@ -147,7 +153,7 @@ fn world_with_non_primary_survivor(faults: u8) -> SimWorld {
     world_after(SimWorld::healthy(3, faults, 1), &actions)
 }
 
-/// Galera was just asked to promote it.
+/// Advances `initial` until `pc.bootstrap` has just been issued on mysql/0.
 fn advance_to_promotion(initial: SimWorld) -> SimWorld {
     let coordinated = std::iter::successors(Some(world_after(initial, &[ModelAction::DecideNonPrimary(0)])), |world| {
         Some(world_after(world.clone(), &[ModelAction::StepCoordinator(0)]))
@@ -155,19 +161,19 @@ fn advance_to_promotion(initial: SimWorld) -> SimWorld {
     coordinated.take(20).find(|world| world.nodes[0].is_being_promoted()).unwrap()
 }
 
-/// An errand's order to mysql/0 is on its way when all holds of it end.
+/// Returns actions after which an errand's start request to mysql/0 is still in flight and its fences have expired.
 fn delayed_start_request() -> Vec<ModelAction> {
     let mut actions = vec![ModelAction::RunErrand(2)];
-    // Three are held, looked at twice, and two are told.
+    // Three fence requests, two polls and two bootstrap intents.
     actions.extend((0..7).map(|_| ModelAction::StepCoordinator(0)));
     actions.extend((0..3).map(ModelAction::ExpireFence));
-    // What was ordered happens without it.
+    // A second coordinator proceeds in the meantime.
     actions.push(ModelAction::DecideStart(0));
     actions.extend((0..8).map(|_| ModelAction::StepCoordinator(1)));
     actions
 }
 
-/// Nothing goes wrong until its leader is done.
+/// Advances `initial` without faults until all coordinators have finished.
 fn run_coordinator_to_completion(initial: SimWorld) -> SimWorld {
     let advance = |world: &SimWorld| {
         let is_automatic = |action: &ModelAction| {
@@ -183,7 +189,7 @@ fn run_coordinator_to_completion(initial: SimWorld) -> SimWorld {
     std::iter::successors(Some(initial), advance).take(99).find(|world| world.coordinators.is_empty()).unwrap()
 }
 
-/// mysql/0 has a commit that a person gave up, who went on from mysql/1.
+/// Returns a state in which mysql/0 has a commit that a forced bootstrap from mysql/1 discarded.
 pub fn world_with_diverged_member(faults: u8) -> SimWorld {
     let forced = force_without_last_to_leave(SimWorld::healthy(3, faults, 2).without_joint_bootstrap());
     let refused =
@@ -194,20 +200,27 @@ pub fn world_with_diverged_member(faults: u8) -> SimWorld {
 
 const POWER_LOSS: ModelAction = ModelAction::PowerLoss { loses_unflushed: false };
 
+// The faults include crashes, stops, power losses, partitions, recreated members, lost views, failed joins, coordinator
+// crashes and fences that expire early.
 // Covers: G9, H12, H13
 #[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_with_two_faults() {
-    // Crashes, stops, power losses, cuts, recreated members, lost views, joins that fail, dead leaders and
-    // holds that end early; after each of them everything that can happen, in every order.
     assert_eq!(violations(SimWorld::healthy(3, 2, 1), ModelRules::PRODUCTION), [""; 0]);
+}
+
+// Covers: G9, H12, H13
+#[test]
+fn properties_hold_with_errand_and_one_fault() {
     let errand = || SimWorld::healthy(3, 1, 1).with_errands(1);
     assert_eq!(violations(errand(), ModelRules::PRODUCTION), [""; 0]);
     assert_eq!(violations(errand().without_joint_bootstrap(), ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// Power goes, or a disk takes no more, between any two writes of one member.
+// A power loss or a disk error can strike between any two writes of a member.
 // Covers: H12, H13
+#[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_when_effects_are_interrupted() {
     assert_eq!(
         violations(SimWorld::healthy(3, 1, 1).with_interruptions().with_errands(1), ModelRules::PRODUCTION),
@@ -216,23 +229,24 @@ fn properties_hold_when_effects_are_interrupted() {
     assert_eq!(violations(SimWorld::empty(3, 1, 1).with_interruptions(), ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// Whoever asks for its state has a vote, and may be left alone with it.
+// A joiner has a vote, and can end up as the only member of the primary component.
 // Covers: T2
+#[test]
 fn properties_hold_with_faults_during_state_transfers() {
     assert_eq!(violations(SimWorld::healthy(3, 1, 1).with_slow_transfers(), ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// For some seconds after others are lost a server calls itself primary, and all that it tells is from before.
+// For a few seconds after losing its peers, a server still reports its old primary view.
 // Covers: R3
+#[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_when_galera_detects_member_loss_late() {
     assert_eq!(violations(SimWorld::healthy(3, 2, 1).with_slow_failure_detection(), ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// H14: whatever a decision reads was observed after all were held: what was seen before tells of no hold.
+// An observation from before the fence does not show the fence, so the coordinator must reject it.
 // Covers: H14
+#[test]
 fn properties_hold_with_stale_answers_from_before_the_fence() {
     assert_eq!(
         violations(SimWorld::healthy(3, 1, 0).with_errands(1).with_stale_answers(), ModelRules::PRODUCTION),
@@ -240,16 +254,17 @@ fn properties_hold_with_stale_answers_from_before_the_fence() {
     );
 }
 
-#[test]
-// S13: whoever cannot read what it remembers is no witness, and nothing is begun beside it.
+// A member with an unreadable state file is not evidence for a proof, and blocks automatic bootstraps.
 // Covers: S13
+#[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_with_corrupt_state_or_gvwstate() {
     assert_eq!(violations(SimWorld::healthy(3, 2, 1).with_file_corruption(), ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// R1: it is asked for until it takes, or its order ends.
+// The supervisor retries the promotion until it succeeds or the operation ends.
 // Covers: R1
+#[test]
 fn properties_hold_when_galera_drops_a_promotion() {
     for initial in [world_with_non_primary_survivor(0), world_with_non_primary_survivor(0).without_joint_bootstrap()] {
         assert_eq!(
@@ -262,9 +277,10 @@ fn properties_hold_when_galera_drops_a_promotion() {
     }
 }
 
-#[test]
-// Whoever comes a moment later is not in the view that Galera marks, and is all that is left to tell of the promotion.
+// A member that arrives just after the promotion is not in the view with the bootstrap flag. Once the promoted member
+// leaves, that late member holds the only record of the promotion.
 // Covers: H13
+#[test]
 fn properties_hold_when_promoted_member_leaves_immediately() {
     let actions =
         [ModelAction::DecideStart(1), ModelAction::CompletePromotion(0), ModelAction::Commit, ModelAction::BoshStop(0)];
@@ -289,9 +305,9 @@ fn properties_hold_with_forced_bootstrap_and_one_fault() {
     assert_eq!(violations(SimWorld::healthy(3, 1, 1).with_forced_bootstrap(), ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// A1, A3, A4: whoever is named is all that is lost, and whoever knows nothing is no witness.
+// Only the data of named members may be lost, and a member without epoch history is not evidence for a proof.
 // Covers: A1, A3, A4
+#[test]
 fn properties_hold_with_forced_bootstrap_and_failing_agents() {
     let forced = || SimWorld::healthy(3, 0, 1).with_forced_bootstrap();
     for actions in [
@@ -322,7 +338,7 @@ fn properties_hold_with_forced_bootstrap_and_failing_agents() {
     }
 }
 
-/// mysql/0 left last, and is off; the other two are up, and a person goes on from one of them.
+/// Returns a state in which mysql/0 left last and is still down, and the operator forces a bootstrap from mysql/1.
 pub fn force_without_last_to_leave(initial: SimWorld) -> SimWorld {
     let stopped = [
         ModelAction::BoshStop(2),
@@ -336,7 +352,7 @@ pub fn force_without_last_to_leave(initial: SimWorld) -> SimWorld {
     world_after(initial.with_forced_bootstrap(), &stopped)
 }
 
-/// The other two have new disks, and a person goes on from mysql/0.
+/// Returns a state in which the operator forces a bootstrap from mysql/0 while the other two have new disks.
 fn world_forced_beside_empty_disks() -> SimWorld {
     let lost = [
         POWER_LOSS,
@@ -349,9 +365,10 @@ fn world_forced_beside_empty_disks() -> SimWorld {
     world_after(SimWorld::healthy(3, 1, 1).with_force_retry(), &[&lost[..], &[ModelAction::ForceBootstrap(0)]].concat())
 }
 
-#[test]
-// A1: those that were named have joined since, and serve where nobody sees them.
+// By the time of the retry, the members accepted as missing may have joined and be serving behind a partition.
 // Covers: A1
+#[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_when_forced_errand_retries() {
     assert_eq!(
         violations(run_coordinator_to_completion(world_forced_beside_empty_disks()), ModelRules::PRODUCTION),
@@ -359,9 +376,11 @@ fn properties_hold_when_forced_errand_retries() {
     );
 }
 
-#[test]
-// G14: the primary component may fall between a person's look and the order, and the power go between data and memory.
+// The primary component can fail between the operator's check and the request, and power can fail between abandoning
+// the data and saving the member state.
 // Covers: G14
+#[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_when_operator_abandons_data() {
     let behind =
         world_after(SimWorld::healthy(3, 1, 2), &[ModelAction::BoshStop(2), ModelAction::Commit, ModelAction::Boot(2)]);
@@ -370,25 +389,27 @@ fn properties_hold_when_operator_abandons_data() {
     }
 }
 
+// The old data must survive until the restored data is served, and must not form a second cluster afterwards.
 #[test]
-// Until the restored data serves, the old data is all there; and nobody goes on with that beside the restored cluster.
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_when_operator_restores_a_backup() {
     let written = || world_after(SimWorld::healthy(3, 1, 1).with_backup_restore(), &[ModelAction::Commit]);
     assert_eq!(violations(SimWorld { only_interruption_faults: true, ..written() }, ModelRules::PRODUCTION), [""; 0]);
     assert_eq!(violations(world_after(written(), &[ModelAction::RestoreBackup(1)]), ModelRules::PRODUCTION), [""; 0]);
 }
 
+// The members that recorded the bootstrap intent must account for commits that only the lost member had.
 #[test]
-// What one member began alone, and took away with it, is known to those that were told.
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_when_member_bootstraps_alone_and_is_lost() {
     for initial in [SimWorld::healthy(3, 1, 1), SimWorld::healthy(3, 1, 1).without_joint_bootstrap()] {
         assert_eq!(violations(force_without_last_to_leave(initial), ModelRules::PRODUCTION), [""; 0]);
     }
 }
 
-#[test]
-// T2, T18: a component that a person begins by hand, by whatever means, is told from what grew.
+// However a manual bootstrap is done, its component must not be mistaken for a continuation of the old one.
 // Covers: T2, T18
+#[test]
 fn properties_hold_with_manual_bootstrap() {
     let initial = world_after(
         SimWorld::healthy(3, 0, 2).with_manual_bootstrap(),
@@ -402,9 +423,10 @@ fn properties_hold_with_manual_bootstrap() {
     assert_eq!(violations(initial, ModelRules::PRODUCTION), [""; 0]);
 }
 
-#[test]
-// T2: what is remembered of a start that led nowhere explains no later one. mysql/1 is behind.
+// The record of an aborted start must not account for a later manual bootstrap. mysql/1 is behind in every row.
 // Covers: T2
+#[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_with_manual_bootstrap_after_aborted_start() {
     use crate::actions::ModelAction::*;
     let healthy = || SimWorld::healthy(3, 0, 3).with_manual_bootstrap();
@@ -422,10 +444,10 @@ fn properties_hold_with_manual_bootstrap_after_aborted_start() {
     assert!(in_joint_bootstrap.nodes[1].is_awaiting_joint_view());
     let joining = world_after(healthy().with_slow_transfers(), &[BoshStop(1), Commit, Boot(1), DecideStart(1)]);
     let rows = [
-        (world_after(in_pc_recovery, &[BoshStop(1)]), "it restored its view"),
-        (world_after(in_joint_bootstrap.clone(), &[AbortStart(1)]), "it did not find those with which it was to begin"),
-        (world_after(in_joint_bootstrap, &[BoshStop(1)]), "it waited for them"),
-        (world_after(joining, &[BoshStop(1), BoshStop(2), BoshStop(0)]), "it joined"),
+        (world_after(in_pc_recovery, &[BoshStop(1)]), "stopped during PC recovery"),
+        (world_after(in_joint_bootstrap.clone(), &[AbortStart(1)]), "joint bootstrap aborted"),
+        (world_after(in_joint_bootstrap, &[BoshStop(1)]), "stopped during a joint bootstrap"),
+        (world_after(joining, &[BoshStop(1), BoshStop(2), BoshStop(0)]), "stopped during a join"),
     ];
     table_test::check_all_rows(rows, |(world, case)| {
         assert_eq!(violations(world, ModelRules::PRODUCTION), [""; 0], "{case}")
@@ -447,48 +469,48 @@ fn properties_hold_with_faults_during_first_deploy() {
 
 // Covers: G9, H12, H13
 #[test]
+#[ignore = "run by ci/test --extended"]
 fn properties_hold_on_random_walks_with_up_to_five_members() {
     for initial in [SimWorld::healthy(5, 4, 2).with_errands(1), SimWorld::healthy(4, 3, 2).with_forced_bootstrap()] {
         assert_eq!(random_walk_violation(&initial, 3_000), None);
     }
 }
 
-/// For hours, not for each change: `ci/model` runs it.
 // Covers: G9, H12, H13
 #[test]
-#[ignore = "takes long; ci/model runs it"]
-fn properties_hold_with_more_faults() {
+#[ignore = "run by ci/model"]
+fn exhaustive_properties_hold_with_more_faults() {
     let manual = world_after(
         SimWorld::healthy(3, 1, 2).with_manual_bootstrap(),
         &[ModelAction::Commit, ModelAction::PowerLoss { loses_unflushed: true }],
     );
     let worlds = [
-        ("3 members, 2 faults, whatever is done breaks off", SimWorld::healthy(3, 2, 1).with_interruptions()),
+        ("3 members, 2 faults, interrupted effects", SimWorld::healthy(3, 2, 1).with_interruptions()),
         (
-            "3 members, forced, 1 fault, whatever is done breaks off",
+            "3 members, forced, 1 fault, interrupted effects",
             SimWorld::healthy(3, 1, 1).with_interruptions().with_forced_bootstrap(),
         ),
-        ("3 members, 2 faults, transfers", SimWorld::healthy(3, 2, 1).with_slow_transfers()),
-        ("3 members, 2 faults between two looks", SimWorld::healthy(3, 2, 1).with_back_to_back_faults()),
-        ("3 members, 2 faults while one joins", world_with_joiner()),
-        ("3 members, one lives without quorum, 1 more fault", world_with_non_primary_survivor(1)),
+        ("3 members, 2 faults, slow transfers", SimWorld::healthy(3, 2, 1).with_slow_transfers()),
+        ("3 members, 2 back-to-back faults", SimWorld::healthy(3, 2, 1).with_back_to_back_faults()),
+        ("3 members, 2 faults during a join", world_with_joiner()),
+        ("3 members, non-primary survivor, 1 more fault", world_with_non_primary_survivor(1)),
         ("4 members, 1 fault", SimWorld::healthy(4, 1, 1)),
-        ("3 members, begun by hand, 1 more fault", manual),
+        ("3 members, manual bootstrap, 1 more fault", manual),
         (
-            "3 members, forced, agents that fail, 1 fault",
+            "3 members, forced, failing agents, 1 fault",
             SimWorld::healthy(3, 1, 1).with_forced_bootstrap().with_failing_agents(),
         ),
-        ("3 members, a restore, 1 fault", SimWorld::healthy(3, 1, 1).with_backup_restore()),
-        ("3 members, data is given up, 2 faults", world_with_diverged_member(2).with_abandon()),
-        ("3 members, forced beside new disks, tried again, 1 fault", world_forced_beside_empty_disks()),
-        ("3 members, made new, 2 faults", SimWorld::empty(3, 2, 1)),
-        ("3 members, an errand, 2 faults", SimWorld::healthy(3, 2, 1).with_errands(1)),
+        ("3 members, backup restore, 1 fault", SimWorld::healthy(3, 1, 1).with_backup_restore()),
+        ("3 members, abandoned data, 2 faults", world_with_diverged_member(2).with_abandon()),
+        ("3 members, forced beside new disks, retried, 1 fault", world_forced_beside_empty_disks()),
+        ("3 members, first deploy, 2 faults", SimWorld::empty(3, 2, 1)),
+        ("3 members, errand, 2 faults", SimWorld::healthy(3, 2, 1).with_errands(1)),
         ("3 members, forced, 2 faults", SimWorld::healthy(3, 2, 1).with_forced_bootstrap()),
         ("5 members, 1 fault", SimWorld::healthy(5, 1, 1)),
         ("3 members, 3 faults", SimWorld::healthy(3, 3, 1)),
         ("4 members, 2 faults", SimWorld::healthy(4, 2, 1)),
         (
-            "3 members, forced, agents that fail, 2 faults",
+            "3 members, forced, failing agents, 2 faults",
             SimWorld::healthy(3, 2, 1).with_forced_bootstrap().with_failing_agents(),
         ),
     ];
@@ -497,7 +519,7 @@ fn properties_hold_with_more_faults() {
     for (name, initial) in worlds.into_iter().filter(|(name, _)| name.contains(&wanted)) {
         let started_at = Instant::now();
         let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: initial };
-        // Depth first: breadth first would keep millions of worlds at a time, and 10 GiB do not hold them.
+        // Search depth first: a breadth-first queue would hold millions of states and exceed 10 GiB.
         let checker =
             model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures).timeout(limit).spawn_dfs().join();
         let (states, depth, took) = (checker.unique_state_count(), checker.max_depth(), started_at.elapsed());
@@ -513,7 +535,7 @@ fn properties_hold_with_more_faults() {
             None
         );
         println!(
-            "{members} members, 6 faults, errands, forced: {walks} ways at random, {} s",
+            "{members} members, 6 faults, errands, forced: {walks} random walks, {} s",
             started_at.elapsed().as_secs()
         );
     }
@@ -526,12 +548,13 @@ fn primary_component_can_form_after_power_loss() {
     model.checker().spawn_bfs().join().assert_any_discovery(PRIMARY_AFTER_POWER_LOSS);
 }
 
-/// That a rule is missed shows among so many.
+/// Maximum number of states to explore before a weakened rule counts as undetected.
 const MUTATION_MAX_STATES: usize = 3_000_000;
 
-/// One line for each rule that is taken away: what is left of it, where it begins, and what breaks.
-// Covers: G9, H12, H13, Q10
+// Each row has the rule, its weakened form, the initial state and the properties that are expected to fail.
+// Covers: G9, H12, H13, Q10, A2, A3, T2
 #[test]
+#[ignore = "run by ci/test --extended"]
 fn removing_any_rule_violates_a_property() {
     let healthy = || SimWorld::healthy(3, 2, 2);
     let forced = || SimWorld::healthy(3, 1, 2).with_forced_bootstrap();
@@ -546,13 +569,13 @@ fn removing_any_rule_violates_a_property() {
     let (rules, mut undetected) = (ModelRules::PRODUCTION, Vec::new());
     for (rule, rules, initial, expected_violations) in [
         (
-            "who is not seen may be ahead",
+            "an unreachable member may be ahead",
             ModelRules { distort_status: assume_unreachable_is_behind, ..rules.clone() },
             healthy(),
             &[AT_MOST_ONE_PRIMARY, PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
-            "an empty disk may have had more",
+            "an emptied member may have been ahead",
             ModelRules { distort_status: assume_empty_is_behind, ..rules.clone() },
             world_after(
                 SimWorld::healthy(3, 1, 2),
@@ -570,19 +593,19 @@ fn removing_any_rule_violates_a_property() {
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
-            "a view says nothing of what came before it",
+            "being in a view does not prove that earlier commits were applied",
             ModelRules { distort_status: assume_backlog_applied, ..rules.clone() },
             healthy(),
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
-            "a closed port is no empty disk",
+            "a refused connection does not imply an empty disk",
             ModelRules { distort_status: assume_refused_is_empty, ..rules.clone() },
             world_after(healthy(), &[ModelAction::BoshStop(0), ModelAction::BoshStop(1), ModelAction::BoshStop(2)]),
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
-            "lineage before a join",
+            "a join checks the epoch history",
             ModelRules { distort_status: ignore_epoch_history, ..rules.clone() },
             world_after(
                 forced(),
@@ -596,19 +619,19 @@ fn removing_any_rule_violates_a_property() {
             &[NO_COMMITS_OVERWRITTEN][..],
         ),
         (
-            "the others are held, and looked at again",
+            "members are fenced and polled again before a bootstrap",
             ModelRules { fence_before_bootstrap: false, effective_fence: accept_any_operation, ..rules.clone() },
             world_after(healthy(), &power_cycle_without_views()).with_errands(1),
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
-            "what is weighed was observed after all were held",
+            "a proof uses only observations taken after fencing",
             ModelRules { distort_status: assume_fenced, ..rules.clone() },
             world_after(SimWorld::healthy(3, 0, 0), &power_cycle_without_views()).with_stale_answers(),
             &[DECISIONS_FOLLOW_FENCE][..],
         ),
         (
-            "an order is of the hold, and good for once",
+            "a start request must match the fence and is single-use",
             ModelRules { effective_fence: accept_any_operation, ..rules.clone() },
             world_after(
                 world_after(healthy().without_joint_bootstrap(), &power_cycle_without_views()).with_errands(1),
@@ -617,38 +640,38 @@ fn removing_any_rule_violates_a_property() {
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
-            "maintenance",
+            "maintenance mode blocks automatic starts",
             ModelRules { distort_status: ignore_maintenance, ..rules.clone() },
             SimWorld::healthy(3, 2, 0).in_maintenance(),
             &[NO_AUTO_START_IN_MAINTENANCE][..],
         ),
         (
-            "what was left out is kept out",
+            "a new group name keeps excluded members out",
             ModelRules { new_group_on_force: false, ..rules.clone() },
             world_after(forced(), &[ModelAction::Isolate(2), ModelAction::Commit, power_off(0)]),
             &[NO_COMMITS_OVERWRITTEN][..],
         ),
         (
-            "a beginning that was announced may have come about",
+            "a recorded bootstrap intent may have been carried out",
             ModelRules { distort_status: ignore_bootstrap_intents, ..rules.clone() },
             force_without_last_to_leave(SimWorld::healthy(3, 1, 1).without_joint_bootstrap()),
-            // Whichever of two threads is first to find one.
+            // Two checker threads race, so either property can be reported first.
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS, AT_MOST_ONE_PRIMARY][..],
         ),
         (
-            "A2: what is not applied yet may be on its way",
+            "delivered commits may not be applied yet",
             ModelRules { distort_status: assume_all_applied, ..rules.clone() },
             healthy(),
             &[NO_DEADLOCK][..],
         ),
         (
-            "A3: whoever remembers nothing is no witness",
+            "a member without epoch history is not evidence",
             ModelRules { distort_status: assume_reliable_epoch_history, ..rules.clone() },
             world_after(forced(), &lose_last_member_to_leave()),
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
-            "A3: an open port is a member that lives",
+            "an open Galera port means that the member is running",
             ModelRules { distort_status: ignore_galera_port, ..rules.clone() },
             world_after(
                 forced().with_failing_agents(),
@@ -663,7 +686,7 @@ fn removing_any_rule_violates_a_property() {
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
-            "T2: a component that nobody explains was begun by hand",
+            "a component of unknown origin is a manual bootstrap",
             ModelRules { distort_status: assume_view_origin_known, ..rules.clone() },
             world_after(
                 healthy().with_manual_bootstrap(),
@@ -679,12 +702,13 @@ fn removing_any_rule_violates_a_property() {
             undetected.push(format!("{rule}: {violated:?}"));
         }
     }
-    assert!(undetected.is_empty(), "nobody misses these rules: {undetected:#?}");
+    assert!(undetected.is_empty(), "removing these rules violated no expected property: {undetected:#?}");
 }
 
-/// The same for what a member does with its disk and its server. In which order it does that is tried in `orders.rs`.
+// Each row disables one action on the disk or the server. `reordering.rs` tests the order of those actions.
 // Covers: H12, T2
 #[test]
+#[ignore = "run by ci/test --extended"]
 fn removing_any_effect_violates_a_property() {
     for (mutation, initial, expected_violations) in [
         (SupervisorMutation::SkipSaveState, SimWorld::empty(3, 1, 1), NO_DEADLOCK),
@@ -715,45 +739,49 @@ fn removing_any_effect_violates_a_property() {
         let violated = violations_within(MUTATION_MAX_STATES, initial.with_mutation(mutation), ModelRules::PRODUCTION);
         assert!(
             violated.iter().any(|b| b.starts_with(expected_violations)),
-            "nobody misses it: {mutation:?}: {violated:?}"
+            "mutation not detected: {mutation:?}: {violated:?}"
         );
     }
 }
 
-fn map_observation(view: PeerStatus, change: impl FnOnce(&mut Observation)) -> PeerStatus {
-    let poll_result = match view.poll_result {
+fn map_observation(status: PeerStatus, change: impl FnOnce(&mut Observation)) -> PeerStatus {
+    let poll_result = match status.poll_result {
         PollResult::Ok(mut observation) => {
             change(Arc::make_mut(&mut observation));
             PollResult::Ok(observation)
         }
         other => other,
     };
-    PeerStatus { poll_result, ..view }
+    PeerStatus { poll_result, ..status }
 }
 
-fn substitute_observation(view: PeerStatus, observation: Observation, fence: FenceCheck) -> PeerStatus {
+fn substitute_observation(status: PeerStatus, observation: Observation, fence: FenceCheck) -> PeerStatus {
     let observation = match fence {
         FenceCheck::RequireFencedBy(operation_id) => {
             observation.fenced().with(|observation| observation.set_fence_operation_id(operation_id))
         }
         FenceCheck::AssumeFenced => observation,
     };
-    PeerStatus { poll_result: PollResult::Ok(Arc::new(observation)), ..view }
+    PeerStatus { poll_result: PollResult::Ok(Arc::new(observation)), ..status }
 }
 
-fn assume_unreachable_is_behind(view: PeerStatus, fence: FenceCheck) -> PeerStatus {
-    let behind = down_member(view.member.index, 0);
-    if view.observation().is_some() { view } else { substitute_observation(view, behind, fence) }
+fn assume_unreachable_is_behind(status: PeerStatus, fence: FenceCheck) -> PeerStatus {
+    let behind = down_member(status.member.index, 0);
+    if status.observation().is_some() { status } else { substitute_observation(status, behind, fence) }
 }
 
-fn assume_refused_is_empty(view: PeerStatus, fence: FenceCheck) -> PeerStatus {
-    let nothing = empty_member(view.member.index);
-    if view.poll_result == PollResult::ConnectionRefused { substitute_observation(view, nothing, fence) } else { view }
+fn assume_refused_is_empty(status: PeerStatus, fence: FenceCheck) -> PeerStatus {
+    let nothing = empty_member(status.member.index);
+    if status.poll_result == PollResult::ConnectionRefused {
+        substitute_observation(status, nothing, fence)
+    } else {
+        status
+    }
 }
 
-fn assume_empty_is_behind(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    let n = view.member.index;
-    map_observation(view, |observation| {
+fn assume_empty_is_behind(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    let n = status.member.index;
+    map_observation(status, |observation| {
         if matches!(
             observation.position_status,
             PositionStatus::Empty | PositionStatus::Unknown { reason: UnknownPositionReason::DatadirEmptied, .. }
@@ -763,16 +791,16 @@ fn assume_empty_is_behind(view: PeerStatus, _: FenceCheck) -> PeerStatus {
     })
 }
 
-fn assume_backlog_applied(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| {
+fn assume_backlog_applied(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| {
         let last = observation.last_primary_view().map(|v| v.id());
         observation.member_state.apply_checkpoint =
             last.zip(observation.position_status.position()).map(|(view, position)| ApplyCheckpoint { view, position });
     })
 }
 
-fn ignore_epoch_history(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| {
+fn ignore_epoch_history(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| {
         let fields = MemberStateFields::clone(&observation.member_state);
         observation.member_state = MemberStateFields {
             epoch_history: epoch_history(&[(1, 0)]),
@@ -783,43 +811,43 @@ fn ignore_epoch_history(view: PeerStatus, _: FenceCheck) -> PeerStatus {
     })
 }
 
-fn assume_all_applied(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| observation.applied_all_delivered = true)
+fn assume_all_applied(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| observation.applied_all_delivered = true)
 }
 
-fn ignore_bootstrap_intents(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| observation.member_state.bootstrap_intents.clear())
+fn ignore_bootstrap_intents(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| observation.member_state.bootstrap_intents.clear())
 }
 
-fn assume_reliable_epoch_history(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| {
+fn assume_reliable_epoch_history(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| {
         if observation.member_state.epoch_history.is_empty() {
             observation.member_state.epoch_history = epoch_history(&[(1, 0)]);
         }
     })
 }
 
-fn ignore_galera_port(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    PeerStatus { galera_port: None, ..view }
+fn ignore_galera_port(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    PeerStatus { galera_port: None, ..status }
 }
 
-fn assume_view_origin_known(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| {
+fn assume_view_origin_known(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| {
         observation.member_state.last_recorded_gcomm_uuid = observation.wsrep.as_ref().and_then(|w| w.gcomm_uuid)
     })
 }
 
-fn ignore_maintenance(view: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(view, |observation| *observation = maintenance::without_maintenance(observation))
+fn ignore_maintenance(status: PeerStatus, _: FenceCheck) -> PeerStatus {
+    map_observation(status, |observation| *observation = maintenance::without_maintenance(observation))
 }
 
-fn assume_fenced(view: PeerStatus, fence: FenceCheck) -> PeerStatus {
+fn assume_fenced(status: PeerStatus, fence: FenceCheck) -> PeerStatus {
     match fence {
-        FenceCheck::RequireFencedBy(operation_id) => map_observation(view, |observation| {
+        FenceCheck::RequireFencedBy(operation_id) => map_observation(status, |observation| {
             *observation =
                 observation.clone().fenced().with(|observation| observation.set_fence_operation_id(operation_id))
         }),
-        FenceCheck::AssumeFenced => view,
+        FenceCheck::AssumeFenced => status,
     }
 }
 

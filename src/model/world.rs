@@ -1,4 +1,4 @@
-//! The world of the model: members with their disks, what runs on them, and the network between them.
+//! The state of the model: members with their disks and processes, the network, and the remaining fault budget.
 
 use std::ops::{Deref, DerefMut, Range};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use protocol::types::process::ProcessId;
 
 use crate::reordering::EffectKind;
 
-/// A set of members, one bit each.
+/// A set of members, in which bit `i` is set for member `i`.
 pub type MemberBitset = u8;
 
-/// What a backup restores. No other history has its first commit.
+/// The commits in the simulated backup. No other history starts with this commit.
 pub const BACKUP_COMMITS: [u8; 1] = [15];
 pub const BACKUP_STATE_UUID: Uuid = Uuid::from_u128(0xbac);
 
@@ -29,28 +29,27 @@ pub fn member_indices(members: MemberBitset) -> impl Iterator<Item = usize> {
     (0..8).filter(move |i| members & (1 << i) != 0)
 }
 
-/// A VM.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SimVmState {
-    /// Answers nothing.
+    /// Powered off: connections time out.
     Off,
-    /// Answers, and nothing of ours runs: stopped by BOSH.
+    /// Stopped by BOSH: the VM is reachable, but no job runs.
     Stopped,
-    /// Supervisor and agent run.
+    /// The supervisor and the agent are running.
     Up,
 }
 
-/// What `mariadbd` is at.
+/// State of a simulated `mariadbd`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SimServerState {
     Down,
-    /// Started with its saved view, SQL closed.
+    /// Started with a saved view and waiting for its members. SQL is not available.
     PcRecovering,
-    /// In the component of these members, SQL closed: it asks for its state.
+    /// Waiting for a state transfer as a member of `component`. SQL is not available.
     Joining {
         component: MemberBitset,
     },
-    /// SQL is open; in the component of these members.
+    /// Accepting SQL connections as a member of `component`.
     Live {
         component: MemberBitset,
         primary: bool,
@@ -58,92 +57,88 @@ pub enum SimServerState {
     },
 }
 
-/// What `grastate.dat` says.
+/// Contents of a simulated `grastate.dat`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct SimGrastate {
-    /// Whether it names the history.
     pub has_state_uuid: bool,
     pub seqno: Option<u64>,
     pub safe_to_bootstrap: bool,
 }
 
-/// What the error log says of the server's last life.
+/// The facts that the error log records about the last run of `mariadbd`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct SimErrorLog {
     pub pid: i32,
-    /// Where the component stood that it made by itself.
+    /// Seqno at which this run bootstrapped a new component, if it did.
     pub bootstrap_seqno: Option<u64>,
-    /// All of its state has come.
     pub transfer_complete: bool,
-    /// That comes as an incremental transfer, or as a full copy.
     pub is_ist: bool,
     pub is_sst: bool,
     pub clean_shutdown: bool,
 }
 
-/// A member.
+/// A simulated member: its VM, disk, supervisor and `mariadbd`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SimNode {
     pub vm: SimVmState,
-    /// The commits that it has, in order. None where it has no data directory of a cluster.
+    /// IDs of the member's commits, in order; `None` if its data directory has never been part of a cluster.
     pub commits: Option<Vec<u8>>,
-    /// Whether the last one is applied and on disk.
     pub last_commit_flushed: bool,
-    /// A full copy had begun to write over its data, and broke off.
+    /// Whether an interrupted SST has partly overwritten the data.
     pub partial_sst: bool,
     pub grastate: SimGrastate,
     pub saved_view: Option<SavedView>,
-    /// The file of that is there, and says nothing.
+    /// Whether `gvwstate.dat` exists but cannot be parsed.
     pub gvwstate_corrupt: bool,
-    /// A view in which nobody was yet, for Galera to restore.
+    /// A view that the supervisor wrote to `gvwstate.dat` for PC recovery, and that has not formed yet.
     pub synthetic_view: Option<SavedView>,
-    /// The UUID of its server in the group: it keeps that, but for one that it was offered.
+    /// The server's UUID in the Galera group. Changes only if the server starts with a synthetic view.
     pub gcomm_uuid: Uuid,
     pub last_run: SimErrorLog,
     pub member_state: MemberState,
-    /// What it remembered before its last change, where what it remembers cannot be read.
+    /// The previous copy of the state file. Set only while the current copy is unreadable.
     pub previous_member_state: Option<MemberState>,
-    /// Where it stood when its supervisor found it down.
+    /// Result of the supervisor's last position recovery.
     pub position_status: PositionStatus,
     pub server: SimServerState,
-    /// How its data was, while it restores its view.
+    /// Position and fingerprint of the data when PC recovery started; `None` outside PC recovery.
     pub pc_recovery_baseline: Option<PcRecoveryBaseline>,
-    /// Others are lost to it, and it has not noticed: all that it tells is from before.
+    /// The outdated view that the server reports until Galera detects that members were lost.
     pub stale_view: Option<StalePrimaryView>,
-    /// The name of its server's group, where that is not the cluster's own.
+    /// The server's Galera group name; `None` for the default cluster name.
     pub group_name: Option<String>,
     pub fence: Option<Fence>,
     pub promotion: Option<SimPromotion>,
 }
 
-/// A member's supervisor wants its component made primary.
+/// A supervisor's pending request to make its component primary with `pc.bootstrap`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct SimPromotion {
     pub operation_id: Uuid,
-    /// Galera was asked, and has not dropped that.
+    /// Whether `pc.bootstrap` was issued and Galera has not dropped it.
     pub in_flight: bool,
 }
 
-/// What a server still tells of a component that it has lost.
+/// A primary component that no longer exists, but that a server still reports.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct StalePrimaryView {
     pub component: MemberBitset,
     pub saved_view: Option<SavedView>,
 }
 
-/// A member that brings the cluster back, or an errand that was forced, step by step.
+/// A running coordinator: a supervisor or a bootstrap errand that is recovering the cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SimCoordinator {
-    /// The member on whose VM it runs.
+    /// Index of the member on whose VM the coordinator runs.
     pub host: usize,
     pub machine: Coordinator,
-    /// Its time passes while it waits for members of whom none gets any further.
+    /// Simulated time. Advances only while the coordinator waits for members that cannot make progress.
     pub clock: Duration,
-    /// The members as they were before it held any, where answers may be late.
+    /// Snapshot of the members from before fencing, used for stale poll answers. Empty unless those are enabled.
     pub nodes_before_fence: Vec<CopyOnWrite<SimNode>>,
 }
 
-/// An errand on this member that was given a choice, and tries once more where that breaks off.
+/// A forced bootstrap errand on member `host` that can retry once after its first attempt ends.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct ForcedErrandRetry {
     pub host: usize,
@@ -151,7 +146,7 @@ pub struct ForcedErrandRetry {
     pub expiry: ForceExpiry,
 }
 
-/// The effects of one member's act end after so many: its power goes, or its disk takes no more.
+/// Interrupts an action of `member` after a number of effects, to simulate a power loss or a disk error.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct EffectInterruption {
     pub member: usize,
@@ -159,30 +154,30 @@ pub struct EffectInterruption {
     pub triggered: bool,
 }
 
-/// What of a member's own machine a test takes away.
+/// A deliberate defect in the supervisor or the errand, which the checker is expected to detect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum SupervisorMutation {
-    /// What it remembers never gets to its disk.
+    /// The member state is never persisted.
     SkipSaveState,
-    /// Galera's file goes on to claim what it claimed.
+    /// `grastate.dat` is not corrected before a start.
     SkipWriteGrastate,
-    /// A saved view is restored under the names that its members had.
+    /// PC recovery keeps the old gcomm UUIDs instead of deriving new ones.
     ReuseGcommUuids,
-    /// Whoever alone has the state leaves the others behind in its component.
+    /// The only member with complete data stops without first isolating itself from its joiners.
     SkipIsolateBeforeStop,
-    /// A promotion is asked for once.
+    /// `pc.bootstrap` is issued only once, even if Galera drops it.
     SkipPromotionRetry,
-    /// A saved view that says nothing is left where Galera finds it.
+    /// A corrupt `gvwstate.dat` is left in the data directory.
     KeepCorruptGvwstate,
-    /// A restore goes on without whoever is lost meanwhile.
+    /// A backup restore proceeds even if members become unreachable while it runs.
     RestoreAcceptsAnyMissing,
-    /// An errand that tries again goes by the choice that it was given, whatever has been since.
+    /// A retrying errand reuses its force options even if the cluster has recovered since they were given.
     IgnoreForceExpiry,
-    /// It does the second before the first.
+    /// Effects of the second kind run before effects of the first kind.
     SwapEffects(EffectKind, EffectKind),
 }
 
-/// Shared by all worlds in which it is the same, and copied where one of them changes it.
+/// A value shared between model states and cloned on the first write, to save memory.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct CopyOnWrite<T>(Arc<T>);
 
@@ -200,90 +195,88 @@ impl<T: Clone> DerefMut for CopyOnWrite<T> {
     }
 }
 
-/// Everything.
+/// One state of the model: the cluster, the faults that are enabled, and flags for violated properties.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct SimWorld {
     pub mutation: Option<SupervisorMutation>,
     pub nodes: Vec<CopyOnWrite<SimNode>>,
-    /// The member that is cut off from the others.
+    /// The member that a network partition separates from all others.
     pub isolated_member: Option<usize>,
-    /// Galera hears that one again, and no agent does yet.
+    /// Whether Galera can reach the isolated member again while the agents still cannot.
     pub galera_link_healed: bool,
-    /// The member whose agent does not answer, while all else on its VM goes on.
+    /// The member whose agent is unresponsive while its other processes keep running.
     pub failed_agent: Option<usize>,
     pub acknowledged_commits: Vec<u8>,
     pub next_commit_id: u8,
     pub last_view_seq: u32,
     pub coordinators: Vec<SimCoordinator>,
-    /// What may still go wrong.
+    /// Number of faults that can still be injected.
     pub fault_budget: u8,
     pub write_budget: u8,
-    /// How many errands may still be run.
+    /// Number of bootstrap errand runs that can still be started.
     pub errand_budget: u8,
-    /// A person may force a bootstrap once, or begin one by hand.
+    /// Whether the operator can still force a bootstrap. Each operator action is available once.
     pub may_force: bool,
     pub may_bootstrap_manually: bool,
-    /// That errand may try again.
+    /// Whether the forced bootstrap errand can retry.
     pub may_retry_force: bool,
     pub pending_force_retry: Option<ForcedErrandRetry>,
-    /// A primary component has been since that person chose: what is begun now, nobody has answered for.
+    /// Whether a primary component has formed since the operator forced a bootstrap. If so, the operator's consent does
+    /// not cover another bootstrap.
     pub primary_since_force: bool,
-    /// A person may give up the data of a member once, or take the cluster back to a backup.
+    /// Whether the operator can still abandon a member's data.
     pub may_abandon: bool,
     pub may_restore_backup: bool,
-    /// The order to give up this member's data is on its way, with where that is to stand.
+    /// An undelivered request to abandon data: the member's index and its expected position.
     pub pending_abandon: Option<(usize, Option<Position>)>,
-    /// A person goes back to a backup, and has named these as missing.
+    /// The members that the operator accepted as missing for a backup restore; `None` if there was no restore.
     pub excluded_from_restore: Option<MemberBitset>,
-    /// The network may fail. What a person began by hand has the name of the cluster's group; beside others that go on
-    /// where nobody sees them, Galera would merge both once the network heals, whatever they have.
+    /// Whether partitions can occur. Disabled for manual bootstraps, which keep the cluster's group name: after a
+    /// partition heals, Galera would merge the two components regardless of their data.
     pub network_may_fail: bool,
-    /// Agents may fail too.
     pub agents_may_fail: bool,
-    /// What a member does may break off anywhere.
+    /// Whether a power loss or disk error can strike between any two effects of an action.
     pub effects_may_be_interrupted: bool,
-    /// Nothing else goes wrong.
+    /// Whether interrupted effects are the only kind of fault.
     pub only_interruption_faults: bool,
-    /// A state transfer takes its time, and whatever happens may happen meanwhile.
+    /// Whether a state transfer completes in a separate step, so that other actions can interleave with it.
     pub slow_transfers: bool,
-    /// Galera may hear a member that was cut off before any agent does.
+    /// Whether a partition can heal for Galera before it heals for the agents.
     pub galera_may_heal_first: bool,
-    /// Two things may happen between two looks of a supervisor.
+    /// Whether two events can occur between two probes of a supervisor.
     pub back_to_back_faults: bool,
-    /// No members begin together, as where there is an arbitrator.
+    /// Whether joint bootstrap is unavailable, as it is in a cluster with an arbitrator.
     pub joint_bootstrap_disabled: bool,
-    /// Galera takes its time to notice that members are lost.
+    /// Whether Galera detects lost members in a separate, later step.
     pub slow_failure_detection: bool,
-    /// An agent may answer with what it saw before it was asked.
+    /// Whether an agent can answer a poll with an observation from before the fence.
     pub stale_answers: bool,
-    /// What a member remembers, and its saved view, may be torn while its VM is off.
+    /// Whether the state file and `gvwstate.dat` can become corrupt while the member is down.
     pub files_may_corrupt: bool,
-    /// Where the act under way breaks off.
+    /// The interruption to inject into the action that is being applied.
     pub interruption: Option<EffectInterruption>,
-    /// A person begins something from this member, and gives up what these have; with others who are not there yet.
+    /// A forced joint bootstrap whose view has not formed yet: the bootstrap member and the names accepted as missing.
     pub pending_joint_force: Option<(usize, Vec<String>)>,
-    /// A person did either: whoever was left out waits for a person.
+    /// Whether the operator bootstrapped or restored a backup. Excluded members may then wait indefinitely.
     pub operator_intervened: bool,
-    /// That person began a second primary component beside one that lived where nobody looked.
+    /// Whether the operator's action may have created a second primary component beside an unreachable one.
     pub operator_caused_split_brain: bool,
-    /// A person's force lost something of a member that the person did not name.
+    /// Whether a forced bootstrap discarded commits of a member that the operator did not name.
     pub unnamed_data_discarded: bool,
-    /// A member's own commits were thrown away.
+    /// Whether a state transfer overwrote commits that the donor did not have.
     pub commits_overwritten: bool,
-    /// Galera was told another position than that of the data.
+    /// Whether Galera was started with a position that does not match the data.
     pub wrong_start_position: bool,
-    /// A beginning was decided by what a member had said before it was held.
+    /// Whether a bootstrap was decided from an observation taken before the member was fenced.
     pub decided_on_unfenced_data: bool,
-    /// Galera was started with files that did not let it do what was meant.
+    /// Whether Galera was started with a `grastate.dat` or `gvwstate.dat` that defeats the intended start mode.
     pub wrong_start_files: bool,
-    /// A leader has waited for a promotion that Galera dropped, and that nobody asks for again.
+    /// Whether a coordinator waited for a promotion that Galera dropped and the supervisor did not retry.
     pub promotion_never_retried: bool,
-    /// A disk was lost.
     pub disk_lost: bool,
     pub power_lost: bool,
-    /// The whole cluster is in maintenance, which every member has on its disk.
+    /// Whether maintenance mode is on, and persisted, on every member.
     pub maintenance_on: bool,
-    /// Something was begun by itself all the same.
     pub auto_started_in_maintenance: bool,
 }
 
@@ -296,13 +289,11 @@ pub fn member_id(n: usize) -> MemberId {
     MemberId { name: member.name, instance_id: member.id }
 }
 
-/// A process by its number.
 pub fn process_id(pid: i32) -> ProcessId {
     ProcessId { pid, start_ticks: 1 }
 }
 
 impl SimNode {
-    /// The history of its data.
     pub fn state_uuid(&self) -> Uuid {
         if self.commits.as_ref().is_some_and(|data| data.starts_with(&BACKUP_COMMITS)) {
             BACKUP_STATE_UUID
@@ -311,27 +302,27 @@ impl SimNode {
         }
     }
 
-    /// Where its data goes to.
     pub fn data_position(&self) -> Option<Position> {
         Position::new(self.state_uuid(), self.commits.as_ref()?.len() as u64)
     }
 
-    /// Whether its server was offered a view in which nobody was yet.
+    /// Returns whether the server was given a synthetic view that has not formed yet.
     pub fn is_awaiting_joint_view(&self) -> bool {
         self.synthetic_view.is_some() && self.saved_view.is_none()
     }
 
-    /// Whether Galera is about to make its component primary.
+    /// Returns whether Galera is about to make this member's component primary.
     pub fn is_being_promoted(&self) -> bool {
         self.promotion.is_some_and(|promotion| promotion.in_flight)
     }
 
-    /// Whether SQL is open.
+    /// Returns whether the server accepts SQL connections.
     pub fn is_live(&self) -> bool {
         matches!(self.server, SimServerState::Live { .. })
     }
 
-    /// Processes are told from each other, and nothing hangs on their numbers: one world for all that differ in these.
+    /// Returns the PIDs of the last run, the last started process and the last recorded process, renumbered from 1.
+    /// Only the equality of PIDs matters, so this merges states that differ in nothing else.
     fn canonical_pids(&self) -> (i32, Option<ProcessId>, Option<i32>) {
         let (run_pid, started) = (self.last_run.pid, self.member_state.last_started_process.map(|process| process.pid));
         let started_pid = if started == Some(run_pid) { 1 } else { 2 };
@@ -354,7 +345,7 @@ impl CopyOnWrite<SimNode> {
 }
 
 impl SimWorld {
-    /// All members in one primary component, with one commit.
+    /// Creates a cluster whose members form one primary component and have one commit.
     pub fn healthy(members: usize, faults: u8, writes: u8) -> SimWorld {
         let epoch_history = epoch_history(&[(1, 0)]);
         let all: MemberBitset = (1 << members) - 1;
@@ -381,7 +372,7 @@ impl SimWorld {
         world
     }
 
-    /// A new deployment: VMs are there, nothing runs.
+    /// Creates a new deployment: the VMs are up, but no member has data or a running server.
     pub fn empty(members: usize, fault_budget: u8, write_budget: u8) -> SimWorld {
         let node = SimNode {
             vm: SimVmState::Up,
@@ -460,87 +451,72 @@ impl SimWorld {
         0..self.nodes.len()
     }
 
-    /// The same, and a person who may force a bootstrap once.
     pub fn with_forced_bootstrap(self) -> SimWorld {
         SimWorld { may_force: true, ..self }
     }
 
-    /// The same, and a person who may once start a server that is down, alone, as the first of a component.
+    /// Allows the operator to bootstrap one stopped server manually, bypassing its supervisor. Disables partitions.
     pub fn with_manual_bootstrap(self) -> SimWorld {
         SimWorld { may_bootstrap_manually: true, network_may_fail: false, ..self }
     }
 
-    /// The same, and that errand may try once more.
+    /// Allows one forced bootstrap errand, which can retry once.
     pub fn with_force_retry(self) -> SimWorld {
         SimWorld { may_retry_force: true, ..self.with_forced_bootstrap() }
     }
 
-    /// The same, and a person who may once give up the data of a member.
     pub fn with_abandon(self) -> SimWorld {
         SimWorld { may_abandon: true, ..self }
     }
 
-    /// The same, and a person who may once take the cluster back to a backup.
     pub fn with_backup_restore(self) -> SimWorld {
         SimWorld { may_restore_backup: true, ..self }
     }
 
-    /// The same, and agents that fail.
     pub fn with_failing_agents(self) -> SimWorld {
         SimWorld { agents_may_fail: true, ..self }
     }
 
-    /// The same, and what a member does may break off anywhere.
     pub fn with_interruptions(self) -> SimWorld {
         SimWorld { effects_may_be_interrupted: true, ..self }
     }
 
-    /// The same, and state transfers that take their time.
     pub fn with_slow_transfers(self) -> SimWorld {
         SimWorld { slow_transfers: true, ..self }
     }
 
-    /// The same, and a network that heals for Galera first.
     pub fn with_galera_healing_first(self) -> SimWorld {
         SimWorld { galera_may_heal_first: true, ..self }
     }
 
-    /// The same, and two things may happen between two looks of a supervisor.
     pub fn with_back_to_back_faults(self) -> SimWorld {
         SimWorld { back_to_back_faults: true, ..self }
     }
 
-    /// The same, and a Galera that takes its time to notice who is lost.
     pub fn with_slow_failure_detection(self) -> SimWorld {
         SimWorld { slow_failure_detection: true, ..self }
     }
 
-    /// The same, and agents that may answer with what they saw before.
     pub fn with_stale_answers(self) -> SimWorld {
         SimWorld { stale_answers: true, ..self }
     }
 
-    /// The same, and disks that may tear what a member remembers, and its saved view.
     pub fn with_file_corruption(self) -> SimWorld {
         SimWorld { files_may_corrupt: true, ..self }
     }
 
-    /// The same, and members begin one by one.
     pub fn without_joint_bootstrap(self) -> SimWorld {
         SimWorld { joint_bootstrap_disabled: true, ..self }
     }
 
-    /// The same, and machines that are weaker than production's.
     pub fn with_mutation(self, mutation: SupervisorMutation) -> SimWorld {
         SimWorld { mutation: Some(mutation), ..self }
     }
 
-    /// The same, and so many errands.
     pub fn with_errands(self, errand_budget: u8) -> SimWorld {
         SimWorld { errand_budget, ..self }
     }
 
-    /// The same, in maintenance.
     pub fn in_maintenance(self) -> SimWorld {
         SimWorld { maintenance_on: true, ..self }
     }
@@ -549,17 +525,15 @@ impl SimWorld {
         a == b || (self.isolated_member != Some(a) && self.isolated_member != Some(b))
     }
 
-    /// Whether Galera has a connection between both.
     pub fn has_galera_link(&self, a: usize, b: usize) -> bool {
         self.are_connected(a, b) || self.galera_link_healed
     }
 
-    /// Whether the agent of one is heard by the other.
     pub fn is_agent_reachable(&self, from: usize, target: usize) -> bool {
         from == target || (self.are_connected(from, target) && self.failed_agent != Some(target))
     }
 
-    /// The primary components that serve, by their members.
+    /// Returns the member set of each primary component that serves clients.
     pub fn primary_components(&self) -> Vec<MemberBitset> {
         let mut components: Vec<MemberBitset> = self
             .nodes

@@ -15,18 +15,18 @@ use crate::types::position_status::UnknownPositionReason;
 
 pub const MAX_MEMBERS: u32 = 4;
 
-/// One of these, by a number that was drawn.
+/// Picks one of `choices`, determined by `seed`.
 fn pick<T: Clone>(choices: &[T], seed: u64) -> T {
     choices[usize::try_from(seed).unwrap_or_default() % choices.len()].clone()
 }
 
-/// Some of the members, by a number that was drawn; at least one.
+/// Picks a non-empty set of member indexes, determined by `seed`.
 fn pick_members(seed: u64) -> Vec<u32> {
     let picked: Vec<u32> = (0..MAX_MEMBERS).filter(|n| seed >> n & 1 == 1).collect();
     if picked.is_empty() { vec![u32::try_from(seed >> 4).unwrap_or_default() % MAX_MEMBERS] } else { picked }
 }
 
-/// What a member is, before anything else is known of it.
+/// Returns a basic observation of member `n`: down, empty, primary, non-primary or waiting for a primary component.
 fn base_observation(n: u32, kind: u8, seed: u64) -> Observation {
     let (seqno, group) = (5 + seed % 4, 1 + u32::try_from(seed % u64::from(MAX_MEMBERS)).unwrap_or_default());
     match kind % 11 {
@@ -40,7 +40,7 @@ fn base_observation(n: u32, kind: u8, seed: u64) -> Observation {
     }
 }
 
-/// Something else about it.
+/// Changes one aspect of `observation`, selected by `kind`.
 fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observation {
     let members = pick_members(seed);
     match kind % 25 {
@@ -95,7 +95,7 @@ fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observat
                     seed >> 4,
                 ),
             );
-            // Where it stands is not believed of a server that says so (`standing.rs`).
+            // Production code never trusts the position of an inconsistent server.
             if observation.is_inconsistent() {
                 observation.with_unknown_position(UnknownPositionReason::Inconsistent)
             } else {
@@ -148,7 +148,7 @@ fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observat
         22 => observation
             .with_peer_probes(&members, pick(&[PortProbe::Open, PortProbe::Refused, PortProbe::NoResponse], seed >> 8)),
         23 => observation.with(|observation| observation.log_findings = scan_last_run(pick(&LOG_LINES, seed))),
-        // As a VM is whose jobs come up.
+        // A VM whose jobs are still starting.
         24 if observation.wsrep.is_none() => {
             observation.with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor()
         }
@@ -162,7 +162,7 @@ const LOG_LINES: [&str; 3] = [
     "[Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 2",
 ];
 
-/// A member, as somebody sees it or does not.
+/// Generates a poll result for member `n`: unreachable, refusing connections, or an arbitrary observation.
 fn any_peer_status(n: u32) -> impl Strategy<Value = PeerStatus> {
     (0u8..10, any::<(u8, u64)>(), vec(any::<(u8, u64)>(), 0..5)).prop_map(
         move |(reachability, (kind, seed), mutations)| match reachability {

@@ -1,22 +1,20 @@
-//! How a program ends.
+//! Process exit codes shared by the executables.
 
-/// The ways; `docs/interface.md` documents the codes.
+/// The exit status of an executable. `docs/interface.md` documents the numeric codes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProgramExit {
-    /// Done, or nothing to do.
+    /// The command succeeded, or there was nothing to do.
     Done,
-    /// Failed.
     Failed,
-    /// Wrong arguments or configuration; nothing was changed.
+    /// The arguments or the configuration are invalid. Nothing was changed.
     Usage,
-    /// Refused: not safe, or not known to be safe.
+    /// The command was refused because it is unsafe or cannot be proven safe.
     Refused,
-    /// The status of `mariadbd`, passed on.
+    /// The exit status of `mariadbd`, passed through.
     ChildStatus(u8),
 }
 
 impl ProgramExit {
-    /// The code.
     pub fn code(self) -> u8 {
         match self {
             ProgramExit::Done => 0,

@@ -1,4 +1,4 @@
-//! Situations for table tests: a healthy member, and the words that make it another one.
+//! Test fixtures: observations of members in typical states, and builder methods that modify them.
 #![allow(clippy::unwrap_used, clippy::disallowed_methods)]
 
 use std::sync::{Arc, LazyLock};
@@ -32,34 +32,34 @@ use crate::types::observation::{
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
 use crate::types::process::{CrashStats, ServerProcess};
 
-/// The history of all situations that do not say otherwise.
+/// The default state UUID of all test fixtures.
 pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba);
-/// The order that holds, where one does.
+/// The operation ID of the fence that [`Observation::fenced`] sets.
 pub const OPERATION_ID: Uuid = Uuid::from_u128(7);
 
-/// A cluster of so many members.
 pub fn cluster_of_size(members: u32) -> ClusterTopology {
     ClusterTopology { name: "galera".into(), members: (0..members).map(member).collect(), arbitrators: Vec::new() }
 }
 
-/// `mysql/N`; `mysql/0` is the designated first.
+/// Returns the member `mysql/<index>`. `mysql/0` is BOSH's bootstrap instance.
 pub fn member(index: u32) -> Member {
     Member {
         name: format!("mysql/{index}"),
         id: format!("id-{index}"),
-        index: index,
+        index,
         az: None,
         address: format!("10.0.0.{index}"),
         bootstrap: index == 0,
     }
 }
 
-/// A position in [`STATE_UUID`].
+/// Returns the position with this seqno and the default state UUID.
 pub fn position_at(seqno: u64) -> Position {
     Position::new(STATE_UUID, seqno).unwrap()
 }
 
-/// An observation of `mysql/N` of three, whose `mariadbd` is down and which waits, at this position.
+/// Returns an observation of a member of a three-member cluster whose `mariadbd` is down at `seqno` and whose
+/// supervisor is waiting.
 pub fn down_member(index: u32, seqno: u64) -> Observation {
     let position_status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::WsrepRecover };
     Observation {
@@ -131,14 +131,14 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
     }
 }
 
-/// The same, of a cluster of so many.
+/// Like [`down_member`], for a cluster of size `members`.
 pub fn down_member_in_cluster(members: u32, index: u32, seqno: u64) -> Observation {
     let mut o = down_member(index, seqno);
     o.member.expected_members = cluster_of_size(members).members.into_iter().map(|m| m.name).collect();
     o
 }
 
-/// What a member remembers that was last in the newest of these incarnations, as (id, began at).
+/// Returns the state of a member that was last in the newest of the given epochs, each written as (ID, start seqno).
 pub fn state_with_epochs(epoch_specs: &[(u128, u64)]) -> MemberState {
     let epochs = epoch_history(epoch_specs);
     MemberStateFields {
@@ -149,7 +149,7 @@ pub fn state_with_epochs(epoch_specs: &[(u128, u64)]) -> MemberState {
     .into()
 }
 
-/// A lineage of these incarnations, as (id, began at).
+/// Builds an epoch history from (ID, start seqno) pairs, oldest first.
 pub fn epoch_history(epoch_specs: &[(u128, u64)]) -> EpochHistory {
     epoch_specs.iter().zip(1..).fold(EpochHistory::default(), |epochs, ((id, start_seqno), number)| {
         epochs.with_epoch(Epoch {
@@ -169,7 +169,6 @@ pub fn epoch_history(epoch_specs: &[(u128, u64)]) -> EpochHistory {
     })
 }
 
-/// A member without any data.
 pub fn empty_member(index: u32) -> Observation {
     let mut o = down_member(index, 0);
     o.position_status = PositionStatus::Empty;
@@ -185,7 +184,7 @@ pub fn empty_member(index: u32) -> Observation {
     o
 }
 
-/// A member in a primary component of these members.
+/// Returns an observation of a Synced member in a primary component that consists of `members`.
 pub fn primary_member(index: u32, seqno: u64, members: &[u32]) -> Observation {
     let mut o = running(index, seqno);
     let mut wsrep = synced_status(&STATE_UUID.to_string(), seqno);
@@ -199,7 +198,7 @@ pub fn primary_member(index: u32, seqno: u64, members: &[u32]) -> Observation {
     o
 }
 
-/// A member whose `mariadbd` runs with SQL closed.
+/// Returns an observation of a member whose `mariadbd` is starting and does not accept SQL connections yet.
 pub fn running(index: u32, seqno: u64) -> Observation {
     let mut o = down_member(index, seqno);
     o.process = Some(ServerProcess {
@@ -215,30 +214,32 @@ pub fn running(index: u32, seqno: u64) -> Observation {
     o.with_phase(SupervisorPhase::Starting)
 }
 
-/// A member that waits at start-up for a primary component, in a component of so many members.
+/// Returns an observation of a starting member that is waiting for a primary component.
 pub fn member_waiting_for_primary(index: u32, seqno: u64, component_size: u32) -> Observation {
     running(index, seqno).with(|o| {
         o.process_uptime_secs = Some(600);
         o.listening_ports.galera = true;
         o.log_findings = scan_last_run(&format!(
-            "[Warning] WSREP: no nodes coming from prim view, prim not possible\n[Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = {component_size}"
+            "[Warning] WSREP: no nodes coming from prim view, prim not possible\n\
+             [Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = {component_size}"
         ));
     })
 }
 
-/// A member that lives without quorum, in a component of so many members.
+/// Returns an observation of a running member that has lost quorum.
 pub fn non_primary_member(index: u32, seqno: u64, component_size: u32) -> Observation {
     let o = primary_member(index, seqno, &[index])
         .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized);
     o.with_wsrep(|w| w.cluster_size = component_size)
 }
 
-/// The UUID by which a group knows `mysql/N`. Under a new name (see [`Uuid::renamed`]) it is not that of the next one.
+/// Returns the gcomm UUID of `mysql/<index>`. The values are far enough apart to stay distinct when Galera changes a
+/// member's UUID on reconnecting.
 pub fn gcomm_uuid(index: u32) -> Uuid {
     Uuid::from_u128(u128::from(16 * (index + 1)) << 96 | 0x8000 << 48 | 1)
 }
 
-/// A saved view of number `seq` with these members.
+/// Returns the `gvwstate.dat` of member `own_index` for view number `seq` with the given members.
 pub fn saved_view(own_index: u32, seq: u32, members: &[u32]) -> FileState<SavedView> {
     FileState::Present(SavedView {
         my_uuid: gcomm_uuid(own_index),
@@ -249,14 +250,12 @@ pub fn saved_view(own_index: u32, seq: u32, members: &[u32]) -> FileState<SavedV
     })
 }
 
-/// A notice that maintenance is on, by alice.
 pub fn maintenance_on_record(scope: MaintenanceScope, revision: u64) -> MaintenanceRecord {
     let switch =
         MaintenanceSetting::On { owner: "alice".into(), reason: "a new switch".into(), since: 1000, until: 8200 };
     MaintenanceRecord { revision, setting: switch, scope, unfinished: Vec::new() }
 }
 
-/// A notice that it is over.
 pub fn maintenance_off_record(scope: MaintenanceScope, revision: u64) -> MaintenanceRecord {
     MaintenanceRecord {
         revision,
@@ -266,19 +265,17 @@ pub fn maintenance_off_record(scope: MaintenanceScope, revision: u64) -> Mainten
     }
 }
 
-/// The words that make one situation of another.
+/// Builder methods for test observations.
 impl Observation {
     pub fn with(mut self, change: impl FnOnce(&mut Observation)) -> Observation {
         change(&mut self);
         self
     }
 
-    /// It has MariaDB 11.8.
     pub fn with_mariadb_11_8(self) -> Observation {
         self.with(|o| o.member.mariadb_series = Some(ReleaseSeries::V11_8))
     }
 
-    /// It keeps these notices.
     pub fn with_maintenance_records(self, records: &[MaintenanceRecord]) -> Observation {
         self.with(|o| {
             o.maintenance =
@@ -286,12 +283,12 @@ impl Observation {
         })
     }
 
-    /// The whole cluster is in maintenance.
+    /// Puts the whole cluster in maintenance mode.
     pub fn in_maintenance(self) -> Observation {
         self.with_maintenance_records(&[maintenance_on_record(MaintenanceScope::Cluster, 1)])
     }
 
-    /// Its supervisor was let start it, or has so many looks left.
+    /// Sets the supervisor's maintenance override and remaining cooldown polls.
     pub fn with_maintenance_gate(mut self, override_owner: Option<&str>, polls_left: u8) -> Observation {
         if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
             supervisor.maintenance_gate = MaintenanceGateStatus {
@@ -307,20 +304,20 @@ impl Observation {
         self
     }
 
-    /// One of so many members.
+    /// Sets the cluster size in the member's configuration.
     pub fn with_expected_members(self, members: u32) -> Observation {
         self.with(|o| {
             o.member.expected_members = cluster_of_size(members).members.into_iter().map(|m| m.name).collect()
         })
     }
 
-    /// What its connects to these peers met, on both ports.
+    /// Records `probe` as the result of connecting to the agent port and the Galera port of each of `peers`.
     pub fn with_peer_probes(self, peers: &[u32], probe: PortProbe) -> Observation {
         let probes = |index: &u32| PeerPortProbes { name: format!("mysql/{index}"), agent: probe, galera: probe };
         self.with(|o| o.peer_ports.extend(peers.iter().map(probes)))
     }
 
-    /// It was stopped cleanly, and did not leave last.
+    /// Marks the member as shut down cleanly, with `safe_to_bootstrap: 0`.
     pub fn stopped_cleanly(self) -> Observation {
         self.safe_to_bootstrap().with(|o| {
             if let FileState::Present(grastate) = &mut o.disk.grastate {
@@ -357,7 +354,6 @@ impl Observation {
         self
     }
 
-    /// The hold that it has is of this order.
     pub fn set_fence_operation_id(&mut self, operation_id: Uuid) {
         if let SupervisorPoll::Present(supervisor) = &mut self.supervisor
             && let Some(fence) = &mut supervisor.fence
@@ -366,7 +362,6 @@ impl Observation {
         }
     }
 
-    /// Galera's view has been the same for so long.
     pub fn with_view_age(mut self, seconds: u64) -> Observation {
         if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
             supervisor.view_age_secs = Some(seconds);
@@ -374,12 +369,11 @@ impl Observation {
         self
     }
 
-    /// Held, with `mariadbd` running.
     pub fn fenced_while_serving(self) -> Observation {
         self.fenced().with_phase(SupervisorPhase::Serving)
     }
 
-    /// Its position was looked for so often in vain.
+    /// Marks position recovery as having failed `failures` times.
     pub fn with_recovery_failures(self, failures: u32) -> Observation {
         self.with_unknown_position(UnknownPositionReason::RecoveryFailed).with(|o| {
             if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
@@ -393,7 +387,7 @@ impl Observation {
         self
     }
 
-    /// Its position is only a bound, as after a crash in a DDL.
+    /// Turns the member's position into an upper bound, as after a crash during DDL.
     pub fn with_upper_bound_only(mut self) -> Observation {
         let upper_bound = self.position_status.position();
         self.position_status = PositionStatus::Unknown {
@@ -441,7 +435,7 @@ impl Observation {
         self
     }
 
-    /// It was seen to have applied all that came before its saved view.
+    /// Records that the member has applied all commits from before its saved view.
     pub fn caught_up_with_view(mut self) -> Observation {
         let view = self.disk.saved_view.content().unwrap().id();
         self.member_state.apply_checkpoint =
@@ -449,25 +443,25 @@ impl Observation {
         self
     }
 
-    /// Of one that lives, also how it came to its component.
+    /// Sets the member state. A running member's current gcomm UUID is recorded too, as after a regular join.
     pub fn with_member_state(mut self, member_state: MemberState) -> Observation {
         self.member_state = member_state;
         self.member_state.last_recorded_gcomm_uuid = self.wsrep.as_ref().and_then(|w| w.gcomm_uuid);
         self
     }
 
-    /// It does not know how it came to its component: somebody put it there by hand.
+    /// Makes the member's current component unrecorded, as after a manual bootstrap.
     pub fn in_unrecorded_component(self) -> Observation {
         self.with(|o| o.member_state.last_recorded_gcomm_uuid = None)
     }
 
-    /// All that its group had delivered when it was asked is applied here.
+    /// Marks the member as having applied every write set that its group had delivered at the time of the poll.
     pub fn with_all_applied(self) -> Observation {
         self.with(|o| o.applied_all_delivered = true)
     }
 }
 
-/// Seen by an observer.
+/// Wraps `observation` in the result of a successful poll.
 pub fn reachable(observation: Observation) -> PeerStatus {
     let index = observation.member.name.trim_start_matches("mysql/").parse().unwrap();
     PeerStatus {
@@ -478,7 +472,7 @@ pub fn reachable(observation: Observation) -> PeerStatus {
     }
 }
 
-/// Not reached from here; another member passed its word on.
+/// Returns a peer that is not directly reachable and whose observation was relayed by member `relay_index`.
 pub fn relayed_peer(observation: Observation, relay_index: u32) -> PeerStatus {
     PeerStatus {
         relayed_by: Some(member(relay_index).name),
@@ -487,7 +481,7 @@ pub fn relayed_peer(observation: Observation, relay_index: u32) -> PeerStatus {
     }
 }
 
-/// Not answering at all.
+/// Returns a peer whose agent port and Galera port both time out.
 pub fn unreachable_peer(index: u32) -> PeerStatus {
     PeerStatus {
         member: member(index),
@@ -497,7 +491,7 @@ pub fn unreachable_peer(index: u32) -> PeerStatus {
     }
 }
 
-/// A VM that answers, and on which nothing of ours runs.
+/// Returns a peer whose VM is up but refuses connections to the agent port and the Galera port.
 pub fn refusing_peer(index: u32) -> PeerStatus {
     PeerStatus {
         poll_result: PollResult::ConnectionRefused,
@@ -506,7 +500,7 @@ pub fn refusing_peer(index: u32) -> PeerStatus {
     }
 }
 
-/// So many seconds after the moment at which all tests begin.
+/// Returns the instant `secs` seconds after a fixed start time shared by all tests.
 pub fn instant_at_secs(secs: impl Into<f64>) -> Instant {
     static TEST_START: LazyLock<Instant> = LazyLock::new(Instant::now);
     *TEST_START + Duration::from_secs_f64(secs.into())
@@ -521,7 +515,7 @@ pub fn with_read_error(o: Observation) -> Observation {
 }
 
 pub fn forced_record(revision: u64) -> MaintenanceRecord {
-    let unfinished = vec![UnfinishedOperation { member: "mysql/2".into(), description: "it joins".into() }];
+    let unfinished = vec![UnfinishedOperation { member: "mysql/2".into(), description: "joining".into() }];
     MaintenanceRecord { unfinished, ..maintenance_on_record(MaintenanceScope::Cluster, revision) }
 }
 

@@ -1,23 +1,14 @@
-//! WORDS: what an operator reads of what was judged. Judgement gives values that carry their evidence, and this is the
-//! only place that makes sentences of them.
-//!
-//! Verdicts, advice, pages, lines of progress, an agent's answers and the prose of a timeline are worded here. What
-//! only describes the line of code beside it stays there: the context of an error, what is wrong with an input,
-//! `--help`, the help of a metric, the fields of a log line, markup with its labels, and the answers that Cloud
-//! Foundry's protocol prescribes. `tree.rs` holds that for judgement, for verdicts, and for the calls that speak.
-//!
-//! Whoever reads this was woken, and may be no native speaker: the subject first, one thing a sentence, a command on
-//! its own, in the words of `docs/glossary.md`.
+//! Formatting helpers for operator-facing messages: sizes, durations, name lists and refusals.
 
 use crate::text::wrap_indented;
 use crate::types::member::join_names;
 
-/// The last lines of a command that did nothing.
+/// Formats the closing message of a command that was refused and changed nothing, wrapped for a terminal.
 pub fn refusal_message(reason: &impl std::fmt::Display) -> String {
     wrap_indented("", &format!("Refused: {reason}. Nothing was changed."))
 }
 
-/// So many bytes, as they are said.
+/// Formats a byte count in whole KiB, MiB or GiB, rounded down.
 pub fn format_bytes(bytes: u64) -> String {
     match bytes >> 20 {
         0 => format!("{} KiB", bytes >> 10),
@@ -26,22 +17,22 @@ pub fn format_bytes(bytes: u64) -> String {
     }
 }
 
-/// So many seconds, where they are an estimate: in one unit.
+/// Formats a duration approximately, rounded to a single unit: seconds, minutes, hours or days.
 pub fn format_approx_duration(seconds: u64) -> String {
-    let (unit, unit_name) = match seconds {
+    let (unit_secs, unit_name) = match seconds {
         0..120 => (1, "s"),
         120..7_200 => (60, "min"),
         7_200..172_800 => (3600, "h"),
         _ => (86_400, "days"),
     };
-    format!("{} {unit_name}", seconds.saturating_add(unit / 2) / unit)
+    format!("{} {unit_name}", seconds.saturating_add(unit_secs / 2) / unit_secs)
 }
 
 pub fn format_names(names: &[String]) -> String {
     join_names(names.iter().map(String::as_str))
 }
 
-/// Those of which the same is `said`, together, so that it is said once.
+/// Groups `items` by key, in order of first appearance, so that a message shared by several items is printed once.
 pub fn group_by_key<'a, T, S: PartialEq>(
     items: impl Iterator<Item = &'a T>,
     key_of: impl Fn(&T) -> S,
@@ -57,9 +48,9 @@ pub fn group_by_key<'a, T, S: PartialEq>(
     groups
 }
 
-/// A sentence begins large; the name of an instance or of a program stays as it is.
+/// Capitalizes the first letter of `text`, unless the first word is an instance or program name such as `mysql/0`.
 pub fn capitalize_sentence(text: &str) -> String {
-    if text.split(' ').next().is_some_and(|unit_name| unit_name.contains(['/', '-', '_'])) {
+    if text.split(' ').next().is_some_and(|first_word| first_word.contains(['/', '-', '_'])) {
         return text.to_owned();
     }
     let mut letters = text.chars();

@@ -1,41 +1,44 @@
-//! JUDGEMENT: what we conclude from observations, and what we therefore do. Pure: no clock, no
-//! network, no file, no process.
+//! The rules and state machines that operate a MariaDB Galera cluster.
 //!
-//! | question | answered in |
+//! This crate is pure: it has no access to clocks, files, the network or processes, which `clippy.toml` enforces.
+//! Callers pass in observations and the current time, and execute the commands that they get back:
+//!
+//! ```text
+//! observe (I/O) -> member observations -> rules (pure) -> commands -> execute (I/O) -> observe again
+//! ```
+//!
+//! The `node` crate runs this code against real servers, and the `model` crate model-checks the same code.
+//!
+//! # Safety
+//!
+//! The main guarantee is that no committed data is discarded unless an operator names the member and confirms it.
+//! Galera cannot distinguish a member that is merely behind from one that diverged at an earlier bootstrap, so each
+//! member persists an *epoch history* with one entry per bootstrap. Three decisions build on it, each made in one
+//! place:
+//!
+//! - [`rules::bootstrap`]: a member is bootstrapped only with a *proof* that no other member is primary or ahead.
+//! - [`rules::join`]: a member refuses to join if it has commits that the cluster lacks.
+//! - [`rules::leave`]: a member refuses to leave if that would cost quorum or the last copy of the data.
+//!
+//! A proof must stay true until it is used. The [`coordinator`] therefore *fences* the reachable members first, which
+//! stops their supervisors from starting `mariadbd` on their own. To review the bootstrap protocol, read
+//! [`rules::bootstrap`] and then [`coordinator`].
+//!
+//! # Modules
+//!
+//! | Module | Contents |
 //! |---|---|
-//! | where does a member stand? | [`standing`] |
-//! | is there a primary component, or are there two? | [`primary`] |
-//! | how did a primary component come about: did somebody begin it by hand? | [`origin`] |
-//! | may this member join, or would that discard its data? | [`join`] |
-//! | from whom may it take its state? | [`donors`] |
-//! | may the saved view be restored? | [`restore`] |
-//! | may a member be bootstrapped, and what is the proof? | [`bootstrap`] |
-//! | what may a person decide where there is none? | [`last_resort`] |
-//! | so how does this member start now? | [`start`] |
-//! | may this member leave? | [`leave`] |
-//! | has it come up, so that a deployment may go on? | [`started`] |
-//! | what does a member do then, in which order, and what does it remember? | [`machine`] |
-//! | when is what done about a running `mariadbd`, and when is it given up? | [`life`] |
-//! | when is what done while it is down, and what is tried again? | [`waiting`] |
-//! | what is a supervisor at? | [`doing`] |
-//! | what must not happen automatically while an operator works on the cluster? | [`maintenance`] |
-//! | what happens once that is over? | [`resuming`] |
-//! | is it fit for clients? | [`health`] |
-//! | when do clients leave it for writes that hang, and when do they come back? | [`hold_down`] |
-//! | may a session be ended for whose lock all members wait? | [`forgotten_lock`] |
-//! | may its clients be moved, and where to? | [`moves`] |
-//! | may planned work on it begin? | [`rolling`] |
-//! | have all members the same tables? | [`schema`] |
-//! | what stands in the way of MariaDB 11.8? | [`upgrade`] |
-//! | may the arbitrator vote? | [`arbitration`] |
-//! | what does it all mean, and what is to be done? | [`diagnosis`] |
-//! | what has a member in store for the next failure? | [`reserves`] |
-//! | what has it met lately, that may come again? | [`past`] |
-//! | what would happen if something failed now? | [`forecast`] |
-//! | what brings the cluster back? | [`recovery`] |
-//! | what does whoever brings it back do, step by step? | [`leading`] |
-//! | how do members begin together? | [`together`] |
-//! | who takes a backup, which are kept, and what does a restore apply and discard? | [`backup`] |
+//! | [`types`] | Shared data types: observations, positions, epochs, fences, maintenance records |
+//! | [`state`] | The state that each member persists outside its data directory |
+//! | [`rules`] | Decision functions: bootstrap, join, leave, start mode, PC recovery, health, switchover and others |
+//! | [`supervisor`] | State machines of the process that starts, watches and stops one `mariadbd` |
+//! | [`coordinator`] | State machine that fences the members, bootstraps the cluster and joins the rest |
+//! | [`maintenance`] | Maintenance mode, which suspends automatic actions |
+//! | [`backup`] | Backup and restore types and rules that other crates share |
+//! | [`exit`] | Process exit codes |
+//! | [`mod@format`], [`text`], [`member_table`] | Formatting for an 80-column terminal |
+//! | [`operator_instruction`], [`shell_commands`] | Instructions and commands suggested to the operator |
+//! | `fixtures`, `arbitrary` | Test fixtures and proptest strategies (feature `testing`) |
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 
 #[cfg(any(test, feature = "testing"))]

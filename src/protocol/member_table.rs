@@ -1,13 +1,13 @@
-//! The members side by side, on 80 columns.
+//! Renders the members' states and positions as a table for an 80-column terminal.
 
 use crate::text::wrap_after_prefix;
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
-/// One row a member: what it does, and where it stands.
+/// Renders one row per member: name, state, source of the position, and position.
 pub fn render_member_table(peers: &[PeerStatus]) -> String {
     let rows: Vec<[String; 4]> = peers.iter().map(member_row).collect();
-    let head = ["instance", "state", "known by", "position"].map(String::from);
+    let head = ["instance", "state", "source", "position"].map(String::from);
     let all_rows: Vec<&[String; 4]> = std::iter::once(&head).chain(&rows).collect();
     let column_width = |column: usize| {
         all_rows.iter().filter_map(|r| r.get(column)).map(|c| c.chars().count()).max().unwrap_or_default()
@@ -35,7 +35,7 @@ fn member_row(peer: &PeerStatus) -> [String; 4] {
     }
 }
 
-/// What the member does, in a word or two.
+/// Returns a short label for the member's wsrep state, or for its supervisor's phase if there is no wsrep status.
 fn state_label(observation: &Observation) -> String {
     match (&observation.wsrep, observation.supervisor.status()) {
         (Some(wsrep), _) if !wsrep.wsrep_on => "outside Galera".into(),

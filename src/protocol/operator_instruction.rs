@@ -1,7 +1,9 @@
+//! Instructions for the operator, with the shell commands that carry them out.
+
 use crate::shell_commands::ShellCommand;
 use crate::text::wrap_after_prefix;
 
-/// A sentence, and the commands that carry it out.
+/// One sentence of advice for the operator, and the shell commands that carry it out.
 pub struct OperatorInstruction {
     pub text: String,
     pub commands: Vec<String>,
@@ -18,13 +20,13 @@ impl OperatorInstruction {
         instruction
     }
 
-    /// In one piece, the commands between backticks.
+    /// Renders the instruction on one line, with each command in backticks.
     pub fn render_inline(&self) -> String {
         let commands: Vec<String> = self.commands.iter().map(|command| format!("`{command}`")).collect();
         if commands.is_empty() { self.text.clone() } else { format!("{}: {}", self.text, commands.join(" and ")) }
     }
 
-    /// In lines after `lead`, each command on its own.
+    /// Renders the wrapped text after `label`, followed by each command on its own indented line.
     pub fn render_lines(&self, label: &str) -> Vec<String> {
         let end = if self.commands.is_empty() { '.' } else { ':' };
         let text = wrap_after_prefix(label, &format!("{}{end}", self.text));

@@ -1,18 +1,18 @@
-//! How a step of the advice is spelled for a shell.
+//! Shell commands that messages suggest to the operator.
 
-/// What a person runs on the member to give its data up.
+/// The command that an operator runs on a member to abandon its data and rejoin the cluster.
 pub const ABANDON_DATA_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin --abandon-data";
-/// A command, as a shell takes it, and where it is given.
+
+/// A shell command suggested to the operator, and the VM on which to run it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ShellCommand {
-    /// The member on whose VM it is given; none where any will do, or where `bosh` is.
+    /// The member on whose VM to run the command; `None` if any VM will do, or for a `bosh` CLI command.
     pub member: Option<String>,
-    /// The command.
     pub command_line: String,
 }
 
-/// What shows how a member that keeps its own data joins all the same, and what that loses.
+/// The command that shows how a member that refuses to join can rejoin, and which data that would discard.
 pub const REJOIN_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin";
 
-/// The program, as a person calls it.
+/// The path at which an operator runs the backup tool on a VM.
 pub const BACKUP_COMMAND: &str = "/var/vcap/jobs/backup/bin/run";

@@ -1,10 +1,9 @@
-//! Text for a terminal of 80 columns.
+//! Line wrapping and sanitizing of text for an 80-column terminal.
 
-/// How wide a terminal is, in columns.
 pub const TERMINAL_WIDTH: usize = 80;
 
-/// The text without what commands a terminal, but for ends of lines and the colours of pages. Clients choose the names
-/// of databases and tables, and logs repeat them.
+/// Replaces control characters with spaces, except newlines and the color codes used in status output. This prevents
+/// terminal escape injection through client-chosen database and table names, which also appear in logs.
 pub fn sanitize_for_terminal(text: &str) -> String {
     const COLOR_CODES: [&str; 5] = ["\x1b[0m", "\x1b[1m", "\x1b[1;31m", "\x1b[1;32m", "\x1b[1;33m"];
     let is_color_code =
@@ -12,13 +11,13 @@ pub fn sanitize_for_terminal(text: &str) -> String {
     text.char_indices().map(|(at, c)| if c.is_control() && c != '\n' && !is_color_code(at) { ' ' } else { c }).collect()
 }
 
-/// The text in lines of at most [`TERMINAL_WIDTH`] columns; the lines after the first are indented further. A word or a
-/// command that is longer than a line stays whole, so that it can be copied.
+/// Wraps `text` to [`TERMINAL_WIDTH`] columns after `indent`, with continuation lines indented by two more spaces.
+/// Words and commands in backticks are never split, so that they can be copied.
 pub fn wrap_indented(indent: &str, text: &str) -> String {
     wrap_with_hanging_indent(indent, indent.chars().count() + 2, text)
 }
 
-/// The same after `lead`, as in a table: the lines after the first begin where the text began.
+/// Wraps `text` to [`TERMINAL_WIDTH`] columns after `prefix`, aligning continuation lines with the start of the text.
 pub fn wrap_after_prefix(prefix: &str, text: &str) -> String {
     wrap_with_hanging_indent(prefix, prefix.chars().count(), text)
 }
@@ -43,7 +42,7 @@ fn wrap_with_hanging_indent(prefix: &str, indent: usize, text: &str) -> String {
     out
 }
 
-/// What is not broken: words, and what stands between backticks, as each command in a sentence does.
+/// Splits `text` into the pieces that wrapping must keep whole: words, and commands in backticks.
 fn split_unbreakable(text: &str) -> Vec<String> {
     let words: Vec<&str> = text.split_whitespace().collect();
     let mut rest = words.as_slice();
@@ -61,11 +60,11 @@ fn split_unbreakable(text: &str) -> Vec<String> {
     pieces
 }
 
-/// Of more words than this, what stands between backticks is no command.
+/// Text in backticks with more words than this is not treated as a command, and may be wrapped.
 const MAX_QUOTED_WORDS: usize = 16;
 
-/// Each line that is wider than a terminal folded: a row of a table goes on under its second column, anything else
-/// under its beginning.
+/// Wraps each line that exceeds [`TERMINAL_WIDTH`]. A table row continues under its second column, and any other line
+/// at its own indentation.
 pub fn wrap_long_lines(text: &str) -> String {
     let fold = |line: &str| {
         if line.chars().count() <= TERMINAL_WIDTH {

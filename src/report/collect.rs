@@ -1,4 +1,4 @@
-//! Collecting every member's part of a report from its agent, all at once, piece by piece.
+//! Fetches each member's part of an incident report from its agent, concurrently and as a stream of chunks.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -13,11 +13,13 @@ use reqwest::StatusCode;
 
 use super::member::{ReportChunk, ReportScope};
 
-/// A line of an answer is one piece; a longer one is not ours.
+/// Maximum length of a response line, which holds one chunk. A real agent never sends a longer one.
 const MAX_LINE_BYTES: usize = 4 * 1024 * 1024;
 
-/// Hands over the pieces of these members as they come. Whoever does not answer in `limit`, or not to the
-/// end, is told with the reason; what came until then is kept.
+/// Passes the report chunks of all `members` to `on_chunk` as they arrive.
+///
+/// Returns `(member name, reason)` for each member whose part failed or was incomplete after `timeout`. The chunks
+/// received until then are kept.
 pub fn collect_member_reports(
     client: &AgentClient,
     members: &[&Member],
@@ -26,7 +28,7 @@ pub fn collect_member_reports(
     on_chunk: &mut dyn FnMut(&Member, ReportChunk) -> Result<()>,
 ) -> Vec<(String, String)> {
     let on_chunk = RefCell::new(on_chunk);
-    let route = format!("{}?from={}&to={}&largest={}", routes::REPORT, scope.from.0, scope.to.0, scope.max_bytes);
+    let route = format!("{}?from={}&to={}&max_bytes={}", routes::REPORT, scope.from.0, scope.to.0, scope.max_bytes);
     let results = block_on(join_all(members.iter().map(|member| async {
         let mut forward = |report_chunk| (on_chunk.borrow_mut())(member, report_chunk);
         fetch_member_report(client, member, &route, scope.max_bytes, timeout, &mut forward).await
@@ -50,16 +52,16 @@ async fn fetch_member_report(
     let mut response = client.get_response(member, route, timeout).await?;
     match response.status() {
         StatusCode::OK => {}
-        StatusCode::UNAUTHORIZED => bail!("its agent refuses our user name or password (401)"),
-        StatusCode::NOT_FOUND => bail!("its agent is older and knows no reports (404)"),
-        status => bail!("its agent answers {status}"),
+        StatusCode::UNAUTHORIZED => bail!("the agent rejected the username or password (401)"),
+        StatusCode::NOT_FOUND => bail!("the agent is too old to support reports (404)"),
+        status => bail!("the agent returned {status}"),
     }
     let (mut line, mut bytes_read): (Vec<u8>, u64) = (Vec::new(), 0);
     while let Some(chunk) = response.chunk().await? {
         bytes_read = bytes_read.saturating_add(u64::try_from(chunk.len()).unwrap_or(u64::MAX));
-        // Quotes make JSON longer than what it says, never by more than this.
+        // Allow for JSON escaping, which makes the response larger than the text it carries.
         if bytes_read > max_bytes.saturating_mul(3).saturating_add(1 << 20) || line.len() > MAX_LINE_BYTES {
-            bail!("its agent sends more than was asked for");
+            bail!("the agent sent more data than requested");
         }
         for part in chunk.split_inclusive(|b| *b == b'\n') {
             line.extend_from_slice(part);
@@ -72,10 +74,10 @@ async fn fetch_member_report(
             }
         }
     }
-    bail!("its part broke off: the agent ended, or ran out of time")
+    bail!("the response is incomplete: the agent exited or timed out")
 }
 
-/// The library's own words repeat the URL; the root cause says what was met.
+/// Formats a fetch error. For HTTP errors it uses the root cause, because reqwest's own message only repeats the URL.
 fn describe_fetch_error(e: &anyhow::Error) -> String {
     match e.downcast_ref::<reqwest::Error>() {
         Some(request) if request.is_timeout() => AgentPollFailure::ReportTimedOut.to_string(),

@@ -1,4 +1,4 @@
-//! Where incident reports lie: one folder each, the last few kept, and no more than the disk can spare.
+//! Stores incident reports on disk: one directory per report, with limits on their number and total size.
 
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
@@ -11,30 +11,30 @@ use galera::timestamp::Timestamp;
 use host::observe::free_disk_bytes;
 use host::random::random_uuid;
 
-/// So many are kept.
 const MAX_RETAINED_REPORTS: usize = 5;
-/// All that are kept are no larger than this together; the oldest go first.
+/// Limit on the total size of the retained reports. The oldest are removed first, and the newest is always kept.
 const MAX_TOTAL_BYTES: u64 = 256 * 1024 * 1024;
-/// Nothing is written where less would be left: the database needs the disk more.
+/// No report is created if less disk space than this is free, because the database needs the space more.
 const MIN_FREE_BYTES: u64 = 256 * 1024 * 1024;
 
-/// A folder for a new report: `20261121T083915Z-5b2c01ff`, open to its owner and group only.
+/// Creates the directory for a new report, such as `20261121T083915Z-5b2c01ff`, accessible only to its owner and group.
+/// Fails if the disk is nearly full.
 pub fn create_report_dir(parent: &Path) -> Result<PathBuf> {
     if !parent.exists() {
         let created = fs::DirBuilder::new().recursive(true).mode(0o750).create(parent);
-        created.with_context(|| format!("make {}", parent.display()))?;
+        created.with_context(|| format!("create {}", parent.display()))?;
     }
     if free_disk_bytes(parent).is_some_and(|free| free < MIN_FREE_BYTES) {
-        bail!("less than {} MiB are free in {}; nothing is written there", MIN_FREE_BYTES >> 20, parent.display());
+        bail!("less than {} MiB are free in {}; not writing a report there", MIN_FREE_BYTES >> 20, parent.display());
     }
     let now = Timestamp::from(SystemTime::now()).to_string().replace(['-', ':'], "").replace(' ', "T");
     let id = random_uuid()?.to_string();
     let dir = parent.join(format!("{now}Z-{}", id.get(..8).unwrap_or_default()));
-    fs::DirBuilder::new().mode(0o750).create(&dir).with_context(|| format!("make {}", dir.display()))?;
+    fs::DirBuilder::new().mode(0o750).create(&dir).with_context(|| format!("create {}", dir.display()))?;
     Ok(dir)
 }
 
-/// All reports here, oldest first.
+/// Returns the report directories in `parent`, oldest first.
 pub fn list_report_dirs(parent: &Path) -> Vec<PathBuf> {
     let names = fs::read_dir(parent).into_iter().flatten().flatten().map(|e| e.path());
     let mut dirs: Vec<PathBuf> = names.filter(|p| p.is_dir() && is_report_dir_name(p)).collect();
@@ -42,13 +42,13 @@ pub fn list_report_dirs(parent: &Path) -> Vec<PathBuf> {
     dirs
 }
 
-/// Whether one was begun here less than so long ago.
+/// Returns true if the newest report directory in `parent` was modified less than `age` ago.
 pub fn has_report_newer_than(parent: &Path, age: Duration) -> bool {
     let modified_at = list_report_dirs(parent).pop().and_then(|dir| fs::metadata(dir).and_then(|m| m.modified()).ok());
     modified_at.is_some_and(|at| at.elapsed().is_ok_and(|elapsed| elapsed < age))
 }
 
-/// Nothing else in the folder is ever removed.
+/// Returns true if `dir` is named like a report directory. Pruning never removes anything else.
 fn is_report_dir_name(dir: &Path) -> bool {
     let name = dir.file_name().and_then(|n| n.to_str()).unwrap_or_default();
     let digits = |text: Option<&str>| text.is_some_and(|t| t.bytes().all(|b| b.is_ascii_digit()));
@@ -60,30 +60,30 @@ fn is_report_dir_name(dir: &Path) -> bool {
         && name.get(17..).is_some_and(|id| id.bytes().all(|b| b.is_ascii_hexdigit()))
 }
 
-/// Packs all of this folder but these into `bundle.tar.gz` in it, and removes what was packed.
+/// Packs `dir` into `dir/bundle.tar.gz`, then deletes the packed files except those named in `keep_unpacked`.
 ///
-/// The system's `tar` does it: every stemcell has it, for BOSH itself needs it, and it streams.
+/// Uses the system's `tar`, which streams its output and is on every stemcell because BOSH itself needs it.
 pub fn pack_bundle(dir: &Path, keep_unpacked: &[&str]) -> Result<PathBuf> {
-    let (parent, name) = dir.parent().zip(dir.file_name()).context("a report needs a folder of its own")?;
-    // Outside of what is packed: tar minds a folder that changes under it.
+    let (parent, name) = dir.parent().zip(dir.file_name()).context("the report directory has no parent")?;
+    // Write the archive outside `dir`: tar fails if a directory changes while it is being read.
     let temp_path = temp_bundle_path(dir);
     let bundle = dir.join("bundle.tar.gz");
-    // New, and ours: what somebody else put there is not written over.
+    // `create_new` refuses to overwrite a file or follow a symlink that another user put there.
     let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o640).open(&temp_path);
     let output = Command::new("tar")
         .args(["--create", "--gzip", "--owner=0", "--group=0", "--directory"])
         .arg(parent)
         .arg(name)
         .stdin(Stdio::null())
-        .stdout(file.with_context(|| format!("make {}", temp_path.display()))?)
+        .stdout(file.with_context(|| format!("create {}", temp_path.display()))?)
         .output()
         .context("run tar")?;
     if !output.status.success() {
         let _ = fs::remove_file(&temp_path);
         let stderr = String::from_utf8_lossy(&output.stderr);
-        bail!("tar ended with {}: {}", output.status, stderr.lines().next().unwrap_or_default());
+        bail!("tar failed with {}: {}", output.status, stderr.lines().next().unwrap_or_default());
     }
-    fs::rename(&temp_path, &bundle).with_context(|| format!("name {}", bundle.display()))?;
+    fs::rename(&temp_path, &bundle).with_context(|| format!("rename the bundle to {}", bundle.display()))?;
     for entry in fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))?.flatten() {
         let path = entry.path();
         let keep = path == bundle || keep_unpacked.iter().any(|name| path.ends_with(name));
@@ -96,25 +96,25 @@ pub fn pack_bundle(dir: &Path, keep_unpacked: &[&str]) -> Result<PathBuf> {
     Ok(bundle)
 }
 
-/// Opens a finished report to its owner's group, and removes the oldest ones.
+/// Makes a finished report readable by its owner and group only, and removes the oldest reports beyond the limits.
 pub fn finalize_and_prune(dir: &Path) -> Result<()> {
     restrict_permissions(dir)?;
     for entry in fs::read_dir(dir)?.flatten() {
         restrict_permissions(&entry.path())?;
     }
-    let parent = dir.parent().context("a report needs a folder of its own")?;
+    let parent = dir.parent().context("the report directory has no parent")?;
     let mut all = list_report_dirs(parent);
     let size = |dirs: &[PathBuf]| dirs.iter().map(|d| dir_size_bytes(d)).sum::<u64>();
     while all.len() > MAX_RETAINED_REPORTS || (all.len() > 1 && size(&all) > MAX_TOTAL_BYTES) {
         let oldest = all.remove(0);
         fs::remove_dir_all(&oldest).with_context(|| format!("remove {}", oldest.display()))?;
-        // Left where whoever packed it was killed meanwhile.
+        // A temporary bundle is left behind if the process was killed while packing.
         let _ = fs::remove_file(temp_bundle_path(&oldest));
     }
     Ok(())
 }
 
-/// Where the bundle of this report is made.
+/// Returns the temporary path, next to `dir`, at which the report's bundle is written.
 fn temp_bundle_path(dir: &Path) -> PathBuf {
     let name = dir.file_name().unwrap_or_default().to_string_lossy();
     dir.with_file_name(format!(".{name}.unfinished"))
@@ -124,13 +124,13 @@ fn dir_size_bytes(dir: &Path) -> u64 {
     fs::read_dir(dir).into_iter().flatten().flatten().filter_map(|e| Some(e.metadata().ok()?.len())).sum()
 }
 
-/// Open to owner and group, whatever it is; a link is left alone, with what it points to.
+/// Restricts a file or directory to its owner and group. Symlinks and their targets are left unchanged.
 fn restrict_permissions(path: &Path) -> Result<()> {
     let meta = fs::symlink_metadata(path)?;
     let mode = if meta.is_dir() { 0o750 } else { 0o640 };
     if !meta.is_symlink() {
         fs::set_permissions(path, fs::Permissions::from_mode(mode))
-            .with_context(|| format!("close {}", path.display()))?;
+            .with_context(|| format!("set permissions of {}", path.display()))?;
     }
     Ok(())
 }
@@ -152,7 +152,7 @@ mod tests {
         let dir = create_report_dir(&parent).unwrap();
         fs::create_dir(dir.join("mysql-0")).unwrap();
         fs::write(dir.join("mysql-0/x.log"), "x").unwrap();
-        fs::write(dir.join("report.txt"), "what").unwrap();
+        fs::write(dir.join("report.txt"), "summary").unwrap();
         let bundle = pack_bundle(&dir, &["report.txt"]).unwrap();
         finalize_and_prune(&dir).unwrap();
         assert!(bundle.exists() && dir.join("report.txt").exists() && !dir.join("mysql-0").exists());

@@ -1,5 +1,16 @@
-//! An incident report: what every member has to tell, in one folder that can be sent to somebody. It never
-//! changes anything, and says what could not be had.
+//! Incident reports: the logs, state and diagnosis of all members, in one bundle that can be sent to support.
+//!
+//! A report is created by `galera-ctl report`, and automatically before a bootstrap. Creating one changes nothing in
+//! the cluster. Secrets are masked, and the report lists whatever could not be collected.
+//!
+//! Each agent streams its member's part, and [`IncidentReporter`] writes the parts to a directory and adds a summary, a
+//! diagnosis and a timeline.
+//!
+//! - [`member`]: collects and masks one member's part, on that member's VM.
+//! - `collect` and `write`: fetch the parts from the agents, and write them to files.
+//! - [`output`]: renders the summary, `report.txt`.
+//! - [`incident_dir`]: creates, packs and prunes report directories.
+//! - [`recorder`]: saves a report for the bootstrap coordinator.
 
 mod collect;
 pub mod incident_dir;
@@ -28,35 +39,31 @@ use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
 use self::member::{CollectionStopped, MemberReportCollector, ReportScope, SecretMasker};
-use self::output::{IncidentSummary, ReportGap, render_connectivity_matrix, timeline_heading};
+use self::output::{IncidentSummary, render_connectivity_matrix, timeline_heading};
 use self::write::{ReportFileWriter, member_dir_name};
 
-/// Clocks that differ by less are not worth a word, in milliseconds.
+/// A member's clock skew is mentioned in the report only if it exceeds this.
 const MAX_CLOCK_SKEW_MS: u64 = 2000;
-/// The summary is printed by an errand, and BOSH takes no more than 1 MB of that.
+/// Size limit for the report summary. An errand prints it, and BOSH keeps at most 1 MB of errand output.
 const MAX_SUMMARY_BYTES: usize = 600 * 1024;
-/// What stays readable beside the bundle.
+/// Report files that stay unpacked next to the bundle, so that they can be read directly.
 pub const UNPACKED_FILES: [&str; 2] = ["report.txt", "timeline.html"];
 
-/// A report under way.
+/// Collects an incident report from all members, and writes its analysis.
 pub struct IncidentReporter<'a> {
-    /// The expected members.
     pub cluster: &'a ClusterTopology,
-    /// How their agents are asked.
     pub client: &'a AgentClient,
-    /// What is wanted of each.
     pub scope: ReportScope,
-    /// How long a member may take.
+    /// Time allowed for each member to send its part of the report.
     pub member_timeout: Duration,
-    /// Who asks, and why.
+    /// Description of who requested the report, shown in its header.
     pub requested_by: String,
-    /// A member on this very VM, which can be looked at without its agent.
+    /// Configuration of the member on this VM, if any. That member is read directly if its agent fails.
     pub local_member: Option<&'a MemberConfig>,
-    /// What must not appear anywhere.
     pub masker: SecretMasker,
 }
 
-/// What was collected, and what was not.
+/// Result of collecting an incident report: its directory, the members' status, and what is missing per member.
 pub struct CollectedReportData {
     dir: PathBuf,
     peers: Vec<PeerStatus>,
@@ -65,7 +72,8 @@ pub struct CollectedReportData {
 }
 
 impl IncidentReporter<'_> {
-    /// Has every member's part written below this folder. `views` is what is known of them already.
+    /// Writes every member's part of the report into `dir`. `peers` is the members' status, already polled by the
+    /// caller.
     pub fn collect_into(&self, dir: &Path, mut peers: Vec<PeerStatus>) -> Result<CollectedReportData> {
         let collected_at = Timestamp::from(SystemTime::now());
         let mut writer = ReportFileWriter::new(dir);
@@ -79,35 +87,35 @@ impl IncidentReporter<'_> {
         );
         for (name, reason) in failed {
             let own = self.local_member.filter(|own| own.instance == name);
-            writer.record_missing(&name, ReportGap::MemberFilesMissing(&reason).to_string());
+            writer.record_missing(&name, format!("files from the agent: {reason}"));
             if let Some(own) = own {
                 self.collect_locally(own, &mut writer, &mut peers);
             }
         }
         for peer in &peers {
             if let Some(reason) = peer.unreachable_reason() {
-                writer.record_missing(&peer.member.name, ReportGap::ObservationMissing(&reason).to_string());
+                writer.record_missing(&peer.member.name, format!("status: {reason}"));
             }
         }
         Ok(CollectedReportData { dir: dir.to_owned(), peers, missing: writer.missing, collected_at })
     }
 
-    /// This VM's agent gives no answer, and this VM can still be looked at.
+    /// Collects the local member's part of the report directly, as a fallback if its agent does not answer.
     fn collect_locally(&self, own: &MemberConfig, writer: &mut ReportFileWriter, peers: &mut [PeerStatus]) {
         let observed = MemberObserver::from_config(own.clone()).map(|observer| observer.observe()).ok();
         let observation = observed.as_ref().and_then(|o| serde_json::to_value(o).ok());
         let collector = MemberReportCollector { config: own, observation, config_dirs: Vec::new(), scope: self.scope };
-        let (name, mut fault) = (own.instance.clone(), None);
+        let (name, mut write_error) = (own.instance.clone(), None);
         let result = collector.stream_to(&mut |chunk| {
             writer.write_chunk(&name, chunk).map_err(|e| {
-                fault = Some(format!("{e:#}"));
+                write_error = Some(format!("{e:#}"));
                 CollectionStopped
             })
         });
-        match (result, fault) {
-            (Ok(()), _) => writer.record_missing(&name, ReportGap::CollectedLocally.to_string()),
-            (Err(CollectionStopped), fault) => {
-                writer.record_missing(&name, fault.unwrap_or_else(|| ReportGap::LocalCollectionTruncated.to_string()))
+        match (result, write_error) {
+            (Ok(()), _) => writer.record_missing(&name, "collected directly on this VM instead".to_owned()),
+            (Err(CollectionStopped), write_error) => {
+                writer.record_missing(&name, write_error.unwrap_or_else(|| "local collection was truncated".to_owned()))
             }
         }
         if let (Some(peer), Some(local)) =
@@ -117,7 +125,8 @@ impl IncidentReporter<'_> {
         }
     }
 
-    /// Concludes, and writes what people read: summary, timeline, what is missing. Returns the summary.
+    /// Diagnoses the cluster, and writes the summary, diagnosis, connectivity matrix, timeline and list of missing
+    /// data. Returns the summary.
     pub fn write_analysis(&self, collected: &CollectedReportData) -> Result<String> {
         let dir = &collected.dir;
         let diagnosis = diagnose(self.cluster, &collected.peers);
@@ -127,8 +136,8 @@ impl IncidentReporter<'_> {
             written.with_context(|| format!("write {}", dir.join(name).display()))
         };
         let to_json = |peer: &PeerStatus| match peer.observation() {
-            Some(to_json) => serde_json::to_value(to_json).unwrap_or_default(),
-            None => json!({ "not_seen": peer.unreachable_reason() }),
+            Some(observation) => serde_json::to_value(observation).unwrap_or_default(),
+            None => json!({ "unreachable_reason": peer.unreachable_reason() }),
         };
         let observations: serde_json::Map<String, Value> =
             collected.peers.iter().map(|v| (v.member.name.clone(), to_json(v))).collect();
@@ -213,30 +222,32 @@ impl IncidentReporter<'_> {
 
 impl CollectedReportData {
     fn caveats(&self) -> Vec<String> {
-        let clocks = self.peers.iter().filter_map(|peer| {
-            let theirs = Timestamp::parse(&peer.observation()?.observed_at)?;
-            let skew_ms = theirs.0.abs_diff(self.collected_at.0);
-            let clock = ReportGap::ClockSkew(&peer.member.name, skew_ms / 1000, theirs > self.collected_at);
-            (skew_ms > MAX_CLOCK_SKEW_MS).then(|| clock.to_string())
+        let skews = self.peers.iter().filter_map(|peer| {
+            let observed_at = Timestamp::parse(&peer.observation()?.observed_at)?;
+            let skew_ms = observed_at.0.abs_diff(self.collected_at.0);
+            let direction = if observed_at > self.collected_at { "ahead of" } else { "behind" };
+            (skew_ms > MAX_CLOCK_SKEW_MS).then(|| {
+                format!("the clock of {} is about {} s {direction} this VM's clock", peer.member.name, skew_ms / 1000)
+            })
         });
         let missing = self
             .missing
             .iter()
             .flat_map(|(name, reasons)| reasons.iter().map(move |reason| format!("{name}: {reason}")));
-        clocks.chain(missing).collect()
+        skews.chain(missing).collect()
     }
 
     fn render_caveats(&self) -> String {
         let notes = self.caveats();
         if notes.is_empty() {
-            format!("{}\n", ReportGap::Nothing)
+            "nothing is missing\n".to_owned()
         } else {
             notes.iter().map(|n| format!("{n}\n")).collect()
         }
     }
 }
 
-/// Identifiers in the group, by the names of whom they belong to.
+/// Returns `(member name, gcomm UUID)` pairs from the members' saved views and live wsrep status.
 fn gcomm_uuids(peers: &[PeerStatus]) -> Vec<(String, String)> {
     let mut uuids = Vec::new();
     for observation in peers.iter().filter_map(PeerStatus::observation) {
@@ -267,7 +278,7 @@ mod tests {
         let client_config = AgentClientConfig {
             port: 1,
             username: "u".into(),
-            password: serde_json::from_str("\"by-heart-1\"").unwrap(),
+            password: serde_json::from_str("\"known-value-1\"").unwrap(),
             previous_password: None,
             tls: None,
         };
@@ -277,13 +288,13 @@ mod tests {
             client: &client,
             scope: ReportScope { from: timestamp, to: timestamp, max_bytes: 1 },
             member_timeout: Duration::from_millis(10),
-            requested_by: "a test, by-heart-1".into(),
+            requested_by: "a test, known-value-1".into(),
             local_member: None,
-            masker: SecretMasker::from_secrets(["by-heart-1"].into_iter()),
+            masker: SecretMasker::from_secrets(["known-value-1"].into_iter()),
         };
         let mut late = down_member(0, 5);
         late.observed_at = "2026-11-21T00:01:00Z".into();
-        let missing = [("mysql/2".to_owned(), vec!["its agent's part: away".to_owned()])].into();
+        let missing = [("mysql/2".to_owned(), vec!["files from the agent: timed out".to_owned()])].into();
         let collected = CollectedReportData {
             dir: dir.path().into(),
             peers: vec![reachable(late), reachable(down_member(1, 5)), unreachable_peer(2)],
@@ -291,13 +302,15 @@ mod tests {
             collected_at: timestamp,
         };
         let summary = report.write_analysis(&collected).unwrap();
-        for fragment in
-            ["mysql/2: its agent's part: away", "the clock of mysql/0 is about 60 s ahead", "PartialKnowledge"]
-        {
+        for fragment in [
+            "mysql/2: files from the agent: timed out",
+            "the clock of mysql/0 is about 60 s ahead",
+            "NoPrimaryReachable",
+        ] {
             assert!(summary.contains(fragment), "{fragment}: {summary}");
         }
         for file in ["report.txt", "diagnosis.json", "timeline.html", "missing.txt"] {
-            assert!(!fs::read_to_string(dir.path().join(file)).unwrap().contains("by-heart-1"), "{file}");
+            assert!(!fs::read_to_string(dir.path().join(file)).unwrap().contains("known-value-1"), "{file}");
         }
     }
 }

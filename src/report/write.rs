@@ -1,4 +1,4 @@
-//! Pieces of a report become files. Their names come from other VMs.
+//! Writes report chunks to files. The file names come from other VMs, so they are validated first.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions};
@@ -10,12 +10,12 @@ use anyhow::{Context, Result};
 
 use super::member::ReportChunk;
 
-/// The name of a member's folder.
+/// Returns the name of a member's directory in the report, with unsafe characters replaced by `-`.
 pub(crate) fn member_dir_name(name: &str) -> String {
     name.chars().map(|c| if c.is_ascii_alphanumeric() || matches!(c, '-' | '_') { c } else { '-' }).collect()
 }
 
-/// Writes pieces into files.
+/// Appends report chunks to per-member files, and records what each member could not provide.
 pub(crate) struct ReportFileWriter<'a> {
     dir: &'a Path,
     files: BTreeMap<(String, String), File>,
@@ -35,8 +35,8 @@ impl<'a> ReportFileWriter<'a> {
                     let opened = self.open_member_file(member, &file)?;
                     self.files.insert(key.clone(), opened);
                 }
-                let file = self.files.get_mut(&key).context("a file that was just opened")?;
-                file.write_all(text.as_bytes()).with_context(|| format!("write below {}", self.dir.display()))
+                let file = self.files.get_mut(&key).context("the report file is not open")?;
+                file.write_all(text.as_bytes()).with_context(|| format!("write to a file in {}", self.dir.display()))
             }
             ReportChunk::Missing { file, reason } => {
                 self.record_missing(member, format!("{file}: {reason}"));
@@ -50,7 +50,8 @@ impl<'a> ReportFileWriter<'a> {
         self.missing.entry(member.to_owned()).or_default().push(reason);
     }
 
-    /// A name comes from another VM: it stays below the member's folder.
+    /// Opens `file` in the member's directory. Rejects a name that could escape that directory, because it comes from
+    /// another VM.
     fn open_member_file(&self, member: &str, file: &str) -> Result<File> {
         let parts: Vec<&str> = file.split('/').collect();
         let is_safe = |part: &&str| {
@@ -58,14 +59,14 @@ impl<'a> ReportFileWriter<'a> {
                 && !part.starts_with('.')
                 && part.bytes().all(|b| b.is_ascii_alphanumeric() || matches!(b, b'.' | b'-' | b'_'))
         };
-        anyhow::ensure!(parts.len() <= 5 && parts.iter().all(is_safe), "a file of an agent is called {file:?}");
+        anyhow::ensure!(parts.len() <= 5 && parts.iter().all(is_safe), "the agent sent an invalid file name: {file:?}");
         let path = self.dir.join(member_dir_name(member)).join(file);
-        let parent = path.parent().context("a file lies in a folder")?;
+        let parent = path.parent().context("the report file has no parent directory")?;
         fs::DirBuilder::new()
             .recursive(true)
             .mode(0o750)
             .create(parent)
-            .with_context(|| format!("make {}", parent.display()))?;
+            .with_context(|| format!("create {}", parent.display()))?;
         let opened = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
         opened.with_context(|| format!("write {}", path.display()))
     }

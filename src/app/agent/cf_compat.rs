@@ -1,12 +1,12 @@
-//! The routes that clients of Cloud Foundry's galera-agent call, so that an existing bootstrap errand or
-//! proxy of that family can drive our members.
+//! Routes compatible with Cloud Foundry's galera-agent, so that its bootstrap errand and proxy work with this release.
 //!
-//! Their errand knows no order and no history, and picks by seqno alone. What it asks for is done under
-//! one order that all members share, and a bootstrap only where our own rules prove it.
+//! The Cloud Foundry errand has no operation IDs, ignores state UUIDs, and picks a member by seqno alone. All of its
+//! requests therefore run under one fixed operation ID, and a bootstrap is still refused without a proof.
 //!
-//! Nor does it know that it holds members, and it may end half-way: the hold lasts as long as it gives signs of life,
-//! and seconds more. It calls one member after the other, so the one that it waits for renews the holds of all.
-//! Whatever is refused releases all, and what was begun goes on to its end though the client goes away.
+//! The errand also does not know that stopping a member fences it, and may exit halfway. The fence therefore has a
+//! short lease that the client's requests renew. The errand calls one member at a time, so the agent that is serving a
+//! request renews the fences of all members. A failed request releases all fences. Work that has started runs to
+//! completion even if the client disconnects.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,18 +31,17 @@ use serde_json::json;
 
 use super::server::{AgentState, ObservationSnapshot, describe_supervisor_error};
 
-/// For so long a member stays held after the last sign of life of the client that stopped it.
+/// Time for which a member stays fenced after the last request from the client that stopped it.
 const FENCE_LEASE: Duration = Duration::from_secs(45);
-/// Pause between two renewals while a client waits for its answer.
+/// Interval between fence renewals while a client is waiting for a response.
 const FENCE_RENEW_INTERVAL: Duration = Duration::from_secs(10);
-/// How long a stop may take; that family's own agent gives up after two minutes.
+/// Timeout for `/stop_mysql`. Cloud Foundry's own agent times out after two minutes.
 const STOP_TIMEOUT: Duration = Duration::from_secs(300);
-/// How long a start may take, a state transfer included.
+/// Timeout for the `/start_mysql_*` routes, including any state transfer.
 const START_TIMEOUT: Duration = Duration::from_secs(3600);
-/// Pause between two looks.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// What that family tells an error with.
+/// Builds an error response as Cloud Foundry's agent does: status 500 with a plain-text body.
 fn error_response(reason: impl Into<String>) -> Response {
     (StatusCode::INTERNAL_SERVER_ERROR, reason.into()).into_response()
 }
@@ -55,7 +54,7 @@ pub(super) async fn handle_status(State(agent): State<Arc<AgentState>>) -> Respo
     Json(json!({
         "wsrep_local_state": wsrep.local_state_number(),
         "wsrep_local_state_comment": wsrep.local_state_comment,
-        // Galera's own way to say "none".
+        // Galera reports u64::MAX if the node has no index.
         "wsrep_local_index": wsrep.local_index.unwrap_or(u64::MAX),
         "healthy": healthy,
         "maintenance": agent.is_in_maintenance(),
@@ -68,7 +67,7 @@ pub(super) async fn handle_mysql_status(State(agent): State<Arc<AgentState>>) ->
     renew_own_fence(&agent, latest.as_deref()).await;
     match latest {
         Some(snapshot) => monit_status(&snapshot.observation).into_response(),
-        None => error_response("the observation takes too long"),
+        None => error_response("timed out reading this member's status"),
     }
 }
 
@@ -76,7 +75,7 @@ pub(super) async fn handle_sequence_number(State(agent): State<Arc<AgentState>>)
     let latest = agent.await_fresh_snapshot().await;
     renew_own_fence(&agent, latest.as_deref()).await;
     match latest {
-        None => error_response("the observation takes too long"),
+        None => error_response("timed out reading this member's status"),
         Some(s) if s.observation.process.is_some() => {
             error_response("can't determine sequence number when database is running")
         }
@@ -118,7 +117,8 @@ fn cf_fence() -> Fence {
     }
 }
 
-/// Carries it out, whether or not the client stays to hear of it. As long as it does, all that it stopped stay held.
+/// Runs `work` to completion, even if the client disconnects. While the client is waiting, renews the fences of all
+/// members that it stopped. Releases them all if `work` fails.
 async fn run_while_renewing_fences(
     agent: &Arc<AgentState>,
     work: impl Future<Output = Result<String, String>> + Send + 'static,
@@ -141,11 +141,11 @@ async fn run_while_renewing_fences(
     }
 }
 
-/// A sign of life of a client that has stopped this member.
+/// Extends this member's fence if a Cloud Foundry client holds it: a request shows that the client is still alive.
 async fn renew_own_fence(agent: &AgentState, latest: Option<&ObservationSnapshot>) {
     if latest.is_some_and(|s| has_cf_fence(&s.observation)) {
-        // It may have ended or been released since that look: then nothing holds this member anew, and the client is
-        // told so by its next request.
+        // The fence may have expired or been released since the snapshot. A renewal does not recreate it, and the
+        // client finds out on its next request.
         let _ = agent.send_to_supervisor(ControlRequest::RenewFence(cf_fence())).await;
     }
 }
@@ -158,7 +158,8 @@ fn has_cf_fence(observation: &Observation) -> bool {
         .is_some_and(|fence| fence.operation_id == CF_COMPAT_OPERATION_ID)
 }
 
-/// Does this for all members that such a client holds. Whom it does not reach has a hold that ends by itself.
+/// Runs `action` on all members that a Cloud Foundry client has fenced. Unreachable members are skipped; their fences
+/// expire.
 async fn with_fenced_members(agent: &AgentState, action: fn(&AgentClient, &[&Member])) {
     let config = agent.member_config.clone();
     let all = tokio::task::spawn_blocking(move || {
@@ -199,7 +200,7 @@ pub(super) async fn handle_start_join(State(agent): State<Arc<AgentState>>) -> R
 pub(super) async fn handle_start_single_node(State(agent): State<Arc<AgentState>>) -> Response {
     if agent.member_config.cluster.members.len() > 1 {
         return error_response(
-            "refused: this deployment has several members, and a single node started beside them is a second cluster",
+            "refused: this deployment has several members, so starting a single node would create a second cluster",
         );
     }
     respond_to_bootstrap(agent, "single node start successful").await
@@ -227,15 +228,17 @@ async fn run_bootstrap(agent: &AgentState, success: &str) -> Result<String, Stri
     outcome
 }
 
-/// Has the member begin that the proof names, which stands where this one does. Among equals their errand picks at
-/// random, and two of them may pick two: the one that is named begins, once, and this member joins it.
+/// Bootstraps the member that the proof names, which has the same position as this member.
+///
+/// The Cloud Foundry errand breaks ties at random, so two concurrent errands may pick different members. Following the
+/// proof ensures that only one member is bootstrapped; this member joins it if it is a different one.
 fn request_bootstrap_with_proof(config: &MemberConfig) -> Result<(BootstrapProof, anyhow::Result<()>), String> {
     let client = AgentClient::from_config(config);
     if let Some(reason) = pre_bootstrap_hook_veto(config, CF_COMPAT_OWNER, &obtain_bootstrap_proof(config, &client)?.0)
     {
         return Err(reason);
     }
-    // Hooks take their time.
+    // The pre-bootstrap hooks may have run for a long time, so poll again for a current proof.
     let (proof, peers) = obtain_bootstrap_proof(config, &client)?;
     let fenced = |i: &usize| peers.get(*i).and_then(|v| v.observation()).is_some_and(has_cf_fence);
     let fenced: Vec<usize> = (0..peers.len()).filter(fenced).collect();
@@ -243,7 +246,8 @@ fn request_bootstrap_with_proof(config: &MemberConfig) -> Result<(BootstrapProof
     Ok((proof, requested))
 }
 
-/// The proof for a bootstrap from where this member stands, and what it rests on.
+/// Polls all members and returns a bootstrap proof with the statuses that it is based on. Fails if there is no proof,
+/// maintenance mode forbids a bootstrap, or this member is not at the proof's position.
 fn obtain_bootstrap_proof(
     config: &MemberConfig,
     client: &AgentClient,
@@ -262,10 +266,12 @@ fn obtain_bootstrap_proof(
     Ok((proof, peers))
 }
 
-/// Who is to join is free again: where no member is primary any more, it would wait for one under its hold as long as
-/// the client waits, and whoever could bring the cluster back would wait for that.
+/// Requests a join, releases the fence, and waits until this member is Synced.
+///
+/// The fence is released before waiting. If there is no primary component, a fenced member would block any other
+/// recovery for as long as the client keeps waiting.
 async fn unfence_and_join(agent: &AgentState, success: &str) -> Result<String, String> {
-    let snapshot = agent.await_fresh_snapshot().await.ok_or("the observation takes too long")?;
+    let snapshot = agent.await_fresh_snapshot().await.ok_or("timed out reading this member's status")?;
     if has_cf_fence(&snapshot.observation) {
         request_join(agent).await?;
         send_supervisor_request(agent, ControlRequest::Unfence { operation_id: CF_COMPAT_OPERATION_ID, outcome: None })
@@ -275,7 +281,7 @@ async fn unfence_and_join(agent: &AgentState, success: &str) -> Result<String, S
     Ok(success.into())
 }
 
-/// Beside a member that begins by the same order the fence stays closed until that is done.
+/// Joins a member that is being bootstrapped by the same operation, and keeps the fence until this member is Synced.
 async fn join_while_fenced(agent: &AgentState, success: &str) -> Result<String, String> {
     request_join(agent).await?;
     await_synced_and_unfence(agent, success).await
@@ -286,7 +292,6 @@ async fn request_join(agent: &AgentState) -> Result<(), String> {
     send_supervisor_request(agent, ControlRequest::Start { operation_id, mode, bootstrap }).await
 }
 
-/// Waits until the incarnation that was ordered has come about, and ends the hold.
 async fn await_synced_and_unfence(agent: &AgentState, success: &str) -> Result<String, String> {
     poll_until(agent, START_TIMEOUT, startup_result).await?;
     send_supervisor_request(agent, ControlRequest::Unfence { operation_id: CF_COMPAT_OPERATION_ID, outcome: None })
@@ -294,7 +299,8 @@ async fn await_synced_and_unfence(agent: &AgentState, success: &str) -> Result<S
     Ok(success.into())
 }
 
-/// Whether a member that was ordered to start is Synced, or never will be.
+/// Returns `Some(Ok)` once a starting member is Synced, `Some(Err)` if it cannot get there, and `None` while it is
+/// still starting.
 fn startup_result(observation: &Observation) -> Option<Result<(), String>> {
     match (&observation.wsrep, observation.supervisor.status()) {
         (Some(wsrep), _) if wsrep.is_synced() => Some(Ok(())),
@@ -311,14 +317,14 @@ async fn send_supervisor_request(agent: &AgentState, request: ControlRequest) ->
     }
 }
 
-/// Looks again and again until the member is as wanted, cannot become so, or time is over.
+/// Polls the local observation until `condition` returns a result or `timeout` expires.
 async fn poll_until(
     agent: &AgentState,
     timeout: Duration,
     condition: impl Fn(&Observation) -> Option<Result<(), String>>,
 ) -> Result<(), String> {
     let started_at = Instant::now();
-    let mut detail = String::from("nothing was seen");
+    let mut detail = String::from("no status from galera-start");
     while started_at.elapsed() < timeout {
         if let Some(snapshot) = agent.await_fresh_snapshot().await {
             if let Some(result) = condition(&snapshot.observation) {
@@ -340,9 +346,8 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    // D4: the refusal is the answer.
     // Covers: D4
+    #[test]
     fn join_refusal_is_returned_immediately() {
         let waits = down_member(0, 9);
         assert_eq!(startup_result(&waits), None);

@@ -1,6 +1,8 @@
-//! Looking at the whole cluster from here: every ten seconds the other agents are asked, and the diagnosis of
-//! what they and this member say is kept for metrics. A change that two looks agree on goes into a journal and
-//! to the hooks. One thing only is done to the database: see [`forgotten_lock`].
+//! Background thread that polls all agents every ten seconds and diagnoses the cluster, for metrics and the status
+//! page. A diagnosis change that two consecutive polls confirm is journaled and passed to the operator's hooks.
+//!
+//! The thread's only action on the database is to kill an idle session whose table lock blocks the whole cluster; see
+//! [`lock_holder_kill`].
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
@@ -10,7 +12,6 @@ use anyhow::Result;
 use diagnostics::diagnosis::{ClusterCode, Diagnosis, diagnose};
 use diagnostics::forecast::{FailureForecast, ForecastUnavailable, forecast_failures};
 use host::agent_api::client::AgentClient;
-use host::agent_api::error_messages::AgentPollFailure;
 use host::config::MemberConfig;
 use host::journal::Journal;
 use host::operator_hooks::{self, OperatorHookKind};
@@ -23,14 +24,13 @@ use serde_json::json;
 
 use super::server::ObservationSnapshot;
 
-/// Pause between two looks.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// The same where the last look said something new: a verdict needs two that agree.
+/// Shorter poll interval, used while a new diagnosis awaits confirmation by a second poll.
 const CONFIRMATION_INTERVAL: Duration = Duration::from_secs(5);
-/// For so long after the agent began nothing is called a change: its own first looks say little.
+/// Time after the agent starts during which no diagnosis change is reported, because the first polls are unreliable.
 const STARTUP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
-/// What the last look found.
+/// The result of one poll of all members.
 #[derive(Debug)]
 pub(super) struct ClusterPoll {
     pub(super) diagnosis: Diagnosis,
@@ -38,25 +38,24 @@ pub(super) struct ClusterPoll {
     pub(super) peers: Vec<PeerStatus>,
     pub(super) wall_time: SystemTime,
     pub(super) polled_at: Instant,
-    /// When the look began, if another member serves clients and nothing hinders it.
+    /// Start time of the poll if it found another member healthy and able to write; otherwise `None`.
     pub(super) peer_served_at: Option<Instant>,
-    /// Members whose agents answered, this one too.
+    /// Number of members whose agent answered, including this one.
     pub(super) reachable_count: usize,
     pub(super) diagnosis_changes: u64,
     pub(super) hook_failures: u64,
-    /// How long the last orderly end of `galera-start` took.
+    /// Duration of the supervisor's last graceful shutdown.
     pub(super) last_leave_duration: Option<Duration>,
 }
 
-/// What all look at.
+/// The latest cluster poll, shared between threads. `None` until the first poll completes.
 pub(super) type SharedClusterPoll = Arc<Mutex<Option<Arc<ClusterPoll>>>>;
 
-/// What the last look found, once there was one.
 pub(super) fn latest_poll(shared: &SharedClusterPoll) -> Option<Arc<ClusterPoll>> {
     shared.lock().ok()?.clone()
 }
 
-/// Watches until the process ends.
+/// Starts the cluster polling thread. `own` supplies the local member's latest observation.
 pub(super) fn spawn_cluster_poller(
     config: MemberConfig,
     health_policy: HealthPolicy,
@@ -64,7 +63,7 @@ pub(super) fn spawn_cluster_poller(
 ) -> Result<SharedClusterPoll> {
     let shared = SharedClusterPoll::default();
     let thread_shared = Arc::clone(&shared);
-    std::thread::Builder::new().name("watcher".into()).spawn(move || {
+    std::thread::Builder::new().name("cluster-poller".into()).spawn(move || {
         let mut poller = ClusterPoller {
             journal: Journal::for_agent(&config.paths.state_dir),
             config,
@@ -87,7 +86,7 @@ struct ClusterPoller {
     config: MemberConfig,
     health_policy: HealthPolicy,
     journal: Journal,
-    /// What two looks agreed on.
+    /// The last diagnosis code on which two consecutive polls agreed.
     confirmed_code: Option<ClusterCode>,
     previous_code: Option<ClusterCode>,
     diagnosis_changes: u64,
@@ -96,6 +95,7 @@ struct ClusterPoller {
 }
 
 impl ClusterPoller {
+    /// Polls all members once and publishes the result. Returns the delay until the next poll.
     fn poll_cluster(
         &mut self,
         shared: &SharedClusterPoll,
@@ -112,11 +112,10 @@ impl ClusterPoller {
         peers.push(match &own {
             Some(own) => PeerStatus::from_observation(me, own.observation.clone()),
             None => {
-                let reason = AgentPollFailure::StaleObservation.to_string();
+                let reason = "the local agent has no recent observation of this member".to_owned();
                 PeerStatus::from_poll_result(me, PollResult::InvalidResponse(reason))
             }
         });
-        // In the order of the configuration.
         let config_index =
             |peer: &PeerStatus| self.config.cluster.members.iter().position(|m| m.name == peer.member.name);
         peers.sort_by_key(config_index);
@@ -154,7 +153,7 @@ impl ClusterPoller {
         if self.confirmed_code == Some(code) { POLL_INTERVAL } else { CONFIRMATION_INTERVAL }
     }
 
-    /// Where this fails, the next look finds the session again.
+    /// Kills a lock-holding session if it is still idle. After a failure, the next poll finds the session again.
     fn kill_idle_session(&self, session: u64) {
         let server = &self.config.mariadb;
         match sql::kill_session_if_idle(
@@ -164,11 +163,13 @@ impl ClusterPoller {
             lock_holder_kill::IDLE_LOCK_TIMEOUT,
         ) {
             Ok(Some(user)) => {
-                log::warn("session.ended", &[("session", &session), ("user", &user)]);
-                self.journal.record_event("session.ended", json!({"session": session, "user": user}));
+                log::warn("session.killed", &[("session", &session), ("user", &user)]);
+                self.journal.record_event("session.killed", json!({"session": session, "user": user}));
             }
             Ok(None) => {}
-            Err(e) => log::warn("session.not_ended", &[("session", &session), ("why", &sql::to_readable_error(e))]),
+            Err(e) => {
+                log::warn("session.kill_failed", &[("session", &session), ("reason", &sql::to_readable_error(e))])
+            }
         }
     }
 
@@ -176,13 +177,13 @@ impl ClusterPoller {
         let previous_code = self.confirmed_code.replace(diagnosis.code).map(|code| code.to_string());
         self.diagnosis_changes += 1;
         let (code, message) = (diagnosis.code.to_string(), diagnosis.finding.to_string());
-        log::info("diagnosis.changed", &[("code", &code), ("why", &message)]);
+        log::info("diagnosis.changed", &[("code", &code), ("reason", &message)]);
         let details = json!({
             "code": code,
-            "before": previous_code,
-            "sentence": message,
+            "previous_code": previous_code,
+            "message": message,
             "action": diagnosis.advice.first_steps_text(),
-            "never": diagnosis.advice.forbidden_action_text(),
+            "forbidden_action": diagnosis.advice.forbidden_action_text(),
             "confidence": diagnosis.confidence,
             "instance": self.config.instance,
             "cluster": self.config.cluster.name,
@@ -191,14 +192,14 @@ impl ClusterPoller {
         self.journal.record_event("diagnosis.changed", details.clone());
         let Some(hooks_config) = self.config.hooks.clone() else { return };
         let failures = Arc::clone(&self.hook_failures);
-        // A hook may take its time; the next look does not wait for it.
+        // Hooks can be slow and must not delay the next poll.
         let spawned = std::thread::Builder::new().name("hooks".into()).spawn(move || {
             let results = operator_hooks::run_hooks(&hooks_config, OperatorHookKind::OnDiagnosis, &details, &mut || ());
             let failed = results.iter().filter(|r| !r.succeeded()).count();
             failures.fetch_add(u64::try_from(failed).unwrap_or_default(), Ordering::Relaxed);
         });
         if let Err(e) = spawned {
-            log::warn("hook.not_run", &[("why", &e)]);
+            log::warn("hook.spawn_failed", &[("reason", &e)]);
         }
     }
 }

@@ -1,5 +1,6 @@
-//! Standing aside: proxies send no new clients here, and keep those that are connected. It is kept in memory and for
-//! seconds only, so it ends by itself whatever becomes of whoever asked.
+//! Client draining for switchovers: proxies send no new clients to a draining member but keep existing connections.
+//!
+//! A drain request is a short lease kept in memory, so it expires if the requester dies.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -17,13 +18,12 @@ use protocol::rules::switchover::ProxyStatus;
 
 use super::server::{AgentState, JsonBody};
 
-/// By this header a proxy of this release says who its writer is.
+/// Health check header in which a proxy of this release reports its name and current writer.
 const PROXY_STATUS_HEADER: &str = "x-galera-proxy";
-/// By this one it shows that it is one: health needs no password.
+/// Health check header that authenticates a proxy, since the health route itself needs no credentials.
 const PROXY_KEY_HEADER: &str = "x-galera-proxy-key";
-/// A proxy that has not checked for so long is gone.
+/// A proxy is forgotten if it sends no health check for this long.
 const PROXY_EXPIRY: Duration = Duration::from_secs(5);
-/// More are not kept in memory.
 const MAX_TRACKED_PROXIES: usize = 64;
 
 #[derive(Debug, Default)]
@@ -31,7 +31,7 @@ pub(super) struct ClientDrainTracker(Mutex<ClientDrainState>);
 
 #[derive(Debug, Default)]
 struct ClientDrainState {
-    /// When each order last asked for it.
+    /// Active drain requests: the time of the last renewal, and the requester's operation ID.
     drain_requests: Vec<(Instant, Option<Uuid>)>,
     proxies: Vec<(Instant, ProxyStatus)>,
 }
@@ -44,7 +44,7 @@ impl ClientDrainTracker {
         state
     }
 
-    /// Returns whether that changes anything for the proxies.
+    /// Adds, renews or removes one operation's drain request. Returns `true` if the member starts or stops draining.
     fn set_draining(&self, operation_id: Option<Uuid>, on: bool) -> bool {
         let requests = &mut self.lock_and_expire().drain_requests;
         let before = requests.is_empty();
@@ -53,7 +53,8 @@ impl ClientDrainTracker {
         before != requests.is_empty()
     }
 
-    /// Notes a check of health. Returns whether it is a proxy's, and the answer is that this member stands aside.
+    /// Records the proxy status that a health check carries. Returns `true` if the check comes from an authenticated
+    /// proxy and must be answered with "draining".
     pub(super) fn on_health_check(
         &self,
         headers: &HeaderMap,
@@ -89,8 +90,8 @@ pub(super) async fn handle_drain_clients(
         Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
     };
     if agent.client_drain.set_draining(operation_id, draining) {
-        // The disk that the log is on may hang.
-        tokio::task::spawn_blocking(move || log::info("aside.changed", &[("on", &draining)]));
+        // Log on a blocking thread, because the log disk may hang.
+        tokio::task::spawn_blocking(move || log::info("draining.changed", &[("on", &draining)]));
     }
     handle_list_proxies(State(agent)).await
 }
@@ -99,12 +100,14 @@ pub(super) async fn handle_close_idle_connections(
     State(agent): State<Arc<AgentState>>,
     body: JsonBody<CloseSessionsBody>,
 ) -> Response {
-    let up_to = match body {
+    let max_session_id = match body {
         Ok(Json(body)) => body.max_session_id,
         Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
     };
-    match tokio::task::spawn_blocking(move || client_drain::close_idle_sessions(&agent.member_config.mariadb, up_to))
-        .await
+    match tokio::task::spawn_blocking(move || {
+        client_drain::close_idle_sessions(&agent.member_config.mariadb, max_session_id)
+    })
+    .await
     {
         Ok(Ok(open)) => Json(open).into_response(),
         Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),

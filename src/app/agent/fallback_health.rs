@@ -1,5 +1,6 @@
-//! A member that is out, or held down after a stall, serves where no other one does. Clients have no writer until it
-//! knows that, so it asks the others each second.
+//! Last-resort health: a member that is out of rotation, or is diverting clients after a write stall, still takes
+//! clients if no other member can. Clients have no writer until the member notices that, so it polls its peers every
+//! second while it is refusing clients.
 
 use std::collections::BTreeMap;
 use std::sync::mpsc::SyncSender;
@@ -15,14 +16,16 @@ use protocol::rules::switchover::any_proxy_draining;
 use protocol::types::observation::Observation;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// So long a member is taken to serve on while its agent does not answer: as long as Galera waits for a member.
+/// Time for which a peer still counts as serving after its agent stops answering. Matches Galera's suspect timeout.
 const UNREACHABLE_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
+/// Tracks whether another member is serving clients. Holds `None` unless this member is refusing clients.
 #[derive(Debug, Clone, Default)]
 pub(super) struct FallbackHealthMonitor(Arc<Mutex<Option<bool>>>);
 
 impl FallbackHealthMonitor {
-    /// Looks until the process ends, and has health judged anew by `nudge` at each change.
+    /// Starts the polling thread. It signals `wake_observer` whenever the result changes, so that health is
+    /// re-evaluated at once.
     pub(super) fn spawn(
         config: MemberConfig,
         policy: HealthPolicy,
@@ -31,7 +34,7 @@ impl FallbackHealthMonitor {
     ) -> Result<FallbackHealthMonitor> {
         let monitor = FallbackHealthMonitor::default();
         let shared = Arc::clone(&monitor.0);
-        std::thread::Builder::new().name("reserve".into()).spawn(move || {
+        std::thread::Builder::new().name("fallback-health".into()).spawn(move || {
             let mut last_serving = BTreeMap::new();
             loop {
                 let peer_serving =
@@ -42,7 +45,7 @@ impl FallbackHealthMonitor {
                 if std::mem::replace(&mut *shared.lock().unwrap_or_else(PoisonError::into_inner), peer_serving)
                     != peer_serving
                 {
-                    // A nudge that is there already serves as well.
+                    // If the channel is full, a wakeup is already pending.
                     let _ = wake_observer.try_send(());
                 }
                 std::thread::sleep(POLL_INTERVAL);
@@ -51,15 +54,18 @@ impl FallbackHealthMonitor {
         Ok(monitor)
     }
 
-    /// Whether another member takes new clients; known only while this one keeps them away, or is alone in its group.
+    /// Returns whether another member accepts new clients. The answer is known (`Some`) only while this member is
+    /// refusing clients or is the only data member in its component.
     pub(super) fn is_another_member_serving(&self, own: &Observation) -> Option<bool> {
         let alone = own.wsrep.as_ref().is_some_and(|wsrep| wsrep.data_member_count() == 1);
         if alone { Some(false) } else { *self.0.lock().unwrap_or_else(PoisonError::into_inner) }
     }
 }
 
-/// One that stands aside does not count: so its clients can come here before it stops. `served` has when each
-/// member last did.
+/// Polls the peers and returns whether any is serving clients. `last_serving` maps each member index to the time when
+/// that member was last seen serving.
+///
+/// A draining peer does not count, so that its clients can move to this member before it stops.
 fn poll_for_serving_peer(
     config: &MemberConfig,
     policy: HealthPolicy,

@@ -1,5 +1,5 @@
-//! What this member keeps of maintenance: written by persons through the API, taken over from the other members'
-//! agents, and ended by itself where its time is over and all is well.
+//! This member's maintenance mode records. Operators write them through the API, and agents copy newer records from
+//! each other. An expired maintenance ends automatically once the cluster is healthy.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -11,7 +11,6 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use diagnostics::maintenance_exit::expire_maintenance_records;
 use host::agent_api::client::AgentClient;
-use host::agent_api::error_messages::{AgentErrorMessage, MaintenanceChangeSource};
 use host::agent_api::responses::error_response;
 use host::agent_api::routes::{AcceptedResponse, MaintenanceBody, MaintenanceOverrideBody};
 use host::clock::unix_time_secs;
@@ -19,7 +18,6 @@ use host::config::MemberConfig;
 use host::control_socket::ControlRequest;
 use host::journal::Journal;
 use host::log;
-use host::log_reason::LogReason;
 use host::state_store::StateStore;
 use protocol::types::maintenance::{LocalMaintenance, MaintenanceRecord, MaintenanceRecords, MaintenanceScope};
 use protocol::types::member::Member;
@@ -27,12 +25,12 @@ use serde_json::json;
 
 use super::server::{AgentState, JsonBody, forward_to_supervisor};
 
-/// How often the others are asked what they know.
+/// Interval at which the other agents are polled for newer maintenance records.
 const PEER_POLL_INTERVAL: Duration = Duration::from_secs(4);
-/// How often it is told again that a maintenance should be over.
+/// Interval between `maintenance.expired` warnings while an expired maintenance is still on.
 const EXPIRY_REMINDER_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// The one writer of this member's notices.
+/// The only writer of this member's maintenance records.
 #[derive(Debug)]
 pub(super) struct MaintenanceManager {
     config: MemberConfig,
@@ -41,18 +39,17 @@ pub(super) struct MaintenanceManager {
     write_lock: Mutex<()>,
 }
 
-/// Why notices were not taken.
+/// The reason why an operator's update of the maintenance records was rejected.
 enum MaintenanceUpdateError {
-    /// They make no sense.
+    /// A record failed validation.
     Invalid(String),
-    /// Something else holds already.
+    /// A newer record exists, or the stored records are unreadable.
     Refused(String),
-    /// They could not be written.
     WriteFailed(anyhow::Error),
 }
 
 impl MaintenanceManager {
-    /// Begins to listen to the others.
+    /// Creates the manager and starts the thread that merges the peers' records and ends expired maintenance.
     pub(super) fn spawn(config: &MemberConfig) -> Result<Arc<MaintenanceManager>> {
         let store = StateStore::in_dir(&config.paths.state_dir);
         let journal = Journal::in_dir(store.dir());
@@ -82,7 +79,7 @@ impl MaintenanceManager {
         self.config.cluster.member(name).is_some()
     }
 
-    /// Notices that a person sends. All are taken, or none.
+    /// Stores the records that an operator sent, either all or none. Returns a description of them.
     fn apply_operator_update(&self, body: MaintenanceBody) -> Result<String, MaintenanceUpdateError> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let (now, mut local) = (unix_time_secs(), self.load_local_state());
@@ -97,44 +94,48 @@ impl MaintenanceManager {
         }
         if let Some(reason) = &local.read_error {
             if !body.replace_unreadable {
-                return Err(MaintenanceUpdateError::Refused(
-                    AgentErrorMessage::MaintenanceUnreadable(&reason).to_string(),
-                ));
+                return Err(MaintenanceUpdateError::Refused(format!(
+                    "this member's maintenance records are unreadable: {reason}"
+                )));
             }
-            log::warn("maintenance.set_aside", &[("why", reason)]);
-            self.journal.record_event("maintenance.set_aside", json!({ "why": reason }));
+            log::warn("maintenance.file_quarantined", &[("reason", reason)]);
+            self.journal.record_event("maintenance.file_quarantined", json!({ "reason": reason }));
             self.store.quarantine_corrupt_maintenance_file().map_err(MaintenanceUpdateError::WriteFailed)?;
             local = self.load_local_state();
         }
         let newer = body.records.iter().find_map(|n| local.records.for_scope(&n.scope).filter(|known| *known > n));
         if let Some(known) = newer {
-            return Err(MaintenanceUpdateError::Refused(AgentErrorMessage::NewerMaintenanceRecord(known).to_string()));
+            return Err(MaintenanceUpdateError::Refused(format!(
+                "a newer maintenance record exists (revision {}): {known}",
+                known.revision
+            )));
         }
         let after = local.records.clone().merged_with(&body.records);
-        self.persist_records(&local.records, &after, &MaintenanceChangeSource::Operator.to_string())
-            .map_err(MaintenanceUpdateError::WriteFailed)?;
+        self.persist_records(&local.records, &after, "an operator").map_err(MaintenanceUpdateError::WriteFailed)?;
         let descriptions: Vec<String> = body.records.iter().map(MaintenanceRecord::to_string).collect();
         Ok(descriptions.join("; "))
     }
 
-    /// Writes what has changed, and tells it.
+    /// Saves `after` if it differs from `before`, and logs and journals each changed record. `from` names the source of
+    /// the change.
     fn persist_records(&self, before: &MaintenanceRecords, after: &MaintenanceRecords, from: &str) -> Result<()> {
         if before == after {
             return Ok(());
         }
-        self.store.save_maintenance(after).context("keep the notices of maintenance")?;
+        self.store.save_maintenance(after).context("save the maintenance records")?;
         for record in after.iter().filter(|n| before.for_scope(&n.scope) != Some(n)) {
             let event = if record.is_on() { "maintenance.on" } else { "maintenance.off" };
             log::warn(
                 event,
-                &[("scope", &record.scope), ("epoch", &record.revision), ("from", &from), ("notice", record)],
+                &[("scope", &record.scope), ("revision", &record.revision), ("from", &from), ("record", record)],
             );
-            self.journal.record_event(event, json!({ "from": from, "notice": record }));
+            self.journal.record_event(event, json!({ "from": from, "record": record }));
         }
         Ok(())
     }
 
-    /// Takes over what the others know better. What cannot be read here is left to a person.
+    /// Adopts newer records from the other members. Does nothing if the local file is unreadable, which an operator
+    /// must resolve.
     fn merge_peer_records(&self) {
         let others: Vec<&Member> =
             self.config.cluster.members.iter().filter(|m| m.name != self.config.instance).collect();
@@ -147,21 +148,18 @@ impl MaintenanceManager {
             }
             let theirs = remote.records.retain_members(|name| self.is_member(name));
             let after = local.records.clone().merged_with(&theirs);
-            self.persist_or_log_error(
-                &local.records,
-                &after,
-                &MaintenanceChangeSource::Agent(&member.name).to_string(),
-            );
+            self.persist_or_log_error(&local.records, &after, &format!("the agent of {}", member.name));
         }
     }
 
     fn persist_or_log_error(&self, before: &MaintenanceRecords, after: &MaintenanceRecords, from: &str) {
         if let Err(e) = self.persist_records(before, after, from) {
-            log::error("maintenance.not_kept", &[("why", &format!("{e:#}"))]);
+            log::error("maintenance.save_failed", &[("reason", &format!("{e:#}"))]);
         }
     }
 
-    /// A maintenance whose time is over ends only where all is well; the first member that is seen looks.
+    /// Ends expired maintenance if the cluster is healthy, and otherwise logs a periodic reminder. Only the first
+    /// reachable member in configuration order ends it.
     fn expire_records(&self, last_reminder: &mut Option<Instant>) {
         let now = unix_time_secs();
         let local = self.load_local_state();
@@ -182,14 +180,15 @@ impl MaintenanceManager {
             let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
             let before = self.load_local_state();
             let merged = before.records.clone().merged_with(&after);
-            self.persist_or_log_error(&before.records, &merged, &MaintenanceChangeSource::Expiry.to_string());
+            self.persist_or_log_error(&before.records, &merged, "expiry");
         }
         let still_expired = self.load_local_state().records.iter().any(|n| n.is_expired(now));
         if still_expired && last_reminder.is_none_or(|at| at.elapsed() > EXPIRY_REMINDER_INTERVAL) {
             *last_reminder = Some(Instant::now());
             for record in expired {
-                log::warn("maintenance.expired", &[("notice", record), ("why", &LogReason::MaintenanceStillOn)]);
-                self.journal.record_event("maintenance.expired", json!({ "notice": record }));
+                let reason = "maintenance stays on until the cluster is healthy or an operator ends it";
+                log::warn("maintenance.expired", &[("record", record), ("reason", &reason)]);
+                self.journal.record_event("maintenance.expired", json!({ "record": record }));
             }
         }
     }

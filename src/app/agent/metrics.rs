@@ -1,7 +1,7 @@
-//! `GET /metrics`: what monitoring should know of this member, and what this member thinks of the cluster.
+//! `GET /metrics`: Prometheus metrics for this member and its diagnosis of the cluster.
 //!
-//! Everything comes from the last observation and the last round of asking the peers, so a scrape costs no
-//! more than its text. Labels have few values: sentences are in the API and in the logs.
+//! All values come from the latest observation and cluster poll, so a scrape causes no SQL queries or network calls.
+//! Labels have low cardinality; free-text messages are available only in the API and the logs.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -24,14 +24,12 @@ use super::cluster_poller::ClusterPoll;
 use super::prometheus_text::{MetricType, MetricsWriter};
 use super::server::AgentState;
 
-/// Everything that a page of metrics is made of.
+/// The data from which a `/metrics` response is rendered.
 pub(super) struct MetricsInput<'a> {
     pub(super) observation: &'a Observation,
     pub(super) health: &'a MemberHealth,
     pub(super) global_status: &'a GlobalStatus,
-    /// Seconds since it was looked.
     pub(super) observation_age_secs: f64,
-    /// Seconds since the position last grew.
     pub(super) position_age_secs: f64,
     pub(super) cluster_poll: Option<&'a ClusterPoll>,
 }
@@ -51,7 +49,8 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> Response {
             position_age_secs: snapshot.position_age().as_secs_f64(),
             cluster_poll: cluster_poll.as_deref(),
         }),
-        // Something on the VM hangs; the agent itself still says so.
+        // No recent observation, so something on the VM is hanging. Report that, along with the agent's process
+        // metrics.
         None => {
             let mut writer = MetricsWriter::default();
             writer.write_bool("mariadb_galera_observed", OBSERVED_HELP, false);
@@ -64,25 +63,31 @@ async fn handle_metrics(State(agent): State<Arc<AgentState>>) -> Response {
 
 const OBSERVED_HELP: &str = "Whether the agent has a recent observation of its member.";
 
-/// The page.
+/// Renders all metrics in the Prometheus text format.
 pub(super) fn render_metrics(input: &MetricsInput) -> String {
     let mut writer = MetricsWriter::default();
     writer.write_bool("mariadb_galera_observed", OBSERVED_HELP, true);
     let gauge = MetricType::Gauge;
     let member = &input.observation.member;
     let labels = [("cluster", member.cluster_name.as_str()), ("member", &member.name), ("version", &member.version)];
-    writer.write_sample(gauge, "mariadb_galera_info", "Which member this is.", &labels, 1.0);
+    writer.write_sample(
+        gauge,
+        "mariadb_galera_info",
+        "Cluster name, member name and release version, as labels. Always 1.",
+        &labels,
+        1.0,
+    );
     writer.write_number(
         gauge,
         "mariadb_galera_observation_age_seconds",
-        "Since the member was last looked at.",
+        "Age of the agent's latest observation of this member, in seconds.",
         Some(input.observation_age_secs),
     );
     let in_maintenance =
         ClusterMaintenance::from_observations([input.observation]).active_for_member(&member.name).is_some();
     writer.write_bool(
         "mariadb_galera_maintenance",
-        "Whether maintenance of this member or the cluster is on.",
+        "Whether maintenance mode is on for this member or the whole cluster.",
         in_maintenance,
     );
     write_server_metrics(&mut writer, input);
@@ -104,12 +109,12 @@ fn write_server_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
     let observation = input.observation;
     writer.write_bool(
         "mariadb_galera_mariadbd_running",
-        "Whether mariadbd runs.",
+        "Whether mariadbd is running, not counting offline runs such as --wsrep-recover.",
         observation.process.as_ref().is_some_and(|p| !p.is_offline_run),
     );
     writer.write_bool(
         "mariadb_galera_sql_open",
-        "Whether a fresh connection was answered.",
+        "Whether the agent's latest new SQL connection to mariadbd succeeded.",
         matches!(observation.sql, SqlProbe::Open { .. }),
     );
     let latency = match observation.sql {
@@ -119,73 +124,92 @@ fn write_server_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
     writer.write_number(
         MetricType::Gauge,
         "mariadb_galera_sql_seconds",
-        "How long a fresh connection took to answer.",
+        "Latency of the agent's latest new SQL connection to mariadbd, in seconds.",
         latency,
     );
-    writer.write_bool("mariadb_galera_fit", "Whether clients may be sent to this member.", input.health.healthy);
+    writer.write_bool(
+        "mariadb_galera_healthy",
+        "Whether this member passes the health check and may receive clients.",
+        input.health.healthy,
+    );
     writer.write_sample(
         MetricType::Gauge,
         "mariadb_galera_health",
-        "Health in one word.",
-        &[("word", input.health.state.code())],
+        "This member's health check result, in the code label. Always 1.",
+        &[("code", input.health.state.code())],
         1.0,
     );
     writer.write_number(
         MetricType::Gauge,
-        "mariadb_galera_deaths_in_a_row",
-        "How often mariadbd died by itself since it was last Synced, or stopped by somebody.",
+        "mariadb_galera_consecutive_crashes",
+        "Number of mariadbd crashes since it was last Synced or deliberately stopped.",
         Some(f64::from(observation.crashes.consecutive)),
     );
     writer.write_number(
         MetricType::Counter,
-        "mariadb_galera_deaths_total",
-        "How often mariadbd died by itself since the agent began.",
+        "mariadb_galera_crashes_total",
+        "Number of mariadbd crashes since the agent started.",
         Some(observation.crashes.total as f64),
     );
 }
 
-/// Under the names of Prometheus' mysqld_exporter, which dashboards know.
+/// Writes server status and variables under mysqld_exporter's metric names, so that existing dashboards work.
 fn write_mysqld_exporter_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
     let up = input.observation.wsrep.is_some();
-    writer.write_bool("mysql_up", "Whether the server tells its status.", up);
+    writer.write_bool("mysql_up", "Whether mariadbd answered the agent's latest status query.", up);
     for (kind, from, names) in
         [(MetricType::Untyped, "status", STATUS_NAMES), (MetricType::Gauge, "variables", VARIABLE_NAMES)]
     {
         for name in names {
             let value = input.global_status.get_u64(name).filter(|_| up).map(|value| value as f64);
-            writer.write_number(kind, &format!("mysql_global_{from}_{name}"), "As the server tells it.", value);
+            let help = "Value from SHOW GLOBAL STATUS or SHOW GLOBAL VARIABLES, named as in mysqld_exporter.";
+            writer.write_number(kind, &format!("mysql_global_{from}_{name}"), help, value);
         }
     }
 }
 
 fn write_supervisor_metrics(writer: &mut MetricsWriter, supervisor: Option<&SupervisorStatus>) {
-    writer.write_bool("mariadb_galera_supervisor_running", "Whether galera-start answers.", supervisor.is_some());
+    writer.write_bool(
+        "mariadb_galera_supervisor_running",
+        "Whether the supervisor (galera-start) is running and answering.",
+        supervisor.is_some(),
+    );
     let Some(supervisor) = supervisor else { return };
     let phase = format!("{:?}", supervisor.phase).to_lowercase();
     writer.write_sample(
         MetricType::Gauge,
         "mariadb_galera_phase",
-        "What galera-start is doing.",
+        "Current phase of the supervisor (galera-start), in the phase label. Always 1.",
         &[("phase", &phase)],
         1.0,
     );
     let seconds = supervisor.phase_elapsed_secs as f64;
-    writer.write_number(MetricType::Gauge, "mariadb_galera_phase_seconds", "For how long.", Some(seconds));
+    writer.write_number(
+        MetricType::Gauge,
+        "mariadb_galera_phase_seconds",
+        "Seconds that the supervisor (galera-start) has spent in its current phase.",
+        Some(seconds),
+    );
     if let Some(reason) = wait_reason_label(supervisor) {
-        let help = "For how long something has been waited for, and what.";
-        writer.write_sample(MetricType::Gauge, "mariadb_galera_waiting_seconds", help, &[("for", reason)], seconds);
+        let help =
+            "Seconds that the supervisor has been waiting; the reason label says for what. Absent while serving.";
+        writer.write_sample(MetricType::Gauge, "mariadb_galera_waiting_seconds", help, &[("reason", reason)], seconds);
     }
-    writer.write_bool("mariadb_galera_held", "Whether an order holds this member.", supervisor.fence.is_some());
+    writer.write_bool(
+        "mariadb_galera_fenced",
+        "Whether an operation such as a bootstrap or a rolling restart has fenced this member.",
+        supervisor.fence.is_some(),
+    );
 }
 
-/// What a member waits for, in a few words that never vary.
+/// Returns the `reason` label of `mariadb_galera_waiting_seconds`, or `None` if the member is serving.
 fn wait_reason_label(supervisor: &SupervisorStatus) -> Option<&'static str> {
     match supervisor.phase {
         SupervisorPhase::Serving => None,
         SupervisorPhase::Preparing => Some("data directory"),
         SupervisorPhase::RecoveringPosition => Some("position"),
-        SupervisorPhase::Fenced => Some("order"),
-        SupervisorPhase::Waiting if supervisor.join_refusal.is_some() => Some("person"),
+        SupervisorPhase::Fenced => Some("fence"),
+        SupervisorPhase::Waiting if supervisor.join_refusal.is_some() => Some("operator"),
         SupervisorPhase::Waiting => Some("members"),
         SupervisorPhase::Starting => Some("mariadbd to open SQL"),
         SupervisorPhase::Stopping => Some("mariadbd to end"),
@@ -195,74 +219,92 @@ fn wait_reason_label(supervisor: &SupervisorStatus) -> Option<&'static str> {
 fn write_galera_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
     let gauge = MetricType::Gauge;
     if let Some(wsrep) = &input.observation.wsrep {
-        writer.write_bool("mariadb_galera_primary", "Whether it is in a component with quorum.", wsrep.is_primary());
-        writer.write_bool("mariadb_galera_synced", "Whether it is Synced in it and ready.", wsrep.is_synced());
+        writer.write_bool(
+            "mariadb_galera_primary",
+            "Whether this member is in a primary component.",
+            wsrep.is_primary(),
+        );
+        writer.write_bool(
+            "mariadb_galera_synced",
+            "Whether this member is Synced and ready in a primary component.",
+            wsrep.is_synced(),
+        );
         let number = |value: u64| Some(value as f64);
         writer.write_number(
             gauge,
             "mariadb_galera_local_state",
-            "wsrep_local_state.",
+            "wsrep_local_state of this member: 1 Joining, 2 Donor/Desynced, 3 Joined, 4 Synced.",
             Some(f64::from(wsrep.local_state_number())),
         );
         writer.write_number(
             gauge,
             "mariadb_galera_cluster_size",
-            "Members of its component.",
+            "Number of nodes in this member's Galera component (wsrep_cluster_size).",
             Some(f64::from(wsrep.cluster_size)),
         );
         writer.write_number(
             gauge,
             "mariadb_galera_view_number",
-            "wsrep_cluster_conf_id.",
+            "Number of the current Galera view, which increases with each membership change (wsrep_cluster_conf_id).",
             wsrep.cluster_conf_id.and_then(number),
         );
         writer.write_number(
             gauge,
             "mariadb_galera_receive_queue",
-            "Transactions that wait to be applied here.",
+            "Number of write sets waiting to be applied on this member (wsrep_local_recv_queue).",
             number(wsrep.local_recv_queue),
         );
         writer.write_bool(
             "mariadb_galera_flow_control_active",
-            "Whether replication stands still for flow control.",
+            "Whether flow control is currently pausing replication.",
             wsrep.flow_control_active,
         );
         writer.write_bool(
             "mariadb_galera_flow_control_requested",
-            "Whether this member asks for that.",
+            "Whether this member is currently requesting flow control.",
             wsrep.flow_control_requested,
         );
         writer.write_number(
             gauge,
-            "mariadb_galera_desync_reasons",
-            "Reasons to be desynced.",
+            "mariadb_galera_desync_count",
+            "Number of operations that currently keep this member desynced (wsrep_desync_count).",
             Some(f64::from(wsrep.desync_count)),
         );
     }
     let seqno = input.observation.position_status.position().map(|p| p.seqno() as f64);
-    writer.write_number(gauge, "mariadb_galera_seqno", "The last transaction of this member.", seqno);
+    writer.write_number(
+        gauge,
+        "mariadb_galera_seqno",
+        "Seqno of the last transaction committed on this member.",
+        seqno,
+    );
     writer.write_bool(
         "mariadb_galera_position_known",
-        "Whether its position is known.",
+        "Whether this member's Galera position is known, or the member is known to have no data.",
         matches!(input.observation.position_status, PositionStatus::Known { .. } | PositionStatus::Empty),
     );
     writer.write_number(
         gauge,
         "mariadb_galera_position_age_seconds",
-        "Since its position was last seen to change.",
+        "Seconds since the agent last saw this member's Galera position change.",
         Some(input.position_age_secs),
     );
     let expected = input.observation.member.expected_members.len() as f64;
-    writer.write_number(gauge, "mariadb_galera_expected_members", "Members that the deployment has.", Some(expected));
+    writer.write_number(
+        gauge,
+        "mariadb_galera_expected_members",
+        "Number of members configured in the BOSH deployment.",
+        Some(expected),
+    );
     let mut bootstraps: BTreeMap<String, f64> = BTreeMap::new();
     for epoch in input.observation.member_state.epoch_history.epochs() {
         let proof: String = epoch.proof.chars().take_while(char::is_ascii_alphanumeric).collect();
-        // Those found running, or begun by hand, have a sentence in place of a proof.
+        // Epochs that were found running or bootstrapped manually have a lowercase description instead of a proof name.
         let rule = proof.chars().next().is_some_and(char::is_uppercase);
         *bootstraps.entry(if rule { proof } else { "none".into() }).or_default() += 1.0;
     }
     for (proof, times) in &bootstraps {
-        let help = "Incarnations in this member's lineage, by what proved that they might begin.";
+        let help = "Number of bootstraps in this member's epoch history, by the proof that allowed them.";
         writer.write_sample(MetricType::Counter, "mariadb_galera_bootstraps_total", help, &[("proof", proof)], *times);
     }
 }
@@ -272,26 +314,26 @@ fn write_host_metrics(writer: &mut MetricsWriter, observation: &Observation) {
     writer.write_number(
         gauge,
         "mariadb_galera_disk_free_bytes",
-        "Free for the data directory.",
+        "Free bytes on the data directory's file system.",
         host.free_bytes.map(|b| b as f64),
     );
     writer.write_number(
         gauge,
         "mariadb_galera_disk_free_inodes",
-        "Free inodes there.",
+        "Free inodes on the data directory's file system.",
         host.free_inodes.map(|b| b as f64),
     );
     let sync = host.write_latency_ms.map(|ms| ms as f64 / 1000.0);
     writer.write_number(
         gauge,
         "mariadb_galera_disk_sync_seconds",
-        "How long a small write and fsync took there.",
+        "Duration of a small test write and fsync on the data disk, in seconds.",
         sync,
     );
     writer.write_number(
         gauge,
         "mariadb_galera_certificate_days",
-        "How many days the first certificate has that ends.",
+        "Days until the first of this member's TLS certificates expires; negative if it has expired.",
         host.next_expiring_certificate.as_ref().map(|certificate| certificate.days_left as f64),
     );
     write_backup_metrics(writer, observation);
@@ -300,7 +342,7 @@ fn write_host_metrics(writer: &mut MetricsWriter, observation: &Observation) {
         .any(|fault| fault.is_some());
     writer.write_bool(
         "mariadb_galera_disk_fault",
-        "Whether a write hangs or fails: of data, temporary files, logs.",
+        "Whether a test write hangs or fails in the data, temporary or log directory.",
         fault,
     );
     for peer in &observation.peer_ports {
@@ -310,7 +352,7 @@ fn write_host_metrics(writer: &mut MetricsWriter, observation: &Observation) {
             writer.write_sample(
                 gauge,
                 "mariadb_galera_peer_reachable",
-                "Whether a TCP connect to a peer succeeds.",
+                "Whether this member can open a TCP connection to a peer's agent port or Galera port.",
                 &labels,
                 open,
             );
@@ -324,46 +366,63 @@ fn write_cluster_metrics(writer: &mut MetricsWriter, input: &MetricsInput, clust
     writer.write_sample(
         gauge,
         "mariadb_galera_diagnosis",
-        "The cluster, as this member sees it.",
+        "This agent's diagnosis of the cluster, in the code label. Always 1.",
         &[("code", &code)],
         1.0,
     );
     let own = diagnosis.members.iter().find(|m| m.name == input.observation.member.name);
     if let Some(own) = own {
         let code = own.code.to_string();
-        writer.write_sample(gauge, "mariadb_galera_member_diagnosis", "This member.", &[("code", &code)], 1.0);
+        writer.write_sample(
+            gauge,
+            "mariadb_galera_member_diagnosis",
+            "This agent's diagnosis of its own member, in the code label. Always 1.",
+            &[("code", &code)],
+            1.0,
+        );
     }
     let mut warnings: Vec<String> = diagnosis.warnings.iter().map(|w| w.code().to_string()).collect();
     warnings.sort();
     warnings.dedup();
     for code in &warnings {
-        writer.write_sample(gauge, "mariadb_galera_warning", "What should be known besides.", &[("code", code)], 1.0);
+        writer.write_sample(
+            gauge,
+            "mariadb_galera_warning",
+            "Active cluster warnings, one series for each warning code. Always 1.",
+            &[("code", code)],
+            1.0,
+        );
     }
     writer.write_number(
         gauge,
-        "mariadb_galera_members_seen",
-        "Members whose agents answer this one.",
+        "mariadb_galera_members_reachable",
+        "Number of members whose agent answered this agent's latest poll, including itself.",
         Some(cluster_poll.reachable_count as f64),
     );
     let age = cluster_poll.polled_at.elapsed().as_secs_f64();
-    writer.write_number(gauge, "mariadb_galera_diagnosis_age_seconds", "Since the members were last asked.", Some(age));
+    writer.write_number(
+        gauge,
+        "mariadb_galera_diagnosis_age_seconds",
+        "Seconds since this agent last polled all members and diagnosed the cluster.",
+        Some(age),
+    );
     let leave = cluster_poll.last_leave_duration.map(|d| d.as_secs_f64());
     writer.write_number(
         gauge,
         "mariadb_galera_last_leave_seconds",
-        "How long the last drain, or other stop of galera-start, took.",
+        "Duration of the last BOSH drain or other graceful stop of galera-start, in seconds.",
         leave,
     );
     writer.write_number(
         MetricType::Counter,
         "mariadb_galera_diagnosis_changes_total",
-        "Changes since the agent began.",
+        "Number of confirmed changes of the cluster diagnosis since the agent started.",
         Some(cluster_poll.diagnosis_changes as f64),
     );
     writer.write_number(
         MetricType::Counter,
         "mariadb_galera_hook_failures_total",
-        "Hooks that failed since the agent began.",
+        "Number of operator hooks that failed on a diagnosis change since the agent started.",
         Some(cluster_poll.hook_failures as f64),
     );
 }
@@ -372,21 +431,22 @@ fn write_forecast_metrics(writer: &mut MetricsWriter, forecast: &FailureForecast
     let gauge = MetricType::Gauge;
     for (kind, cases) in forecast.cases_by_kind() {
         let worst = cases.iter().map(|case| case.severity() as u8).max().unwrap_or_default();
-        let help = "The worst of such failures: 0 goes on, 1 stops and returns automatically, 2 needs an operator.";
+        let help = "Worst predicted outcome of this kind of failure: 0 the cluster keeps serving, 1 outage with \
+                    automatic recovery, 2 outage that needs an operator.";
         writer.write_sample(gauge, "mariadb_galera_forecast", help, &[("failure", kind.as_str())], f64::from(worst));
     }
     for (kind, cases) in forecast.cases_by_kind() {
         let loses = f64::from(cases.iter().any(|case| case.commit_loss.is_some()));
-        let help = "Whether such a failure may lose acknowledged commits.";
+        let help = "Whether this kind of failure is predicted to risk losing acknowledged commits.";
         writer.write_sample(gauge, "mariadb_galera_forecast_loses_commits", help, &[("failure", kind.as_str())], loses);
     }
     let (ist, sst) = (forecast.transfers.ist_window_secs(), forecast.transfers.sst_duration_secs());
-    let help = "For how long a member may be away and still get an IST.";
+    let help = "Estimated seconds that a member can be down and still rejoin by IST instead of SST.";
     writer.write_number(gauge, "mariadb_galera_forecast_ist_window_seconds", help, ist.map(|value| value as f64));
     writer.write_number(
         gauge,
         "mariadb_galera_forecast_sst_seconds",
-        "About how long an SST takes.",
+        "Estimated duration of an SST, in seconds.",
         sst.map(|value| value as f64),
     );
 }
@@ -398,7 +458,7 @@ fn write_process_metrics(writer: &mut MetricsWriter) {
     writer.write_number(
         MetricType::Gauge,
         "process_resident_memory_bytes",
-        "Memory of the agent.",
+        "Resident memory of the agent process, in bytes.",
         resident.map(|kib| kib * 1024.0),
     );
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
@@ -408,12 +468,12 @@ fn write_process_metrics(writer: &mut MetricsWriter) {
     writer.write_number(
         MetricType::Counter,
         "process_cpu_seconds_total",
-        "CPU time of the agent.",
+        "User and system CPU time of the agent process, in seconds.",
         ticks.map(|t| t / 100.0),
     );
 }
 
-/// As this member's job `backup` sees them. The best of all members is the cluster's.
+/// Writes the metrics of the `backup` job on this VM. For a cluster-wide figure, take the best value across members.
 fn write_backup_metrics(writer: &mut MetricsWriter, observation: &Observation) {
     let backup_status = ClusterBackupStatus::from_observations(std::iter::once(observation));
     let mut gauge = |name, help, value: fn(&ClusterBackupStatus) -> Option<u64>| {
@@ -424,24 +484,34 @@ fn write_backup_metrics(writer: &mut MetricsWriter, observation: &Observation) {
             backup_status.as_ref().and_then(value).map(|value| value as f64),
         );
     };
-    gauge("mariadb_galera_backup_age_seconds", "Age of the newest backup.", |backup_status| {
+    gauge("mariadb_galera_backup_age_seconds", "Age of the newest backup, in seconds.", |backup_status| {
         Some(backup_status.newest_matching(|_| true)?.1.age_secs)
     });
-    gauge("mariadb_galera_backup_proven_age_seconds", "Age of the newest proven one.", |backup_status| {
-        backup_status.verified_backup_age_secs()
-    });
-    gauge("mariadb_galera_backup_proven", "Whether that is young enough.", |backup_status| {
-        Some(backup_status.has_recent_verified_backup().into())
-    });
-    gauge("mariadb_galera_backup_failing", "Whether taking, verifying or listing has failed here.", |backup_status| {
-        Some(backup_status.members.iter().any(|(_, entry)| !entry.failures.is_empty()).into())
-    });
-    gauge("mariadb_galera_backup_logs_age_seconds", "Since this member last shipped all logs.", |backup_status| {
-        backup_status.archive_age_secs()
-    });
-    gauge("mariadb_galera_backup_logs_behind", "Whether that is too long ago.", |backup_status| {
-        backup_status.primary_position.map(|_| backup_status.overdue_archive_secs().is_some().into())
-    });
+    gauge(
+        "mariadb_galera_backup_verified_age_seconds",
+        "Age of the newest backup that passed verification, in seconds.",
+        |backup_status| backup_status.verified_backup_age_secs(),
+    );
+    gauge(
+        "mariadb_galera_backup_verified",
+        "Whether the newest verified backup is within the configured maximum age.",
+        |backup_status| Some(backup_status.has_recent_verified_backup().into()),
+    );
+    gauge(
+        "mariadb_galera_backup_failing",
+        "Whether creating, verifying or listing backups is failing on this member.",
+        |backup_status| Some(backup_status.members.iter().any(|(_, entry)| !entry.failures.is_empty()).into()),
+    );
+    gauge(
+        "mariadb_galera_backup_binlog_archive_age_seconds",
+        "Seconds since this member last had all its binlogs archived.",
+        |backup_status| backup_status.archive_age_secs(),
+    );
+    gauge(
+        "mariadb_galera_backup_binlog_archive_behind",
+        "Whether binlog archiving on this member lags by more than the configured limit.",
+        |backup_status| backup_status.primary_position.map(|_| backup_status.overdue_archive_secs().is_some().into()),
+    );
 }
 
 #[cfg(test)]
@@ -468,15 +538,15 @@ mod tests {
         });
         for line in [
             "mariadb_galera_mariadbd_running 0",
-            "mariadb_galera_waiting_seconds{for=\"members\"} 60",
+            "mariadb_galera_waiting_seconds{reason=\"members\"} 60",
             "mariadb_galera_seqno 7",
             "mariadb_galera_position_age_seconds 3",
-            "mariadb_galera_fit 0",
+            "mariadb_galera_healthy 0",
             "mariadb_galera_maintenance 0",
         ] {
             assert!(text.lines().any(|l| l == line), "{line}: {text}");
         }
-        assert!(!text.contains("mariadb_galera_primary"), "what is not known is left out");
-        assert!(text.contains("mysql_up 0") && !text.contains("mysql_global"), "and what an earlier server told");
+        assert!(!text.contains("mariadb_galera_primary"), "unknown values must be omitted");
+        assert!(text.contains("mysql_up 0") && !text.contains("mysql_global"), "stale server status must be omitted");
     }
 }

@@ -1,5 +1,12 @@
-//! VOICE: the agent's HTTP API. What it says is [`crate::cluster::observation`]; what it is told goes to
-//! `galera-start` over its socket. It never touches data by its own will.
+//! `galera-agent`: a member's HTTP(S) API. It reports the member's observation and forwards commands to the supervisor
+//! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `docs/openapi.yaml` describes the
+//! routes.
+//!
+//! - [`server`]: routing, the observer thread, health checks and command forwarding.
+//! - `cluster_poller`, `fallback_health`: background threads that poll the other members.
+//! - `draining`, `maintenance`: client draining for switchovers, and maintenance mode records.
+//! - `metrics`, [`prometheus_text`], `status_page`, `report`, `relay`: read-only endpoints.
+//! - `cf_compat`: routes compatible with Cloud Foundry's galera-agent.
 
 mod cf_compat;
 mod cluster_poller;

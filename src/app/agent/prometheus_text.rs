@@ -1,40 +1,39 @@
-//! Prometheus' text format (version 0.0.4): families of samples, each with help and type.
+//! A writer for the Prometheus text exposition format, version 0.0.4.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-/// A page of metrics under construction.
+/// Builds the body of a `/metrics` response.
 #[derive(Debug, Default)]
 pub struct MetricsWriter {
     text: String,
     declared_families: BTreeSet<String>,
 }
 
-/// What kind of number it is.
+/// The Prometheus metric type, as written in a `# TYPE` line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum MetricType {
-    /// It goes up and down.
     Gauge,
-    /// It only grows.
     Counter,
-    /// The server does not say which of both.
+    /// Used for MariaDB status variables, which the server does not classify as gauges or counters.
     Untyped,
 }
 
 impl MetricsWriter {
-    /// A number without labels; none where it is not known, for a zero would say something.
+    /// Writes a sample without labels. Writes nothing for `None`, because a zero would be misleading.
     pub fn write_number(&mut self, kind: MetricType, name: &str, help: &str, value: Option<f64>) {
         if let Some(value) = value {
             self.write_sample(kind, name, help, &[], value);
         }
     }
 
-    /// Yes or no, as 1 or 0.
+    /// Writes a gauge with the value 1 or 0.
     pub fn write_bool(&mut self, name: &str, help: &str, value: bool) {
         self.write_sample(MetricType::Gauge, name, help, &[], f64::from(u8::from(value)));
     }
 
-    /// One sample of a family. All samples of a family are told one after the other.
+    /// Writes one sample, preceded by `# HELP` and `# TYPE` on the first use of `name`. Callers must write all samples
+    /// of a metric consecutively.
     pub fn write_sample(&mut self, kind: MetricType, name: &str, help: &str, labels: &[(&str, &str)], value: f64) {
         if self.declared_families.insert(name.to_owned()) {
             let kind = match kind {
@@ -55,7 +54,6 @@ impl MetricsWriter {
         let _ = writeln!(self.text, " {value}");
     }
 
-    /// The page.
     pub fn into_text(self) -> String {
         self.text
     }

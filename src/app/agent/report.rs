@@ -1,5 +1,5 @@
-//! This member's part of an incident report, streamed: a thread collects, and what is collected waits for the
-//! reader in a short queue, so that the agent stays small whatever the size of the logs.
+//! `GET /v1/report`: streams this member's part of an incident report. A collector thread feeds the response through a
+//! short queue, so the agent's memory use does not depend on the size of the logs.
 
 use std::convert::Infallible;
 use std::sync::Arc;
@@ -13,7 +13,6 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::timestamp::Timestamp;
-use host::agent_api::error_messages::AgentErrorMessage;
 use host::agent_api::responses::error_response;
 use host::agent_api::routes;
 use tokio::runtime::Handle;
@@ -25,14 +24,13 @@ use report::member::{
     CollectionStopped, DEFAULT_REPORT_WINDOW, MAX_MEMBER_REPORT_BYTES, MemberReportCollector, ReportChunk, ReportScope,
 };
 
-/// A part that takes longer than this ends where it is.
+/// Time after which the report stream is cut off, even if it is incomplete.
 const COLLECTION_TIMEOUT: Duration = Duration::from_secs(60);
-/// So many pieces wait for the reader.
 const CHUNK_QUEUE_CAPACITY: usize = 4;
-/// So many reports are collected here at the same time: a leader's own, and a person's.
+/// Limits concurrent report collections to two: one for a coordinator and one for an operator.
 static COLLECTION_SLOTS: Semaphore = Semaphore::const_new(2);
 
-/// What can be asked for; times in milliseconds since 1970.
+/// Query parameters of `GET /v1/report`. Times are Unix milliseconds.
 #[derive(Debug, Default, PartialEq, Eq)]
 struct ReportQuery {
     from_ms: Option<u64>,
@@ -49,8 +47,8 @@ impl ReportQuery {
             match name {
                 "from" => params.from_ms = Some(number),
                 "to" => params.to_ms = Some(number),
-                "largest" => params.max_bytes = Some(number),
-                _ => return Err(format!("{name}: expected from, to or largest")),
+                "max_bytes" => params.max_bytes = Some(number),
+                _ => return Err(format!("{name}: expected from, to or max_bytes")),
             }
         }
         Ok(params)
@@ -67,7 +65,7 @@ async fn handle_report(State(agent): State<Arc<AgentState>>, RawQuery(query): Ra
         Err(reason) => return error_response(StatusCode::BAD_REQUEST, reason),
     };
     let Ok(slot) = COLLECTION_SLOTS.try_acquire() else {
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::TooManyReports);
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, "two reports are already being collected; retry later");
     };
     let now = Timestamp::from(std::time::SystemTime::now());
     let to = params.to_ms.map_or(now, Timestamp);
@@ -90,8 +88,8 @@ async fn handle_report(State(agent): State<Arc<AgentState>>, RawQuery(query): Ra
         let _ = collector.stream_to(&mut |chunk: ReportChunk| {
             let mut line = serde_json::to_vec(&chunk).map_err(|_| CollectionStopped)?;
             line.push(b'\n');
-            // Ends once nobody reads any more, and in time where somebody reads slowly: others wait for the place.
-            // Its clock is the runtime's, so it is made inside.
+            // Stop if the client disconnects or reads too slowly, so that the slot is freed. `timeout_at` needs the
+            // runtime's timer, so it must be created inside `block_on`.
             match runtime.block_on(async { timeout_at(deadline, sender.send(line)).await }) {
                 Ok(Ok(())) => Ok(()),
                 _ => Err(CollectionStopped),
@@ -99,7 +97,7 @@ async fn handle_report(State(agent): State<Arc<AgentState>>, RawQuery(query): Ra
         });
     });
     if let Err(e) = spawned {
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::ThreadSpawnFailed(&e));
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, format!("cannot start the report thread: {e}"));
     }
     let stream = futures_util::stream::unfold(queue, move |mut queue| async move {
         let chunk = timeout_at(deadline, queue.recv()).await.ok().flatten()?;
@@ -116,7 +114,7 @@ mod tests {
     fn parses_report_query() {
         assert_eq!(ReportQuery::parse(""), Ok(ReportQuery::default()));
         assert_eq!(
-            ReportQuery::parse("from=1&largest=9"),
+            ReportQuery::parse("from=1&max_bytes=9"),
             Ok(ReportQuery { from_ms: Some(1), to_ms: None, max_bytes: Some(9) })
         );
         for bad in ["from=x", "from", "when=1", "from=-1"] {

@@ -1,5 +1,5 @@
-//! The agent's server: one thread answers HTTP, one takes observations. No request waits for
-//! `mariadbd`: health is answered from the last observation, whose age is checked.
+//! The agent's HTTP server. One thread serves requests while another observes the member, so a hung `mariadbd` cannot
+//! block a health check: it is answered from the latest observation, provided that is recent enough.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -19,7 +19,6 @@ use galera::global_status::GlobalStatus;
 use galera::position::Position;
 use host::agent_api::connection_limits::accept_connections;
 use host::agent_api::credentials::BasicAuthCredentials;
-use host::agent_api::error_messages::AgentErrorMessage;
 use host::agent_api::observer::MemberObserver;
 use host::agent_api::responses::{error_response, json_response, require_auth};
 use host::agent_api::routes::{
@@ -46,23 +45,22 @@ use super::fallback_health::FallbackHealthMonitor;
 use super::maintenance::{self, MaintenanceManager};
 use super::{cf_compat, metrics, relay, report, status_page};
 
-/// An observation is taken at least so often.
+/// Maximum interval between observations. A request can trigger one sooner.
 const OBSERVATION_INTERVAL: Duration = Duration::from_secs(1);
-/// An observation older than this says nothing any more.
+/// An observation older than this is treated as missing.
 const MAX_OBSERVATION_AGE: Duration = Duration::from_secs(11);
-/// How long a fresh observation may be waited for; below the clients' own limit.
+/// Maximum wait for a fresh observation. Must be shorter than the request timeout of the agent's clients.
 const FRESH_OBSERVATION_TIMEOUT: Duration = Duration::from_millis(2500);
-/// How long a request may take, reading its body included.
+/// Timeout for a request, including reading its body.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
-/// The largest body, in bytes.
 const MAX_BODY_BYTES: usize = 64 * 1024;
+pub(super) const OBSERVATION_TIMED_OUT: &str = "observing the local member timed out; something on this VM is hanging";
 
-/// An observation, and when it was begun and ended.
+/// An observation of the local member, with its timing and the health derived from it.
 #[derive(Debug)]
 pub(super) struct ObservationSnapshot {
     started_at: Instant,
     finished_at: Instant,
-    /// When the position last changed.
     position_changed_at: Instant,
     health: MemberHealth,
     pub(super) observation: Observation,
@@ -70,18 +68,18 @@ pub(super) struct ObservationSnapshot {
 }
 
 impl ObservationSnapshot {
-    /// Since it was begun.
+    /// Returns the time since the observation started.
     pub(super) fn age(&self) -> Duration {
         self.started_at.elapsed()
     }
 
-    /// Since the position last changed.
+    /// Returns the time since the member's position last changed.
     pub(super) fn position_age(&self) -> Duration {
         self.position_changed_at.elapsed()
     }
 }
 
-/// What the handlers share.
+/// State shared by the agent's HTTP handlers.
 #[derive(Debug)]
 pub(super) struct AgentState {
     pub(super) member_config: MemberConfig,
@@ -94,11 +92,11 @@ pub(super) struct AgentState {
     cluster_poll: SharedClusterPoll,
 }
 
-/// Serves until the process ends. Reports show what is in `config_dirs` too, masked.
+/// Runs the agent until the process exits. Incident reports include the files in `config_dirs`, with secrets masked.
 pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<()> {
     let acceptor = config.tls.as_ref().map(HttpsAcceptor::from_config).transpose()?;
     let address = SocketAddr::new(config.listen.address, config.listen.port);
-    // Bound before anything else, so that a port that is taken ends the program at once.
+    // Bind first, so that the agent fails immediately if the port is in use.
     let listener = std::net::TcpListener::bind(address).with_context(|| format!("listen on {address}"))?;
     listener.set_nonblocking(true).context("prepare the listener")?;
     let agent = AgentState::start(config, member, config_dirs)?;
@@ -107,11 +105,11 @@ pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBu
         .enable_all()
         .max_blocking_threads(16)
         .build()
-        .context("make a runtime")?;
+        .context("create the async runtime")?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(listener).context("prepare the listener")?;
-        // Who asks now waits for the first look. Told that nothing is known, proxies would cut the clients of a member
-        // whose agent was started anew.
+        // Let early requests queue until the first observation exists. Otherwise proxies would see a restarted agent as
+        // unhealthy and disconnect the member's clients.
         agent.await_fresh_snapshot().await;
         accept_connections(listener, acceptor, routes(agent)).await
     })
@@ -142,7 +140,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(routes::STATUS_PAGE, get(status_page::handle_status_page))
         .merge(metrics::routes())
         .layer(from_fn(enforce_request_timeout));
-    // These answer once the work is done, as the clients of that family expect; each has its own bound.
+    // Cloud Foundry clients expect these routes to block until the work is done. Each has its own timeout.
     let slow = Router::new()
         .route("/stop_mysql", post(cf_compat::handle_stop_mysql))
         .route("/start_mysql_bootstrap", post(cf_compat::handle_start_bootstrap))
@@ -160,13 +158,13 @@ fn routes(agent: Arc<AgentState>) -> Router {
 }
 
 async fn handle_not_found() -> Response {
-    error_response(StatusCode::NOT_FOUND, AgentErrorMessage::UnknownRoute)
+    error_response(StatusCode::NOT_FOUND, "unknown route; see docs/openapi.yaml")
 }
 
 async fn enforce_request_timeout(request: Request, next: Next) -> Response {
     match timeout(REQUEST_TIMEOUT, next.run(request)).await {
         Ok(response) => response,
-        Err(_) => error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::RequestTimedOut),
+        Err(_) => error_response(StatusCode::SERVICE_UNAVAILABLE, "the request timed out"),
     }
 }
 
@@ -207,7 +205,7 @@ impl AgentState {
                 let stalled = evaluate_health(&observation, policy).state.is_write_impaired();
                 observation.stall_damping_active =
                     stall_damping.should_divert_clients(origin.elapsed(), stalled, peer_served_at);
-                // One that was taken out gets no clients back for a stall.
+                // For an out-of-rotation member, stall damping must not decide whether clients come back.
                 let peer_serves = if stalled && !observation.out_of_rotation {
                     observation.stall_damping_active
                 } else {
@@ -231,7 +229,7 @@ impl AgentState {
                 if publish.send(Some(Arc::new(snapshot))).is_err() {
                     return;
                 }
-                // The disk that the log is on may be the one that hangs.
+                // Log only after publishing, because the log disk may be the one that hangs.
                 log_health_change(&mut last, current);
                 let remaining = OBSERVATION_INTERVAL.saturating_sub(started_at.elapsed());
                 if let Err(RecvTimeoutError::Disconnected) = wakeups.recv_timeout(remaining) {
@@ -254,24 +252,26 @@ impl AgentState {
         }))
     }
 
-    /// What the last look at the whole cluster found.
+    /// Returns the result of the latest poll of all members, or `None` before the first poll completes.
     pub(super) fn latest_cluster_poll(&self) -> Option<Arc<ClusterPoll>> {
         latest_poll(&self.cluster_poll)
     }
 
-    /// The last observation, if it still says something.
+    /// Returns the latest observation, or `None` if there is none younger than `MAX_OBSERVATION_AGE`.
     pub(super) fn latest_snapshot(&self) -> Option<Arc<ObservationSnapshot>> {
         self.snapshot.borrow().clone().filter(|s| s.started_at.elapsed() < MAX_OBSERVATION_AGE)
     }
 
-    /// An observation that was begun after this call. Where something on the VM hangs and each takes long,
-    /// one that at least ended after it: what hangs is in there.
+    /// Waits for an observation that starts after this call.
+    ///
+    /// On timeout, falls back to one that finished after the call: if something on the VM hangs and slows every
+    /// observation, that one reports the hang. Returns `None` if there is neither.
     pub(super) async fn await_fresh_snapshot(&self) -> Option<Arc<ObservationSnapshot>> {
         let requested_at = Instant::now();
         let mut snapshots = self.snapshot.clone();
         let wait = async {
             loop {
-                // A nudge that is there already serves as well.
+                // If the channel is full, a wakeup is already pending.
                 let _ = self.wake_observer.try_send(());
                 if let Ok(result) = timeout(
                     OBSERVATION_INTERVAL,
@@ -289,7 +289,8 @@ impl AgentState {
         }
     }
 
-    /// Whether all that this member's group had delivered is applied here, after some waiting.
+    /// Waits briefly until this member has applied all write sets delivered so far. Returns `false` on timeout or
+    /// error.
     async fn await_all_applied(&self) -> bool {
         let server = self.member_config.mariadb.clone();
         let waited = tokio::task::spawn_blocking(move || sql::wait_until_applied(&server.socket, &server.admin_user));
@@ -300,7 +301,7 @@ impl AgentState {
         self.latest_snapshot().map_or(MemberHealth::UNREACHABLE, |snapshot| snapshot.health.clone())
     }
 
-    /// Whether this member is in maintenance, as far as it knows.
+    /// Returns whether this member's own records put it in maintenance mode.
     pub(super) fn is_in_maintenance(&self) -> bool {
         self.latest_snapshot().is_some_and(|s| {
             ClusterMaintenance::from_observations([&s.observation])
@@ -309,28 +310,29 @@ impl AgentState {
         })
     }
 
-    /// Asks `galera-start`, on a thread that may block.
+    /// Sends a request to the supervisor's control socket, on a blocking thread.
     pub(super) async fn send_to_supervisor(&self, request: ControlRequest) -> Result<ControlReply> {
         let run_dir = self.member_config.paths.run_dir.clone();
         tokio::task::spawn_blocking(move || control_socket::send_request(&run_dir, &request))
             .await
-            .context("ask galera-start")?
+            .context("send a request to galera-start")?
     }
 }
 
-/// Logs health when it changes, and only then.
+/// Logs `health.changed` if the health code or the healthy flag differs from `last`, and updates `last`.
 fn log_health_change(last: &mut Option<MemberHealth>, current: MemberHealth) {
     let summary = |health: &MemberHealth| (health.state.code(), health.healthy);
     if last.as_ref().map(summary) != Some(summary(&current)) {
         log::info(
             "health.changed",
-            &[("word", &current.state.code()), ("fit", &current.healthy), ("why", &current.state)],
+            &[("code", &current.state.code()), ("healthy", &current.healthy), ("reason", &current.state)],
         );
         *last = Some(current);
     }
 }
 
-/// A word for everybody. The sentence names addresses, positions and commands, and is for whoever shows the password.
+/// Answers a health check. Unauthenticated clients get only the health code, because the full message can contain
+/// addresses, positions and commands.
 async fn handle_health(
     State(agent): State<Arc<AgentState>>,
     RawQuery(query): RawQuery,
@@ -340,19 +342,19 @@ async fn handle_health(
         Some(snapshot) => agent.health().for_readers(snapshot.observation.wsrep.as_ref()),
         None => agent.health(),
     };
-    // HAProxy's `disable-on-404`.
+    // With `http-check disable-on-404`, HAProxy keeps existing connections and sends no new ones.
     if agent.client_drain.on_health_check(&headers, &agent.credentials, health.healthy) {
-        return (StatusCode::NOT_FOUND, "aside").into_response();
+        return (StatusCode::NOT_FOUND, "draining").into_response();
     }
     let status = if health.healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if !agent.credentials.matches_headers(&headers) {
         return (status, health.state.code()).into_response();
     }
-    // The word stays the true one; only a member that does not serve says more than it.
+    // Maintenance mode does not change the health code. It is only mentioned if the member is unhealthy.
     let message = if health.healthy || !agent.is_in_maintenance() {
         health.to_string()
     } else {
-        AgentErrorMessage::UnhealthyInMaintenance(&health).to_string()
+        format!("{health}; maintenance is on")
     };
     (status, message).into_response()
 }
@@ -369,11 +371,11 @@ async fn handle_observation(State(agent): State<Arc<AgentState>>, RawQuery(query
             json_response(&Observation { applied_all_delivered: true, ..snapshot.observation.clone() })
         }
         Some(snapshot) => json_response(&snapshot.observation),
-        None => error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::ObservationTimedOut),
+        None => error_response(StatusCode::SERVICE_UNAVAILABLE, OBSERVATION_TIMED_OUT),
     }
 }
 
-/// The body, or 400 with what is wrong with it.
+/// A parsed JSON request body, or the parse error that the handler returns with status 400.
 pub(super) type JsonBody<T> = Result<Json<T>, JsonRejection>;
 
 async fn handle_fence(State(agent): State<Arc<AgentState>>, body: JsonBody<FenceBody>) -> Response {
@@ -452,14 +454,16 @@ pub(super) async fn forward_to_supervisor<T>(
     }
 }
 
-/// What is said where `galera-start` was asked in vain.
+/// Turns a control socket error into a message for the operator.
 pub(super) fn describe_supervisor_error(e: &anyhow::Error) -> String {
     use std::io::ErrorKind::ConnectionRefused;
     use std::io::ErrorKind::NotFound;
     match e.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind) {
-        // What one leaves that has ended, or was never started.
-        Some(NotFound | ConnectionRefused) => AgentErrorMessage::SupervisorNotRunning.to_string(),
-        _ => AgentErrorMessage::SupervisorUnresponsive(&e.root_cause()).to_string(),
+        // The socket is missing or stale: the supervisor has exited or never started.
+        Some(NotFound | ConnectionRefused) => {
+            "galera-start is not running; see galera-start.log, and start it: monit start mariadb".into()
+        }
+        _ => format!("galera-start does not answer: {}; see galera-start.log", e.root_cause()),
     }
 }
 

@@ -1,5 +1,5 @@
-//! `GET /page`: diagnosis and forecast for a browser, from the watcher's last look. One document without a script,
-//! which loads nothing and can do nothing.
+//! `GET /page`: the diagnosis and forecast from the latest cluster poll, as an HTML page. The page is read-only and
+//! self-contained: it has no scripts and loads no other resources.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -13,11 +13,10 @@ use diagnostics::forecast::render::ForecastText;
 use diagnostics::forecast::{FailureForecast, ForecastUnavailable};
 use diagnostics::status_page::{ColorMode, StatusPage, html_text};
 use diagnostics::timeline::html::escape_html;
-use host::agent_api::error_messages::AgentErrorMessage;
 use host::agent_api::responses::error_response;
 use protocol::types::observation::PeerStatus;
 
-use super::server::AgentState;
+use super::server::{AgentState, OBSERVATION_TIMED_OUT};
 
 const CSP_HEADER_VALUE: &str =
     "default-src 'none'; style-src 'unsafe-inline'; form-action 'none'; frame-ancestors 'none'";
@@ -30,7 +29,7 @@ h2 { margin: 2rem 0 .5rem; font-size: 1.15rem; }
 h3 { font-size: 1rem; }
 .lanes { display: grid; grid-template-columns: repeat(auto-fit, minmax(15rem, 1fr)); gap: 1rem; font-size: .85rem; }
 .lanes section { min-width: 0; border-top: .3rem solid #b3261e; }
-.lanes .well { border-color: #2b8a63; }
+.lanes .member-ok { border-color: #2b8a63; }
 .lanes :is(h3, h4, p, dl) { margin: .5rem 0; }
 dl { display: grid; grid-template-columns: auto minmax(0, 1fr); gap: 0 .7rem; }
 dd { margin: 0; }
@@ -43,7 +42,7 @@ pre { overflow-x: auto; font-size: .85rem; }";
 
 pub(super) async fn handle_status_page(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {
     let Some(cluster_poll) = agent.latest_cluster_poll() else {
-        return error_response(StatusCode::SERVICE_UNAVAILABLE, AgentErrorMessage::ObservationTimedOut);
+        return error_response(StatusCode::SERVICE_UNAVAILABLE, OBSERVATION_TIMED_OUT);
     };
     let (cluster, observer) = (&agent.member_config.cluster.name, &agent.member_config.instance);
     let page = StatusPage {
@@ -57,7 +56,7 @@ pub(super) async fn handle_status_page(State(agent): State<Arc<AgentState>>, Raw
     ([(CONTENT_SECURITY_POLICY, CSP_HEADER_VALUE), (CACHE_CONTROL, "no-store")], Html(html)).into_response()
 }
 
-/// It reloads only for who asks for that: a screen reader begins anew each time.
+/// Renders the status page. Auto-refresh (`live`) is opt-in, because each reload makes a screen reader start over.
 fn render_html(page: &StatusPage, forecast: &Result<FailureForecast, ForecastUnavailable>, live: bool) -> String {
     let diagnosis = page.diagnosis;
     let title = escape_html(&format!("{}: {}", page.cluster, diagnosis.code));
@@ -105,9 +104,9 @@ fn render_html(page: &StatusPage, forecast: &Result<FailureForecast, ForecastUna
     )
 }
 
-/// Side by side where there is room. The colour says nothing that the words do not.
+/// Renders one member's column. The border color only repeats what the text says, for accessibility.
 fn render_member_column(diagnosis: &MemberDiagnosis, peer: &PeerStatus) -> String {
-    let class = if diagnosis.code == MemberCode::MemberOk { "well" } else { "unwell" };
+    let class = if diagnosis.code == MemberCode::MemberOk { "member-ok" } else { "member-problem" };
     let facts: String = html_text::member_detail_rows(peer)
         .iter()
         .map(|(label, text)| html_element("dt", label) + &html_element("dd", text))
@@ -160,7 +159,7 @@ fn labeled_paragraph(label: impl Display, text: impl Display) -> String {
     format!("<p>{} {}</p>", html_element("b", label), html_element("span", text))
 }
 
-/// As on a terminal: commands stay whole. It scrolls, also by keys.
+/// Renders terminal-style text without wrapping, so that commands stay intact. `tabindex` enables keyboard scrolling.
 fn preformatted_block(text: &str) -> String {
     format!(r#"<pre tabindex="0">{}</pre>"#, text.lines().map(escape_html).collect::<Vec<_>>().join("\n"))
 }
@@ -178,9 +177,10 @@ mod tests {
     #[test]
     fn down_cluster_page_has_advice_and_escapes_peer_text() {
         let details = serde_json::json!({ "status": "<img>" });
-        let died = JournalStatsEntry { at: "2026-11-21T08:00:00.123Z".into(), event: "mariadbd.died".into(), details };
+        let crash =
+            JournalStatsEntry { at: "2026-11-21T08:00:00.123Z".into(), event: "mariadbd.crashed".into(), details };
         let peers = [
-            reachable(down_member(0, 9).with(|o| o.journal_stats.recent_events = vec![died.clone()])),
+            reachable(down_member(0, 9).with(|o| o.journal_stats.recent_events = vec![crash.clone()])),
             unreachable_peer(1),
             PeerStatus::from_poll_result(&member(2), PollResult::InvalidResponse("<img>".into())),
         ];
@@ -191,7 +191,7 @@ mod tests {
         assert!(static_page.contains("<h2>What to do</h2>") && static_page.contains("No forecast"), "{static_page}");
         assert!(static_page.contains("&lt;img&gt;") && !static_page.contains("<img"), "{static_page}");
         assert!(
-            static_page.contains("<li><time>2026-11-21 08:00:00</time> mariadbd died: &lt;img&gt;</li>"),
+            static_page.contains("<li><time>2026-11-21 08:00:00</time> mariadbd crashed: &lt;img&gt;</li>"),
             "{static_page}"
         );
         assert_eq!(

@@ -1,4 +1,4 @@
-//! The voice of an arbitrator: whether it votes, and why not.
+//! The arbitrator's HTTP(S) API, which reports whether garbd is voting and, if not, why.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -20,7 +20,6 @@ use protocol::types::arbitrator::ArbitratorStatus;
 use tokio::net::TcpListener;
 
 use super::config::ArbitratorConfig;
-use super::status_message::ArbitratorStatusMessage;
 use super::supervisor::SharedArbitratorStatus;
 
 struct ArbitratorApiState {
@@ -34,7 +33,7 @@ impl ArbitratorApiState {
     }
 }
 
-/// Serves until the process ends.
+/// Runs the arbitrator's status API until the process exits.
 pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -> Result<()> {
     let acceptor = config.tls.as_ref().map(HttpsAcceptor::from_config).transpose()?;
     let address = SocketAddr::new(config.listen.address, config.listen.port);
@@ -43,7 +42,8 @@ pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -
     let agents = &config.agents;
     let credentials = BasicAuthCredentials::new(&agents.username, &agents.password, agents.previous_password.as_ref());
     let state = Arc::new(ArbitratorApiState { credentials, shared_status });
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("make a runtime")?;
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().context("create the async runtime")?;
     runtime.block_on(async {
         let listener = TcpListener::from_std(listener).context("prepare the listener")?;
         accept_connections(listener, acceptor, routes(state)).await
@@ -60,7 +60,7 @@ async fn require_auth(State(state): State<Arc<ArbitratorApiState>>, request: Req
     responses::require_auth(&state.credentials, request, next).await
 }
 
-/// A word for everybody; why it does not vote, for whoever shows the password.
+/// Answers a health check with `voting` or `not-voting`. Authenticated clients also get the reason for not voting.
 async fn get_health(State(state): State<Arc<ArbitratorApiState>>, headers: HeaderMap) -> Response {
     let is_authenticated = state.credentials.matches_headers(&headers);
     match state.current_status() {
@@ -71,13 +71,13 @@ async fn get_health(State(state): State<Arc<ArbitratorApiState>>, headers: Heade
             (StatusCode::SERVICE_UNAVAILABLE, format!("not-voting: {}", status.detail)).into_response()
         }
         Some(_) => (StatusCode::SERVICE_UNAVAILABLE, "not-voting").into_response(),
-        None => (StatusCode::SERVICE_UNAVAILABLE, "blind").into_response(),
+        None => (StatusCode::SERVICE_UNAVAILABLE, "unreachable").into_response(),
     }
 }
 
 async fn get_status(State(state): State<Arc<ArbitratorApiState>>) -> Response {
     match state.current_status() {
         Some(status) => json_response(&status),
-        None => error_response(StatusCode::SERVICE_UNAVAILABLE, ArbitratorStatusMessage::Unknown),
+        None => error_response(StatusCode::SERVICE_UNAVAILABLE, "garbd's status is unavailable"),
     }
 }

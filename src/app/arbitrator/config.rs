@@ -1,4 +1,4 @@
-//! `galera-arbitrator.yml`.
+//! Configuration of `galera-arbitrator`, read from `galera-arbitrator.yml`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,53 +7,50 @@ use host::config::{AgentClientConfig, Config, ListenAddress, ListenTls};
 use protocol::types::member::{Arbitrator, ClusterTopology};
 use serde::Deserialize;
 
-/// What an arbitrator needs to know.
+/// The contents of `galera-arbitrator.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ArbitratorConfig {
-    /// Which of `cluster.arbitrators` this is (its name).
+    /// Name of this arbitrator; must be listed in `cluster.arbitrators`.
     pub instance: String,
-    /// The members, and the arbitrators.
     pub cluster: ClusterTopology,
-    /// How the members' agents are asked; whoever asks here shows the same name and password.
+    /// Settings for calling the members' agents. The arbitrator's own API accepts the same credentials.
     pub agents: AgentClientConfig,
-    /// Where this arbitrator's own agent listens.
+    /// Listen address of the arbitrator's status API.
     pub listen: ListenAddress,
-    /// HTTPS instead of HTTP.
+    /// If set, the status API uses HTTPS.
     #[serde(default)]
     pub tls: Option<ListenTls>,
-    /// `garbd`.
     pub garbd: GarbdConfig,
-    /// Pid file, lock, garbd's working directory.
+    /// Holds the PID file and the lock file, and is garbd's working directory.
     pub run_dir: PathBuf,
-    /// Logs.
     pub log_dir: PathBuf,
-    /// Files that nobody else may read.
+    /// Files with secrets, which only `user` may read.
     pub private_files: Vec<PathBuf>,
-    /// The user that all of it runs as.
+    /// Unix user that the arbitrator and garbd run as.
     pub user: String,
-    /// One question to an agent.
+    /// Timeout for one request to a member's agent.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub agent_timeout: Duration,
-    /// SIGTERM to garbd before SIGKILL.
+    /// Time between sending SIGTERM and SIGKILL to garbd.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub stop_timeout: Duration,
 }
 
-/// Galera's arbitrator daemon.
+/// Settings for `garbd`, Galera's arbitrator daemon.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct GarbdConfig {
-    /// The program.
+    /// Path to the `garbd` executable.
     pub program: PathBuf,
-    /// The members' group port.
+    /// The members' Galera group communication port.
     pub galera_port: u16,
-    /// Its provider options: those of the members' that concern the group.
+    /// Galera provider options for garbd: the subset of the members' options that affects group communication.
     pub options: String,
 }
 
 impl ArbitratorConfig {
-    /// This arbitrator.
+    /// Returns this arbitrator's entry in `cluster.arbitrators`.
     pub fn own_arbitrator(&self) -> Option<&Arbitrator> {
         self.cluster.arbitrators.iter().find(|a| a.name == self.instance)
     }
@@ -63,10 +60,10 @@ impl Config for ArbitratorConfig {
     fn validation_error(&self) -> Option<String> {
         let unknown_instance_error =
             || Some(format!("instance: expected the name of one of cluster.arbitrators, found {:?}", self.instance));
-        // Its saved view would let it take part in a restore that the members do not count on.
+        // With a saved view, garbd could take part in a PC recovery in which the members do not expect its vote.
         let check_pc_recovery = || {
             let off = self.garbd.options.split(';').any(|option| option.trim() == "pc.recovery=false");
-            (!off).then(|| "garbd.options: expected pc.recovery=false among them".to_owned())
+            (!off).then(|| "garbd.options: must include pc.recovery=false".to_owned())
         };
         let check_instance = || if self.own_arbitrator().is_none() { unknown_instance_error() } else { None };
         self.cluster

@@ -1,4 +1,4 @@
-//! Running `garbd`, and what its log tells.
+//! Starts and stops `garbd`, and derives its state from its log.
 
 use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt;
@@ -19,7 +19,7 @@ use protocol::rules::arbitrator::GarbdState;
 
 use super::config::ArbitratorConfig;
 
-/// A `garbd` that runs: our child, or one that a supervisor before us left.
+/// A running `garbd`: either a child of this process, or one adopted from a previous supervisor.
 #[derive(Debug)]
 pub struct GarbdProcess {
     process: ProcessHandle,
@@ -37,7 +37,8 @@ fn garbd_log_path(config: &ArbitratorConfig) -> PathBuf {
 }
 
 impl GarbdProcess {
-    /// The one that runs already, if any; a supervisor's end never takes its vote away.
+    /// Adopts an already running garbd, if there is one. garbd outlives a crashed supervisor so that the vote is not
+    /// lost.
     pub fn adopt_running(config: &ArbitratorConfig) -> Option<GarbdProcess> {
         let (process, group) = find_garbd(&config.run_dir)?;
         Some(GarbdProcess::new(process, None, group, garbd_log_path(config), 0))
@@ -62,7 +63,7 @@ impl GarbdProcess {
         }
     }
 
-    /// Starts one into this group.
+    /// Starts garbd and has it join the Galera group named `group`.
     pub fn start(config: &ArbitratorConfig, group: &str) -> Result<GarbdProcess> {
         let path = garbd_log_path(config);
         let log = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
@@ -77,18 +78,18 @@ impl GarbdProcess {
             .arg(format!("--workdir={}", config.run_dir.display()))
             .current_dir(&config.run_dir)
             .stdin(Stdio::null())
-            .stdout(log.try_clone().context("share garbd's log")?)
+            .stdout(log.try_clone().context("duplicate the file descriptor of garbd.log")?)
             .stderr(log)
             .process_group(0)
             .spawn()
             .with_context(|| format!("start {}", config.garbd.program.display()))?;
-        let pid = i32::try_from(child.id()).context("process number")?;
-        let process =
-            ProcessHandle::from_pid(pid).with_context(|| format!("garbd ended at once; see {}", path.display()))?;
+        let pid = i32::try_from(child.id()).context("convert garbd's PID")?;
+        let process = ProcessHandle::from_pid(pid)
+            .with_context(|| format!("garbd exited immediately; see {}", path.display()))?;
         Ok(GarbdProcess::new(process, Some(child), group.to_owned(), path, start_offset))
     }
 
-    /// Whether it still lives. A child that ended is reaped by that.
+    /// Returns whether garbd is still running. Reaps the child if it has exited.
     pub fn is_alive(&mut self) -> bool {
         match &mut self.child {
             Some(child) => match child.try_wait() {
@@ -106,16 +107,15 @@ impl GarbdProcess {
         }
     }
 
-    /// Its process id.
     pub fn pid(&self) -> i32 {
         self.process.pid
     }
 
-    /// How it is, by its log and its `port`.
+    /// Returns garbd's state, based on its log and on whether the Galera `port` has a listener.
     pub fn poll_status(&mut self, port: u16) -> GarbdState {
         let log = self.read_log_tail();
         let logged_component = GarbdComponent::last_in_log(&log);
-        // A log that was rotated away tells nothing; what was known stays.
+        // After log rotation the log has no component line, so keep the last known one.
         if logged_component.is_some() && logged_component != self.component {
             (self.component, self.component_changed_at) = (logged_component, Instant::now());
         }
@@ -135,35 +135,36 @@ impl GarbdProcess {
         read_tail(&self.log_path, self.log_start_offset, MAX_TAIL_BYTES).unwrap_or_default()
     }
 
-    /// How it ended, for a log; the status of an adopted one is not ours to read.
+    /// Returns garbd's exit status for logging. It is "unknown" for an adopted process, which is not our child.
     pub fn exit_status(&self) -> &str {
         self.exit_status.as_deref().unwrap_or("unknown")
     }
 
-    /// Its last words, for a log.
+    /// Returns the last non-empty line of garbd's log.
     pub fn last_log_line(&self) -> String {
-        self.read_log_tail().lines().rev().find(|l| !l.trim().is_empty()).unwrap_or("it said nothing").trim().to_owned()
+        self.read_log_tail().lines().rev().find(|l| !l.trim().is_empty()).unwrap_or("(no output)").trim().to_owned()
     }
 
-    /// Lets it leave the group, so that its vote goes with it; SIGKILL where it does not.
+    /// Sends SIGTERM so that garbd leaves the group and its vote no longer counts toward quorum. After `timeout`, kills
+    /// garbd and returns an error.
     pub fn stop_gracefully(mut self, timeout: Duration) -> Result<()> {
         self.process.send_signal(Signal::SIGTERM)?;
         let started_at = Instant::now();
         while self.is_alive() {
             if started_at.elapsed() > timeout {
                 self.kill()?;
-                bail!("garbd did not end within {} s of SIGTERM, and was killed", timeout.as_secs());
+                bail!("garbd did not exit within {} s of SIGTERM, and was killed", timeout.as_secs());
             }
             std::thread::sleep(Duration::from_millis(50));
         }
         Ok(())
     }
 
-    /// Ends it at once, without a word to the group.
+    /// Kills garbd with SIGKILL, so that it sends no leave message to the group.
     pub fn kill(mut self) -> Result<()> {
         self.process.send_signal(Signal::SIGKILL)?;
         wait_for_exit(self.process, Duration::from_secs(10))?;
-        // Its first thread may be gone before the others; reaped is only the whole.
+        // Use a blocking wait: the main thread can exit first, and the child is reapable only after all threads have.
         if let Some(child) = &mut self.child {
             let _ = child.wait();
         }

@@ -1,8 +1,8 @@
-//! The arbitrator: a vote without data. `galera-arbitrator` looks at the members, decides by
-//! [`crate::cluster::arbitration`], and runs `garbd` or ends it.
+//! `galera-arbitrator`: a quorum vote without data. The [`supervisor`] polls the members and starts or stops `garbd` as
+//! [`protocol::rules::arbitrator`] decides. `garbd` wraps the process and its log, and [`api`] reports its status over
+//! HTTP(S).
 
 pub mod api;
 pub mod config;
 mod garbd;
-pub mod status_message;
 pub mod supervisor;

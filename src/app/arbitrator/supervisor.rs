@@ -1,4 +1,5 @@
-//! The arbitrator's supervisor: looks, decides by [`crate::cluster::arbitration`], starts and stops `garbd`.
+//! The arbitrator's main loop: polls the members, evaluates [`protocol::rules::arbitrator`], and starts or stops
+//! `garbd`.
 
 use std::sync::mpsc::{Receiver, RecvTimeoutError};
 use std::sync::{Arc, Mutex};
@@ -17,22 +18,22 @@ use protocol::types::observation::PeerStatus;
 
 use super::config::ArbitratorConfig;
 use super::garbd::GarbdProcess;
-use super::status_message::ArbitratorStatusMessage;
 
-/// What garbd says is looked at so often.
+/// Interval at which garbd's process and log are checked.
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
-/// The members' agents are asked so often while it votes, and so often while it does not.
+/// Interval between polls of the members' agents while garbd is running.
 const POLL_INTERVAL_VOTING: Duration = Duration::from_secs(5);
 const POLL_INTERVAL_NOT_VOTING: Duration = Duration::from_secs(2);
-/// So long it must have lived for its deaths to be forgotten.
+/// Uptime after which garbd's crash count, and with it the restart backoff, is reset.
 const STABLE_UPTIME: Duration = Duration::from_secs(60);
 
-/// What is told to whoever asks.
+/// The arbitrator's current status, written by its supervisor and served by its HTTP API.
 pub type SharedArbitratorStatus = Arc<Mutex<ArbitratorStatus>>;
 
-/// The supervisor of an arbitrator.
+/// State of the loop that supervises `garbd`.
 pub struct ArbitratorSupervisor {
     config: ArbitratorConfig,
+    /// The running garbd, and the time when it was started or adopted.
     garbd: Option<(GarbdProcess, Instant)>,
     peers: Vec<PeerStatus>,
     last_polled_at: Option<Instant>,
@@ -42,7 +43,8 @@ pub struct ArbitratorSupervisor {
     shared_status: SharedArbitratorStatus,
 }
 
-/// Runs until `stop` says so; then garbd leaves the group. What goes on is in `told`.
+/// Supervises garbd until `stop` receives a message or is disconnected, then stops garbd. Publishes the current state
+/// in `shared_status`.
 pub fn supervise_garbd(
     config: ArbitratorConfig,
     shared_status: SharedArbitratorStatus,
@@ -64,7 +66,7 @@ pub fn supervise_garbd(
         shared_status,
     };
     loop {
-        // A round that fails is told, and the next one is tried: the vote may be needed any moment.
+        // Report a failed iteration and keep going: the cluster may need this vote at any moment.
         if let Err(e) = supervisor.tick() {
             supervisor.publish_status("arbitrator.failed", &format!("{e:#}"), None);
         }
@@ -89,13 +91,15 @@ impl ArbitratorSupervisor {
             }
             ArbitratorDecision::Join { .. } => {
                 let backoff_delay = restart_backoff(self.consecutive_crashes);
-                let reason =
-                    ArbitratorStatusMessage::BackingOff(backoff_delay, self.consecutive_crashes, &decision).to_string();
+                let crashes = self.consecutive_crashes;
+                let reason = format!(
+                    "backing off for {backoff_delay:?}: garbd exited {crashes} times in a row; then {decision}"
+                );
                 self.publish_status("arbitrator.decided", &reason, None);
                 return Ok(());
             }
             ArbitratorDecision::Stop(reason) => {
-                // One that is not let in must not shake the group again and again.
+                // Back off, so that a garbd that cannot join does not keep disturbing the group with view changes.
                 self.increase_backoff();
                 self.leave_group(Some(reason))?;
             }
@@ -106,7 +110,7 @@ impl ArbitratorSupervisor {
         Ok(())
     }
 
-    /// A garbd that ended by itself is started again as a new one would be, more and more rarely.
+    /// Detects that garbd has exited and increases the restart backoff. Resets the crash count once garbd is stable.
     fn reap_exited_garbd(&mut self) {
         let Some((garbd, started_at)) = &mut self.garbd else { return };
         if garbd.is_alive() {
@@ -115,12 +119,12 @@ impl ArbitratorSupervisor {
             }
             return;
         }
-        log::warn("garbd.ended", &[("status", &garbd.exit_status()), ("said", &garbd.last_log_line())]);
+        log::warn("garbd.exited", &[("status", &garbd.exit_status()), ("last_log_line", &garbd.last_log_line())]);
         self.garbd = None;
         self.increase_backoff();
     }
 
-    /// It ended, or was ended, without having stayed: the more often, the longer until the next.
+    /// Counts an exit or forced stop of garbd, and delays the next start accordingly.
     fn increase_backoff(&mut self) {
         self.consecutive_crashes += 1;
         self.backoff_until = Instant::now() + restart_backoff(self.consecutive_crashes);
@@ -136,28 +140,28 @@ impl ArbitratorSupervisor {
         }
     }
 
-    /// For this reason, or because it is told to stop.
+    /// Stops garbd if it is running. `reason` is `None` if the arbitrator itself is shutting down.
     fn leave_group(&mut self, reason: Option<&GarbdStopReason>) -> Result<()> {
         let Some((mut garbd, _)) = self.garbd.take() else { return Ok(()) };
         log::info(
             "garbd.stopping",
-            &[("why", &reason.map_or(ArbitratorStatusMessage::Stopped.to_string(), GarbdStopReason::to_string))],
+            &[("reason", &reason.map_or("shutdown requested".into(), GarbdStopReason::to_string))],
         );
-        // What was seen was seen with its vote; the next decision looks again.
+        // The last poll still reflects garbd's vote, so poll again before the next decision.
         self.last_polled_at = None;
         match garbd_kill_reason(&garbd.poll_status(self.config.garbd.galera_port), reason) {
-            None => garbd.stop_gracefully(self.config.stop_timeout).context("let garbd leave"),
+            None => garbd.stop_gracefully(self.config.stop_timeout).context("stop garbd gracefully"),
             Some(reason) => {
-                log::info("garbd.killed", &[("why", &reason)]);
-                garbd.kill().context("end garbd")
+                log::info("garbd.killed", &[("reason", &reason)]);
+                garbd.kill().context("kill garbd")
             }
         }
     }
 
-    /// Tells it, and logs it when it changes.
+    /// Updates the status that the HTTP API serves, and logs `event` if `message` has changed.
     fn publish_status(&mut self, event: &str, message: &str, running: Option<GarbdState>) {
         if self.last_logged_message != message {
-            log::info(event, &[("what", &message)]);
+            log::info(event, &[("message", &message)]);
             message.clone_into(&mut self.last_logged_message);
         }
         if let Ok(mut shared_status) = self.shared_status.lock() {

@@ -1,4 +1,4 @@
-//! `galera-agent`: eyes and hands of this VM's member over HTTP(S). Run by monit; see `--help`.
+//! `galera-agent`: the HTTP(S) API of this VM's member. Run by monit.
 
 use std::path::Path;
 use std::process::ExitCode;
@@ -16,14 +16,15 @@ use protocol::exit::ProgramExit;
 
 use crate::agent::server;
 
-/// How long a stop may take; the agent has nothing to finish.
+/// Time allowed for `--stop`. Short, because the agent has no work to finish.
 const STOP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Tells over HTTP(S) how this VM's member is, and passes orders on to galera-start.
+/// Serves the status, health checks and metrics of this VM's member over HTTP(S), and forwards commands to
+/// galera-start.
 ///
-/// It never touches data, and its end or restart never touches mariadbd.
+/// The agent never modifies the data directory. Stopping or restarting it does not affect mariadbd.
 ///
-/// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration, nothing was changed.
+/// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration, nothing was changed.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
@@ -42,12 +43,12 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     let daemon = Daemon::new("galera-agent", &config.run_dir, &config.log_dir).with_single_malloc_arena();
     if arguments.daemon.stop {
-        // The lock, which says whom to stop, lies in a folder of that user's.
+        // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
         prepare::drop_privileges(&config.user)?;
         daemon.stop(STOP_TIMEOUT)?;
         return Ok(ProgramExit::Done);
     }
-    // Where somebody else looks after mariadbd, directories are theirs too.
+    // In a standalone setup, another tool manages mariadbd and its directories.
     let ctl_config = standalone::load_ctl_config(&config.member)?;
     let is_supervised = matches!(ctl_config, CtlConfig::Member(_));
     let member: MemberConfig = ctl_config.into_member_config()?;
@@ -59,7 +60,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         private_files: &config.private_files,
         root_owned_config_files: configuration.to_vec(),
     };
-    // The agent reads the same private files as the supervisor, and may be first after a reboot.
+    // The agent reads the same private files as the supervisor, and may start before it after a reboot.
     let member_paths = if is_supervised {
         prepare::member_required_paths(&member, &configuration)?
     } else {
@@ -74,7 +75,8 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         daemon.spawn_detached()?;
         return Ok(ProgramExit::Done);
     }
-    // Only a job has a folder of its own: another file may lie in /etc itself.
+    // Incident reports include the configuration directory only for a BOSH job. A standalone file may be directly in
+    // /etc.
     let config_dirs =
         arguments.daemon.config.parent().filter(|_| is_supervised).map(Path::to_path_buf).into_iter().collect();
     daemon.run_exclusively("agent", || server::serve(&config, member, config_dirs).map(|()| ProgramExit::Done))

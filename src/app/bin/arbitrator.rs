@@ -1,4 +1,4 @@
-//! `galera-arbitrator`: owns this VM's `garbd`. Run by monit; see `--help`.
+//! `galera-arbitrator`: supervises this VM's `garbd`. Run by monit.
 
 use std::process::ExitCode;
 use std::sync::mpsc::channel;
@@ -16,24 +16,24 @@ use protocol::exit::ProgramExit;
 use protocol::types::arbitrator::ArbitratorStatus;
 
 use crate::arbitrator::config::ArbitratorConfig;
-use crate::arbitrator::status_message::ArbitratorStatusMessage;
 use crate::arbitrator::{api, supervisor};
 
-/// Votes in a Galera cluster without having data, so that an even number of members survives the loss of one.
+/// Runs garbd, which votes in a Galera cluster without storing data, so that a cluster with an even number of members
+/// keeps quorum when it loses one.
 ///
-/// It joins a primary component that members made, under the group name that it has now, and never makes one;
-/// it goes when all members have left.
+/// The arbitrator joins an existing primary component under its current group name, and never bootstraps one. It stops
+/// garbd when all members have left.
 ///
-/// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration, nothing was changed.
+/// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration, nothing was changed.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
     #[command(flatten)]
     daemon: DaemonArgs,
-    /// The same as BOSH's drain hook; prints 0
-    #[arg(long, group = "what")]
+    /// Act as the BOSH drain hook: stop the arbitrator like --stop, then print 0
+    #[arg(long, group = "action")]
     drain: bool,
-    /// What BOSH's hooks are given
+    /// Arguments that the BOSH agent passes to drain hooks; ignored
     #[arg(hide = true, trailing_var_arg = true)]
     hook_args: Vec<String>,
 }
@@ -45,7 +45,9 @@ pub fn main() -> ExitCode {
 fn run(arguments: &Args) -> Result<ProgramExit> {
     let config: ArbitratorConfig = config::load(&arguments.daemon.config)?;
     if !arguments.drain && !arguments.hook_args.is_empty() {
-        return Err(ConfigError::in_config_file(format!("not understood: {}", arguments.hook_args.join(" "))).into());
+        return Err(
+            ConfigError::in_config_file(format!("unexpected arguments: {}", arguments.hook_args.join(" "))).into()
+        );
     }
     if arguments.daemon.check_config {
         return Ok(ProgramExit::Done);
@@ -53,9 +55,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     log::set_instance(&config.instance);
     let daemon = Daemon::new("galera-arbitrator", &config.run_dir, &config.log_dir);
     if arguments.daemon.stop || arguments.drain {
-        // The lock, which says whom to stop, lies in a folder of that user's.
+        // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
         prepare::drop_privileges(&config.user)?;
-        // A round of questions may be under way; then garbd has its own bound.
+        // Allow for a member poll in progress, followed by garbd's own stop timeout.
         daemon.stop(config.agent_timeout + config.stop_timeout + Duration::from_secs(15))?;
         if arguments.drain {
             println!("0");
@@ -79,19 +81,19 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
 fn run_arbitrator(config: ArbitratorConfig) -> Result<()> {
     let (stop, stopped) = channel();
     signals::on_termination_signal(move || stop.send(()).is_ok())?;
-    let me = config.own_arbitrator().context("instance is none of cluster.arbitrators")?;
+    let me = config.own_arbitrator().context("instance is not listed in cluster.arbitrators")?;
     let status = Arc::new(Mutex::new(ArbitratorStatus {
         name: me.name.clone(),
         id: me.id.clone(),
         component: None,
         group_name: None,
-        detail: ArbitratorStatusMessage::Starting.to_string(),
+        detail: "the arbitrator is starting".into(),
     }));
     let (api_config, api_status) = (config.clone(), Arc::clone(&status));
     std::thread::Builder::new().name("agent".into()).spawn(move || {
-        // Its vote counts more than its voice: without a port it goes on, and says so.
+        // The vote matters more than the status API, so log the failure and keep running.
         if let Err(e) = api::serve(&api_config, api_status) {
-            log::error("agent.failed", &[("why", &format!("{e:#}"))]);
+            log::error("agent.failed", &[("reason", &format!("{e:#}"))]);
         }
     })?;
     supervisor::supervise_garbd(config, status, &stopped)

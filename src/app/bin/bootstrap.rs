@@ -1,4 +1,4 @@
-//! `galera-bootstrap`: the errand that brings a cluster back that has no primary component.
+//! `galera-bootstrap`: the errand that recovers a cluster that has no primary component.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -12,40 +12,40 @@ use protocol::exit::ProgramExit;
 use protocol::rules::bootstrap::ForcedBootstrap;
 use report::recorder::FullReportRecorder;
 
-/// Brings a cluster back that has no primary component: collects the position of every member, makes the
-/// furthest primary where that is proven to lose nothing, joins the others, and verifies.
+/// Recovers a cluster that has no primary component: collects every member's position, bootstraps the most advanced
+/// member if that provably loses no commits, joins the others, and verifies the result.
 ///
-/// On a healthy cluster it changes nothing. It refuses, and changes nothing, when a primary component
-/// exists, and when nothing proves that no commit would be lost; it then says what a person may decide, with
-/// --node, --accept-missing, --accept-alive and --new-history. It can be run on all instances at once (one leads, the
-/// others end with its result), and again at any time.
+/// Does nothing on a healthy cluster. Refuses, without changing anything, if a primary component exists or if commits
+/// could be lost. It then lists the operator's options for forcing a bootstrap with --node, --accept-missing,
+/// --accept-alive and --new-state-uuid. Safe to rerun at any time, and to run on all instances at once: one becomes the
+/// coordinator, and the others exit with its result.
 ///
-/// Exit codes: 0 done, or nothing to do; 1 failed; 2 wrong arguments or configuration; 3 refused.
+/// Exit codes: 0 done, or nothing to do; 1 failed; 2 invalid arguments or configuration; 3 refused.
 #[derive(Parser)]
 #[command(version)]
 pub struct Args {
-    /// The errand's configuration, galera-bootstrap.yml
+    /// Path to the errand's configuration file, galera-bootstrap.yml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Tell what would be done, and change nothing
+    /// Show what would be done, without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Go on from this member, as a person decided where nothing can be proven
+    /// Force a bootstrap from this member when there is no proof that it has all commits
     #[arg(long, value_name = "INSTANCE")]
     node: Option<String>,
-    /// A member of which something may be lost by that; each must be named
+    /// Accept that commits that exist only on this member may be lost; repeat for each such member
     #[arg(long, value_name = "INSTANCE", requires = "node")]
     accept_missing: Vec<String>,
-    /// A member that may be alive where nobody sees what it is: it may serve clients, and go on doing so
+    /// Accept that this unreachable member may still be running and serving clients (risk of split brain)
     #[arg(long, value_name = "INSTANCE", requires = "node")]
     accept_alive: Vec<String>,
-    /// The data of --node has no position, as what a backup restored: a new history begins with it
+    /// Bootstrap with a new state UUID because the data on --node has no Galera position, as after restoring a backup
     #[arg(long, requires = "node")]
     new_state_uuid: bool,
-    /// Although maintenance is on
+    /// Force the bootstrap even though maintenance mode is on
     #[arg(long, requires = "node")]
     during_maintenance: bool,
-    /// Only read the configuration
+    /// Validate the configuration file and exit
     #[arg(long)]
     check_config: bool,
 }
@@ -69,7 +69,7 @@ fn run(arguments: &Args) -> anyhow::Result<ProgramExit> {
     if let Some(reason) = force.as_ref().and_then(|force| force.find_invalid_name(&config.cluster)) {
         return Err(ConfigError::new(reason.to_string()).into());
     }
-    // BOSH runs errands as root, and this one works in folders of its user's.
+    // BOSH runs errands as root, but this one writes to directories that the unprivileged user can modify.
     let required_paths = RequiredPaths {
         directories: vec![&config.log_dir],
         private_files: &config.private_files,

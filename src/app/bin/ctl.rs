@@ -1,4 +1,4 @@
-//! `galera-ctl`: for a person on a VM.
+//! `galera-ctl`: the operator's command-line tool. The subcommands are implemented in [`crate::ctl`].
 
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
@@ -25,15 +25,15 @@ use crate::ctl::switchover::{MemberSubcommand, WriterSubcommand};
 use crate::ctl::timeline::TimelineArgs;
 use crate::ctl::{local, upgrade_check};
 
-/// Tells how the cluster and this member are, and carries out what only a person may decide.
+/// Inspects a MariaDB Galera cluster and runs operations that need an operator's decision.
 ///
-/// Exit codes: 0 done, and for `status` and `diagnose` healthy; 1 failed; 2 wrong arguments or configuration;
-/// 3 refused, nothing was changed. `status` and `diagnose` besides: 10 degraded, 11 down and recoverable, 12 a
-/// person is needed, 13 blind.
+/// Exit codes: 0 done (`status` and `diagnose`: healthy); 1 failed; 2 invalid arguments or configuration; 3 refused,
+/// nothing was changed. `status` and `diagnose` also use: 10 degraded; 11 down but recoverable; 12 down and needs an
+/// operator; 13 no agent reachable.
 #[derive(Parser)]
 #[command(version)]
 pub struct Args {
-    /// This member's configuration, member.yml; or galera-ctl.yml, which only names the members
+    /// Path to this member's member.yml, or to a standalone galera-ctl.yml that only lists the members
     #[arg(long, value_name = "FILE", default_value = "/var/vcap/jobs/mariadb/config/member.yml")]
     config: PathBuf,
     #[command(subcommand)]
@@ -42,45 +42,45 @@ pub struct Args {
 
 #[derive(Subcommand)]
 enum CtlSubcommand {
-    /// All members in a table, and what it means, in short; one look
+    /// Show a table of all members and a short diagnosis
     Status(StatusArgs),
-    /// Everything: what is wrong, since when, who has the newest data, what to do and never to do
+    /// Show the full diagnosis: the problem, its duration, the most advanced member, and what to do and avoid
     Diagnose(StatusArgs),
-    /// What would happen if a VM, a disk, an AZ, the network or all power failed now; changes nothing
+    /// Predict the effect of losing a VM, a disk, an AZ, the network or all power; changes nothing
     Forecast(ForecastArgs),
-    /// This member's last sequence number; -1 if it is not known
+    /// Print this member's last seqno, or -1 if it is unknown
     Seqno,
-    /// This member in one word: bootstrapping, running, initiating, locked or stopped
+    /// Print this member's state: bootstrapping, running, initiating, locked or stopped
     State,
-    /// Whether clients may be sent to this member: ends with 0, or with 1 and why not. BOSH DNS asks this
+    /// Exit 0 if this member can take clients, otherwise print the reason and exit 1; used by BOSH DNS
     Healthy,
-    /// Give this member's data up, so that it gets a copy of the cluster's
+    /// Rejoin a diverged member by abandoning its data for an SST; without options, only shows what would be lost
     Rejoin(RejoinArgs),
-    /// Take the whole cluster back to a backup or a moment; needs job backup
+    /// Restore the whole cluster to a backup or a point in time; needs the backup job on this VM
     #[command(disable_help_flag = true)]
     Restore {
         #[arg(allow_hyphen_values = true)]
         args: Vec<String>,
     },
     Maintenance(MaintenanceArgs),
-    /// Take this member out of service for clients, or in again
+    /// Take this member out of client rotation, or put it back
     #[command(subcommand)]
     Member(MemberSubcommand),
-    /// Move the writer of the proxies
+    /// Switch the proxies' writer to another member
     #[command(subcommand)]
     Writer(WriterSubcommand),
-    /// Restart mariadbd on all members, one after the other; stops at the first doubt
+    /// Restart mariadbd on all members, one at a time; aborts if a safety check fails
     Restart(RollingRestartArgs),
-    /// Change a table on one member after the other
+    /// Run a rolling schema upgrade (RSU), one member at a time
     #[command(subcommand)]
     Schema(SchemaSubcommand),
-    /// What stands in the way from MariaDB 10.11 to 11.8; ends with 3 if anything does, and changes nothing
+    /// Check for blockers to upgrading MariaDB 10.11 to 11.8; exits 3 if there are any, and changes nothing
     UpgradeCheck,
-    /// Collect an incident report from all members that can be reached; changes nothing
+    /// Collect an incident report from all reachable members; changes nothing
     Report(ReportArgs),
-    /// What happened, from a folder of logs alone; needs no cluster and no configuration
+    /// Build an event timeline from a directory of logs; needs no cluster or configuration
     Timeline(TimelineArgs),
-    /// What this member did and met, from its journals
+    /// Show the events in this member's journals, such as starts, crashes and diagnosis changes
     Events(EventsArgs),
 }
 
@@ -94,10 +94,10 @@ fn run(arguments: Args) -> Result<ProgramExit> {
     }
     if let CtlSubcommand::Restore { args } = &arguments.command {
         return Err(Command::new(shell_commands::BACKUP_COMMAND).arg("restore").args(args).exec())
-            .context("run job backup on this VM");
+            .context("run galera-backup (the backup job must be on this VM)");
     }
     let ctl_config = standalone::load_ctl_config(&arguments.config)?;
-    // The local administrator is known by the user that asks over the socket; and nothing here needs root.
+    // Run as the MariaDB user: the admin account uses unix_socket authentication, and no subcommand needs root.
     if let Some(user) = ctl_config.run_as_user().or(Uid::effective().is_root().then_some("root")) {
         let required_paths = RequiredPaths {
             private_files: ctl_config.private_files(),
@@ -115,7 +115,7 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         }
         CtlSubcommand::Forecast(args) => return args.run(&ctl_config.client_config()?),
         CtlSubcommand::Seqno | CtlSubcommand::State | CtlSubcommand::Events(_) => {}
-        // All others ask agents, and a small file need not say how.
+        // The remaining subcommands call agents. Fail early if a standalone configuration lacks the settings for that.
         _ => drop(ctl_config.client_config()?),
     }
     let config: MemberConfig = ctl_config.into_member_config()?;

@@ -11,25 +11,24 @@ use host::{cli, early_log, log};
 use node::bosh_hooks::drain;
 use protocol::exit::ProgramExit;
 
-/// Leaves the cluster, if the others can do without this member: stops mariadbd through galera-start, and waits until
-/// it is really gone.
+/// BOSH drain hook: checks that the cluster can do without this member, asks galera-start to stop mariadbd gracefully,
+/// and waits until it has exited.
 ///
-/// Prints 0 on stdout, and nothing else, when that is done. To refuse or to fail it prints nothing on
-/// stdout and ends with another code: BOSH's agent does not look at the code beside an integer. Why is
-/// in drain.log.
+/// On success, stdout contains only "0". On refusal or failure stdout is empty, because the BOSH agent treats any
+/// integer as success and ignores the exit code. The reason is logged in drain.log.
 ///
-/// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration, nothing was changed; 3 refused, nothing
-/// was changed.
+/// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration, nothing was changed; 3 refused, nothing was
+/// changed.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
-    /// This member's configuration, member.yml
+    /// Path to this member's configuration file, member.yml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Its log, where what fails before the configuration is known is told too; BOSH keeps nothing of what is said
+    /// Log file for errors that occur before the configuration is loaded (BOSH does not keep the hook's output)
     #[arg(long, value_name = "FILE")]
     log: Option<PathBuf>,
-    /// What BOSH's agent passes: job_shutdown or job_changed, hash_..., updated packages
+    /// Arguments passed by the BOSH agent: job_shutdown or job_changed, hash_..., updated packages
     #[arg(value_name = "HOOK_ARGUMENT")]
     hook_args: Vec<String>,
 }
@@ -45,7 +44,7 @@ pub fn main() -> ExitCode {
     }
     let result = config.and_then(|config| drain::run_drain(&config, &arguments.hook_args));
     if let Ok(ProgramExit::Done) = result {
-        // Last, and only on success: an integer on stdout means success to BOSH, whatever the exit code.
+        // Print this last, and only on success: BOSH treats an integer on stdout as success, whatever the exit code.
         println!("0");
     }
     cli::report_exit("galera-drain", result)
@@ -54,7 +53,7 @@ pub fn main() -> ExitCode {
 fn load_config_and_drop_root(arguments: &Args) -> Result<MemberConfig> {
     let config: MemberConfig = config::load(&arguments.config)?;
     log::set_instance(&config.instance);
-    // The local administrator is known by the user that asks over the socket; its log lies in a folder of that user's.
+    // Run as the MariaDB user: the admin account uses unix_socket authentication, and that user owns the log directory.
     let required_paths =
         RequiredPaths { directories: vec![&config.paths.log_dir, &config.paths.run_dir], ..RequiredPaths::default() };
     prepare::prepare_and_drop_privileges(&config.mariadb.user, &[required_paths])?;

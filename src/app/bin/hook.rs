@@ -1,4 +1,4 @@
-//! `galera-hook`: BOSH's lifecycle hooks of job `mariadb`, except drain, which has an executable of its own.
+//! `galera-hook`: the BOSH lifecycle hooks of the `mariadb` job, except drain (see `galera-drain`).
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -8,23 +8,22 @@ use clap::{Parser, Subcommand};
 use host::bosh_next_state::BoshNextState;
 use host::config::{self, MemberConfig, SeedConfig};
 use host::mariadbd::ProgressCounter;
-use host::{cli, log, prepare, say, upgrade};
+use host::{cli, log, prepare, print_line, upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
-use node::bosh_hooks::output::{self, HookProgressMessage};
-use node::bosh_hooks::{post_start, post_stop};
+use node::bosh_hooks::{output, post_start, post_stop};
 use node::supervisor;
 use protocol::exit::ProgramExit;
 
 use crate::post_deploy;
 
-/// What BOSH runs before and after starts, stops and deployments of a member.
+/// Runs a BOSH lifecycle hook of the mariadb job.
 ///
-/// Exit codes: 0 go on; 1 failed, and the deployment with it; 2 wrong arguments or configuration, nothing
-/// was changed; 3 refused: the member must not leave now. The last line on stderr says why.
+/// Exit codes: 0 success; 1 failed, which fails the deployment; 2 invalid arguments or configuration, nothing was
+/// changed; 3 refused, the member must not leave the cluster now. The last line on stderr gives the reason.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
-    /// This member's configuration, member.yml
+    /// Path to this member's configuration file, member.yml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
     #[command(subcommand)]
@@ -33,15 +32,15 @@ struct Args {
 
 #[derive(Subcommand)]
 enum BoshHook {
-    /// Make directories, ownership and the empty data directory; never waits for the cluster
+    /// Create directories, set ownership and initialize an empty data directory; never waits for the cluster
     PreStart,
-    /// Wait until this member serves, as long as there is progress
+    /// Wait until this member can serve clients, for as long as its startup makes progress
     PostStart,
-    /// Wait until the whole cluster serves, and a write is seen on each member
+    /// Wait until all members can serve clients, then check that a write replicates to each
     PostDeploy,
-    /// Say whether this member may leave; stops nothing, for monit still watches
+    /// Check whether this member may leave the cluster; stops nothing, because monit is still monitoring it
     PreStop,
-    /// Make sure that nothing of this member runs any more
+    /// Verify that all of this member's processes have exited
     PostStop,
 }
 
@@ -79,10 +78,10 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
 fn run_pre_stop(config: &MemberConfig) -> Result<ProgramExit> {
     let next = BoshNextState::from_env();
     next.save_for_drain(&config.paths)?;
-    let report = |message: &str| say!("{} {} {message}", log::now_rfc3339(), config.instance);
+    let report = |message: &str| print_line!("{} {} {message}", log::now_rfc3339(), config.instance);
     match LeaveGate::new(config, next.leave_intent()).wait_until_allowed(report)? {
         Ok(allowed) => {
-            say!("{} {}", config.instance, HookProgressMessage::LeaveAllowed(&allowed));
+            print_line!("{} may leave: {allowed}", config.instance);
             Ok(ProgramExit::Done)
         }
         Err(refusal) => {

@@ -1,5 +1,5 @@
-//! `mariadb-galera manuals FOLDER`: run by packages/mariadb-galera/packaging. Made of what `--help` is made of, so they
-//! cannot differ.
+//! `mariadb-galera manuals FOLDER`: generates man pages and shell completions from the same clap definitions as
+//! `--help`. Run by packages/mariadb-galera/packaging.
 
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -14,9 +14,9 @@ use super::{bootstrap, ctl};
 
 #[derive(Parser)]
 enum Args {
-    /// Write man pages and shell completions of the programs that people type
+    /// Generate man pages and shell completions for galera-ctl and galera-bootstrap
     Manuals {
-        /// Laid out as /usr/share is
+        /// Output directory, with the same layout as /usr/share
         folder: PathBuf,
     },
 }

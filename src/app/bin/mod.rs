@@ -1,3 +1,6 @@
+//! Entry points of the programs in the `mariadb-galera` executable. Module `x` holds the command line and `main` of
+//! `galera-x`; [`manuals`] is a packaging helper. Doc comments on the clap types are the `--help` text.
+
 pub mod agent;
 pub mod arbitrator;
 pub mod bootstrap;

@@ -1,4 +1,4 @@
-//! `galera-proxy`: looks after this VM's HAProxy. Run by monit and BOSH's hooks; see `--help`.
+//! `galera-proxy`: supervises this VM's HAProxy. Run by monit and by the BOSH hooks of the `proxy` job.
 
 use std::process::ExitCode;
 use std::time::Duration;
@@ -12,40 +12,40 @@ use host::{config, log, open_files};
 use protocol::exit::ProgramExit;
 
 use crate::proxy::config::ProxyConfig;
-use crate::proxy::output::ProxyMessage;
 use crate::proxy::peer_acl::PeerAcl;
 use crate::proxy::{haproxy, lifecycle, supervisor};
 
-/// How long a stop may take: HAProxy's own end, by SIGKILL at last.
+/// Time allowed for `--stop`. Covers stopping HAProxy, including the escalation to SIGKILL.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Runs HAProxy, which sends all clients to one member, the writer, and to another one when that is unfit.
+/// Runs HAProxy, which sends all clients to one member (the writer) and fails over if that member is unhealthy.
 ///
-/// It remembers the writer over restarts, asks the other proxies for theirs, and cuts clients that are on another
-/// member. Its own end by SIGKILL does not touch HAProxy; the next start adopts it.
+/// galera-proxy keeps the writer across restarts, asks the other proxies for theirs, and disconnects clients that
+/// remain on another member. If galera-proxy is killed with SIGKILL, HAProxy keeps running and is adopted at the next
+/// start.
 ///
-/// Exit codes: 0 done; 1 failed, or HAProxy ended; 2 wrong arguments or configuration, nothing was changed.
+/// Exit codes: 0 done; 1 failed, or HAProxy exited; 2 invalid arguments or configuration, nothing was changed.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
     #[command(flatten)]
     daemon: DaemonArgs,
-    /// Only make directories and ownership, and have HAProxy check its configuration
-    #[arg(long, group = "what")]
+    /// Create directories, set ownership, validate HAProxy's configuration, and exit
+    #[arg(long, group = "action")]
     prepare: bool,
-    /// Take no new clients, let those that are connected go on for a while, then stop; prints 0
-    #[arg(long, group = "what")]
+    /// Act as the BOSH drain hook: refuse new clients, give connected ones drain.timeout, stop HAProxy and print 0
+    #[arg(long, group = "action")]
     drain: bool,
-    /// Have HAProxy read its configuration anew; clients that are connected are cut after drain.timeout
-    #[arg(long, group = "what")]
+    /// Reload HAProxy's configuration; existing connections are closed after drain.timeout
+    #[arg(long, group = "action")]
     reload: bool,
-    /// Wait until the proxy answers, and for the time that a load balancer needs
-    #[arg(long, group = "what")]
+    /// Wait until the proxy's health port answers, then for the startup delay that lets a load balancer notice
+    #[arg(long, group = "action")]
     await_start: bool,
-    /// End with 0 where this proxy has a member that is fit for clients, else with 1. BOSH DNS asks this
-    #[arg(long, group = "what")]
+    /// Exit 0 if this proxy has a healthy member to send clients to, otherwise 1; used by BOSH DNS
+    #[arg(long, group = "action")]
     healthy: bool,
-    /// What BOSH's agent gives to drain scripts; it is only logged
+    /// Arguments that the BOSH agent passes to drain hooks; only logged
     #[arg(hide = true, requires = "drain")]
     hook_args: Vec<String>,
 }
@@ -61,7 +61,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     log::set_instance(&config.instance);
     if arguments.await_start || arguments.healthy || arguments.daemon.stop {
-        // The lock, which says whom to stop, lies in a folder of that user's.
+        // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
         prepare::drop_privileges(&config.user)?;
     }
     if arguments.healthy {
@@ -90,7 +90,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         println!("{}", lifecycle::reload(&config)?);
         return Ok(ProgramExit::Done);
     }
-    // HAProxy does not start without these files.
+    // HAProxy does not start without the writer map and the peer ACL file.
     if !config.writer_map_path().exists() {
         supervisor::save_writer(&config, None)?;
     }
@@ -106,7 +106,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     daemon.run_exclusively("proxy", || supervisor::supervise_haproxy(&config))
 }
 
-/// Also an HAProxy that has lost its `galera-proxy`.
+/// Stops the `galera-proxy` daemon, and then HAProxy if it is still running as an orphan.
 fn stop(config: &ProxyConfig, daemon: &Daemon) -> Result<ProgramExit> {
     daemon.stop(STOP_TIMEOUT)?;
     match haproxy::find_master_process(config) {
@@ -116,14 +116,14 @@ fn stop(config: &ProxyConfig, daemon: &Daemon) -> Result<ProgramExit> {
 }
 
 fn drain(config: &ProxyConfig, hook_args: &[String]) -> Result<ProgramExit> {
-    lifecycle::write_drain_log(config, ProxyMessage::DrainStarted(&hook_args.join(" ")));
+    lifecycle::write_drain_log(config, format!("drain started ({})", hook_args.join(" ")));
     let result = lifecycle::drain(config);
     match &result {
         Ok(message) => lifecycle::write_drain_log(config, message),
-        Err(e) => lifecycle::write_drain_log(config, ProxyMessage::DrainFailed(&e)),
+        Err(e) => lifecycle::write_drain_log(config, format!("drain failed: {e:#}")),
     }
     result?;
-    // BOSH's agent takes exactly one integer for success, whatever the exit status is.
+    // The BOSH agent treats a single integer on stdout as success, whatever the exit code.
     println!("0");
     Ok(ProgramExit::Done)
 }

@@ -1,4 +1,4 @@
-//! `galera-smoke`: the errand that tries the cluster as a client would.
+//! `galera-smoke`: the smoke test errand, which uses the cluster as a SQL client would.
 
 use std::path::PathBuf;
 use std::process::ExitCode;
@@ -11,17 +11,17 @@ use protocol::exit::ProgramExit;
 use crate::smoke;
 use crate::smoke::config::SmokeConfig;
 
-/// Writes through every proxy (without proxies, through every member), reads each write on every member, and
-/// leaves nothing behind. It can be run at any time, and on several instances at once.
+/// Smoke test: writes a row through every proxy (or every member, if there are no proxies), reads it on every member,
+/// and drops the test table. Safe to run at any time, and on several instances at once.
 ///
-/// Exit codes: 0 everything worked; 1 something did not, and which; 2 wrong arguments or configuration.
+/// Exit codes: 0 all checks passed; 1 a check failed; 2 invalid arguments or configuration.
 #[derive(Parser)]
 #[command(version)]
 struct Args {
-    /// The errand's configuration, galera-smoke.yml
+    /// Path to the errand's configuration file, galera-smoke.yml
     #[arg(long, value_name = "FILE")]
     config: PathBuf,
-    /// Only read the configuration
+    /// Validate the configuration file and exit
     #[arg(long)]
     check_config: bool,
 }

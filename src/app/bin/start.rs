@@ -1,4 +1,4 @@
-//! `galera-start`: owns this VM's `mariadbd` from start to stop. Run by monit; see `--help`.
+//! `galera-start`: the supervisor, which owns this VM's `mariadbd` from start to stop. Run by monit.
 
 use std::process::ExitCode;
 
@@ -12,13 +12,14 @@ use node::supervisor;
 use protocol::exit::ProgramExit;
 use report::recorder::FullReportRecorder;
 
-/// Starts this VM's mariadbd the way that loses nothing, watches it, and stops it.
+/// Supervises this VM's mariadbd: starts it without risking committed data, monitors it, and stops it.
 ///
-/// It finds the position, asks the other members' agents, and then joins the primary component, restores
-/// the saved view together with the others, begins the very first cluster, or waits and says for whom.
+/// The supervisor recovers the local position and polls the other members' agents. It then joins the primary component,
+/// re-forms the last one through pc.recovery, bootstraps a newly deployed cluster, or waits and reports which members
+/// it is waiting for.
 ///
-/// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration, nothing was changed; in the
-/// foreground the status of mariadbd if that died by itself (128 + number for a signal, never 0).
+/// Exit codes: 0 done; 1 failed; 2 invalid arguments or configuration, nothing was changed. In the foreground, if
+/// mariadbd exits unexpectedly: its exit status (128 + the signal number if killed, never 0).
 #[derive(Parser)]
 #[command(version)]
 struct Args {
@@ -39,9 +40,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     log::set_instance(&config.instance);
     let daemon = Daemon::new("galera-start", &config.paths.run_dir, &config.paths.log_dir);
     if arguments.daemon.stop {
-        // The lock, which says whom to stop, lies in a folder of that user's.
+        // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
         prepare::drop_privileges(&config.mariadb.user)?;
-        // The supervisor's own bounds, and a little for what comes before and after.
+        // Allow for the supervisor's own timeouts, plus a margin for the steps before and after them.
         daemon.stop(config.timeouts.drain_grace + config.timeouts.stop + std::time::Duration::from_secs(15))?;
         return Ok(ProgramExit::Done);
     }

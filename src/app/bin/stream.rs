@@ -1,4 +1,4 @@
-//! `galera-stream`: what `wsrep_sst_mariabackup` pipes a state transfer through.
+//! `galera-stream`: the compression filter through which `wsrep_sst_mariabackup` pipes an SST.
 
 use std::io::{stdin, stdout};
 use std::process::ExitCode;
@@ -7,15 +7,15 @@ use clap::Parser;
 use host::{cli, sst_stream};
 use protocol::exit::ProgramExit;
 
-/// Compresses a state transfer, from standard input to standard output.
+/// Compresses or decompresses an SST stream from standard input to standard output.
 ///
-/// Exit codes: 0 done; 1 the stream broke off, or is damaged; 2 wrong arguments.
+/// Exit codes: 0 done; 1 the stream is truncated or corrupt; 2 invalid arguments.
 #[derive(Parser)]
 #[command(version)]
 enum Args {
-    /// Compress with zstd, on the donor
+    /// Compress the SST stream with zstd (on the donor)
     Pack,
-    /// Undo that if it was done, and keep the tables that mariadb-backup would remove, on the joiner
+    /// Decompress the SST stream if it is compressed, preserving tables that mariadb-backup would drop (on the joiner)
     Unpack,
 }
 

@@ -1,4 +1,4 @@
-//! `galera-ctl events`: what this member did and met, from its journals.
+//! `galera-ctl events`: prints the events in this member's supervisor and diagnosis journals.
 
 use std::fs::File;
 use std::io::{BufRead, BufReader, Seek, SeekFrom, Write, stdout};
@@ -13,19 +13,19 @@ use host::config::MemberConfig;
 use protocol::exit::ProgramExit;
 use protocol::text::wrap_after_prefix;
 
-/// How often it is looked whether something was added.
+/// Interval at which `--follow` checks the journals for new lines.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// What is wanted.
+/// Options of `galera-ctl events`.
 #[derive(Debug, Clone, Args)]
 pub struct EventsArgs {
-    /// Go on, and print what comes, until interrupted
+    /// Keep printing new events until interrupted
     #[arg(long)]
     follow: bool,
-    /// From when, in UTC, or for how long back: 2026-11-21T08:30 or 2h
+    /// Only show events since this UTC time or within this duration: 2026-11-21T08:30 or 2h
     #[arg(long, value_name = "TIME", value_parser = parse_since)]
     since: Option<Timestamp>,
-    /// The lines as they are kept, one JSON object each
+    /// Print the raw journal lines, one JSON object per line
     #[arg(long)]
     json: bool,
 }
@@ -38,20 +38,19 @@ fn parse_since(text: &str) -> Result<Timestamp, String> {
     timestamp.ok_or_else(|| "expected a time in UTC such as 2026-11-21T08:30, or a duration such as 2h".into())
 }
 
-/// A journal that is read on.
+/// Incremental reader of a journal file.
 struct JournalTail {
     path: PathBuf,
     offset: u64,
 }
 
 impl EventsArgs {
-    /// Prints them.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         let names = ["journal.jsonl.1", "journal.jsonl", "diagnosis.jsonl.1", "diagnosis.jsonl"];
         let mut journals: Vec<JournalTail> =
             names.map(|name| JournalTail { path: config.paths.state_dir.join(name), offset: 0 }).into();
         self.print_new_events(&mut journals)?;
-        // What was set aside does not grow.
+        // Rotated journals do not grow, so stop reading them.
         journals.retain(|j| j.path.extension().is_some_and(|e| e == "jsonl"));
         if !self.follow {
             return Ok(ProgramExit::Done);
@@ -83,7 +82,7 @@ impl EventsArgs {
         events.sort_by_key(|(at, _)| *at);
         let mut out = stdout().lock();
         for (_, line) in events {
-            // Whoever reads may have gone away.
+            // The reader has closed the pipe, as with `| head`.
             if writeln!(out, "{line}").is_err() {
                 std::process::exit(0);
             }
@@ -94,7 +93,8 @@ impl EventsArgs {
 }
 
 impl JournalTail {
-    /// The whole lines that were added since the last look. One that was set aside meanwhile begins anew.
+    /// Returns the complete lines appended since the last call. Restarts from the beginning if the file has shrunk,
+    /// which means that it was rotated.
     fn read_new_lines(&mut self) -> std::io::Result<Vec<String>> {
         let mut file = match File::open(&self.path) {
             Ok(file) => file,
@@ -135,6 +135,6 @@ mod tests {
         std::fs::write(&path, "one\ntwo\n").unwrap();
         assert_eq!(journal.read_new_lines().unwrap(), ["two"]);
         std::fs::write(&path, "new\n").unwrap();
-        assert_eq!(journal.read_new_lines().unwrap(), ["new"], "it was set aside meanwhile");
+        assert_eq!(journal.read_new_lines().unwrap(), ["new"], "a rotated journal is read from the start");
     }
 }

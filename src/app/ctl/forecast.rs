@@ -1,4 +1,4 @@
-//! `forecast`: look at all members once, and tell what each failure would do.
+//! `galera-ctl forecast`: polls all members once and predicts the effect of each kind of failure.
 
 use std::io::{Write, stdout};
 
@@ -12,16 +12,17 @@ use protocol::exit::ProgramExit;
 use protocol::text::wrap_indented;
 use protocol::types::member::Member;
 
-/// How to tell.
+/// Options of `galera-ctl forecast`.
 #[derive(Debug, Clone, Args)]
 pub struct ForecastArgs {
-    /// For programs: one JSON document with each single case, as docs/forecast.md describes it
+    /// Print one JSON document with every failure case, as described in docs/forecast.md
     #[arg(long)]
     json: bool,
 }
 
 impl ForecastArgs {
-    /// Looks and tells. Some failure stops any cluster, so a bad forecast is no failure of this command.
+    /// Prints the forecast, or returns `Refused` if none can be made. A predicted outage is not an error, because every
+    /// cluster has some failure that stops it.
     pub fn run(&self, config: &ClusterClientConfig) -> Result<ProgramExit> {
         let members: Vec<&Member> = config.cluster.members.iter().collect();
         let peers = AgentClient::new(&config.agents, config.agent_timeout, config.galera_port)

@@ -1,20 +1,21 @@
-//! `seqno` and `state`: this member alone, as galera_check tells it (G4, G5); and `healthy`, as BOSH DNS asks.
+//! `galera-ctl seqno`, `state` and `healthy`, which report on the local member only. `seqno` and `state` print the same
+//! output as galera_check; `healthy` is the BOSH DNS health check.
 
 use anyhow::{Context, Result};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::mariadbd::ProgressCounter;
 use host::processes::find_mariadbd;
-use host::{observe, position_recovery, say};
+use host::{observe, position_recovery, print_line};
 use protocol::exit::ProgramExit;
 use protocol::types::observation::{Observation, SupervisorPhase, SupervisorPoll};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
-/// The number, or -1.
+/// Prints this member's seqno, or -1 if it is unknown.
 pub fn print_seqno(config: &MemberConfig) -> Result<ProgramExit> {
     let observation = observe::observe_local_member(config)?;
     let status = match &observation.position_status {
-        // Under a supervisor it is the supervisor that looks; it will, or says why it cannot.
+        // If a supervisor is running, position recovery is its job.
         PositionStatus::Unknown { reason: UnknownPositionReason::NotRecoveredYet, .. }
             if observation.supervisor.status().is_none() =>
         {
@@ -23,18 +24,18 @@ pub fn print_seqno(config: &MemberConfig) -> Result<ProgramExit> {
         known => known.clone(),
     };
     match status.position() {
-        Some(position) => say!("{}", position.seqno()),
-        None => say!("-1"),
+        Some(position) => print_line!("{}", position.seqno()),
+        None => print_line!("-1"),
     }
     Ok(ProgramExit::Done)
 }
 
-/// Asks the storage engine, where nothing runs on the data directory and nobody else will (G6).
+/// Runs position recovery on a member that has no supervisor. Skipped if `mariadbd` is using the data directory.
 fn recover_position_offline(config: &MemberConfig, observation: &Observation) -> Result<PositionStatus> {
     if find_mariadbd(&config.mariadb.defaults_file).is_some() {
         return Ok(observation.position_status.clone());
     }
-    let temp_dir = tempfile::tempdir().context("make a directory for the log of --wsrep-recover")?;
+    let temp_dir = tempfile::tempdir().context("create a directory for the --wsrep-recover log")?;
     let mut config = config.clone();
     config.paths.state_dir = temp_dir.path().to_owned();
     config.mariadb.error_log = temp_dir.path().join("mariadb.err.log");
@@ -47,16 +48,16 @@ fn recover_position_offline(config: &MemberConfig, observation: &Observation) ->
     .position_status)
 }
 
-/// The first word that fits, in this order.
+/// Prints this member's state in galera_check's terms: bootstrapping, running, initiating, locked or stopped.
 pub fn print_state(config: &MemberConfig) -> Result<ProgramExit> {
-    say!("{}", galera_check_state(&observe::observe_local_member(config)?));
+    print_line!("{}", galera_check_state(&observe::observe_local_member(config)?));
     Ok(ProgramExit::Done)
 }
 
-/// Whether clients may be sent here, as the agent tells the proxies too.
+/// Runs the health check that the proxies use against the local agent, and prints the result.
 pub fn check_health(config: &MemberConfig) -> Result<ProgramExit> {
     let (healthy, reason) = AgentClient::from_config(config).check_health(config.self_and_peers()?.0)?;
-    say!("{reason}");
+    print_line!("{reason}");
     Ok(if healthy { ProgramExit::Done } else { ProgramExit::Failed })
 }
 
@@ -66,7 +67,7 @@ fn galera_check_state(observation: &Observation) -> &'static str {
         (_, Some(_), _) => "running",
         (_, _, SupervisorPoll::Present(s)) if s.phase == SupervisorPhase::RecoveringPosition => "locked",
         (_, _, SupervisorPoll::Present(s)) if s.phase != SupervisorPhase::Fenced => "initiating",
-        // Without a supervisor: somebody finds the position, or the server is on its way up.
+        // No supervisor: the process is either a position recovery or a server that is starting.
         (Some(process), _, SupervisorPoll::Absent { .. }) if process.is_offline_run => "locked",
         (Some(_), _, SupervisorPoll::Absent { .. }) => "initiating",
         _ => "stopped",
@@ -79,7 +80,7 @@ mod tests {
 
     use super::*;
 
-    // Covers: G4
+    // Covers: G4, G5
     #[test]
     fn state_follows_galera_check_precedence() {
         let unsupervised = |change: fn(&mut Observation)| running(0, 9).without_supervisor().with(change);

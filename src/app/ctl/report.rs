@@ -1,4 +1,4 @@
-//! `galera-ctl report`: an incident report of all members that can be reached.
+//! `galera-ctl report`: collects an incident report from all reachable members.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -8,63 +8,60 @@ use clap::Args;
 use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::config::{Config, ConfigError, MemberConfig, load};
-use host::say;
+use host::print_line;
 use protocol::exit::ProgramExit;
 use protocol::types::member::Member;
 use serde::Deserialize;
 
 use super::TimeWindowArgs;
 use report::member::{MAX_MEMBER_REPORT_BYTES, ReportScope, SecretMasker};
-use report::output::ReportMessage;
 use report::{IncidentReporter, UNPACKED_FILES, incident_dir};
 
-/// How long a member may take for its part.
+/// Timeout for downloading one member's part of the report.
 const MEMBER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What is wanted.
+/// Options of `galera-ctl report`.
 #[derive(Debug, Clone, Args)]
 pub struct ReportArgs {
     #[command(flatten)]
     window: TimeWindowArgs,
-    /// Where to leave it; the last five are kept there
+    /// Directory in which to save the report; only the newest five reports are kept
     #[arg(long, value_name = "FOLDER")]
     directory: Option<PathBuf>,
-    /// The most that one member sends, in MiB; 64 if not given
+    /// Maximum amount of data to collect per member, in MiB; defaults to 64
     #[arg(long, value_name = "MIB", value_parser = clap::value_parser!(u64).range(1..=64))]
-    largest: Option<u64>,
-    /// What is collected where nothing else is said: the errand's report.yml
+    max_mib: Option<u64>,
+    /// The report errand's report.yml, which supplies defaults for --last and --max-mib
     #[arg(long, value_name = "FILE")]
     errand: Option<PathBuf>,
 }
 
-/// `report.yml`.
+/// The contents of the report errand's `report.yml`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct ReportErrandConfig {
-    /// So long before now.
+    /// Length of the report's time window, which ends now.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     last: Duration,
-    /// The most that one member sends, in MiB.
-    largest_mib: u64,
+    /// Maximum amount of data to collect per member.
+    max_mib: u64,
 }
 
 impl Config for ReportErrandConfig {
     fn validation_error(&self) -> Option<String> {
-        let fits = (1..=MAX_MEMBER_REPORT_BYTES >> 20).contains(&self.largest_mib);
-        (!fits).then(|| {
-            format!("largest_mib: expected 1 to {}, found {}", MAX_MEMBER_REPORT_BYTES >> 20, self.largest_mib)
-        })
+        let fits = (1..=MAX_MEMBER_REPORT_BYTES >> 20).contains(&self.max_mib);
+        (!fits).then(|| format!("max_mib: expected 1 to {}, found {}", MAX_MEMBER_REPORT_BYTES >> 20, self.max_mib))
     }
 }
 
 impl ReportArgs {
-    /// Collects it, and prints where it is, and the summary.
+    /// Collects the report, then prints its summary and location.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         let (window, max_mib) = match &self.errand {
-            None => (self.window.clone(), self.largest.unwrap_or(MAX_MEMBER_REPORT_BYTES >> 20)),
+            None => (self.window.clone(), self.max_mib.unwrap_or(MAX_MEMBER_REPORT_BYTES >> 20)),
             Some(path) => {
                 let errand: ReportErrandConfig = load(path)?;
-                (self.window.clone().with_default_duration(errand.last), self.largest.unwrap_or(errand.largest_mib))
+                (self.window.clone().with_default_duration(errand.last), self.max_mib.unwrap_or(errand.max_mib))
             }
         };
         let Some((from, to)) = window.resolved_bounds() else {
@@ -77,25 +74,25 @@ impl ReportArgs {
             client: &client,
             scope: ReportScope { from, to: add_clock_skew_margin(to), max_bytes: max_mib << 20 },
             member_timeout: MEMBER_TIMEOUT,
-            requested_by: ReportMessage::RequestedBy(&config.instance).to_string(),
+            requested_by: format!("galera-ctl report on {}", config.instance),
             local_member: Some(config),
             masker: SecretMasker::from_secrets(config.agents.passwords()),
         };
         let parent = self.directory.clone().unwrap_or_else(|| config.paths.state_dir.join("reports"));
         let dir = incident_dir::create_report_dir(&parent)?;
-        eprintln!("{}", ReportMessage::Collecting(members.len(), from, to));
+        eprintln!("collecting from {} members, {from} to {to} UTC ...", members.len());
         let collected = report.collect_into(&dir, client.poll_members(&members))?;
         let summary = report.write_analysis(&collected)?;
         let bundle = incident_dir::pack_bundle(&dir, &UNPACKED_FILES);
         let bundle =
-            bundle.with_context(|| format!("pack the report; what was collected stays in {}", dir.display()))?;
+            bundle.with_context(|| format!("pack the report; the collected files remain in {}", dir.display()))?;
         incident_dir::finalize_and_prune(&dir)?;
-        say!("{}", ReportMessage::Done(&summary, &bundle, &dir));
+        print_line!("{summary}\nFull report:\n  {}\nTimeline:\n  {}/timeline.html", bundle.display(), dir.display());
         Ok(ProgramExit::Done)
     }
 }
 
-/// Clocks differ: what a member that is ahead writes now is part of it.
+/// Extends the window's end by a minute, to include the newest log lines of a member whose clock is ahead.
 fn add_clock_skew_margin(to: Timestamp) -> Timestamp {
     Timestamp(to.0.saturating_add(60_000))
 }

@@ -1,4 +1,5 @@
-//! `status` and `diagnose`: look at all members, twice where once is not enough, and tell.
+//! `galera-ctl status` and `diagnose`: poll all members, poll again if the diagnosis needs confirmation, and print the
+//! result.
 
 use std::io::{IsTerminal, Write, stdout};
 use std::time::{Duration, Instant, SystemTime};
@@ -14,20 +15,20 @@ use protocol::text::sanitize_for_terminal;
 use protocol::types::member::Member;
 use protocol::types::observation::PeerStatus;
 
-/// Two looks lie so far apart: longer than `evs.suspect_timeout`, and than an agent's round.
+/// Delay before the confirming poll. Must cover both `evs.suspect_timeout` and an agent's observation interval.
 const CONFIRMATION_DELAY: Duration = Duration::from_secs(5);
 
-/// How to look, and how to tell.
+/// Options of `galera-ctl status` and `diagnose`.
 #[derive(Debug, Clone, Args)]
 pub struct StatusArgs {
-    /// For programs: one JSON document, as docs/diagnose.schema.json describes it
+    /// Print one JSON document, as described in docs/diagnose.schema.json
     #[arg(long)]
     json: bool,
-    /// Look again every so many seconds, until interrupted
+    /// Refresh the output at this interval (default 5 seconds) until interrupted
     #[arg(long, value_name = "SECONDS", num_args = 0..=1, default_missing_value = "5", require_equals = true,
         value_parser = parse_watch_interval)]
     watch: Option<u64>,
-    /// One look only, also where a second one would be needed to be sure
+    /// Poll the members only once, even if the diagnosis needs a second poll for confirmation
     #[arg(long)]
     once: bool,
 }
@@ -36,12 +37,10 @@ fn parse_watch_interval(text: &str) -> Result<u64, String> {
     text.parse().ok().filter(|seconds| (1..=3600).contains(seconds)).ok_or_else(|| "expected 1 to 3600 seconds".into())
 }
 
-/// How much is told.
+/// Selects between the short output of `status` and the full output of `diagnose`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StatusVerbosity {
-    /// A table, and the verdict in short.
     Summary,
-    /// Everything.
     Full,
 }
 
@@ -52,11 +51,12 @@ struct DiagnosedPoll {
     diagnosis: Diagnosis,
 }
 
-/// Looks and tells. The exit code is the class of what was found.
+/// Polls the members and prints the diagnosis. The exit code reflects the diagnosis's health class.
 pub fn run_status(config: &ClusterClientConfig, args: &StatusArgs, verbosity: StatusVerbosity) -> Result<ProgramExit> {
     let client = AgentClient::new(&config.agents, config.agent_timeout, config.galera_port);
     let mut poll = poll_and_diagnose(config, &client);
-    // A table is for a first glance; what takes a second look says so. But that all is well is never said by chance.
+    // `status` should be quick, so it only marks a diagnosis as unconfirmed. Healthy is the exception: it must not be
+    // reported on the strength of one lucky poll.
     let may_confirm = verbosity == StatusVerbosity::Full || poll.diagnosis.code == ClusterCode::Healthy;
     if may_confirm && !args.once && args.watch.is_none() && poll.diagnosis.needs_second_poll {
         std::thread::sleep(CONFIRMATION_DELAY.saturating_sub(poll.started_at.elapsed()));
@@ -103,14 +103,14 @@ fn print_status(
         cluster: &config.cluster.name,
         observer: &config.local_name,
         observed_at: *polled_at,
-        diagnosis: diagnosis,
+        diagnosis,
         peers,
     };
     let terminal = stdout().is_terminal();
     let rows = rustix::termios::tcgetwinsize(stdout()).map_or(0, |size| usize::from(size.ws_row));
     let text = if args.json {
         match args.watch {
-            // One line a look, so that a reader knows where one ends.
+            // One line per poll, so that consumers can split the stream.
             Some(_) => serde_json::to_string(&StatusDocument::from_page(&page)),
             None => serde_json::to_string_pretty(&StatusDocument::from_page(&page)),
         }
@@ -122,7 +122,7 @@ fn print_status(
     };
     let text = sanitize_for_terminal(&text);
     let shown = match args.watch {
-        // In place: home, each line cleared to its end, and what is left below cleared.
+        // Redraw in place: move the cursor home, clear the rest of each line, then clear everything below.
         Some(_) if terminal && !args.json => {
             format!("\x1b[H{}\x1b[K\n\x1b[J", truncate_to_terminal(&text, rows).replace('\n', "\x1b[K\n"))
         }
@@ -133,9 +133,9 @@ fn print_status(
     out.write_all(shown.as_bytes()).and_then(|()| out.flush()).context("write to stdout")
 }
 
-/// What fits on a terminal of so many rows: more would scroll, and what matters most is at the top.
+/// Truncates `text` to a terminal with `rows` rows, so that the most important lines at the top do not scroll away.
 fn truncate_to_terminal(text: &str, rows: usize) -> String {
-    // The cursor's row stays free.
+    // Leave one row for the cursor.
     let (available_rows, total_rows) = (rows.saturating_sub(1), text.lines().count());
     if available_rows < 2 || total_rows <= available_rows {
         return text.to_owned();
@@ -157,7 +157,8 @@ mod tests {
     #[test]
     fn watched_page_is_truncated_to_the_terminal() {
         let page = (1..=30).map(|n| n.to_string()).collect::<Vec<_>>().join("\n");
-        for (rows, last) in [(24, "(8 lines more: look without --watch)"), (31, "30"), (0, "30"), (2, "30")] {
+        for (rows, last) in [(24, "(8 more lines: run without --watch to see them)"), (31, "30"), (0, "30"), (2, "30")]
+        {
             let shown = truncate_to_terminal(&page, rows);
             assert!(shown.starts_with("1\n2") && shown.lines().last() == Some(last), "{rows}: {shown}");
             assert!(rows < 3 || shown.lines().count() < rows, "{rows}: {shown}");

@@ -1,4 +1,4 @@
-//! `member out`, `member in` and `writer move`.
+//! `galera-ctl member out`, `member in` and `writer move`: planned moves of clients between members.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -12,57 +12,57 @@ use host::agent_api::proxy_drain::{
 use host::agent_api::switchover_message::SwitchoverMessage;
 use host::cli::{parse_duration, print_error};
 use host::config::MemberConfig;
-use host::{client_drain, say};
+use host::{client_drain, print_line};
 use protocol::exit::ProgramExit;
 use protocol::format;
 use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
 use protocol::types::member::Member;
 use protocol::types::observation::PeerStatus;
 
-/// How long transactions have.
+/// The `--wait` option of the subcommands that drain clients.
 #[derive(Debug, Clone, Copy, Args)]
 pub struct DrainGraceArgs {
-    /// How long running transactions may take; drain.grace if not given
+    /// Time that running transactions get to finish; defaults to the drain.grace property
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     wait: Option<Duration>,
 }
 
 impl DrainGraceArgs {
-    /// Lets the clients of a member go that stands aside. Returns how many are still at work.
+    /// Closes the sessions of a draining member as they become idle. Returns the number still active when the grace
+    /// period ends.
     pub(super) fn drain_clients(self, config: &MemberConfig, member: &Member) -> Result<usize> {
-        say!("{}", SwitchoverMessage::DrainingClients(&member.name));
+        print_line!("{}", SwitchoverMessage::DrainingClients(&member.name));
         let active_sessions = drain_sessions(
             &AgentClient::from_config(config),
             member,
             self.wait.unwrap_or(config.timeouts.drain_grace),
         )?;
-        say!("{}", SwitchoverMessage::ClientsDrained(active_sessions));
+        print_line!("{}", SwitchoverMessage::ClientsDrained(active_sessions));
         Ok(active_sessions)
     }
 }
 
-/// Whether this member is to have clients.
+/// Subcommands of `galera-ctl member`.
 #[derive(Debug, Clone, Copy, Subcommand)]
 pub enum MemberSubcommand {
-    /// Move this member's clients away, and give it no new ones
+    /// Take this member out of rotation: move its clients to another member and accept no new ones
     Out(DrainGraceArgs),
-    /// Let this member have clients again
+    /// Put this member back into rotation, so that it can receive clients again
     In,
 }
 
 impl MemberSubcommand {
-    /// Carries it out.
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let (local, client) = (config.self_and_peers()?.0, AgentClient::from_config(config));
         let set_out = |out| {
             client_drain::set_out_of_rotation(&config.paths.state_dir, out)?;
-            // Health is answered from the last observation, and this has a new one taken.
+            // Force a fresh observation, because the agent answers health checks from the latest one.
             client.poll_members(&[local]);
             anyhow::Ok(())
         };
         let MemberSubcommand::Out(grace) = self else {
             set_out(false)?;
-            say!("{}", SwitchoverMessage::InService(&local.name));
+            print_line!("{} is in rotation. It can get clients while it is healthy.", local.name);
             return Ok(ProgramExit::Done);
         };
         let peers = poll_members(config);
@@ -72,7 +72,8 @@ impl MemberSubcommand {
         let sql_is_open = peers.iter().any(|peer| {
             peer.member == *local && peer.observation().is_some_and(|observation| observation.wsrep.is_some())
         });
-        // Without a proxy of ours, a client whose session is closed would only come back.
+        // Drain only behind this release's proxies. Otherwise a disconnected client would just reconnect to this
+        // member.
         if sql_is_open
             && !client_drain::is_out_of_rotation(&config.paths.state_dir)
             && !fetch_proxy_statuses(&client, local)?.is_empty()
@@ -83,27 +84,31 @@ impl MemberSubcommand {
         } else {
             set_out(true)?;
         }
-        say!("{}", SwitchoverMessage::OutOfService(&local.name));
+        print_line!(
+            "{} is out of rotation, even after a restart. It still replicates and votes.\n\
+             It gets clients only if no other member is available. To undo this:\n  \
+             /var/vcap/packages/mariadb-galera/bin/galera-ctl member in",
+            local.name
+        );
         Ok(ProgramExit::Done)
     }
 }
 
-/// What is done with the writer.
+/// Subcommands of `galera-ctl writer`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum WriterSubcommand {
-    /// Make another member the writer; running transactions may end first
+    /// Make another member the writer, after giving running transactions time to finish
     Move {
-        /// The new writer, such as mysql/1; the first that is fit if not given
+        /// The new writer, such as mysql/1; defaults to the first other healthy member
         #[arg(long, value_name = "MEMBER")]
         to: Option<String>,
-        /// How long transactions have.
+        /// Grace period for running transactions
         #[command(flatten)]
         grace: DrainGraceArgs,
     },
 }
 
 impl WriterSubcommand {
-    /// Carries it out.
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let WriterSubcommand::Move { to, grace } = self;
         let (client, peers) = (AgentClient::from_config(config), poll_members(config));
@@ -120,7 +125,7 @@ impl WriterSubcommand {
             Err(reason) => return Ok(print_refusal(&reason)),
         };
         if from != Some(to) {
-            // Proxies take the first member that is left. So all others stand aside before the writer does.
+            // Proxies pick the first member that is not draining, so drain all other candidates before the old writer.
             let reachable = peers.iter().filter(|peer| peer.observation().is_some()).map(|peer| &peer.member);
             let others: Vec<&Member> = reachable.filter(|m| *m != to && Some(*m) != from).collect();
             with_members_draining(&client, &others, || {
@@ -129,9 +134,12 @@ impl WriterSubcommand {
                         switchover::all_proxies_drained(m, proxy_statuses)
                     })
                 })?;
-                // Asked only now: of two moves at once at least one sees the other, and leaves the writer alone.
+                // Check the target only now, so that of two concurrent switchovers at least one sees the other and
+                // aborts.
                 wait_for_proxies_until(&client, to, |proxy_statuses| !switchover::any_proxy_draining(proxy_statuses))
-                    .with_context(|| SwitchoverMessage::TargetDraining(&to.name).to_string())?;
+                    .with_context(|| {
+                    format!("{} accepts no new clients. Another switchover, restart or drain may be running", to.name)
+                })?;
                 with_members_draining(&client, from.as_slice(), || {
                     from.map_or(Ok(0), |from| grace.drain_clients(config, from))?;
                     wait_for_proxies_until(&client, to, |proxy_statuses| {
@@ -140,12 +148,12 @@ impl WriterSubcommand {
                 })
             })?;
         }
-        say!("{}", SwitchoverMessage::CurrentWriter(&to.name));
+        print_line!("The writer is {}.", to.name);
         Ok(ProgramExit::Done)
     }
 }
 
-/// From which member to which.
+/// Returns the current writer (`None` if the proxies have none yet) and the switchover target.
 fn resolve_old_and_new_writer<'a>(
     proxy_statuses: &[ProxyStatus],
     to: Option<&str>,
@@ -165,6 +173,6 @@ pub(super) fn poll_members(config: &MemberConfig) -> Vec<PeerStatus> {
 }
 
 pub(super) fn print_refusal(reason: &impl Display) -> ProgramExit {
-    say!("{}", format::refusal_message(reason));
+    print_line!("{}", format::refusal_message(reason));
     ProgramExit::Refused
 }

@@ -1,5 +1,5 @@
-//! `galera-ctl timeline FOLDER`: a timeline from logs alone, wherever they came from. It needs no cluster, no
-//! configuration, and no rights but to read the folder.
+//! `galera-ctl timeline FOLDER`: builds an event timeline from log files. It needs only read access to the files, and
+//! no cluster or configuration.
 
 use std::fs;
 use std::io::Read;
@@ -10,23 +10,22 @@ use clap::Args;
 use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
 use flate2::read::MultiGzDecoder;
 use host::files::{read_tail, write_atomically};
-use node::operation_error::OperationError;
 use protocol::exit::ProgramExit;
 
 use super::TimeWindowArgs;
 
-/// More of one file is not read, in bytes; the end counts, and of a packed file the beginning.
+/// Maximum bytes read per log: the end of a plain file, or the beginning of a gzipped one.
 const MAX_FILE_BYTES: u64 = 256 * 1024 * 1024;
-/// How deep folders are looked into: a bundle has one for each member.
+/// Maximum directory depth searched for logs. An incident report has one subdirectory per member.
 const MAX_DIR_DEPTH: usize = 3;
 
-/// What is wanted.
+/// Options of `galera-ctl timeline`.
 #[derive(Debug, Clone, Args)]
 pub struct TimelineArgs {
-    /// A folder of error logs and journals, or one log; folders in it are members
+    /// Directory of error logs and journals, or a single log file; each subdirectory is treated as a member
     #[arg(value_name = "FOLDER")]
     folder: PathBuf,
-    /// Write the page with the picture here
+    /// Also write the timeline to this file as an HTML page with a chart
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
     #[command(flatten)]
@@ -34,7 +33,6 @@ pub struct TimelineArgs {
 }
 
 impl TimelineArgs {
-    /// Prints the timeline, and writes the page.
     pub fn run(&self) -> Result<ProgramExit> {
         let mut sources = Vec::new();
         let is_folder = fs::metadata(&self.folder).with_context(|| format!("read {}", self.folder.display()))?.is_dir();
@@ -47,12 +45,12 @@ impl TimelineArgs {
         let (from, to) = self.window.explicit_bounds();
         let timeline = Timeline::from_sources(&sources, TimelineContext { from, to, ..TimelineContext::default() });
         if timeline.is_empty() {
-            bail!("{}", OperationError::NoTimelineEvents(&self.folder));
+            bail!("{}: no error log or journal has events in this time window", self.folder.display());
         }
-        host::say!("{}", timeline.render_text().trim_end());
+        host::print_line!("{}", timeline.render_text().trim_end());
         if let Some(path) = &self.html {
             if fs::symlink_metadata(path).is_ok_and(|metadata| !metadata.is_file()) {
-                bail!("{}", OperationError::NotARegularFile(path));
+                bail!("{} exists and is not a regular file; choose another name", path.display());
             }
             write_atomically(path, timeline.render_html().as_bytes(), 0o644)?;
         }
@@ -62,7 +60,7 @@ impl TimelineArgs {
 
 fn collect_sources(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<LogSource>) -> Result<()> {
     let entries = fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))?;
-    // By root, in a folder that may be another user's: no link is followed.
+    // Never follow symlinks: this may run as root in a directory that another user controls.
     let no_link = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| !kind.is_symlink());
     let mut paths: Vec<PathBuf> = entries.flatten().filter(no_link).map(|e| e.path()).collect();
     paths.sort();
@@ -76,14 +74,14 @@ fn collect_sources(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<LogS
     Ok(())
 }
 
-/// A file that may tell something, by its name.
+/// Loads `path` as an error log or journal. Returns `None` if the file name indicates neither.
 fn load_source(path: &Path, root: &Path) -> Result<Option<LogSource>> {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let plain = name.strip_suffix(".gz").unwrap_or(&name);
-    // `x.log.3` is what was rotated away.
+    // Strip the rotation suffix, as in `x.log.3`.
     let plain = plain.trim_end_matches(|c: char| c.is_ascii_digit()).trim_end_matches('.');
     let journal = plain.ends_with(".jsonl");
-    // Our own logs say in other words what the journals say.
+    // Skip this release's own text logs and reports, which duplicate the journals.
     let is_own_log = ["galera-start", "galera-agent", "drain", "timeline", "report", "missing", "matrix"]
         .iter()
         .any(|prefix| plain.starts_with(prefix));

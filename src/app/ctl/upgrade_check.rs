@@ -1,10 +1,10 @@
-//! `upgrade-check`: what stands in the way of MariaDB 11.8. It changes nothing.
+//! `galera-ctl upgrade-check`: a read-only check for blockers to upgrading to MariaDB 11.8.
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::{MariaDbConfig, MemberConfig};
 use host::sql::{self, LossyText};
-use host::{log, say, upgrade};
+use host::{log, print_line, upgrade};
 use mysql::prelude::Queryable;
 use protocol::exit::ProgramExit;
 use protocol::format::format_names;
@@ -15,14 +15,15 @@ use protocol::types::schema::TableSample;
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
 
-/// Asks all members, and the server of this VM.
+/// Checks all members' observations and the local server, and prints the result. Returns `Refused` if there are
+/// blockers.
 pub fn run_upgrade_check(config: &MemberConfig) -> Result<ProgramExit> {
     let peers = AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
     let server = query_server_facts(&config.mariadb)
-        .map_err(|e| log::warn("server.not_asked", &[("why", &sql::to_readable_error(e))]))
+        .map_err(|e| log::warn("server.query_failed", &[("reason", &sql::to_readable_error(e))]))
         .ok();
     let blockers = find_upgrade_blockers(&peers, &upgrade::read_my_cnf(config)?, server.as_ref());
-    say!("{}", render_upgrade_check(&blockers, &members_to_upgrade(&peers)));
+    print_line!("{}", render_upgrade_check(&blockers, &members_to_upgrade(&peers)));
     Ok(if blockers.is_empty() { ProgramExit::Done } else { ProgramExit::Refused })
 }
 
@@ -40,20 +41,21 @@ fn query_server_facts(server: &MariaDbConfig) -> mysql::Result<UpgradeServerInfo
     })
 }
 
-/// All that `upgrade-check` says.
-pub fn render_upgrade_check(obstacles: &[UpgradeBlocker], pending_members: &[String]) -> String {
-    match (obstacles, pending_members) {
+/// Renders the output of `upgrade-check`. `pending_members` are the members that do not run 11.8 yet.
+pub fn render_upgrade_check(blockers: &[UpgradeBlocker], pending_members: &[String]) -> String {
+    match (blockers, pending_members) {
         ([], []) => "All members run MariaDB 11.8.".to_owned(),
         ([], _) => wrap_indented(
             "",
             &format!(
-                "Ready for MariaDB 11.8: {}. Take a backup first. Data that 11.8 has opened never goes back to 10.11.",
+                "Ready for MariaDB 11.8: {}. Take a backup first. Data that 11.8 has opened cannot be downgraded to \
+                 10.11.",
                 format_names(pending_members)
             ),
         ),
         _ => {
             let lines: Vec<String> =
-                obstacles.iter().map(|obstacle| wrap_after_prefix("  - ", &format!("{obstacle}."))).collect();
+                blockers.iter().map(|blocker| wrap_after_prefix("  - ", &format!("{blocker}."))).collect();
             format!("Not ready for MariaDB 11.8:\n{}", lines.join("\n"))
         }
     }

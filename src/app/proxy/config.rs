@@ -1,4 +1,4 @@
-//! `galera-proxy.yml`.
+//! Configuration of `galera-proxy`, read from `galera-proxy.yml`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,74 +6,68 @@ use std::time::Duration;
 use host::config::Config;
 use serde::Deserialize;
 
-/// What `galera-proxy` is told.
+/// The contents of `galera-proxy.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProxyConfig {
-    /// The name of the instance that it runs on.
+    /// Name of the BOSH instance that this proxy runs on.
     pub instance: String,
-    /// `haproxy`.
+    /// Path to the `haproxy` executable.
     pub program: PathBuf,
-    /// HAProxy's own configuration.
     pub haproxy_config: PathBuf,
-    /// The user that both run as.
+    /// Unix user that `galera-proxy` and HAProxy run as.
     pub user: String,
-    /// Pid file, lock, HAProxy's socket.
+    /// Holds the PID file, the lock file and HAProxy's admin socket.
     pub run_dir: PathBuf,
-    /// Logs.
     pub log_dir: PathBuf,
-    /// Who the writer is.
+    /// Holds the writer map and the peer ACL file.
     pub data_dir: PathBuf,
-    /// Files that nobody else may read.
+    /// Files with secrets, which only `user` may read.
     pub private_files: Vec<PathBuf>,
-    /// Certificates, keys and authorities that HAProxy may have read.
+    /// Certificate, key and CA files that HAProxy uses. A change to any of them triggers a reload.
     #[serde(default)]
     pub tls_files: Vec<PathBuf>,
-    /// The members, as HAProxy knows them.
     pub members: Vec<BackendMember>,
-    /// The other proxies.
     pub other_proxies: Vec<PeerProxy>,
-    /// The port of the health page, the same on all proxies.
+    /// Port of the HTTP health page; the same on all proxies.
     pub health_port: u16,
     /// `RLIMIT_NOFILE` of HAProxy.
     pub open_files: u64,
-    /// Bounds.
     pub timeouts: ProxyTimeouts,
 }
 
-/// A member, as HAProxy knows it.
+/// A cluster member as a server in HAProxy's backends.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BackendMember {
-    /// The instance.
+    /// BOSH instance name, such as `mysql/0`.
     pub name: String,
-    /// Its name in HAProxy's configuration.
+    /// Server name in `haproxy.cfg`.
     pub server_name: String,
-    /// Its number there; not 0, which means nobody.
+    /// Server ID in `haproxy.cfg`. Never 0, which stands for "no writer".
     pub server_id: u32,
 }
 
-/// Another proxy.
+/// Another proxy instance of the same deployment.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PeerProxy {
-    /// The instance.
     pub name: String,
-    /// IP or DNS name.
+    /// IP address or DNS name.
     pub address: String,
 }
 
-/// What a proxy waits for.
+/// Delays and timeouts for starting and draining a proxy.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ProxyTimeouts {
-    /// After a start, before BOSH goes on.
+    /// Delay after startup before BOSH continues, so that a load balancer can notice the proxy.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub startup_delay: Duration,
-    /// In a drain, from the closed health port to the closed port for clients.
+    /// Delay between closing the health port and closing the client ports during a drain.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub drain_delay: Duration,
-    /// In a drain, from there until the last client is cut.
+    /// Time that connected clients get after a drain has closed the client ports.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub drain: Duration,
 }
@@ -88,24 +82,24 @@ impl Config for ProxyConfig {
                 || b.server_id == 0
         };
         let found = self.members.iter().find(is_invalid)?;
-        Some(format!("members: the number of {} must be its own, and not 0; so must its server name", found.name))
+        Some(format!("members: {} needs a unique, non-zero server_id and a unique server_name", found.name))
     }
 }
 
 impl ProxyConfig {
-    /// The file that tells HAProxy, when it starts, who the writer is. `data_dir` outlives a restart of the VM's
-    /// processes, and not the VM.
+    /// Returns the path of the file from which HAProxy reads the writer at startup. The file survives process restarts,
+    /// but not the recreation of the VM.
     pub fn writer_map_path(&self) -> PathBuf {
         self.data_dir.join("writer.map")
     }
 
-    /// The file that tells HAProxy, when it starts, which addresses the other proxies have.
+    /// Returns the path of the file from which HAProxy reads the other proxies' addresses at startup.
     pub fn peer_acl_path(&self) -> PathBuf {
         self.data_dir.join("proxies.lst")
     }
 
-    /// What to call the member of this number.
+    /// Returns the name of the member with this HAProxy server ID, or "none" if there is no such member.
     pub fn member_name(&self, server_id: u32) -> &str {
-        self.members.iter().find(|m| m.server_id == server_id).map_or("nobody", |m| m.name.as_str())
+        self.members.iter().find(|m| m.server_id == server_id).map_or("none", |m| m.name.as_str())
     }
 }

@@ -1,7 +1,6 @@
-//! HAProxy itself: its process, and its socket for administrators.
+//! Starts HAProxy and talks to its admin socket.
 //!
-//! It runs in its master-worker mode: the master keeps its process number over a reload, and its workers end
-//! with it.
+//! HAProxy runs in master-worker mode: the master keeps its PID across reloads, and the workers exit with it.
 
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
@@ -16,15 +15,14 @@ use host::unix_connect::connect_with_timeout;
 use super::config::ProxyConfig;
 use super::writer::{HaproxySnapshot, parse_snapshot};
 
-/// One question over the socket.
 const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The master that runs with this configuration, whoever started it.
+/// Finds the HAProxy master process that uses this configuration file, even if another process started it.
 pub fn find_master_process(config: &ProxyConfig) -> Option<ProcessHandle> {
     find_root_process("haproxy", &config.haproxy_config)
 }
 
-/// Has HAProxy read its configuration, and says what is wrong with it.
+/// Validates the configuration with `haproxy -c`. The error contains HAProxy's first alert.
 pub fn validate_config(config: &ProxyConfig) -> Result<()> {
     let output = Command::new(&config.program)
         .args(["-c", "-f"])
@@ -36,12 +34,12 @@ pub fn validate_config(config: &ProxyConfig) -> Result<()> {
         return Ok(());
     }
     let stderr = String::from_utf8_lossy(&output.stderr);
-    let reason = stderr.lines().find(|l| l.contains("[ALERT]")).unwrap_or("it said nothing");
-    bail!("HAProxy refuses {}: {reason}", config.haproxy_config.display())
+    let reason = stderr.lines().find(|l| l.contains("[ALERT]")).unwrap_or("no alert in its output");
+    bail!("HAProxy rejected {}: {reason}", config.haproxy_config.display())
 }
 
-/// Starts the master. What it says about members and clients goes to `haproxy.log`, and what it complains about
-/// itself to `haproxy.err.log`, where it also repeats the former.
+/// Starts the HAProxy master. Server and client events go to `haproxy.log`; `haproxy.err.log` gets those too, along
+/// with HAProxy's own warnings and errors.
 pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
     let child = Command::new(&config.program)
         .args(["-W", "-db", "-f"])
@@ -55,7 +53,7 @@ pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
     i32::try_from(child.id())
         .ok()
         .and_then(ProcessHandle::from_pid)
-        .context("HAProxy ended at once; see haproxy.err.log")
+        .context("HAProxy exited immediately; see haproxy.err.log")
 }
 
 fn open_log_file(config: &ProxyConfig, name: &str) -> Result<File> {
@@ -64,20 +62,20 @@ fn open_log_file(config: &ProxyConfig, name: &str) -> Result<File> {
     file.with_context(|| format!("open log {}", path.display()))
 }
 
-/// Asks or tells the worker that serves.
+/// Sends a command to the current worker's admin socket and returns the response.
 pub fn send_command(config: &ProxyConfig, command: &str) -> Result<String> {
     let exchange = || -> std::io::Result<String> {
         let mut stream = connect_with_timeout(&config.run_dir.join("haproxy.sock"), ADMIN_SOCKET_TIMEOUT)?;
         stream.write_all(format!("{command}\n").as_bytes())?;
         let mut response = String::new();
-        // It answers one line of commands, and closes.
+        // HAProxy answers one command line and then closes the connection.
         stream.read_to_string(&mut response)?;
         Ok(response)
     };
-    exchange().with_context(|| format!("tell HAProxy to {command}"))
+    exchange().with_context(|| format!("send `{command}` to HAProxy"))
 }
 
-/// Who the writer is, and who has how many clients.
+/// Queries HAProxy for the current writer and the state and session count of each server.
 pub fn fetch_snapshot(config: &ProxyConfig) -> Result<HaproxySnapshot> {
     Ok(parse_snapshot(&send_command(config, "show table mariadb")?, &send_command(config, "show stat")?))
 }

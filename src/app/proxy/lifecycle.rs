@@ -1,4 +1,4 @@
-//! Drain, reload, the wait after a start, and whether it serves: what BOSH and people ask of a proxy that runs.
+//! Commands that BOSH and operators run against a running proxy: drain, reload, wait for startup, and health check.
 
 use std::fmt::Display;
 use std::fs::{File, OpenOptions};
@@ -14,37 +14,38 @@ use nix::sys::signal::Signal;
 
 use super::config::ProxyConfig;
 use super::haproxy;
-use super::output::ProxyMessage;
 use super::supervisor::{load_writer, save_writer, stop_haproxy, wait_for_exit};
 
-/// What HAProxy may take beyond `hard-stop-after`, which is `drain.timeout`.
+/// Extra time that HAProxy gets to exit beyond its `hard-stop-after`, which is set to `drain.timeout`.
 const HARD_STOP_MARGIN: Duration = Duration::from_secs(5);
-/// How long a proxy that was started may take until it answers.
+/// Timeout for a started or reloaded HAProxy to answer.
 const STARTUP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Leaves: first the load balancer's port is closed, then the clients', and who is connected may go on for a while.
-/// Nothing is refused: a proxy holds no data.
+/// Drains the proxy: closes the load balancer's health port, then the client ports, and gives connected clients
+/// `drain.timeout` to finish. Never refuses, because a proxy holds no data. Returns a message for `drain.log`.
 pub fn drain(config: &ProxyConfig) -> Result<String> {
     let Some(master) = haproxy::find_master_process(config) else {
-        return Ok(ProxyMessage::NotRunning.to_string());
+        return Ok("HAProxy is not running".into());
     };
     let started_at = Instant::now();
-    let _no_reload = block_reloads(config).inspect_err(|e| write_drain_log(config, ProxyMessage::ReloadLockFailed(e)));
-    // Where it does not answer, clients are not asked to wait.
+    let _no_reload =
+        block_reloads(config).inspect_err(|e| write_drain_log(config, format!("a reload may reopen the ports: {e:#}")));
+    // If HAProxy does not answer, skip the delay for the load balancer.
     match haproxy::send_command(config, "disable frontend health") {
         Ok(_) => std::thread::sleep(config.timeouts.drain_delay),
-        Err(e) => write_drain_log(config, ProxyMessage::HealthPortCloseFailed(&e)),
+        Err(e) => write_drain_log(config, format!("the health port could not be closed: {e:#}")),
     }
-    write_drain_log(config, ProxyMessage::ListenersClosed);
+    write_drain_log(config, "refusing new clients; existing connections stay open");
     master.send_signal(Signal::SIGUSR1)?;
     if !wait_for_exit(master, config.timeouts.drain + HARD_STOP_MARGIN) {
-        write_drain_log(config, ProxyMessage::StoppedAfterTimeout);
+        write_drain_log(config, "HAProxy did not exit within the drain timeout; stopping it");
         stop_haproxy(master)?;
     }
-    Ok(ProxyMessage::DrainCompleted(started_at.elapsed().as_secs()).to_string())
+    Ok(format!("HAProxy exited after {} s", started_at.elapsed().as_secs()))
 }
 
-/// A new worker would open the ports again, and its clients would be cut. A reload that is under way ends first.
+/// Waits for any running reload, and blocks further ones until the guard is dropped. A reload during a drain would
+/// start a worker that reopens the ports, and its clients would then be disconnected.
 fn block_reloads(config: &ProxyConfig) -> Result<Flock<File>> {
     let started_at = Instant::now();
     loop {
@@ -52,27 +53,27 @@ fn block_reloads(config: &ProxyConfig) -> Result<Flock<File>> {
             Some(guard) => return Ok(guard),
             None => ensure!(
                 started_at.elapsed() < STARTUP_TIMEOUT + HARD_STOP_MARGIN,
-                "{}",
-                ProxyMessage::ReloadLockTimedOut
+                "timed out waiting for a reload or another drain to finish"
             ),
         }
         std::thread::sleep(Duration::from_millis(100));
     }
 }
 
-/// Reloads share it, and a drain has it alone. It is on the folder, which needs no room on the disk.
+/// Tries to take the lock that reloads hold shared and a drain holds exclusively; `None` if it is taken. Locking the
+/// directory itself works even on a full disk.
 fn try_lock_run_dir(config: &ProxyConfig, mode: FlockArg) -> Result<Option<Flock<File>>> {
     let dir = File::open(&config.run_dir).with_context(|| format!("open {}", config.run_dir.display()))?;
     Ok(Flock::lock(dir, mode).ok())
 }
 
-/// Has HAProxy read its configuration anew. Clients stay connected, for `drain.timeout` at most.
+/// Reloads HAProxy's configuration. Existing connections stay open for at most `drain.timeout`.
 pub fn reload(config: &ProxyConfig) -> Result<String> {
     let _no_drain = try_lock_run_dir(config, FlockArg::LockSharedNonblock)?
-        .with_context(|| ProxyMessage::ReloadSkippedWhileDraining.to_string())?;
-    let master = haproxy::find_master_process(config).context("HAProxy does not run; start it with monit")?;
+        .context("not reloading, because this proxy is draining. Its next start reads all files")?;
+    let master = haproxy::find_master_process(config).context("HAProxy is not running; start it with monit")?;
     haproxy::validate_config(config)?;
-    // The worker to come reads the file, until the one to go has told it.
+    // The new worker uses the writer map until the old worker has handed over its stick table.
     let writer = haproxy::fetch_snapshot(config).map_or_else(|_| load_writer(config), |snapshot| snapshot.writer_id);
     save_writer(config, writer)?;
     let before = worker_pid(config);
@@ -80,21 +81,27 @@ pub fn reload(config: &ProxyConfig) -> Result<String> {
     let started_at = Instant::now();
     while started_at.elapsed() < STARTUP_TIMEOUT {
         if worker_pid(config).is_some_and(|current| Some(current) != before) {
-            return Ok(ProxyMessage::Reloaded.to_string());
+            return Ok("reloaded".into());
         }
         std::thread::sleep(Duration::from_millis(100));
     }
-    bail!("HAProxy has no new worker after {} s; the old one serves on; see haproxy.err.log", STARTUP_TIMEOUT.as_secs())
+    bail!(
+        "HAProxy has no new worker after {} s; the old one keeps serving; see haproxy.err.log",
+        STARTUP_TIMEOUT.as_secs()
+    )
 }
 
-/// The process number of the worker that answers.
+/// Returns the PID of the HAProxy worker that answers on the admin socket.
 fn worker_pid(config: &ProxyConfig) -> Option<u32> {
     let response = haproxy::send_command(config, "show info").ok()?;
     response.lines().find_map(|line| line.strip_prefix("Pid: ")?.trim().parse().ok())
 }
 
-/// Waits until the health page answers, whatever it says: without members there is nobody to serve clients, and
-/// BOSH must be able to go on and start them. Then gives a load balancer the time to see it.
+/// Waits until the health page answers, then sleeps for `startup_delay` so that a load balancer can notice the proxy.
+/// Returns the page's body.
+///
+/// An unhealthy answer counts too: the members may not be running yet, and BOSH must be able to continue and start
+/// them.
 pub fn wait_for_startup(config: &ProxyConfig) -> Result<String> {
     let started_at = Instant::now();
     let body = loop {
@@ -115,9 +122,9 @@ pub fn wait_for_startup(config: &ProxyConfig) -> Result<String> {
     Ok(body)
 }
 
-/// Whether clients find a member here that is fit for them.
+/// Returns whether this proxy has a healthy member to send clients to.
 pub fn is_serving(config: &ProxyConfig) -> bool {
-    /// As `haproxy.cfg` has it.
+    /// Must match the health page in `haproxy.cfg`.
     const HEALTHY_BODY: &str = "serves";
     fetch_health_page(config.health_port).is_some_and(|body| body.trim() == HEALTHY_BODY)
 }
@@ -132,7 +139,7 @@ fn fetch_health_page(port: u16) -> Option<String> {
     response.rsplit("\r\n\r\n").next().map(str::to_owned)
 }
 
-/// One line in drain.log, and on stderr, which BOSH's agent keeps in its own log only.
+/// Writes a line to `drain.log` and to stderr. The file is needed because BOSH keeps stderr only in its agent's log.
 pub fn write_drain_log(config: &ProxyConfig, message: impl Display) {
     let line = format!("{} {} {message}\n", log::now_rfc3339(), config.instance);
     eprint!("{line}");

@@ -1,14 +1,18 @@
-//! The proxy: HAProxy sends all clients to one member, the writer, and to another one when that is unfit.
+//! `galera-proxy`: supervises HAProxy, which sends all clients to one member (the writer) and fails over if that member
+//! is unhealthy.
 //!
-//! HAProxy decides alone, by the rules in its configuration: whose agent says that it is fit, and that the writer
-//! stays where it is. `galera-proxy` starts it, remembers who the writer is, so that no start moves it, and sees to
-//! it that no client stays on a member that is not the writer any more. If `galera-proxy` dies, HAProxy serves on,
-//! and the next `galera-proxy` adopts it.
+//! HAProxy makes the routing decisions itself, from the agents' health checks and a stick table that holds the writer.
+//! `galera-proxy` starts HAProxy, persists the writer so that a restart does not move it, and disconnects clients that
+//! remain on a former writer. If `galera-proxy` dies, HAProxy keeps serving and the next `galera-proxy` adopts it.
+//!
+//! - [`supervisor`]: the main loop. [`writer`] holds its pure decisions.
+//! - [`lifecycle`]: drain, reload and startup checks, run as separate invocations.
+//! - [`haproxy`]: the HAProxy process and its admin socket.
+//! - [`peer_acl`]: the list of other proxies that may connect to HAProxy's peers port.
 
 pub mod config;
 pub mod haproxy;
 pub mod lifecycle;
-pub mod output;
 pub mod peer_acl;
 pub mod supervisor;
 pub mod writer;

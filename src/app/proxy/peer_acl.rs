@@ -1,6 +1,7 @@
-//! From which addresses the port of the proxies is answered. HAProxy asks nobody there for a password and takes
-//! anybody's word for who the writer is; so it lets the other proxies in, and nobody else. Where they are named, their
-//! addresses change with each VM that BOSH recreates, and are looked up again and again.
+//! The ACL for HAProxy's peers port, over which the proxies share the writer.
+//!
+//! The peers protocol has no authentication, so anyone who can connect can change the writer. The ACL admits only the
+//! other proxies. Their DNS names are resolved periodically, because an address can change when BOSH recreates a VM.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -10,29 +11,27 @@ use anyhow::{Context, Result, ensure};
 use host::dns::resolve_blocking;
 use host::files::{read_if_exists, write_atomically};
 use host::log;
-use host::log_reason::LogReason;
 
 use super::config::{PeerProxy, ProxyConfig};
 use super::haproxy;
 
-/// Names are looked up so often.
 const RESOLVE_INTERVAL: Duration = Duration::from_secs(10);
-/// For so long each may be looked up; the answer of a slow name server is there at the next look.
+/// Timeout for one DNS lookup. A late answer is used at the next refresh.
 const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The addresses of the other proxies, by name.
+/// Keeps HAProxy's peers ACL in step with the other proxies' current IP addresses.
 #[derive(Debug, Default)]
 pub struct PeerAcl {
     resolved_addresses: BTreeMap<String, IpAddr>,
-    /// What HAProxy lets in.
+    /// The addresses that HAProxy currently admits.
     applied_addresses: Vec<IpAddr>,
     last_resolved_at: Option<Instant>,
-    /// For how many looks in a row each proxy has not been connected.
+    /// For each proxy, the number of consecutive polls in which it was disconnected.
     disconnected_polls: BTreeMap<String, u32>,
 }
 
 impl PeerAcl {
-    /// Looks up the others, and writes the file that HAProxy reads when it starts or reloads.
+    /// Resolves the other proxies and writes the ACL file that HAProxy reads at start and reload.
     pub fn resolve_and_write(config: &ProxyConfig) -> Result<PeerAcl> {
         let mut acl = PeerAcl::default();
         acl.resolve_peers(&config.other_proxies);
@@ -41,13 +40,14 @@ impl PeerAcl {
         Ok(acl)
     }
 
-    /// What the HAProxy lets in that is adopted.
+    /// Loads the ACL that an adopted HAProxy is already using.
     pub fn load_from_file(config: &ProxyConfig) -> PeerAcl {
         let list = read_if_exists(&config.peer_acl_path()).ok().flatten().unwrap_or_default();
         PeerAcl { applied_addresses: list.lines().filter_map(|line| line.parse().ok()).collect(), ..PeerAcl::default() }
     }
 
-    /// Looks again from time to time, and tells HAProxy what has changed. What fails is done again at the next look.
+    /// Resolves the other proxies every `RESOLVE_INTERVAL` and applies any change to HAProxy. A failed update is
+    /// retried at the next refresh.
     pub fn refresh_if_due(&mut self, config: &ProxyConfig) {
         if self.last_resolved_at.is_some_and(|at| at.elapsed() < RESOLVE_INTERVAL) {
             return;
@@ -56,7 +56,7 @@ impl PeerAcl {
         self.log_peer_connectivity(config);
         let mut addresses = self.sorted_addresses();
         if config.other_proxies.iter().any(|peer| !self.resolved_addresses.contains_key(&peer.address)) {
-            // Whoever is not known by name now may be one of those.
+            // Keep the current addresses: one of them may belong to the proxy whose name did not resolve.
             addresses.extend(&self.applied_addresses);
             addresses.sort();
             addresses.dedup();
@@ -66,23 +66,26 @@ impl PeerAcl {
         }
         match apply_acl(config, &addresses) {
             Ok(()) => {
-                log::info("proxy.others", &[("addresses", &format!("{addresses:?}"))]);
+                log::info("proxy.peers_updated", &[("addresses", &format!("{addresses:?}"))]);
                 self.applied_addresses = addresses;
             }
-            Err(e) => log::warn("proxy.others_not_told", &[("why", &format!("{e:#}"))]),
+            Err(e) => log::warn("proxy.peers_update_failed", &[("reason", &format!("{e:#}"))]),
         }
     }
 
-    /// One that is turned away, or cannot be reached, decides for itself who the writer is: that is told once it lasts.
+    /// Logs when another proxy has been disconnected for several polls, and when it reconnects. A disconnected proxy
+    /// chooses its writer independently.
     fn log_peer_connectivity(&mut self, config: &ProxyConfig) {
         const DISCONNECTED_POLL_THRESHOLD: u32 = 3;
         let Ok(peers) = haproxy::send_command(config, "show peers") else { return };
         for (proxy, connected) in parse_peer_connections(&peers) {
             let polls = self.disconnected_polls.entry(proxy.to_owned()).or_default();
             match (connected, *polls) {
-                (true, DISCONNECTED_POLL_THRESHOLD..) => log::info("proxy.together", &[("proxy", &proxy)]),
+                (true, DISCONNECTED_POLL_THRESHOLD..) => log::info("proxy.peer_up", &[("proxy", &proxy)]),
                 (false, polls) if polls + 1 == DISCONNECTED_POLL_THRESHOLD => {
-                    log::warn("proxy.apart", &[("proxy", &proxy), ("why", &LogReason::ProxyPeerDown)])
+                    let reason =
+                        "the proxy is down, unreachable, or connects from an unexpected address (see peers_from)";
+                    log::warn("proxy.peer_down", &[("proxy", &proxy), ("reason", &reason)])
                 }
                 _ => {}
             }
@@ -90,7 +93,7 @@ impl PeerAcl {
         }
     }
 
-    /// A proxy whose name is not known now stays where it was.
+    /// Resolves the peers' names. A peer whose lookup fails keeps its previous address.
     fn resolve_peers(&mut self, peers: &[PeerProxy]) {
         self.last_resolved_at = Some(Instant::now());
         for peer in peers {
@@ -108,28 +111,29 @@ impl PeerAcl {
     }
 }
 
-/// On disk for the next reload, and then all at once in the worker that serves.
+/// Writes the ACL file for the next reload, then replaces the running worker's ACL atomically.
 fn apply_acl(config: &ProxyConfig, addresses: &[IpAddr]) -> Result<()> {
     write_acl_file(config, addresses)?;
     let list = config.peer_acl_path();
     let list = list.display();
     let prepared = haproxy::send_command(config, &format!("prepare acl {list}"))?;
     let version = prepared.rsplit(':').next().and_then(|n| n.trim().parse::<u32>().ok());
-    let version = version.with_context(|| format!("HAProxy answers {:?}", prepared.trim()))?;
+    let version =
+        version.with_context(|| format!("unexpected response from HAProxy to prepare acl: {:?}", prepared.trim()))?;
     let additions = addresses.iter().map(|address| format!("add acl @{version} {list} {address}"));
     for command in additions.chain([format!("commit acl @{version} {list}")]) {
         let response = haproxy::send_command(config, &command)?;
-        ensure!(response.trim().is_empty(), "HAProxy answers {:?} to {command}", response.trim());
+        ensure!(response.trim().is_empty(), "unexpected response from HAProxy to {command}: {:?}", response.trim());
     }
     Ok(())
 }
 
 fn write_acl_file(config: &ProxyConfig, addresses: &[IpAddr]) -> Result<()> {
     let lines: String = addresses.iter().map(|a| format!("{a}\n")).collect();
-    write_atomically(&config.peer_acl_path(), lines.as_bytes(), 0o640).context("write who may tell of the writer")
+    write_atomically(&config.peer_acl_path(), lines.as_bytes(), 0o640).context("write the peer ACL file")
 }
 
-/// The other proxies by HAProxy's `show peers`, and whether each is connected, by whoever began.
+/// Parses HAProxy's `show peers` into each remote proxy's name and whether it is connected, in either direction.
 fn parse_peer_connections(peers: &str) -> impl Iterator<Item = (&str, bool)> {
     peers.lines().filter_map(|line| {
         let (name, rest) = line.split_once("id=")?.1.split_once("(remote,")?;

@@ -1,4 +1,4 @@
-//! What `galera-proxy` does while HAProxy runs.
+//! The main loop of `galera-proxy`: starts or adopts HAProxy, persists its writer, and closes misrouted sessions.
 
 use std::fs;
 use std::sync::mpsc::{RecvTimeoutError, channel};
@@ -9,7 +9,6 @@ use futures_util::future::join_all;
 use host::agent_api::tls::install_crypto_provider;
 use host::cert_reload::CertificateWatcher;
 use host::files::{read_if_exists, write_atomically};
-use host::log_reason::LogReason;
 use host::processes::ProcessHandle;
 use host::{log, signals};
 use nix::sys::signal::Signal;
@@ -20,19 +19,19 @@ use super::peer_acl::PeerAcl;
 use super::writer::{self, HaproxySnapshot};
 use super::{haproxy, lifecycle};
 
-/// HAProxy is looked at so often.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// How long another proxy may take to tell its writer.
+/// Timeout for asking another proxy for its writer.
 const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long HAProxy may take to end after SIGTERM; it has nothing to finish.
+/// Time that HAProxy gets to exit after each signal. Short, because SIGTERM does not wait for clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Starts HAProxy, or adopts one that runs, and stays with it until it ends or this process is told to.
+/// Starts or adopts HAProxy, and monitors it until it exits or this process receives a termination signal.
 pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
     let (stop_sender, stop_receiver) = channel();
     signals::on_termination_signal(move || stop_sender.send(()).is_ok())?;
-    // By a reload: HAProxy 2.6.12 and 3.0.11 die of a second `commit ssl ca-file` over the socket. A reload cuts the
-    // clients that stay for long, so one that is adopted is taken to have what is there.
+    // Apply renewed certificates with a reload: HAProxy 2.6.12 and 3.0.11 crash on a second `commit ssl ca-file` over
+    // the admin socket. A reload disconnects long-lived clients, so assume that an adopted HAProxy has the current
+    // files.
     let reload_config = config.clone();
     CertificateWatcher::new(config.tls_files.clone(), false)
         .spawn(move || lifecycle::reload(&reload_config).map(drop))?;
@@ -61,7 +60,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
             _ => return stop_haproxy(master),
         }
         if !master.is_alive() {
-            log::warn("proxy.haproxy_ended", &[("pid", &master.pid), ("see", &"haproxy.err.log")]);
+            log::warn("proxy.haproxy_exited", &[("pid", &master.pid), ("log", &"haproxy.err.log")]);
             return Ok(ProgramExit::Failed);
         }
         monitor.poll();
@@ -73,27 +72,27 @@ fn start_with_initial_writer(config: &ProxyConfig) -> Result<ProcessHandle> {
     let is_member = |n| config.members.iter().any(|m| m.server_id == n);
     let writer = writer::choose_initial_writer(&peer_writers, load_writer(config), is_member);
     save_writer(config, writer)?;
-    let name = writer.map_or("the first that is fit", |w| config.member_name(w));
-    log::info("proxy.starting", &[("writer", &name), ("told_by_others", &peer_writers.len())]);
+    let name = writer.map_or("first healthy member", |w| config.member_name(w));
+    log::info("proxy.starting", &[("writer", &name), ("from_peers", &peer_writers.len())]);
     haproxy::start_master(config)
 }
 
-/// Stops HAProxy, bounded.
+/// Stops HAProxy with SIGTERM, escalating to SIGKILL after `STOP_TIMEOUT`.
 pub fn stop_haproxy(master: ProcessHandle) -> Result<ProgramExit> {
     log::info("proxy.stopping", &[("pid", &master.pid)]);
     master.send_signal(Signal::SIGTERM)?;
     if !wait_for_exit(master, STOP_TIMEOUT) {
         log::warn("proxy.killed", &[("pid", &master.pid), ("after_seconds", &STOP_TIMEOUT.as_secs())]);
-        // Its workers end with it.
+        // The workers exit with the master.
         master.send_signal(Signal::SIGKILL)?;
         if !wait_for_exit(master, STOP_TIMEOUT) {
-            bail!("HAProxy (process {}) does not end, even after SIGKILL", master.pid);
+            bail!("HAProxy (process {}) did not exit, even after SIGKILL", master.pid);
         }
     }
     Ok(ProgramExit::Done)
 }
 
-/// Waits until a process is gone; false if it is not, in time.
+/// Waits for `process` to exit. Returns `false` on timeout.
 pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
     let started_at = Instant::now();
     while process.is_alive() {
@@ -105,23 +104,23 @@ pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
     true
 }
 
-/// The writer as the file has it.
+/// Returns the server ID of the persisted writer, or `None` if there is none or the file is unreadable.
 pub fn load_writer(config: &ProxyConfig) -> Option<u32> {
     read_if_exists(&config.writer_map_path()).ok().flatten().and_then(|text| writer::parse_writer_map(&text))
 }
 
-/// Writes the file that HAProxy reads when it starts or reloads.
+/// Persists the writer's server ID in the map file that HAProxy reads at start and reload.
 pub fn save_writer(config: &ProxyConfig, writer: Option<u32>) -> Result<()> {
-    fs::create_dir_all(&config.data_dir).with_context(|| format!("make {}", config.data_dir.display()))?;
+    fs::create_dir_all(&config.data_dir).with_context(|| format!("create {}", config.data_dir.display()))?;
     write_atomically(&config.writer_map_path(), writer::render_writer_map(writer).as_bytes(), 0o640)
 }
 
-/// What changes from one look to the next.
+/// State that `galera-proxy` keeps between polls of HAProxy.
 struct HaproxyMonitor<'a> {
     config: &'a ProxyConfig,
     peer_acl: PeerAcl,
     saved_writer: Option<u32>,
-    /// In the last two looks.
+    /// The misrouted servers found by the last two polls, oldest first.
     misrouted_history: [Vec<String>; 2],
     pending_writer: Option<u32>,
     saturated_frontends: Vec<String>,
@@ -139,9 +138,9 @@ impl HaproxyMonitor<'_> {
                 self.close_misrouted_sessions(snapshot.misrouted_servers());
                 self.log_saturation_changes(snapshot.saturated_frontends);
             }
-            // While it starts or reloads there is no socket. It serves all the same.
+            // The admin socket is briefly unavailable during a start or reload. Clients are not affected.
             Err(e) if !self.is_unreachable => {
-                log::warn("proxy.unseen", &[("why", &format!("{e:#}"))]);
+                log::warn("proxy.poll_failed", &[("reason", &format!("{e:#}"))]);
                 self.is_unreachable = true;
             }
             Err(_) => {}
@@ -152,43 +151,46 @@ impl HaproxyMonitor<'_> {
         let Some(writer) = snapshot.writer_id.filter(|w| Some(*w) != self.saved_writer) else {
             return;
         };
-        let from = self.saved_writer.map_or("nobody", |w| self.config.member_name(w));
+        let from = self.saved_writer.map_or("none", |w| self.config.member_name(w));
         log::info("proxy.writer", &[("from", &from), ("to", &self.config.member_name(writer))]);
         match save_writer(self.config, Some(writer)) {
             Ok(()) => self.saved_writer = Some(writer),
-            Err(e) => log::error("proxy.writer_not_remembered", &[("why", &format!("{e:#}"))]),
+            Err(e) => log::error("proxy.writer_save_failed", &[("reason", &format!("{e:#}"))]),
         }
     }
 
-    /// HAProxy itself says nothing where clients wait for a connection, and they only see that nobody answers.
+    /// Logs when a frontend reaches or leaves its connection limit. HAProxy does not log this, and clients just hang.
     fn log_saturation_changes(&mut self, saturated: Vec<String>) {
         for frontend in saturated.iter().filter(|frontend| !self.saturated_frontends.contains(frontend)) {
-            log::warn("proxy.full", &[("frontend", frontend), ("why", &LogReason::MaxConnectionsReached)]);
+            log::warn("proxy.full", &[("frontend", frontend), ("reason", &"max_connections reached")]);
         }
         for frontend in self.saturated_frontends.iter().filter(|frontend| !saturated.contains(frontend)) {
-            log::info("proxy.full_no_more", &[("frontend", frontend)]);
+            log::info("proxy.full_cleared", &[("frontend", frontend)]);
         }
         self.saturated_frontends = saturated;
     }
 
-    /// At the second look: new clients pause until the table changes, so that running transactions end first.
+    /// Points the stick table at `candidate` once two consecutive polls agree on it. New clients are held until the
+    /// table changes, so the delay lets running transactions finish first.
     fn switch_writer_if_confirmed(&mut self, candidate: Option<u32>) {
         if let Some(next) = candidate.filter(|_| candidate == self.pending_writer)
             && let Err(e) =
                 haproxy::send_command(self.config, &format!("set table mariadb key 1 data.server_id {next}"))
         {
-            log::error("proxy.writer_not_moved", &[("why", &format!("{e:#}"))]);
+            log::error("proxy.writer_change_failed", &[("reason", &format!("{e:#}"))]);
         }
         self.pending_writer = candidate;
     }
 
-    /// Only who was misplaced in three looks: the table is written a moment after a client is connected, and another
-    /// proxy may learn one check sooner that a member stands aside.
+    /// Closes the sessions on servers that were misrouted in three consecutive polls.
+    ///
+    /// A single poll can mislead: HAProxy updates the stick table just after a client connects, and another proxy may
+    /// learn one health check earlier that a member is draining.
     fn close_misrouted_sessions(&mut self, misrouted: Vec<String>) {
         for server in misrouted.iter().filter(|s| self.misrouted_history.iter().all(|before| before.contains(s))) {
-            log::warn("proxy.cut", &[("server", server), ("why", &LogReason::WriterChanged)]);
+            log::warn("proxy.sessions_closed", &[("server", server), ("reason", &"another member is the writer")]);
             if let Err(e) = haproxy::send_command(self.config, &format!("shutdown sessions server {server}")) {
-                log::error("proxy.cut_failed", &[("server", server), ("why", &format!("{e:#}"))]);
+                log::error("proxy.sessions_close_failed", &[("server", server), ("reason", &format!("{e:#}"))]);
             }
         }
         let [_, last] = std::mem::take(&mut self.misrouted_history);
@@ -196,7 +198,7 @@ impl HaproxyMonitor<'_> {
     }
 }
 
-/// The writers of the other proxies that answer in time.
+/// Returns the writers' server IDs as reported by the other proxies, skipping those that time out or have no writer.
 fn query_peer_writers(peers: &[PeerProxy], port: u16) -> Result<Vec<u32>> {
     install_crypto_provider();
     let client = reqwest::Client::builder().timeout(PEER_QUERY_TIMEOUT).no_proxy().tls_certs_only([]).build()?;
@@ -205,7 +207,8 @@ fn query_peer_writers(peers: &[PeerProxy], port: u16) -> Result<Vec<u32>> {
         let request = client.get(format!("http://{host}:{port}/writer"));
         async move { request.send().await.ok()?.text().await.ok()?.trim().parse().ok().filter(|n| *n != 0) }
     };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("make a runtime")?;
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().context("create the async runtime")?;
     Ok(runtime.block_on(join_all(peers.iter().map(query))).into_iter().flatten().collect())
 }
 
@@ -226,7 +229,7 @@ mod tests {
             let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n3");
         });
         let peer = |address: &str| PeerProxy { name: "proxy/1".into(), address: address.into() };
-        // Nobody listens at the second address.
+        // Nothing listens on the second address.
         assert_eq!(query_peer_writers(&[peer("127.0.0.1"), peer("127.0.0.2")], port).unwrap(), [3]);
     }
 }

@@ -1,46 +1,41 @@
-//! Who the writer is, and whose clients must go. Pure.
+//! Pure functions that parse HAProxy's state, choose the writer, and find sessions on the wrong member.
 
 use std::collections::BTreeMap;
 
-/// The frontends that clients of the database connect to.
+/// The HAProxy frontends that accept SQL clients.
 const CLIENT_FRONTENDS: [&str; 3] = ["mariadb", "inactive", "readers"];
 
-/// What HAProxy says at one moment.
+/// HAProxy's stick table and statistics at one point in time.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct HaproxySnapshot {
-    /// The number of the writer; none before the first client.
+    /// Server ID of the writer; `None` until the first client connects.
     pub writer_id: Option<u32>,
-    /// The servers of each backend.
     pub servers: Vec<HaproxyServer>,
-    /// The frontends for clients that have as many connections as they may: whoever comes now waits.
+    /// Client frontends that have reached their connection limit, so that new clients must wait.
     pub saturated_frontends: Vec<String>,
 }
 
-/// A server in HAProxy's words.
+/// One server of an HAProxy backend, as listed by `show stat`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HaproxyServer {
-    /// `mariadb`, or `inactive` for clients that do not write.
+    /// Backend name, such as `mariadb` for the writer's clients or `inactive` for clients that do not write.
     pub backend: String,
-    /// Its name.
     pub name: String,
-    /// Its number.
     pub server_id: u32,
-    /// Sessions that it has now.
     pub session_count: u32,
-    /// Whether HAProxy sends clients there.
     pub is_up: bool,
-    /// Whether it keeps its clients, and gets no new ones.
+    /// Whether the server is in state `NOLB`: it keeps its sessions but gets no new ones.
     pub is_draining: bool,
 }
 
-/// Reads the answers to `show table mariadb` and `show stat`. What is not understood is not there.
+/// Parses the output of `show table mariadb` and `show stat`, skipping malformed rows.
 pub fn parse_snapshot(table: &str, statistics: &str) -> HaproxySnapshot {
     let writer = table.split_whitespace().find_map(|word| word.strip_prefix("server_id=")?.parse().ok());
     let mut lines = statistics.lines().map(|line| line.trim_start_matches("# "));
     let header: Vec<&str> = lines.next().unwrap_or_default().split(',').collect();
     let rows: Vec<BTreeMap<&str, &str>> =
         lines.map(|line| header.iter().copied().zip(line.split(',')).collect()).collect();
-    // Type 0 is a frontend, type 2 a server; the others are sums.
+    // Type 0 is a frontend and type 2 a server. The other rows are totals.
     let of_type = |wanted: &'static str| rows.iter().filter(move |fields| fields.get("type") == Some(&wanted));
     let saturated = of_type("0").filter_map(|fields| {
         let name = *fields.get("pxname").filter(|name| CLIENT_FRONTENDS.contains(name))?;
@@ -65,8 +60,8 @@ pub fn parse_snapshot(table: &str, statistics: &str) -> HaproxySnapshot {
 }
 
 impl HaproxySnapshot {
-    /// Who is to be the writer while a member stands aside, if that is another one than the table has. HAProxy chooses
-    /// the same, but only when a client connects.
+    /// Returns the server that should be the writer while a member is draining, if the stick table does not already
+    /// name it. HAProxy would choose the same server, but only when the next client connects.
     pub fn switchover_target(&self, saved_writer: Option<u32>) -> Option<u32> {
         let members = || self.servers.iter().filter(|s| s.backend == "mariadb");
         let current = members().find(|s| s.is_up && Some(s.server_id) == self.writer_id.or(saved_writer));
@@ -74,9 +69,11 @@ impl HaproxySnapshot {
         (members().any(|s| s.is_draining) && self.writer_id != Some(next)).then_some(next)
     }
 
-    /// The servers that clients are on and should not be: another proxy may have moved the writer while this one
-    /// still saw the old one as fit, and two writers would only run into each other's locks. Nobody has to go
-    /// while the writer itself is unfit: then HAProxy is about to find another.
+    /// Returns the servers (`backend/name`) whose sessions should be closed: writing clients that are not on the
+    /// writer, and `inactive` clients that are.
+    ///
+    /// This happens if another proxy moves the writer while this one still sees the old writer as healthy; two writers
+    /// would cause lock conflicts. Returns nothing while the writer is down, because HAProxy is about to fail over.
     pub fn misrouted_servers(&self) -> Vec<String> {
         let Some(writer) = self.writer_id else {
             return Vec::new();
@@ -96,9 +93,8 @@ impl HaproxySnapshot {
     }
 }
 
-/// The writer to begin with: the one that another proxy tells, since its clients are there; else the one that
-/// this proxy remembers; else nobody, and HAProxy takes the first that is fit. Where others differ, the one that
-/// most of them tell.
+/// Chooses the writer for a starting proxy: the one that most other proxies report, since their clients are already
+/// there, or else the persisted one. `None` lets HAProxy pick the first healthy member.
 pub fn choose_initial_writer(
     peer_writers: &[u32],
     saved_writer: Option<u32>,
@@ -112,12 +108,12 @@ pub fn choose_initial_writer(
     winner.map(|(number, _)| number).or(saved_writer.filter(|n| is_member(*n)))
 }
 
-/// The content of the writer's file, as HAProxy's `map_int_int` reads it.
+/// Renders the writer map file for HAProxy's `map_int_int` converter. Server ID 0 means no writer.
 pub fn render_writer_map(writer: Option<u32>) -> String {
     format!("1 {}\n", writer.unwrap_or_default())
 }
 
-/// Reads it back.
+/// Parses the writer map file. Returns `None` if it is malformed or names no writer.
 pub fn parse_writer_map(text: &str) -> Option<u32> {
     text.strip_prefix("1 ")?.trim().parse().ok().filter(|n| *n != 0)
 }
@@ -173,7 +169,7 @@ mod tests {
             (TABLE, STATISTICS.to_owned(), vec!["mariadb/mysql-0", "inactive/mysql-1"]),
             (TABLE, STATISTICS.replace("mysql-0,4", "mysql-0,0"), vec!["inactive/mysql-1"]),
             (TABLE, STATISTICS.replace("4,UP", "4,NOLB"), vec!["inactive/mysql-1"]),
-            // The writer is unfit, and HAProxy has not found another yet.
+            // The writer is down, and HAProxy has not failed over yet.
             (TABLE, STATISTICS.replace("UP 2/3", "DOWN"), vec![]),
             ("", STATISTICS.to_owned(), vec![]),
         ] {
@@ -203,7 +199,7 @@ mod tests {
             (&[3], Some(2), Some(3)),
             (&[3, 2, 3], None, Some(3)),
             (&[2, 3], Some(3), Some(2)),
-            // Members that are gone.
+            // Server IDs that no longer belong to a member.
             (&[9], Some(7), None),
             (&[0], Some(1), Some(1)),
         ] {

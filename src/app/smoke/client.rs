@@ -1,4 +1,4 @@
-//! One client: a connection over TCP, and a table of its own.
+//! The smoke test's SQL client: a TCP connection that works on a uniquely named table.
 
 use anyhow::{Context, Result};
 use host::agent_api::tls::install_crypto_provider;
@@ -8,23 +8,22 @@ use mysql::{Conn, OptsBuilder, SslOpts};
 
 use super::config::{SmokeConfig, SqlEndpoint};
 
-/// `ER_LOCK_DEADLOCK`.
 const ER_LOCK_DEADLOCK: u16 = 1213;
-/// How often a statement is tried that Galera aborts.
+/// Maximum number of attempts for a statement that Galera aborts with a deadlock error.
 const MAX_ATTEMPTS: u32 = 10;
 
-/// A connection, and what it writes.
+/// A SQL connection that writes or reads one smoke test token.
 pub struct SmokeSession {
     connection: Conn,
     database: String,
     table: String,
     token: String,
-    /// The member that serves it, by its own name.
+    /// `wsrep_node_name` of the member that serves this connection.
     pub node_name: String,
 }
 
 impl SmokeSession {
-    /// Connects. Every step is bounded.
+    /// Connects to `endpoint`. The connect and every later read and write time out after `step_timeout`.
     pub fn connect(config: &SmokeConfig, endpoint: &SqlEndpoint, token: &str) -> Result<SmokeSession> {
         let mut options = OptsBuilder::new()
             .ip_or_hostname(Some(&endpoint.address))
@@ -35,7 +34,7 @@ impl SmokeSession {
             .tcp_connect_timeout(Some(config.step_timeout))
             .read_timeout(Some(config.step_timeout))
             .write_timeout(Some(config.step_timeout))
-            // Given, so that the client does not ask the server for it.
+            // Set explicitly, so that the client library does not query the server for it.
             .max_allowed_packet(Some(16 * 1024 * 1024));
         if let Some(tls) = &config.tls {
             install_crypto_provider();
@@ -45,8 +44,10 @@ impl SmokeSession {
         }
         let mut connection =
             Conn::new(options).map_err(to_readable_error).with_context(|| format!("connect as {}", config.user))?;
-        let served_by: Option<String> =
-            connection.query_first("SELECT @@wsrep_node_name").map_err(to_readable_error).context("ask its name")?;
+        let served_by: Option<String> = connection
+            .query_first("SELECT @@wsrep_node_name")
+            .map_err(to_readable_error)
+            .context("query wsrep_node_name")?;
         Ok(SmokeSession {
             connection,
             database: config.database.clone(),
@@ -56,40 +57,38 @@ impl SmokeSession {
         })
     }
 
-    /// What it writes, and others look for.
+    /// Returns the unique value that this test run writes and then expects on every member.
     pub fn token(&self) -> &str {
         &self.token
     }
 
-    /// Makes the database if need be, and a table that no other run has.
+    /// Creates this run's table, and the smoke test database if it does not exist.
     pub fn create_table(&mut self) -> Result<()> {
         let existing: Option<u8> = self
             .connection
             .exec_first("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", (&self.database,))
             .map_err(to_readable_error)
-            .context("look for its database")?;
-        // DDL stops the whole cluster for a moment, so only where it is needed.
+            .context("look up the test database")?;
+        // DDL briefly blocks the whole cluster, so avoid it if the database exists.
         if existing.is_none() {
             let statement = format!("CREATE DATABASE IF NOT EXISTS {}", quote_identifier(&self.database));
-            self.retry_on_deadlock(|c| c.query_drop(&statement)).context("create its database")?;
+            self.retry_on_deadlock(|c| c.query_drop(&statement)).context("create the test database")?;
         }
         let statement = format!("CREATE TABLE {} (token CHAR(36) PRIMARY KEY) ENGINE=InnoDB", self.table);
         self.retry_on_deadlock(|c| c.query_drop(&statement)).context("create a table")
     }
 
-    /// Writes the token.
     pub fn insert_token(&mut self) -> Result<()> {
         let (statement, token) = (format!("INSERT INTO {} VALUES (?)", self.table), self.token.clone());
         self.retry_on_deadlock(|c| c.exec_drop(&statement, (&token,))).context("insert")
     }
 
-    /// Reads it.
     pub fn read_token(&mut self) -> Result<Option<String>> {
         let statement = format!("SELECT token FROM {}", self.table);
         self.retry_on_deadlock(|c| c.query_first(&statement)).context("read back")
     }
 
-    /// Later reads see everything that was committed anywhere before them.
+    /// Sets `wsrep_sync_wait`, so that later reads see everything that was committed on any member before them.
     pub fn enable_sync_wait(&mut self) -> Result<()> {
         self.connection
             .query_drop("SET SESSION wsrep_sync_wait = 1")
@@ -97,14 +96,13 @@ impl SmokeSession {
             .context("set wsrep_sync_wait")
     }
 
-    /// Leaves nothing behind.
     pub fn drop_table(&mut self) -> Result<()> {
         let statement = format!("DROP TABLE {}", self.table);
-        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("drop its table")
+        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("drop the test table")
     }
 
-    /// Galera aborts a statement that meets another member's DDL in the same database, and says "deadlock, try
-    /// restarting transaction". Every client has to; this one meets its own kind, where several instances run it.
+    /// Runs `step`, retrying on deadlock errors. Galera returns one for a statement that conflicts with another
+    /// member's DDL in the same database, which happens if the smoke test runs on several instances at once.
     fn retry_on_deadlock<T>(&mut self, mut step: impl FnMut(&mut Conn) -> mysql::Result<T>) -> Result<T> {
         for _ in 1..MAX_ATTEMPTS {
             match step(&mut self.connection) {

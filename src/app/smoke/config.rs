@@ -1,4 +1,4 @@
-//! `galera-smoke.yml`.
+//! Configuration of the smoke test, read from `galera-smoke.yml`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -6,41 +6,39 @@ use std::time::Duration;
 use host::config::{Config, Secret};
 use serde::Deserialize;
 
-/// What the smoke test is told.
+/// The contents of `galera-smoke.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SmokeConfig {
-    /// Through which it writes: the proxies, or the members themselves.
+    /// Endpoints to write through: the proxies, or the members if there are no proxies.
     pub endpoints: Vec<SqlEndpoint>,
-    /// On which each write must be seen.
+    /// Members on which each write must be readable.
     pub members: Vec<SqlEndpoint>,
-    /// The user that it runs as, where root runs it.
+    /// Unix user to switch to if started as root.
     pub run_as_user: String,
-    /// The seeded user.
+    /// The seeded MariaDB account that the test connects as.
     pub user: String,
-    /// Its password.
     pub password: Secret,
-    /// Its own database.
+    /// Database reserved for the smoke test.
     pub database: String,
-    /// TLS, where the members have it.
+    /// Set if the members accept TLS connections.
     #[serde(default)]
     pub tls: Option<SmokeTlsConfig>,
-    /// How long one step may take.
+    /// Timeout for connecting, and for each read or write on the connection.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub step_timeout: Duration,
-    /// Files that nobody else may read.
+    /// Files with secrets, which only `run_as_user` may read.
     pub private_files: Vec<PathBuf>,
 }
 
-/// Where to connect.
+/// The SQL address of a proxy or a member.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SqlEndpoint {
-    /// The instance.
+    /// BOSH instance name.
     pub name: String,
-    /// IP or DNS name.
+    /// IP address or DNS name.
     pub address: String,
-    /// SQL port.
     pub port: u16,
 }
 
@@ -50,23 +48,23 @@ impl std::fmt::Display for SqlEndpoint {
     }
 }
 
-/// TLS to the members. Their certificates are checked for who signed them; their names need not be in there,
-/// since members are known by address.
+/// TLS settings for the smoke test's SQL connections. The certificate chain is verified but the host name is not,
+/// because members are contacted by address.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SmokeTlsConfig {
-    /// Who signed the members' certificates.
+    /// Path to the CA certificate that signed the members' certificates.
     pub ca: PathBuf,
 }
 
 impl Config for SmokeConfig {
     fn validation_error(&self) -> Option<String> {
         if self.endpoints.is_empty() || self.members.is_empty() {
-            return Some("entries and members: expected at least one of each".into());
+            return Some("endpoints and members: expected at least one of each".into());
         }
         if self.step_timeout.is_zero() {
             return Some("step_timeout: must not be 0".into());
         }
-        self.password.reveal().is_empty().then(|| "password: expected a password, found an empty text".into())
+        self.password.reveal().is_empty().then(|| "password: expected a password, found an empty string".into())
     }
 }

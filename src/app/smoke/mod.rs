@@ -1,62 +1,71 @@
-//! The smoke test: what a client of the cluster does, through every proxy, and seen on every member.
+//! The smoke test: writes a row through every proxy and checks that every member can read it. [`client`] holds the SQL,
+//! and [`config`] the errand's settings.
 
 pub mod client;
 pub mod config;
-pub mod output;
 
 use std::time::Instant;
 
 use anyhow::{Result, bail, ensure};
+use host::print_line;
 use host::random::random_uuid;
-use host::say;
 use protocol::exit::ProgramExit;
 use protocol::text::wrap_long_lines;
 
 use self::client::SmokeSession;
 use self::config::{SmokeConfig, SqlEndpoint};
-use self::output::SmokeTestMessage;
 
-/// Tries everything, tells each result in a line, and fails if one did.
+/// Checks every endpoint and prints one line per check. Returns an error if any check failed.
 pub fn run_smoke_test(config: &SmokeConfig) -> Result<ProgramExit> {
     let (mut written, mut failures) = (0, 0);
     for endpoint in &config.endpoints {
         let (lines, failed) = check_endpoint(config, endpoint);
-        lines.iter().for_each(|line| say!("{}", wrap_long_lines(line)));
+        lines.iter().for_each(|line| print_line!("{}", wrap_long_lines(line)));
         written += usize::from(failed == 0);
         failures += failed;
     }
     let (endpoints, members) = (config.endpoints.len(), config.members.len());
     if failures > 0 {
-        bail!("{}", SmokeTestMessage::FailureSummary(failures, endpoints * (members + 1)));
+        let total = endpoints * (members + 1);
+        bail!("{failures} of {total} checks failed. For the cluster's diagnosis: bosh run-errand diagnose");
     }
-    say!("{}", wrap_long_lines(&SmokeTestMessage::SuccessSummary(written, endpoints, members).to_string()));
+    let summary = format!(
+        "The cluster is serving: wrote through {written} of {endpoints} endpoints, and read each write on {members} \
+         of {members} members."
+    );
+    print_line!("{}", wrap_long_lines(&summary));
     Ok(ProgramExit::Done)
 }
 
-/// One write through an entry, looked for on each member. The lines to tell, and how many checks failed.
+/// Writes a token through `endpoint` and reads it on each member. Returns the output lines and the number of failed
+/// checks.
 fn check_endpoint(config: &SmokeConfig, endpoint: &SqlEndpoint) -> (Vec<String>, usize) {
     let started_at = Instant::now();
     let mut session = match write_token_through(config, endpoint) {
         Ok(session) => session,
-        Err(e) => return (vec![SmokeTestMessage::CheckFailed(endpoint, &e).to_string()], 1 + config.members.len()),
+        Err(e) => return (vec![failure_line(endpoint, &e)], 1 + config.members.len()),
     };
     let (served_by, elapsed_ms) = (session.node_name.clone(), started_at.elapsed().as_millis());
-    let mut lines = vec![SmokeTestMessage::WriteSucceeded(endpoint, &served_by, elapsed_ms).to_string()];
+    let mut lines = vec![format!("{endpoint}: written and read back on {served_by} in {elapsed_ms} ms")];
     let mut failed = 0;
     for member in &config.members {
         lines.push(match verify_token_on_member(config, member, &session) {
-            Ok(()) => format!("  {}", SmokeTestMessage::ReadSucceeded(member)),
+            Ok(()) => format!("  {member}: replicated"),
             Err(e) => {
                 failed += 1;
-                format!("  {}", SmokeTestMessage::CheckFailed(member, &e))
+                format!("  {}", failure_line(member, &e))
             }
         });
     }
     if let Err(e) = session.drop_table() {
         failed += 1;
-        lines.push(SmokeTestMessage::CheckFailed(endpoint, &e).to_string());
+        lines.push(failure_line(endpoint, &e));
     }
     (lines, failed)
+}
+
+fn failure_line(endpoint: &SqlEndpoint, error: &anyhow::Error) -> String {
+    format!("{endpoint}: FAILED: {error:#}")
 }
 
 fn write_token_through(config: &SmokeConfig, endpoint: &SqlEndpoint) -> Result<SmokeSession> {
@@ -68,7 +77,7 @@ fn write_token_through(config: &SmokeConfig, endpoint: &SqlEndpoint) -> Result<S
         Ok(found) if found.as_deref() == Some(&*token) => Ok(session),
         Ok(found) => {
             let _ = session.drop_table();
-            bail!("{}", SmokeTestMessage::ReadBackMismatch(&token, found.as_deref()))
+            bail!("wrote {token} and read {}", found.as_deref().unwrap_or("nothing"))
         }
         Err(e) => {
             let _ = session.drop_table();
@@ -81,6 +90,10 @@ fn verify_token_on_member(config: &SmokeConfig, member: &SqlEndpoint, writer: &S
     let mut session = SmokeSession::connect(config, member, writer.token())?;
     session.enable_sync_wait()?;
     let found = session.read_token()?;
-    ensure!(found.as_deref() == Some(writer.token()), "{}", SmokeTestMessage::WriteNotReplicated);
+    ensure!(
+        found.as_deref() == Some(writer.token()),
+        "the written row is missing, so this member may be serving stale data; compare wsrep_cluster_state_uuid and \
+         wsrep_cluster_conf_id across the members"
+    );
     Ok(())
 }

@@ -1,6 +1,7 @@
-//! What monit runs on each member: it keeps the schedules, ships logs, and tells the agent how all that goes.
+//! The backup daemon, which monit runs on each member. It starts scheduled tasks, archives binlogs, and writes a status
+//! file for the agent.
 //!
-//! Each of these has a thread, since the store may hang, and so may the server.
+//! Each of these duties has its own thread, because both the repository and the server may hang.
 
 mod scheduler;
 
@@ -22,7 +23,7 @@ use crate::binlog_archive;
 use crate::context::BackupContext;
 use crate::rules::assignment::should_archive_binlogs;
 
-/// So many backups are told of, and the newest proven one.
+/// Number of recent backups included in the member's status, in addition to the newest verified one.
 const MAX_REPORTED_BACKUPS: usize = 5;
 
 struct BackupDaemon<'a> {
@@ -33,21 +34,21 @@ struct BackupDaemon<'a> {
 
 #[derive(Default)]
 struct BackupDaemonState {
-    /// As the store was last seen.
+    /// Result of the last successful listing of the repository; `None` until there is one.
     backups: Option<Vec<StoredBackup>>,
-    /// Of this VM's server.
     server_version: Option<String>,
-    /// Why it was not seen since.
+    /// Error from the last attempt to list the repository; `None` if it succeeded.
     list_failure: Option<BackupTaskFailure>,
     is_writer: bool,
     archive_state: BinlogArchiveState,
-    /// All that was committed until then is shipped.
+    /// All transactions committed before this instant have been archived.
     archived_until: Option<Instant>,
-    /// What a schedule began and failed at, and until when it is not tried again.
+    /// Scheduled tasks that failed, each with the earliest time of its next attempt.
     backoff_until: Vec<(BackupTask, Instant)>,
 }
 
-/// Runs until it is killed. `config` is for the runs that it starts, which end with it.
+/// Runs the backup daemon until it is killed. `config` is the configuration file passed to the task processes, which
+/// exit with the daemon.
 pub fn run_daemon(context: &BackupContext, config: &Path) -> Result<ProgramExit> {
     let archive_state =
         if context.config.archive_binlogs { BinlogArchiveState::Standby } else { BinlogArchiveState::Off };
@@ -65,7 +66,7 @@ pub fn run_daemon(context: &BackupContext, config: &Path) -> Result<ProgramExit>
         loop {
             let written = backup_status::write_backup_status(&context.member.paths.run_dir, &daemon.build_status());
             if let (Err(e), true) = (&written, last_write_ok) {
-                log::warn("backup.untold", &[("why", &format!("{e:#}"))]);
+                log::warn("backup.status_write_failed", &[("reason", &format!("{e:#}"))]);
             }
             last_write_ok = written.is_ok();
             sleep(backup_status::STATUS_WRITE_INTERVAL);
@@ -88,7 +89,8 @@ impl BackupDaemon<'_> {
         loop {
             let (started_at, peers, backups) = (Instant::now(), self.poll_members(), self.lock_state().backups.clone());
             let before = self.lock_state().archive_state.clone();
-            // Others ship past that change. This member must not go on from there, with rows of its new tables.
+            // After a local schema change, other members keep archiving. This member must not continue from their
+            // segments, because its rows match the altered tables.
             let altered =
                 backups.iter().flatten().last().is_some_and(|newest| before.has_schema_change_since(&newest.manifest));
             let result = match backups.filter(|_| should_archive_binlogs(&peers, local_name)) {
@@ -101,14 +103,14 @@ impl BackupDaemon<'_> {
             };
             let new_state = result.unwrap_or_else(|e| BinlogArchiveState::Failed { reason: format!("{e:#}") });
             let mut state = self.lock_state();
-            // A donor may have applied nothing for hours.
+            // Only a Synced member is up to date: a donor may have applied nothing for hours.
             if new_state == BinlogArchiveState::Archiving
                 && peers.iter().any(|peer| peer.member.name == *local_name && is_synced(peer))
             {
                 state.archived_until = Some(started_at);
             }
             if std::mem::discriminant(&new_state) != std::mem::discriminant(&state.archive_state) {
-                log::info("backup.shipping", &[("state", &new_state)]);
+                log::info("backup.archive_state", &[("state", &new_state)]);
             }
             state.archive_state = new_state;
             drop(state);
@@ -124,7 +126,8 @@ impl BackupDaemon<'_> {
 
     fn build_status(&self) -> MemberBackupStatus {
         let (config, now, mut backing_off) = (&self.context.config, clock::now(), self.tasks_in_backoff());
-        // Before and after: a run that begins or ends in between was not killed.
+        // Check for a running task before and after reading the failures, so that a task that starts or ends in between
+        // is not reported as killed.
         let (before, failures) = (
             self.context.running_task(),
             [BackupTask::Take, BackupTask::Verify].map(|task| self.context.last_failure(task)),
@@ -157,7 +160,7 @@ impl BackupDaemon<'_> {
             verified: entry.verified_restore_secs().is_some(),
             has_chain_position: entry.manifest.chain_position.is_some(),
         };
-        // Its round hangs, or it lags: another member is to ship.
+        // If archiving hangs or lags here, report standby so that another member takes over.
         let late =
             state.archived_until.is_none_or(|when| when.elapsed() > 3 * config.interval + Duration::from_secs(3));
         MemberBackupStatus {

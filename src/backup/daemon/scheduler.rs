@@ -1,4 +1,5 @@
-//! Looks at the store, and starts the run that is due, if this member is the one. The store is the only memory of that.
+//! Polls the repository and starts a backup or verification when one is due and assigned to this member. The repository
+//! is the only record of when a task last ran.
 
 use std::path::Path;
 use std::process::Stdio;
@@ -17,11 +18,12 @@ use crate::prepare;
 use crate::rules::assignment::{ScheduleState, due_tasks};
 use crate::stall_watchdog::{KillOnDropChild, command_killed_with_parent};
 
-/// In so many looks in a row a run must be due here: what members say of each other is a few seconds old.
+/// Number of consecutive polls in which a task must be due before it starts, because peer status is a few seconds old.
 const CONFIRMATION_POLLS: u32 = 4;
-/// The same where this member stands in for the last one, which BOSH may only be updating.
+/// Number of consecutive polls in which a task must be due before a member other than the last one starts it. The
+/// longer wait allows for BOSH updating the last member.
 const STANDBY_CONFIRMATION_POLLS: u32 = 30;
-/// After a failure a member rests for so many intervals, and for four times as long as the run took.
+/// After a task fails, the member retries it only after this many poll intervals plus four times the task's duration.
 const FAILURE_BACKOFF_INTERVALS: u32 = 60;
 
 impl BackupDaemon<'_> {
@@ -45,7 +47,7 @@ impl BackupDaemon<'_> {
                 let cleared = self.context.run_exclusively(BackupTask::Verify, || {
                     prepare::remove_leftovers(self.context).map(|()| ProgramExit::Done)
                 });
-                log::info("backup.leftovers", &[("removed", &cleared.is_ok())]);
+                log::info("backup.leftovers_removed", &[("removed", &cleared.is_ok())]);
             }
             version = version.or_else(|| prepare::installed_server_version(self.context).ok());
             self.lock_state().server_version.clone_from(&version);
@@ -64,7 +66,7 @@ impl BackupDaemon<'_> {
                 log::info("backup.due", &[("task", &format!("{task:?}"))]);
                 match spawn_task(config, task) {
                     Ok(child) => run = Some((task, child, Instant::now())),
-                    Err(e) => log::error("backup.not_started", &[("why", &format!("{e:#}"))]),
+                    Err(e) => log::error("backup.spawn_failed", &[("reason", &format!("{e:#}"))]),
                 }
                 consecutive_polls = 0;
             }
@@ -81,7 +83,7 @@ impl BackupDaemon<'_> {
             reason: format!("{e:#}"),
         });
         if let (Some(failure), None) = (&failure, &state.list_failure) {
-            log::warn("backup.unlisted", &[("why", &failure.reason)]);
+            log::warn("backup.list_failed", &[("reason", &failure.reason)]);
         }
         state.list_failure = failure;
         Some(state.backups.insert(listed.ok()?.backups).clone())
@@ -112,7 +114,7 @@ impl BackupDaemon<'_> {
             return log::info("backup.done", &[("task", &format!("{task:?}"))]);
         }
         let reason = self.context.last_failure(task).map(|failure| failure.to_string()).unwrap_or_default();
-        log::error("backup.failed", &[("task", &format!("{task:?}")), ("why", &reason)]);
+        log::error("backup.failed", &[("task", &format!("{task:?}")), ("reason", &reason)]);
         self.lock_state().backoff_until.push((
             task,
             Instant::now() + FAILURE_BACKOFF_INTERVALS * self.context.config.interval + 4 * started_at.elapsed(),
@@ -120,7 +122,7 @@ impl BackupDaemon<'_> {
     }
 }
 
-/// A process of its own: what hangs in it ends with it, and so does its memory.
+/// Starts a backup or verification in a child process, so that hung threads and memory are released when it exits.
 fn spawn_task(config: &Path, task: BackupTask) -> Result<KillOnDropChild> {
     let program = std::env::args_os().next().context("find this program")?;
     let mut run = command_killed_with_parent(Path::new(&program));

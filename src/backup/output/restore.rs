@@ -1,4 +1,4 @@
-//! Going back to a backup.
+//! Renders the plan that an operator reviews before confirming a cluster restore.
 
 use std::fmt::{self, Display};
 
@@ -15,17 +15,13 @@ use protocol::types::observation::PeerStatus;
 use super::{format_gtid_and_time, format_labeled_line, format_restore_point, render_backup_details};
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan};
 
-/// What a restore would do.
+/// Description of a pending restore: the backup, the data to be discarded, the disk space and the steps.
 pub struct RestorePlan<'a> {
-    /// The cluster's name.
     pub cluster: &'a str,
-    /// The member that is restored.
+    /// Name of the member that restores the backup and bootstraps the cluster.
     pub local_member: &'a str,
-    /// The backup.
     pub backup: &'a StoredBackup,
-    /// What is applied to it.
     pub replay: &'a ReplayPlan,
-    /// All members.
     pub peers: &'a [PeerStatus],
 }
 
@@ -38,8 +34,8 @@ impl Display for RestorePlan<'_> {
             .last_applied
             .as_ref()
             .map(|last| format!("{} transactions, up to {}", replay.applied, format_gtid_and_time(last)));
-        lines.push(format_labeled_line("Logs", logs.as_deref().unwrap_or("none are applied")));
-        lines.push("\nWhat is discarded (each member keeps its data aside)".into());
+        lines.push(format_labeled_line("Binlogs", logs.as_deref().unwrap_or("none are applied")));
+        lines.push("\nWhat is discarded (each member quarantines its current data)".into());
         lines.extend(
             replay
                 .first_discarded
@@ -53,37 +49,37 @@ impl Display for RestorePlan<'_> {
             )
         }));
         if !possibly_serving_members(peers).is_empty() {
-            lines.push(format_labeled_line("Also", "all that clients commit until the members are stopped"));
+            lines.push(format_labeled_line("Also", "everything that clients commit until the members are stopped"));
         }
         let needed = required_disk_bytes(backup.manifest.data_bytes);
-        lines.push(format!("\nRoom (each member needs {}, and what the logs add)", format_bytes(needed)));
+        lines.push(format!("\nDisk space (each member needs {}, plus what the binlogs add)", format_bytes(needed)));
         lines.extend(peers.iter().filter_map(|peer| {
             let free = peer.observation()?.host.free_bytes?;
             let warning = if free > needed { "" } else { ": TOO LITTLE" };
             Some(format_labeled_line(&peer.member.name, &format!("{} free{warning}", format_bytes(free))))
         }));
-        let time =
-            backup.verified_restore_secs().map_or("Nobody has measured how long that takes.".into(), |seconds| {
-                format!("Without logs, that took {}.", format_duration_ms(seconds.max(1).saturating_mul(1000)))
-            });
+        let time = backup.verified_restore_secs().map_or("The duration has not been measured.".into(), |seconds| {
+            format!("Without binlogs, this took {}.", format_duration_ms(seconds.max(1).saturating_mul(1000)))
+        });
         lines.extend([
             "\nWhat happens".into(),
-            format_labeled_line("Cluster", &format!("{cluster}, now of history {}", cluster_state_uuid(peers))),
-            format_labeled_line("First", &format!("{local_name} restores beside its data. {time}")),
+            format_labeled_line("Cluster", &format!("{cluster}, state UUID {}", cluster_state_uuid(peers))),
+            format_labeled_line("First", &format!("{local_name} restores into a staging directory. {time}")),
             format_labeled_line(
                 "Then",
                 &format!(
-                    "all members are stopped, and {local_name} begins a new history. Clients are cut off meanwhile."
+                    "all members are stopped, and {local_name} bootstraps with a new state UUID. Clients cannot \
+                     connect meanwhile."
                 ),
             ),
-            format_labeled_line("Last", "the other members get a full copy (SST), while the cluster serves."),
+            format_labeled_line("Last", "the other members join by SST while the cluster serves clients."),
         ]);
         f.write_str(&lines.join("\n"))
     }
 }
 
 impl RestorePlan<'_> {
-    /// The command that carries it out, with these further options.
+    /// Renders the command line that confirms and runs this restore. `options` are extra arguments to include.
     pub fn render_confirm_command(&self, target: RecoveryTarget, options: &[String]) -> String {
         let mut args = vec![format!("{BACKUP_COMMAND} restore {}", self.backup.manifest.name)];
         args.extend(match target {
@@ -99,12 +95,12 @@ impl RestorePlan<'_> {
             excluded.iter().filter(|name| *name != self.local_member).map(|name| format!("--accept-missing {name}")),
         );
         args.extend((!possibly_serving_members(self.peers).is_empty()).then(|| "--stop-the-cluster".to_owned()));
-        args.push(format!("--give-up-what-came-since {}", self.cluster));
-        format!("Nothing was changed. To do it, as root on this VM:\n  {}", args.join(" \\\n    "))
+        args.push(format!("--discard-newer-data {}", self.cluster));
+        format!("Nothing was changed. To restore, run as root on this VM:\n  {}", args.join(" \\\n    "))
     }
 }
 
-/// The proof of the incarnation that begins with a restore.
+/// Returns the text recorded as the proof of the epoch that a restore starts.
 pub fn restore_proof_text(backup: &BackupManifest, replay: &ReplayPlan) -> String {
     format!("Restored: {}", format_restore_point(backup, replay))
 }

@@ -1,3 +1,5 @@
+//! Tests of the backup repository on a local directory.
+
 use std::fs;
 use std::path::Path;
 use std::time::Duration;
@@ -44,7 +46,7 @@ fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
 
     [(3, 9), (9, 10)].into_iter().for_each(|item| drop(put_object(&repository, &segment_key(&segment(item)))));
     repository.prune_binlogs().unwrap();
-    assert_eq!(repository.list_segments(None).unwrap().len(), 2, "nobody knows which the unreadable ones need");
+    assert_eq!(repository.list_segments(None).unwrap().len(), 2, "unreadable backups may need any segment");
     unreadable.iter().for_each(|name| repository.remove_backup(name).unwrap());
     repository.prune_binlogs().unwrap();
     assert_eq!(repository.list_segments(None).unwrap(), [segment((9, 10))]);
@@ -80,7 +82,7 @@ fn hung_or_unmounted_directory_is_an_error() {
         timeout: Duration::from_secs(1),
     };
     nix::unistd::mkfifo(&dir.path().join("pipe"), nix::sys::stat::Mode::S_IRWXU).unwrap();
-    assert!(storage.open("pipe").err().unwrap().to_string().contains("nothing has moved"));
+    assert!(storage.open("pipe").err().unwrap().to_string().contains("no progress"));
     assert!(DirectoryStorage { mount_point: Some(dir.path().into()), ..storage }.list("full").is_err());
 }
 

@@ -1,4 +1,5 @@
-//! Who takes a backup, who verifies it, who ships logs? All that ask find the same member, so that one does.
+//! Rules that select the member that takes a backup, verifies it or archives binlogs, and that decide when a task is
+//! due. Every member evaluates them on the same observations, so all select the same member without a lock.
 
 use std::time::Duration;
 
@@ -11,27 +12,28 @@ use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::types::observation::{Observation, PeerStatus};
 
-/// Why nobody takes a backup now.
+/// The reason why no member can take a backup at the moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoBackupSource {
-    /// There is no primary component: what a member has may not be what the cluster has committed.
+    /// Without a primary component, a member's data may differ from what the cluster has committed.
     NoPrimary,
-    /// There are two.
+    /// There is more than one primary component.
     SplitBrain,
-    /// None of these members of it serves without hindrance.
+    /// None of the listed members of the primary component is a usable backup source.
     NoHealthyMember(Vec<String>),
 }
 
-/// Whether it has the cluster's data, and its disks take writes. At the end of a backup the server desyncs itself,
-/// and then catches up.
+/// Returns whether a member is in the primary component, has the cluster's data and can write to its disks. Donor and
+/// Joined are accepted because the server desyncs at the end of a backup and then catches up.
 fn is_usable_source(observation: &Observation) -> bool {
     let state = observation.wsrep.as_ref().filter(|wsrep| wsrep.is_primary()).map(|wsrep| wsrep.local_state);
     matches!(state, Some(WsrepLocalState::Synced | WsrepLocalState::Donor | WsrepLocalState::Joined))
         && !has_write_impairment(observation)
 }
 
-/// Whoever is at it; or else the last of the configuration whose job runs, has not just failed at it, gives no SST, and
-/// is not the writer. Balancers prefer the first that is fit, so this one is missed least.
+/// Selects the member to run `task`. In order of priority, it prefers a member that runs the `backup` job, is already
+/// running the task, is not backing off after a failure, is not an SST donor, and is not the writer. Ties go to the
+/// last member in the configuration, because load balancers prefer the first healthy one.
 fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: BackupTask) -> Option<&'a str> {
     let rank =
         |status: &MemberBackupStatus| (status.running_task == Some(task), !status.tasks_in_backoff.contains(&task));
@@ -45,7 +47,7 @@ fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: Ba
         .map(|observation| observation.member.name.as_str())
 }
 
-/// The member that takes the backup. `views` are in the order of the configuration.
+/// Returns the name of the member that should take the backup. `peers` must be in configuration order.
 pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSource> {
     let observations = || peers.iter().filter_map(PeerStatus::observation);
     match find_primary_components(observations()) {
@@ -60,7 +62,8 @@ pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSource
     }
 }
 
-/// The member that verifies a backup of so many bytes: one with room. Where none has any, one is to say so.
+/// Returns the member that should verify a backup with `bytes` of data, preferring one with enough disk space. If no
+/// member has enough, one is still selected so that it reports the error.
 pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
     let observations = || peers.iter().filter_map(PeerStatus::observation);
     let has_space = |observation: &&Observation| {
@@ -75,7 +78,7 @@ pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
         .or_else(|| select_member(observations(), BackupTask::Verify))
 }
 
-/// Whether a member restores something: then nothing is removed from the store.
+/// Returns whether any member is restoring a backup. Expired backups are not deleted during a restore.
 pub fn is_restore_running(peers: &[PeerStatus]) -> bool {
     peers.iter().any(|peer| {
         peer.observation().and_then(|observation| observation.host.backup_status.as_ref()?.running_task)
@@ -95,45 +98,48 @@ fn archive_state(peer: &PeerStatus) -> Option<&BinlogArchiveState> {
     )
 }
 
-/// Whether this member is to ship logs, or to try: no later one says that it does.
+/// Returns whether the local member should try to archive binlogs: it is a usable source, and no member later in the
+/// configuration reports that it is archiving.
 pub fn should_archive_binlogs(peers: &[PeerStatus], local_name: &str) -> bool {
     let mut from_here = peers.iter().skip_while(|peer| peer.member.name != local_name);
     from_here.next().and_then(PeerStatus::observation).is_some_and(is_usable_source)
         && !from_here.any(|later| archive_state(later) == Some(&BinlogArchiveState::Archiving))
 }
 
-/// Whether the logs cannot go on from this backup: all have tried, and one says that it lacks what follows.
+/// Returns whether binlog archiving needs a new backup. That is the case if a member made a local schema change after
+/// the `newest` backup, or if all members have tried to continue the chain and at least one reports a gap.
 fn is_chain_broken(peers: &[PeerStatus], newest: &BackupManifest) -> bool {
     let states = || peers.iter().filter_map(archive_state);
-    let lacks = |state: &BinlogArchiveState| matches!(state, BinlogArchiveState::BinlogGap { backup } if *backup == newest.name);
+    let has_gap = |state: &BinlogArchiveState| matches!(state, BinlogArchiveState::BinlogGap { backup } if *backup == newest.name);
     states().any(|state| state.has_schema_change_since(newest))
-        || states().any(lacks)
+        || states().any(has_gap)
             && !states().any(|state| matches!(state, BinlogArchiveState::Archiving | BinlogArchiveState::Standby))
 }
 
-/// Whether something is to be done that was `last` done then, and is scheduled for `slot` at the latest. What was
-/// missed is made up for, once. A clock that was far ahead does not end the schedule.
+/// Returns whether a task that last ran at `last` is due, given its most recent scheduled time `slot`. Missed slots
+/// cause a single catch-up run. A `last` more than a day in the future is ignored, so that a wrong clock cannot suspend
+/// the schedule.
 fn is_due(last: Option<Timestamp>, slot: Timestamp, now: Timestamp) -> bool {
     const MAX_CLOCK_SKEW: Duration = Duration::from_secs(24 * 3600);
     last.is_none_or(|last| last < slot || last.saturating_sub(MAX_CLOCK_SKEW) > now)
 }
 
-/// What is asked of a member.
+/// The schedules and local facts that determine which backup tasks are due.
 #[derive(Debug, Clone, Copy)]
 pub struct ScheduleState<'a> {
-    /// By its clock.
     pub now: Timestamp,
-    /// The last time of the schedule of backups that has come.
+    /// Most recent scheduled backup time; `None` without a backup schedule.
     pub last_backup_slot: Option<Timestamp>,
-    /// The same for verifying.
+    /// Most recent scheduled verification time; `None` without a verification schedule.
     pub last_verify_slot: Option<Timestamp>,
-    /// Whether logs are shipped, which need a backup to follow.
+    /// Whether binlog archiving is enabled. Archiving needs a full backup to start from.
     pub archive_binlogs: bool,
-    /// The version of its server.
+    /// Version of the installed MariaDB server; `None` if it is not known yet.
     pub server_version: Option<&'a str>,
 }
 
-/// What this member is to begin now, the most urgent first. Backups of before a restore or upgrade do not count.
+/// Returns the tasks that the local member should start now, most urgent first. Backups from before a restore or an
+/// upgrade to another MariaDB series are ignored.
 pub fn due_tasks(
     schedule: &ScheduleState,
     backups: &[StoredBackup],
@@ -144,7 +150,7 @@ pub fn due_tasks(
         backup.manifest.position.state_uuid() == cluster_state_uuid(peers)
             && schedule.server_version.is_none_or(|version| backup.manifest.matches_server_series(version))
     };
-    // Once: where the member's own data is at fault, each one is damaged.
+    // Replace a corrupt backup only once: if the member's own data is corrupt, every backup will be.
     let to_replace = backups.iter().rev().take_while(|backup| backup.is_corrupt()).count() == 1;
     let newest = backups.last().filter(is_current).filter(|_| !to_replace).map(|backup| &backup.manifest);
     let take = schedule
@@ -160,7 +166,7 @@ pub fn due_tasks(
     let verify = schedule.last_verify_slot.is_some_and(|slot| is_due(verified, slot, schedule.now))
         && backups.last().is_some_and(|backup| !backup.is_corrupt())
         && newest.is_some_and(|backup| select_verifier(peers, backup.data_bytes) == Some(local_name));
-    // A recovery needs the disks more.
+    // Start nothing during an outage: cluster recovery needs the disks more.
     let Ok(source) = select_backup_source(peers) else { return Vec::new() };
     (take && source == local_name)
         .then_some(BackupTask::Take)

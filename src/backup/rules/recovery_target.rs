@@ -1,4 +1,5 @@
-//! Which transactions a restore applies to a backup. It ends exactly where it was asked to, or it is refused.
+//! Decides which archived transactions a restore applies to a backup. A restore either stops exactly at the requested
+//! recovery target or is refused.
 
 use std::fmt::{self, Display};
 
@@ -7,61 +8,65 @@ use galera::timestamp::Timestamp;
 use protocol::backup::binlog_chain::ChainPosition;
 use protocol::backup::manifest::{BackupManifest, StoredBackup};
 
-/// How far a restore goes.
+/// The point in time at which a restore stops applying binlogs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RecoveryTarget {
-    /// To the backup itself.
+    /// Restore the full backup without applying any binlogs.
     Backup,
-    /// As far as the logs go.
+    /// Apply all archived binlogs.
     EndOfLogs,
-    /// Until the first transaction that is later than this.
+    /// Stop before the first transaction with a later timestamp.
     Time(Timestamp),
-    /// With this transaction.
+    /// Stop after applying the transaction with this GTID.
     Gtid(Gtid),
-    /// Until just before this one.
+    /// Stop just before the transaction with this GTID.
     BeforeGtid(Gtid),
 }
 
-/// Why a target is not reached from a backup.
+/// The reason why a recovery target cannot be reached from a backup.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TargetUnreachable {
-    /// No binary log was written when it was taken.
+    /// The backup has no binlog position, for example because binary logging was off.
     NoBinlogs,
-    /// The backup has more: all up to this transaction, of this time.
+    /// The backup is newer than the target. Holds the GTID and time of the backup's last transaction.
     BeforeBackup(Gtid, Timestamp),
-    /// The logs end with this transaction, of this time.
+    /// The target lies beyond the binlog archive. Holds the GTID and time of the last archived transaction.
     BeyondArchive(Gtid, Timestamp),
-    /// The same, and the store has later ones: a segment is gone.
+    /// A binlog segment is missing from the archive. Holds the GTID and time of the last transaction before the gap.
     ArchiveGap(Gtid, Timestamp),
-    /// The logs do not have the transactions that the backup ends with.
+    /// The archived binlogs do not contain the transactions with which the backup ends.
     DivergedChain,
 }
 
 impl Display for TargetUnreachable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NoBinlogs => f.write_str("no binary logs follow this backup. It can be restored only as it is"),
+            Self::NoBinlogs => f.write_str("this backup has no binlog position. Restore it without a recovery target"),
             Self::BeforeBackup(gtid, time) => {
-                write!(f, "this backup is too new: it has all up to GTID {gtid} of {time} UTC")
+                write!(f, "this backup is newer than the recovery target: it ends with GTID {gtid} at {time} UTC")
             }
             Self::BeyondArchive(gtid, time) => {
                 write!(
                     f,
-                    "its logs do not reach that: they end with GTID {gtid} of {time} UTC. To go that far: `--to-end`"
+                    "the recovery target is beyond the archived binlogs, which end with GTID {gtid} at {time} UTC. To \
+                     restore up to there, use `--to-end`"
                 )
             }
             Self::ArchiveGap(gtid, time) => write!(
                 f,
-                "a file of its logs is missing in the store, after GTID {gtid} of {time} UTC. To go that far: \
-                 `--to-gtid {gtid}`"
+                "a binlog segment is missing from the repository after GTID {gtid} at {time} UTC. To restore up to \
+                 there, use `--to-gtid {gtid}`"
             ),
-            Self::DivergedChain => f.write_str("the logs do not go on from this backup. Try the backup before it"),
+            Self::DivergedChain => {
+                f.write_str("the archived binlogs do not continue from this backup. Try the previous backup")
+            }
         }
     }
 }
 
 impl RecoveryTarget {
-    /// The point from which logs lead here; none where none are needed.
+    /// Returns the position in the binlog chain at which replay starts, or `None` if the backup alone reaches this
+    /// target. Fails if the backup has no binlog position or is newer than the target.
     pub fn replay_start(self, backup: &BackupManifest) -> Result<Option<&ChainPosition>, TargetUnreachable> {
         if self == RecoveryTarget::Backup {
             return Ok(None);
@@ -78,12 +83,13 @@ impl RecoveryTarget {
         if passed { Err(TargetUnreachable::BeforeBackup(point.last_gtid, point.time)) } else { Ok(Some(point)) }
     }
 
-    /// The newest backup that lies before it, and is not known to be damaged.
+    /// Returns the newest backup that precedes this recovery target and is not known to be corrupt.
     pub fn best_backup(self, backups: &[StoredBackup]) -> Option<&StoredBackup> {
         backups.iter().rfind(|stored| self.is_reachable_from(stored))
     }
 
-    /// A backup of another history than the best one, in which this GTID may name another transaction.
+    /// For a GTID target, returns a second candidate backup whose state UUID differs from that of
+    /// [`Self::best_backup`]. The same GTID may identify a different transaction there.
     pub fn ambiguous_backup(self, backups: &[StoredBackup]) -> Option<&StoredBackup> {
         let state_uuid = self.best_backup(backups)?.manifest.position.state_uuid();
         let rival = backups
@@ -97,33 +103,32 @@ impl RecoveryTarget {
     }
 }
 
-/// What is applied, of the transactions of a path.
+/// The archived transactions that a restore skips and applies to reach its recovery target.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ReplayPlan {
-    /// So many at its beginning are in the backup.
+    /// Number of leading transactions that are skipped because the backup already contains them.
     pub skipped: u64,
-    /// So many follow, and are applied.
+    /// Number of transactions to apply after the skipped ones.
     pub applied: u64,
-    /// The last of these.
     pub last_applied: Option<BinlogTransaction>,
-    /// The last seqno that one of these tells.
+    /// Highest seqno among the applied transactions; `None` if the binlog records a seqno for none of them.
     pub last_seqno: Option<u64>,
-    /// The first that is not applied.
+    /// First transaction after the recovery target, if one was read.
     pub first_discarded: Option<BinlogTransaction>,
 }
 
-/// Finds that out, one transaction after the other.
+/// Builds a [`ReplayPlan`] from archived transactions, which the caller passes in binlog order.
 #[derive(Debug)]
 pub struct ReplayPlanner<'a> {
     start: &'a ChainPosition,
     target: RecoveryTarget,
-    /// How many more are in the backup, once its mark is passed.
+    /// Number of upcoming transactions that the backup already contains; `None` until `start.last_commit` is reached.
     remaining_in_backup: Option<u64>,
     plan: ReplayPlan,
 }
 
 impl<'a> ReplayPlanner<'a> {
-    /// For a path that begins `after` this commit.
+    /// Creates a planner for a backup at `start`. `after` is the commit that precedes the first segment to be read.
     pub fn new(start: &'a ChainPosition, after: CommitId, target: RecoveryTarget) -> ReplayPlanner<'a> {
         ReplayPlanner {
             start,
@@ -133,7 +138,8 @@ impl<'a> ReplayPlanner<'a> {
         }
     }
 
-    /// Takes the next one; whether it is applied.
+    /// Adds the next archived transaction to the plan, and returns whether the restore applies it. Fails if the binlogs
+    /// do not match the end of the backup.
     pub fn push_transaction(&mut self, next: &BinlogTransaction) -> Result<bool, TargetUnreachable> {
         self.remaining_in_backup = match self.remaining_in_backup {
             Some(0) => return Ok(self.push_after_backup(next)),
@@ -160,7 +166,7 @@ impl<'a> ReplayPlanner<'a> {
         !stops
     }
 
-    /// Whether nothing more need be read.
+    /// Returns whether the recovery target has been reached, so that no further transactions need to be read.
     pub fn is_target_reached(&self) -> bool {
         self.plan.first_discarded.is_some()
             || self
@@ -170,8 +176,11 @@ impl<'a> ReplayPlanner<'a> {
                 .is_some_and(|transaction| self.target == RecoveryTarget::Gtid(transaction.gtid))
     }
 
-    /// The logs have ended. A time beyond them is refused: what was committed until then may not have been shipped.
-    /// Their end is refused where the store has `more`, to which they do not lead.
+    /// Returns the plan once the binlogs have been read, or fails if the recovery target was not reached.
+    ///
+    /// A time beyond the last archived transaction is refused, because commits before that time may not have been
+    /// archived. [`RecoveryTarget::EndOfLogs`] is refused if `has_later_segments`, which means that the archive has a
+    /// gap.
     pub fn finish(self, has_later_segments: bool) -> Result<ReplayPlan, TargetUnreachable> {
         if self.is_target_reached() || self.target == RecoveryTarget::EndOfLogs && !has_later_segments {
             return Ok(self.plan);

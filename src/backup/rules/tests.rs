@@ -1,3 +1,5 @@
+//! Tests of the backup rules: retention, binlog chains, recovery targets, task assignment and restore checks.
+
 mod state_uuids;
 
 use std::time::Duration;
@@ -30,7 +32,7 @@ use super::assignment::{
 };
 use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
 
-/// In all these, a transaction's number is its GTID, its seqno and its second.
+/// Returns the timestamp of transaction `n`. In these tests, `n` is also its GTID sequence number and its seqno.
 fn time(n: u64) -> Timestamp {
     Timestamp(n * 1000)
 }
@@ -39,7 +41,7 @@ fn gtid(sequence: u64) -> Gtid {
     Gtid { domain_id: 0, server_id: 1, sequence }
 }
 
-fn mark(seqno: u64) -> CommitId {
+fn commit_id(seqno: u64) -> CommitId {
     CommitId { seqno, time: time(seqno) }
 }
 
@@ -53,8 +55,8 @@ fn ddl(n: u64) -> BinlogTransaction {
 
 fn chain_position(n: u64, transactions_after_commit: u64) -> ChainPosition {
     ChainPosition {
-        chain: "line".into(),
-        last_commit: mark(n),
+        chain: "chain".into(),
+        last_commit: commit_id(n),
         transactions_after_commit,
         last_gtid: gtid(n + transactions_after_commit),
         time: time(n + transactions_after_commit),
@@ -62,7 +64,7 @@ fn chain_position(n: u64, transactions_after_commit: u64) -> ChainPosition {
 }
 
 pub(crate) fn segment((after, last): (u64, u64)) -> BinlogSegment {
-    BinlogSegment { chain: "line".into(), after: mark(after), last: mark(last), encrypted: false }
+    BinlogSegment { chain: "chain".into(), after: commit_id(after), last: commit_id(last), encrypted: false }
 }
 
 pub(crate) fn manifest(n: u64) -> BackupManifest {
@@ -92,12 +94,12 @@ fn foreign_position() -> Position {
     Position::new(Uuid::from_u128(5), 1).unwrap()
 }
 
-/// `1 2* 3! 4h`: plain, proven, damaged, of another history.
+/// Builds backups from a list such as `1 2* 3! 4h`: unverified, verified, corrupt, and with another state UUID.
 pub(crate) fn stored_backups(all: &str) -> Vec<StoredBackup> {
     let parse_token = |token: &str| {
         let backup = manifest(token.trim_end_matches(['*', '!', 'h']).parse().unwrap());
-        let proven = token.contains('*').then_some(VerificationResult::Passed { tables: 1, restore_secs: 1 });
-        let found = proven.or(token.contains('!').then(|| VerificationResult::Corrupt { reason: "torn".into() }));
+        let passed = token.contains('*').then_some(VerificationResult::Passed { tables: 1, restore_secs: 1 });
+        let found = passed.or(token.contains('!').then(|| VerificationResult::Corrupt { reason: "torn".into() }));
         let verification = found.map(|result| VerificationRecord {
             verified_at: backup.finished_at,
             member: "mysql/2".into(),
@@ -112,11 +114,11 @@ pub(crate) fn stored_backups(all: &str) -> Vec<StoredBackup> {
 #[test]
 fn recovered_position_must_lie_between_last_commit_and_backup_position() {
     let rows = [
-        (position_at(9), true, "where it was taken"),
-        (position_at(7), true, "two values of a sequence were drawn after the last commit"),
-        (position_at(6), false, "it lacks a commit"),
-        (position_at(10), false, "it has more than it says"),
-        (Position::new(Uuid::from_u128(5), 9).unwrap(), false, "another history"),
+        (position_at(9), true, "exactly the backup position"),
+        (position_at(7), true, "two sequence values were fetched after the last commit"),
+        (position_at(6), false, "a commit is missing"),
+        (position_at(10), false, "ahead of the manifest"),
+        (Position::new(Uuid::from_u128(5), 9).unwrap(), false, "different state UUID"),
     ];
     let taken = BackupManifest { min_innodb_seqno: 7, ..manifest(9) };
     check_all_rows(rows, |(found, expected, case)| {
@@ -156,16 +158,16 @@ fn retention_expires_only_replaceable_backups() {
     let rows = [
         ("1 2 3", 2, 0, "1", "by count"),
         ("1 2 3", 1, 9, "1", "by age too"),
-        ("1* 2 3", 1, 0, "2", "never the newest that is proven"),
-        ("1* 2* 3", 1, 0, "1", "an older proof may go"),
-        ("1 2! 3!", 1, 0, "", "damaged ones replace nothing"),
-        ("1! 2", 1, 0, "1", "and go like others"),
-        ("1 2* 3 4h* 5h*", 1, 0, "1 4", "an empty cluster pushes out no last backup of the real one"),
+        ("1* 2 3", 1, 0, "2", "the newest verified backup is kept"),
+        ("1* 2* 3", 1, 0, "1", "an older verified backup expires"),
+        ("1 2! 3!", 1, 0, "", "corrupt backups do not replace a good one"),
+        ("1! 2", 1, 0, "1", "corrupt backups expire like any other"),
+        ("1 2* 3 4h* 5h*", 1, 0, "1 4", "backups of an empty cluster do not expire the last real ones"),
     ];
-    check_all_rows(rows, |(all, keep, seconds, gone, case)| {
+    check_all_rows(rows, |(all, keep, seconds, expired, case)| {
         let all = stored_backups(all);
         let found = expired_backups(&all, keep, Duration::from_secs(seconds), time(10));
-        assert_eq!(found.iter().map(|item| &*item.manifest.name).collect::<Vec<_>>().join(" "), gone, "{case}");
+        assert_eq!(found.iter().map(|item| &*item.manifest.name).collect::<Vec<_>>().join(" "), expired, "{case}");
     });
 }
 
@@ -173,19 +175,27 @@ fn retention_expires_only_replaceable_backups() {
 fn replay_follows_the_longest_gapless_segment_path() {
     let forked = BinlogSegment { after: CommitId { seqno: 7, time: time(70) }, ..segment((7, 12)) };
     let rows = [
-        (vec![segment((7, 9)), segment((5, 7)), segment((1, 5))], vec![(5, 7), (7, 9)], "in their order"),
-        (vec![segment((3, 7)), segment((7, 9))], vec![(3, 7), (7, 9)], "the backup lies within one"),
-        (vec![segment((5, 8)), segment((5, 7)), segment((7, 9))], vec![(5, 7), (7, 9)], "two shipped at once"),
-        (vec![segment((5, 7)), segment((8, 9))], vec![(5, 7)], "one is gone"),
-        (vec![segment((5, 7)), forked], vec![(5, 7)], "the same seqno of another branch"),
+        (vec![segment((7, 9)), segment((5, 7)), segment((1, 5))], vec![(5, 7), (7, 9)], "segments are sorted"),
+        (vec![segment((3, 7)), segment((7, 9))], vec![(3, 7), (7, 9)], "the backup lies within a segment"),
+        (
+            vec![segment((5, 8)), segment((5, 7)), segment((7, 9))],
+            vec![(5, 7), (7, 9)],
+            "two members archived concurrently",
+        ),
+        (vec![segment((5, 7)), segment((8, 9))], vec![(5, 7)], "a segment is missing"),
+        (vec![segment((5, 7)), forked], vec![(5, 7)], "same seqno on a diverged branch"),
         (
             vec![BinlogSegment { after: CommitId { seqno: 5, time: time(1) }, ..segment((5, 7)) }],
             vec![],
-            "at the backup too",
+            "diverged at the backup position",
         ),
-        (vec![BinlogSegment { chain: "other".into(), ..segment((5, 7)) }], vec![], "another line"),
-        (vec![segment((5, 7)), segment((7, 7)), segment((7, 6))], vec![(5, 7)], "names that lead back"),
-        ([(5, 7), (7, 6), (6, 9)].map(segment).into(), vec![(5, 7)], "are no bridge"),
+        (vec![BinlogSegment { chain: "other".into(), ..segment((5, 7)) }], vec![], "different chain"),
+        (
+            vec![segment((5, 7)), segment((7, 7)), segment((7, 6))],
+            vec![(5, 7)],
+            "segments that do not advance are ignored",
+        ),
+        ([(5, 7), (7, 6), (6, 9)].map(segment).into(), vec![(5, 7)], "a backward segment does not bridge a gap"),
     ];
     check_all_rows(rows, |(stored, expected, case)| {
         let found: Vec<_> = segments_to_replay(&chain_position(5, 0), &stored)
@@ -194,17 +204,21 @@ fn replay_follows_the_longest_gapless_segment_path() {
             .collect();
         assert_eq!(found, expected, "{case}");
     });
-    assert_eq!(chain_end("line", &stored_backups("5 9"), &[]), Some(mark(5)), "a later backup leaves no gap behind it");
-    assert_eq!(chain_end("line", &stored_backups("5 9"), &[segment((5, 7))]), Some(mark(7)));
+    assert_eq!(
+        chain_end("chain", &stored_backups("5 9"), &[]),
+        Some(commit_id(5)),
+        "a later backup does not advance the chain end"
+    );
+    assert_eq!(chain_end("chain", &stored_backups("5 9"), &[segment((5, 7))]), Some(commit_id(7)));
 }
 
 #[test]
 fn segments_expire_when_no_backup_needs_them() {
     let rows = [
-        (segment((3, 5)), true, "the oldest backup has all of it"),
-        (segment((3, 6)), false, "that lacks its last commit"),
-        (segment((6, 9)), false, "a restore may end between two backups"),
-        (BinlogSegment { chain: "other".into(), ..segment((9, 12)) }, true, "no backup of its line is left"),
+        (segment((3, 5)), true, "the oldest backup contains the whole segment"),
+        (segment((3, 6)), false, "the oldest backup lacks the segment's last commit"),
+        (segment((6, 9)), false, "a recovery target may lie between two backups"),
+        (BinlogSegment { chain: "other".into(), ..segment((9, 12)) }, true, "no backup of the chain remains"),
     ];
     check_all_rows(rows, |(segment, expired, case)| {
         assert_eq!(is_segment_expired(&stored_backups("5 9"), &segment), expired, "{case}")
@@ -214,9 +228,9 @@ fn segments_expire_when_no_backup_needs_them() {
 #[test]
 fn gaps_in_the_local_binlog_are_detected() {
     let rows = [
-        (commit(7), true, true, "it goes on in the next file"),
+        (commit(7), true, true, "continues in the next file"),
         (commit(8), false, true, "a DDL failed"),
-        (commit(8), true, false, "an SST, or a time without the log"),
+        (commit(8), true, false, "an SST, or a period without binary logging"),
         (BinlogTransaction { seqno: Some(5), ..commit(7) }, true, false, "applied again after a crash"),
     ];
     check_all_rows(rows, |(next, first_of_file, admitted, case)| {
@@ -255,7 +269,7 @@ fn replay_stops_exactly_at_the_target_or_is_refused() {
     check_all_rows(rows, |(target, log, more, expected)| {
         let found = target.replay_start(&backup).and_then(|point| {
             let Some(point) = point else { return Ok((0, 0)) };
-            let mut planner = ReplayPlanner::new(point, mark(3), target);
+            let mut planner = ReplayPlanner::new(point, commit_id(3), target);
             log.iter().try_for_each(|item| planner.push_transaction(item).map(drop))?;
             planner.finish(more).map(|item| (item.skipped, item.applied))
         });
@@ -265,7 +279,7 @@ fn replay_stops_exactly_at_the_target_or_is_refused() {
 }
 
 proptest! {
-    /// Members go on from any end that was ever stored, and retention removes what it may.
+    /// Archivers may continue from the end of any stored segment, and expired segments are deleted before the replay.
     #[test]
     fn each_transaction_is_applied_once_with_concurrent_archivers(steps: Vec<(prop::sample::Index, u8)>, from in 0..200_u64) {
         let (mut ends, mut stored) = (vec![0], Vec::new());
@@ -287,7 +301,7 @@ proptest! {
 #[test]
 fn trailing_ddl_in_a_backup_is_not_replayed() {
     let point = chain_position(5, 3);
-    let mut planner = ReplayPlanner::new(&point, mark(5), RecoveryTarget::EndOfLogs);
+    let mut planner = ReplayPlanner::new(&point, commit_id(5), RecoveryTarget::EndOfLogs);
     assert_eq!([6, 7, 8, 9].map(|n| planner.push_transaction(&ddl(n))), [false, false, false, true].map(Ok));
 }
 
@@ -296,46 +310,46 @@ fn backup_source_is_the_last_healthy_idle_member() {
     let full = |n| synced(n).with(|observation| observation.host.tmpdir_write_error = Some("/tmp: full".into()));
     let names = (0..3).map(|n| member(n).name).collect();
     let rows = [
-        (all_members(synced), Ok("mysql/2"), "the last"),
+        (all_members(synced), Ok("mysql/2"), "all are healthy"),
         (
             cluster_with_third(synced(2).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor)),
             Ok("mysql/2"),
-            "at its end",
+            "desynced at the end of a backup",
         ),
         (
             cluster_with_third(
                 synced(2).with(|observation| observation.process.as_mut().unwrap().has_sst_script = true),
             ),
             Ok("mysql/1"),
-            "an SST",
+            "the last member is an SST donor",
         ),
-        (cluster_with_third(full(2)), Ok("mysql/1"), "its disk is full"),
+        (cluster_with_third(full(2)), Ok("mysql/1"), "the last member's disk is full"),
         (
             cluster_with_third(synced(2).with(|observation| observation.host.backup_status = None)),
             Ok("mysql/1"),
-            "its job does not run",
+            "the last member does not run the backup job",
         ),
         (
             cluster_with_third(with_backup_status(2, |item| item.tasks_in_backoff = vec![BackupTask::Take])),
             Ok("mysql/1"),
-            "it has just failed",
+            "the last member is backing off after a failure",
         ),
         (
             all_members(|n| with_backup_status(n, |item| item.running_task = (n == 0).then_some(BackupTask::Take))),
             Ok("mysql/0"),
-            "another is at it",
+            "another member is already taking a backup",
         ),
         (all_members(full), Err(NoBackupSource::NoHealthyMember(names)), "all disks are full"),
-        (all_members(|n| down_member(n, 9)), Err(NoBackupSource::NoPrimary), "nobody is primary"),
+        (all_members(|n| down_member(n, 9)), Err(NoBackupSource::NoPrimary), "no primary component"),
         (
             cluster_with_third(synced(2).with(|observation| observation.missing_tables = vec!["a/t".into()])),
             Ok("mysql/1"),
-            "it lacks a table",
+            "the last member lacks a table",
         ),
         (
             cluster_with_third(with_backup_status(2, |item| item.is_writer = true)),
             Ok("mysql/1"),
-            "the last one is the writer",
+            "the last member is the writer",
         ),
     ];
     check_all_rows(rows, |(peers, expected, case)| assert_eq!(select_backup_source(&peers), expected, "{case}"));
@@ -362,10 +376,10 @@ fn verifier_needs_space_and_archiver_needs_quorum() {
             [true, true, false],
         ),
     ];
-    check_all_rows(rows, |(peers, verifies, ship)| {
+    check_all_rows(rows, |(peers, verifier, archives)| {
         assert_eq!(
             (select_verifier(&peers, 100), [0, 1, 2].map(|n| should_archive_binlogs(&peers, &member(n).name))),
-            (Some(verifies), ship)
+            (Some(verifier), archives)
         );
     });
 }
@@ -391,17 +405,17 @@ fn due_tasks_follow_schedule_and_chain_state() {
     let lacks =
         |n| with_backup_status(n, |item| item.archive_state = BinlogArchiveState::BinlogGap { backup: "4".into() });
     let rows = [
-        (never, "", all_members(synced), vec![], "nothing is asked for"),
-        (both, "", all_members(synced), vec![Take], "the first"),
-        (both, "4*", all_members(synced), vec![Take, Verify], "their time has come"),
-        (both, "4* 5", all_members(synced), vec![Verify], "any member has taken it"),
-        (both, "5* 6", all_members(synced), vec![], "and verified"),
-        (both, "6!", all_members(synced), vec![Take], "a damaged one is replaced"),
-        (both, "6! 7", all_members(synced), vec![Verify], "by one that is proven"),
-        (both, "6! 7!", all_members(synced), vec![], "once"),
-        (both, "600*", all_members(synced), vec![], "clocks are apart"),
-        (both, "86409*", all_members(synced), vec![], "by a day at most"),
-        (both, "90000*", all_members(synced), vec![Take, Verify], "one was days ahead"),
+        (never, "", all_members(synced), vec![], "no schedule"),
+        (both, "", all_members(synced), vec![Take], "first backup"),
+        (both, "4*", all_members(synced), vec![Take, Verify], "both tasks are due"),
+        (both, "4* 5", all_members(synced), vec![Verify], "the scheduled backup exists"),
+        (both, "5* 6", all_members(synced), vec![], "backup and verification are both done"),
+        (both, "6!", all_members(synced), vec![Take], "a corrupt backup is replaced"),
+        (both, "6! 7", all_members(synced), vec![Verify], "the replacement is verified"),
+        (both, "6! 7!", all_members(synced), vec![], "a corrupt replacement is not replaced again"),
+        (both, "600*", all_members(synced), vec![], "clock skew is tolerated"),
+        (both, "86409*", all_members(synced), vec![], "clock skew of exactly one day"),
+        (both, "90000*", all_members(synced), vec![Take, Verify], "clock skew of more than a day"),
         (both, "6h*", all_members(synced), vec![Take], "after a restore"),
         (
             ScheduleState { server_version: Some("11.8.3"), ..both },
@@ -416,14 +430,20 @@ fn due_tasks_follow_schedule_and_chain_state() {
             "4",
             cluster_with_third(with_backup_status(2, |item| item.tasks_in_backoff = vec![Take, Verify])),
             vec![],
-            "another member is to",
+            "another member is assigned",
         ),
-        (logs, "", all_members(synced), vec![Take], "logs need one"),
-        (logs, "4", all_members(lacks), vec![Take], "nobody can go on"),
-        (logs, "4", beside(BinlogArchiveState::Standby, lacks(2)), vec![], "somebody may"),
-        (logs, "4", beside(BinlogArchiveState::NoBackup, lacks(2)), vec![Take], "each has a directory of its own"),
-        (logs, "4", beside(BinlogArchiveState::Archiving, altered), vec![Take], "RSU"),
-        (logs, "4 5", all_members(lacks), vec![], "they have not seen the newest yet"),
+        (logs, "", all_members(synced), vec![Take], "archiving needs a backup"),
+        (logs, "4", all_members(lacks), vec![Take], "no member can continue the chain"),
+        (logs, "4", beside(BinlogArchiveState::Standby, lacks(2)), vec![], "a standby member may continue the chain"),
+        (
+            logs,
+            "4",
+            beside(BinlogArchiveState::NoBackup, lacks(2)),
+            vec![Take],
+            "each member has its own backup directory",
+        ),
+        (logs, "4", beside(BinlogArchiveState::Archiving, altered), vec![Take], "rolling schema upgrade (RSU)"),
+        (logs, "4 5", all_members(lacks), vec![], "members have not seen the newest backup yet"),
     ];
     check_all_rows(rows, |(schedule, stored, peers, tasks, case)| {
         assert_eq!(due_tasks(&schedule, &stored_backups(stored), &peers, "mysql/2"), tasks, "{case}")
@@ -520,7 +540,7 @@ fn restore_reports_the_data_it_discards() {
     assert_eq!(
         plan_restore_epoch(&forked, "mysql/1", OPERATION_ID, foreign_position()).0,
         epoch_history(&[(1, 0), (3, 7)]),
-        "of branches, its own"
+        "with diverged histories, the restoring member's own is used"
     );
 }
 

@@ -1,4 +1,5 @@
-//! A mounted disk or share. A call to NFS may hang for ever, so each is made on a thread that can be left behind.
+//! Backup storage on a mounted disk or network share. An NFS call may hang forever, so each call runs on a thread that
+//! can be abandoned.
 
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
@@ -18,16 +19,16 @@ use crate::stall_watchdog::{ensure_disk_reserve, run_with_stall_timeout};
 #[derive(Debug, Clone)]
 pub struct DirectoryStorage {
     pub root: PathBuf,
-    /// What must be mounted.
+    /// Mount point that must be mounted before the storage is accessed; `None` skips the check.
     pub mount_point: Option<PathBuf>,
-    /// A folder of the member's. If this is on the same disk, room is left there.
+    /// A directory on the member's data disk. If backups are stored on the same disk, writes leave a reserve free.
     pub member_dir: PathBuf,
     pub timeout: Duration,
 }
 
 impl DirectoryStorage {
     fn run_with_timeout<T: Send + 'static>(&self, call: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-        run_with_stall_timeout("the directory", self.timeout, || 0, call)
+        run_with_stall_timeout("the backup directory", self.timeout, || 0, call)
     }
 
     fn with_path<T: Send + 'static>(
@@ -62,8 +63,11 @@ impl ObjectStorage for DirectoryStorage {
     fn create(&self, key: &str, _: u64) -> Result<Box<dyn ObjectUpload>> {
         let (partial_key, member_dir) = (format!("{key}.{}.partial", random_uuid()?), self.member_dir.clone());
         let (file, shares_disk) = self.with_path(&partial_key, move |path| {
-            fs::DirBuilder::new().recursive(true).mode(0o750).create(path.parent().context("no folder")?)?;
-            // It has all that the database has.
+            fs::DirBuilder::new()
+                .recursive(true)
+                .mode(0o750)
+                .create(path.parent().context("path has no parent directory")?)?;
+            // Owner-only, because a backup contains all of the database's data.
             let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
             let shares_disk = file.metadata()?.dev() == fs::metadata(member_dir)?.dev();
             Ok((Arc::new(file), shares_disk))
@@ -83,7 +87,7 @@ impl ObjectStorage for DirectoryStorage {
             Err(e) if e.kind() == ErrorKind::NotFound => Ok(()),
             Err(e) => Err(e.into()),
             Ok(()) => {
-                // Only an empty one goes.
+                // Removes the parent directory only if it is now empty.
                 let _ = path.parent().map(fs::remove_dir);
                 Ok(())
             }
@@ -137,7 +141,7 @@ struct FileUpload {
 
 impl Write for FileUpload {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        /// Bytes. One sync of all at the end would take longer than any step may.
+        /// Bytes written between syncs. A single sync at the end could exceed the storage timeout.
         const SYNC_INTERVAL_BYTES: usize = 128 << 20;
         if self.shares_disk {
             ensure_disk_reserve(&self.directory.member_dir).map_err(io::Error::other)?;
@@ -162,7 +166,7 @@ impl ObjectUpload for FileUpload {
         self.directory.with_path(&self.key, move |path| {
             file.sync_all()?;
             fs::rename(partial, path)?;
-            // Its folders may be new too.
+            // Sync the parent directories too, because they may have just been created.
             Ok(path.ancestors().skip(1).take(depth).try_for_each(|dir| File::open(dir)?.sync_all())?)
         })
     }
@@ -170,7 +174,7 @@ impl ObjectUpload for FileUpload {
 
 impl Drop for FileUpload {
     fn drop(&mut self) {
-        // Finished, it is not there any more. Where its disk hangs, another run removes it.
+        // A finished upload has no partial file. If the disk hangs, a later run removes the file.
         self.directory.timeout = Duration::from_secs(5);
         let _ = self.directory.remove(&self.partial_key);
     }

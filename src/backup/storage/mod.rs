@@ -1,4 +1,4 @@
-//! Where objects are kept by their keys. An object is there whole or not at all, and each step ends in bounded time.
+//! Object storage for backups, on a directory or in S3. Objects appear atomically, and every operation has a timeout.
 
 mod directory;
 mod s3;
@@ -11,17 +11,17 @@ pub use self::s3::S3Storage;
 use anyhow::Result;
 
 pub(crate) trait ObjectStorage: Display + Send + Sync {
-    /// The keys in this folder and in those below it.
+    /// Lists the keys of all objects under `dir`, recursively.
     fn list(&self, dir: &str) -> Result<Vec<String>>;
     fn open(&self, key: &str) -> Result<Box<dyn Read + Send>>;
-    /// Begins an object that will have about so many bytes at most.
+    /// Starts writing an object. `expected_bytes` is an approximate upper bound for its size.
     fn create(&self, key: &str, expected_bytes: u64) -> Result<Box<dyn ObjectUpload>>;
-    /// One that is not there is no error.
+    /// Deletes an object. Succeeds if the object does not exist.
     fn remove(&self, key: &str) -> Result<()>;
 }
 
-/// An object that is being written. Unless it is finished, nothing stays of it.
+/// An object that is being written to storage. Dropping it without calling `finish` discards the data.
 pub(crate) trait ObjectUpload: Write + Send {
-    /// It gets its key, and outlasts a loss of power.
+    /// Makes the object durable and visible under its key.
     fn finish(self: Box<Self>) -> Result<()>;
 }

@@ -1,4 +1,4 @@
-//! A bucket of a store that speaks S3.
+//! Backup storage in an S3-compatible bucket.
 
 use std::fmt;
 use std::io::{self, Cursor, Read, Write};
@@ -17,11 +17,11 @@ use tokio::runtime::Runtime;
 use super::{ObjectStorage, ObjectUpload};
 use crate::config::S3Config;
 
-/// The smallest part of an upload, in bytes. What is smaller than one is sent at once.
+/// Minimum part size of a multipart upload. Smaller objects are sent in a single request.
 const MIN_PART_BYTES: usize = 8 << 20;
-/// S3 takes 10,000 parts, and data grows while it is copied.
+/// Number of parts that an upload is sized for. S3 allows 10,000; the margin covers data growth during the backup.
 const TARGET_PART_COUNT: u64 = 7000;
-/// So many parts are on their way at most, and in memory.
+/// Maximum number of parts that are uploaded concurrently, and therefore held in memory.
 const MAX_PARTS_IN_FLIGHT: usize = 3;
 
 #[derive(Debug, Clone)]
@@ -36,7 +36,7 @@ pub struct S3Storage {
 impl S3Storage {
     pub fn new(config: &S3Config, deployment: &str, timeout: Duration) -> Result<S3Storage> {
         tls::install_crypto_provider();
-        // A download takes as long as it takes: each piece of it is bounded.
+        // Downloads have no overall timeout. Each chunk has its own instead.
         let mut options = ClientOptions::new().with_timeout_disabled().with_allow_http(true);
         for authority in Certificate::from_pem_bundle(config.ca.as_deref().unwrap_or_default().as_bytes())? {
             options = options.with_root_certificate(authority);
@@ -55,7 +55,7 @@ impl S3Storage {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         Ok(S3Storage {
             store: builder.build().context("s3")?,
-            runtime: Arc::new(runtime.context("make a runtime")?),
+            runtime: Arc::new(runtime.context("create the async runtime")?),
             bucket_name: config.bucket.clone(),
             root: Path::from(format!("{}/{deployment}", config.prefix)),
             timeout,
@@ -66,7 +66,7 @@ impl S3Storage {
         Ok(Path::parse(format!("{}/{key}", self.root))?)
     }
 
-    /// The pieces of an object, and its ETag.
+    /// Starts a download, and returns the object's chunks and its ETag.
     fn get_object(&self, path: &Path, options: GetOptions) -> Result<(ChunkStream, Option<String>)> {
         let mut got = self.block_on_with_timeout(self.store.get_opts(path, options))?;
         let etag = got.meta.e_tag.take();
@@ -76,18 +76,19 @@ impl S3Storage {
     fn block_on_with_timeout<T>(&self, call: impl Future<Output = object_store::Result<T>>) -> Result<T> {
         match self.runtime.block_on(async { tokio::time::timeout(self.timeout, call).await }) {
             Ok(result) => result.map_err(simplify_error),
-            Err(_) => Err(anyhow!("the store: nothing has moved for {} s", self.timeout.as_secs())),
+            Err(_) => Err(anyhow!("S3: no progress for {} s", self.timeout.as_secs())),
         }
     }
 }
 
-/// The library says all of it once for each of its layers. The rest of the store's answer repeats our signed request.
+/// Reduces an S3 error to its code and message. `object_store` repeats the text at each layer, and the rest of the
+/// response echoes the signed request.
 fn simplify_error(error: object_store::Error) -> anyhow::Error {
     let message = anyhow::Error::from(error).root_cause().to_string();
     let field = |name: &str| message.split_once(&format!("<{name}>"))?.1.split('<').next();
     match field("Code") {
         Some(code) => {
-            anyhow!("the store answers {}", [code, field("Message").unwrap_or_default()].join(" ").trim_end())
+            anyhow!("S3 returned {}", [code, field("Message").unwrap_or_default()].join(" ").trim_end())
         }
         None => anyhow!("{}", message.chars().take(200).collect::<String>()),
     }
@@ -124,7 +125,7 @@ impl ObjectStorage for S3Storage {
 
     fn create(&self, key: &str, expected_bytes: u64) -> Result<Box<dyn ObjectUpload>> {
         let part_bytes = usize::try_from(expected_bytes / TARGET_PART_COUNT)?.max(MIN_PART_BYTES);
-        // Nothing is seen of a part before all of it is there.
+        // Progress is visible only when a part completes, so scale the timeout with the part size.
         let storage = S3Storage {
             timeout: self.timeout.saturating_mul(u32::try_from(part_bytes / MIN_PART_BYTES)?),
             ..self.clone()
@@ -155,7 +156,8 @@ struct S3Download {
 }
 
 impl S3Download {
-    /// A download of hours goes on where its connection broke. The library does that only in its first minute.
+    /// Returns the next chunk, resuming the download if the connection broke. `object_store` resumes only during the
+    /// first minute, and a download may take hours.
     fn next_chunk(&mut self) -> Result<Option<Vec<u8>>> {
         let chunk = self.storage.block_on_with_timeout(self.chunks.try_next()).or_else(|_| {
             let rest = GetOptions {
@@ -184,7 +186,7 @@ struct S3Upload {
     storage: S3Storage,
     path: Path,
     part_bytes: usize,
-    /// What came before it was known that there is more than one part.
+    /// Data buffered until the object is large enough for a multipart upload.
     buffer: Vec<u8>,
     multipart: Option<WriteMultipart>,
 }
@@ -229,7 +231,7 @@ impl ObjectUpload for S3Upload {
 
 impl Drop for S3Upload {
     fn drop(&mut self) {
-        // Where this fails too, the bucket's lifecycle rule removes the parts.
+        // If the abort fails too, the bucket's lifecycle rule must remove the parts.
         self.storage.timeout = Duration::from_secs(5);
         let _ = self.multipart.take().map(|parts| self.storage.block_on_with_timeout(parts.abort()));
     }

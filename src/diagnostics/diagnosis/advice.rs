@@ -1,5 +1,5 @@
-//! What a person is told to do, and not to do, in its parts. The sentences are made in `words`, the runbook has more on
-//! each.
+//! Operator advice for a diagnosis: what happens automatically, what to do, and what never to do. `docs/runbook.md` has
+//! the details for each diagnosis code.
 
 use std::fmt;
 
@@ -19,33 +19,30 @@ use super::MemberDiagnosis;
 use super::codes::{ClusterCode, MemberCode};
 use super::member_finding::MemberFinding;
 
-/// What follows from a diagnosis.
+/// Recommended response to a diagnosis: automatic action, manual steps, last resort and the action to avoid.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperatorAdvice {
-    /// What the software does without anybody.
     pub automatic_action: AutomaticAction,
-    /// What keeps it from doing more.
+    /// Reason why automatic recovery cannot proceed, if any.
     pub blocked_by: Option<AutomationBlocker>,
-    /// What a person does, one after the other.
+    /// Manual steps for the operator, in the order to try them.
     pub steps: Vec<OperatorStep>,
-    /// What a person may decide where nothing of that helps.
+    /// Forced bootstrap that the operator can choose if the steps do not help. May lose commits.
     pub last_resort: Option<ForceAdvice>,
-    /// What must not be done.
     pub prohibition: ProhibitedAction,
 }
 
 impl OperatorAdvice {
-    /// What the software does without anybody.
+    /// Describes the automatic action, or returns "nothing" if there is none.
     pub fn automatic_action_text(&self) -> String {
         self.automatic_action.describe().unwrap_or_else(|| "nothing".into())
     }
 
-    /// The same, and what keeps it from doing more.
     fn automatic_action_with_blocker(&self) -> String {
         let action = self.automatic_action_text();
         match &self.blocked_by {
             None => action,
-            // How they diverged is the diagnosis itself.
+            // The diagnosis message already describes the divergence.
             Some(AutomationBlocker::BootstrapRefused(
                 BootstrapRefused::Diverged(_) | BootstrapRefused::StateUuidMismatch(_),
             )) if self.needs_operator_choice() => action,
@@ -54,19 +51,19 @@ impl OperatorAdvice {
         }
     }
 
-    /// What a person does first, in one piece.
+    /// Returns the operator's steps and their commands as a single paragraph.
     pub fn first_steps_text(&self) -> String {
         let instructions: Vec<String> =
             self.first_step_instructions().iter().map(OperatorInstruction::render_inline).collect();
         instructions.join(". ")
     }
 
-    /// What must not be done, as the rest of a sentence that begins with `Never`.
+    /// Returns the prohibited action, phrased to follow the word "Never".
     pub fn forbidden_action_text(&self) -> &'static str {
         self.prohibition.describe()
     }
 
-    /// Whether no rule can tell which member has the right data.
+    /// Returns true if the members' data has diverged, so that only an operator can choose which copy to keep.
     fn needs_operator_choice(&self) -> bool {
         self.prohibition == ProhibitedAction::DefaultForCode(ClusterCode::DivergentHistories)
     }
@@ -75,7 +72,6 @@ impl OperatorAdvice {
         self.last_resort.as_ref().map(|last| last.to_instruction(self.needs_operator_choice()))
     }
 
-    /// What an operator may decide, in one piece.
     pub(super) fn last_resort_text(&self) -> Option<String> {
         self.last_resort_instruction().as_ref().map(OperatorInstruction::render_inline)
     }
@@ -90,7 +86,7 @@ impl OperatorAdvice {
         instruction.collect()
     }
 
-    /// All of it in lines of a terminal, each part with its label.
+    /// Renders the advice as wrapped terminal lines labeled Automatic, First, Last resort and Never.
     pub fn render_lines(&self) -> Vec<String> {
         let plain = |text: String| OperatorInstruction { text, commands: Vec::new() };
         let mut lines =
@@ -116,45 +112,43 @@ impl fmt::Display for OperatorAdvice {
     }
 }
 
-/// What the software does without anybody.
+/// Action that the supervisors or Galera take without operator intervention.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AutomaticAction {
-    /// What follows from the code.
+    /// The standard automatic action for this diagnosis code.
     DefaultForCode(ClusterCode),
-    /// Nothing.
     Nothing,
-    /// Nothing, as long as no job runs.
+    /// Nothing happens until the BOSH jobs are started.
     NothingUntilJobsStart,
-    /// What is under way goes on.
+    /// A recovery is already running and continues.
     RecoveryInProgress(BootstrapWaitReason),
-    /// A member is bootstrapped on this proof, and the others join it.
+    /// The member named in the proof is bootstrapped, and the others join it.
     Bootstrap(BootstrapProof),
-    /// Some members join, others need a person.
+    /// Unhealthy members rejoin the primary component, except those that need an operator.
     Rejoin {
-        /// Who stays as it is until a person does something.
         needing_operator: Vec<String>,
-        /// Who joins.
         joining: Vec<String>,
-        /// By whom the cluster was begun without some, and what was left out: that joins only if nothing of it is lost.
+        /// Member that was force-bootstrapped, and the members which that bootstrap excluded. An excluded member joins
+        /// only if the cluster has all of its commits.
         excluded: Option<(String, Vec<ExcludedMember>)>,
     },
-    /// Whoever holds members goes on; without a sign of life the holds end within so many seconds.
+    /// The fence owner continues its operation. If it stops renewing the fences, they expire within this many seconds.
     FencesExpire(u64),
-    /// `galera-start` gives up a start that leads nowhere; then this.
+    /// The supervisor aborts a stuck `mariadbd` startup, and the boxed action follows.
     AbortStartupThen(Box<AutomaticAction>),
 }
 
 impl AutomaticAction {
-    /// None where it does nothing.
+    /// Returns the action as operator-facing text, or `None` if nothing happens automatically.
     fn describe(&self) -> Option<String> {
         Some(match self {
             AutomaticAction::DefaultForCode(code) => {
                 return default_advice_text(*code).automatic_action.map(str::to_owned);
             }
             AutomaticAction::Nothing => return None,
-            AutomaticAction::NothingUntilJobsStart => "nothing, as long as no job runs".into(),
+            AutomaticAction::NothingUntilJobsStart => "nothing until the jobs are started".into(),
             AutomaticAction::RecoveryInProgress(action @ BootstrapWaitReason::MembersBusy(_)) => {
-                format!("the members decide once this has ended: {action}")
+                format!("the members re-evaluate when this finishes: {action}")
             }
             AutomaticAction::RecoveryInProgress(action) => action.to_string(),
             AutomaticAction::Bootstrap(proof) => {
@@ -166,37 +160,36 @@ impl AutomaticAction {
             }
             AutomaticAction::Rejoin { needing_operator, joining, excluded } => {
                 let mut text = describe_joins(needing_operator, joining);
-                if let Some((by, left_out)) = excluded {
+                if let Some((by, members)) = excluded {
                     text.push_str(&format!(
-                        "; what was left out when {by} was bootstrapped joins only if the cluster lacks nothing of it \
+                        "; members excluded when {by} was bootstrapped join only if the cluster has all their commits \
                          ({})",
-                        format_excluded(left_out)
+                        format_excluded(members)
                     ));
                 }
                 text
             }
             AutomaticAction::FencesExpire(seconds) => format!(
-                "the owner of the holds continues. If it has died, the holds end within {seconds} s, and the members \
-                 decide again"
+                "the fence owner continues. If it has crashed, the fences expire within {seconds} s, and the members \
+                 re-evaluate"
             ),
             AutomaticAction::AbortStartupThen(then) => {
-                // What each member does meanwhile is told with that member.
+                // Each member's own diagnosis already reports what it is busy with.
                 let busy = matches!(**then, AutomaticAction::RecoveryInProgress(BootstrapWaitReason::MembersBusy(_)));
                 let then = then.describe().filter(|_| !busy).map_or(String::new(), |then| format!("; {then}"));
-                format!("galera-start gives up such a start and decides again{then}")
+                format!("galera-start aborts the stuck startup and re-evaluates{then}")
             }
         })
     }
 }
 
-/// What keeps the software from doing more.
+/// Reason why the cluster is not recovered automatically.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AutomationBlocker {
-    /// Nothing is proven.
+    /// No bootstrap proof holds.
     BootstrapRefused(BootstrapRefused),
-    /// A person decides when.
+    /// A bootstrap proof holds, but an operator must trigger the bootstrap.
     OperatorDecides(OperatorRequiredReason),
-    /// Maintenance is on.
     Maintenance,
 }
 
@@ -204,7 +197,7 @@ impl fmt::Display for AutomationBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             AutomationBlocker::BootstrapRefused(BootstrapRefused::Unreachable(members)) => {
-                // That an agent does not answer is told further down; anything else is told here.
+                // The member diagnoses already report unreachable agents, so only other reasons are spelled out.
                 let descriptions = members.iter().map(|(name, reason)| match reason {
                     MemberBlocker::Unreachable(_) => name.clone(),
                     reason => format!("{name} ({reason})"),
@@ -222,50 +215,44 @@ impl fmt::Display for AutomationBlocker {
     }
 }
 
-/// One thing that a person does.
+/// One manual step in the advice for a diagnosis.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorStep {
-    /// What the code asks for.
+    /// The standard first step for this diagnosis code.
     DefaultForCode(ClusterCode),
-    /// What is to be done about these members.
+    /// Apply the remedy for a member diagnosis code to the members that share it.
     FixMembers {
-        /// Who they are.
         names: Vec<String>,
-        /// What they have in common.
         code: MemberCode,
-        /// Whether nothing runs that looks after them.
+        /// True if the supervisor is not running on these members and must be started first.
         unsupervised: bool,
     },
-    /// To look again: something is under way.
+    /// Wait for an operation in progress, then run the diagnosis again.
     DiagnoseAgain,
-    /// To wait for what mostly ends by itself; what comes next is for where it does not.
+    /// Wait for an event that usually resolves the problem. The following steps apply only if it does not.
     WaitFor(AwaitedEvent),
-    /// To end `mariadbd` of these, which frees the others.
+    /// Rename `gvwstate.dat` and kill `mariadbd` on members whose stale saved view blocks PC recovery of the others.
     StopStaleMembers(Vec<String>),
-    /// To start what does not run on these.
+    /// Start the `mariadb` monit job on these members.
     StartJobs(Vec<String>),
-    /// To start all jobs.
     StartAllJobs,
-    /// To run the errand, which bootstraps this member where that is known.
+    /// Run the bootstrap errand. Holds the member that it would bootstrap, if known.
     RunBootstrapErrand(Option<String>),
-    /// To take away what prevents more.
+    /// Resolve the cause given in [`OperatorAdvice::blocked_by`].
     RemoveBlocker,
-    /// To finish this restore.
     FinishRestore(InterruptedRestore),
-    /// Or to undo it.
     UndoRestore(InterruptedRestore),
-    /// To say in the manifest which member begins.
+    /// Mark one member as the bootstrap instance of the first deploy.
     DesignateBootstrapInstance,
-    /// To end maintenance.
     EndMaintenance(Vec<MaintenanceScope>),
-    /// To let these start while maintenance is on.
+    /// Grant these members a maintenance override, so that they can start in maintenance mode.
     OverrideMaintenance(Vec<String>),
-    /// To go on from a member that is named, while maintenance is on.
+    /// Bootstrap from a member that the operator names, without ending maintenance mode.
     BootstrapDuringMaintenance,
 }
 
 impl OperatorStep {
-    /// The commands that carry it out, where a command does.
+    /// Returns the shell commands that perform this step. Empty if the step has no fixed command.
     pub fn shell_commands(&self) -> Vec<ShellCommand> {
         let anywhere = |command_line: &str| vec![ShellCommand { member: None, command_line: command_line.to_owned() }];
         let on_each = |names: &[String], command_line: &str| -> Vec<ShellCommand> {
@@ -322,50 +309,50 @@ impl fmt::Display for OperatorStep {
         match self {
             OperatorStep::DefaultForCode(code) => f.write_str(default_advice_text(*code).first_step),
             OperatorStep::FixMembers { names: members, unsupervised: true, .. } => {
-                write!(f, "{}: nothing runs there that looks after it; start it on its VM", format_names(members))
+                write!(f, "{}: galera-start is not running; start it on that VM", format_names(members))
             }
             OperatorStep::FixMembers { names: members, code, .. } => {
                 write!(f, "{}: {}", format_names(members), member_advice(*code))
             }
-            OperatorStep::DiagnoseAgain => f.write_str("wait, and look again"),
-            OperatorStep::WaitFor(AwaitedEvent::Bootstrap) => f.write_str("wait a minute, and look again"),
+            OperatorStep::DiagnoseAgain => f.write_str("wait, then check again"),
+            OperatorStep::WaitFor(AwaitedEvent::Bootstrap) => f.write_str("wait a minute, then check again"),
             OperatorStep::WaitFor(AwaitedEvent::ComponentMerge) => {
                 f.write_str("wait a minute: Galera often merges the members automatically")
             }
-            OperatorStep::WaitFor(AwaitedEvent::StartupAbort) => f.write_str("wait two minutes, and look again"),
+            OperatorStep::WaitFor(AwaitedEvent::StartupAbort) => f.write_str("wait two minutes, then check again"),
             OperatorStep::StopStaleMembers(members) => write!(
                 f,
-                "on {} alone, put gvwstate.dat aside and kill mariadbd: the others can then become primary",
+                "on {} only, rename gvwstate.dat and kill mariadbd: the others can then become primary",
                 format_names(members)
             ),
-            OperatorStep::StartJobs(members) => write!(f, "start what does not run, on {}", format_names(members)),
+            OperatorStep::StartJobs(members) => write!(f, "start the stopped job on {}", format_names(members)),
             OperatorStep::StartAllJobs => {
-                f.write_str("start the jobs: where you deploy from, or with `monit start all` as root on each VM")
+                f.write_str("start the jobs, either with the BOSH CLI or with `monit start all` as root on each VM")
             }
             OperatorStep::RunBootstrapErrand(None) => f.write_str("run the errand"),
             OperatorStep::RunBootstrapErrand(Some(member)) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
-            OperatorStep::RemoveBlocker => f.write_str("remove the reason that is named under Automatic"),
+            OperatorStep::RemoveBlocker => f.write_str("fix the cause given under Automatic"),
             OperatorStep::FinishRestore(InterruptedRestore { member, backup, .. }) => write!(
                 f,
-                "a restore of backup {backup} on {member} has not ended. If it runs no more, you can finish it: run \
-                 the same command again"
+                "the restore of backup {backup} on {member} did not finish. If it is no longer running, run the same \
+                 command again to finish it"
             ),
             OperatorStep::UndoRestore(InterruptedRestore { member, peer_with_all_commits: Some(other), .. }) => {
                 write!(f, "or undo it: {other} has all the old data. Run both commands on {member}")
             }
             OperatorStep::UndoRestore(InterruptedRestore { member, .. }) => write!(
                 f,
-                "or undo it: {member} may have been ahead, so give it its old data back. See \"If it is \
-                 interrupted\" in docs/backups.md"
+                "or undo it: {member} may have been ahead, so put its old data back. See \"If it is interrupted\" in \
+                 docs/backups.md"
             ),
             OperatorStep::DesignateBootstrapInstance => {
                 f.write_str("give one member `bootstrap: true`; BOSH does so for the first instance of the group")
             }
             OperatorStep::EndMaintenance(_) => f.write_str(
-                "maintenance is on, so nothing is started or recovered automatically. To end it, which first shows \
-                 what would happen",
+                "maintenance is on, so nothing is started or recovered automatically. To end it (shows the \
+                 consequences first)",
             ),
             OperatorStep::OverrideMaintenance(members) => {
                 write!(f, "to let {} join now, with maintenance on", format_names(members))
@@ -377,25 +364,24 @@ impl fmt::Display for OperatorStep {
     }
 }
 
-/// What mostly ends by itself.
+/// Event that usually resolves an outage without operator action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AwaitedEvent {
-    /// A member is bootstrapped.
+    /// The automatic bootstrap completes.
     Bootstrap,
-    /// Galera merges members that live.
+    /// Galera merges running non-primary members into a primary component.
     ComponentMerge,
-    /// A start that leads nowhere is given up.
+    /// The supervisor aborts a stuck `mariadbd` startup.
     StartupAbort,
 }
 
-/// What must not be done.
+/// Action that the operator must avoid in the diagnosed situation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProhibitedAction {
-    /// What the code forbids.
+    /// The standard prohibition for this diagnosis code.
     DefaultForCode(ClusterCode),
-    /// To bootstrap before all jobs run.
     BootstrapBeforeAllJobsRun,
-    /// To bootstrap by hand, or to end a server by SIGTERM that waits at its start.
+    /// Bootstrapping manually, or sending SIGTERM to a `mariadbd` that is waiting for a primary component at startup.
     ManualBootstrapOrSigterm,
 }
 
@@ -404,17 +390,17 @@ impl ProhibitedAction {
         match self {
             ProhibitedAction::DefaultForCode(code) => default_advice_text(code).forbidden_action,
             ProhibitedAction::BootstrapBeforeAllJobsRun => {
-                "bootstrap before all jobs run: with all members there, nothing has to be guessed"
+                "bootstrap before all jobs run: with all members reachable, no guess is needed"
             }
             ProhibitedAction::ManualBootstrapOrSigterm => {
-                "bootstrap a member by hand (--wsrep-new-cluster), or end one with SIGTERM: mariadbd ignores that \
-                 here, and obeys it in the middle of the recovery"
+                "bootstrap a member manually (--wsrep-new-cluster), or send SIGTERM: mariadbd ignores it while \
+                 waiting, then obeys it in the middle of the recovery"
             }
         }
     }
 }
 
-/// What a code asks for, where the situation does not say it more exactly.
+/// Returns the standard advice for a cluster diagnosis code, used unless the matching rule has more specific advice.
 pub(super) fn default_advice(code: ClusterCode) -> OperatorAdvice {
     OperatorAdvice {
         automatic_action: AutomaticAction::DefaultForCode(code),
@@ -429,7 +415,7 @@ pub(super) fn default_advice(code: ClusterCode) -> OperatorAdvice {
     }
 }
 
-/// Where the VMs answer and nothing runs on them.
+/// Returns the advice for a cluster whose VMs are up but whose BOSH jobs are all stopped.
 pub(super) fn start_jobs_advice() -> OperatorAdvice {
     OperatorAdvice {
         automatic_action: AutomaticAction::NothingUntilJobsStart,
@@ -440,11 +426,11 @@ pub(super) fn start_jobs_advice() -> OperatorAdvice {
     }
 }
 
-/// What is to be done about these members; what is asked of several is said once.
+/// Returns the operator steps for unhealthy members. Members that need the same remedy share one step.
 pub(super) fn steps_for_members<'a>(members: impl Iterator<Item = &'a MemberDiagnosis>) -> Vec<OperatorStep> {
     let mut steps: Vec<OperatorStep> = Vec::new();
     for member in members {
-        // Whoever waits for the record of a bootstrap waits for the member that can write it.
+        // This member waits for a bootstrap to be recorded, which only the bootstrapped member's supervisor can do.
         if let MemberFinding::JoinRefused(JoinRefused::BootstrapUnrecorded(bootstrapper)) = &member.finding {
             let start = OperatorStep::StartJobs(vec![bootstrapper.clone()]);
             if !steps.contains(&start) {
@@ -472,7 +458,7 @@ pub(super) fn steps_for_members<'a>(members: impl Iterator<Item = &'a MemberDiag
     steps
 }
 
-/// Whether a member with this code does not become well by itself: it waits for a person, or for a disk.
+/// Returns true if a member with this diagnosis code cannot become healthy without operator action.
 pub(super) fn needs_operator(code: MemberCode) -> bool {
     matches!(
         code,
@@ -494,15 +480,17 @@ pub(super) fn needs_operator(code: MemberCode) -> bool {
 }
 
 const MONIT_START_COMMAND: &str = "monit start mariadb";
-/// A member that is Synced gives up nothing: it goes, and comes back without data. The folder is the server's own, who
-/// could have root follow a link out of it.
+/// Commands that force an SST by restarting a member without its data directory. Needed because a Synced member refuses
+/// to abandon its data. The move runs as `vcap`, which owns the directory and could otherwise make root follow a
+/// symlink.
 const FORCE_SST_COMMANDS: [&str; 4] = [
     "monit stop mariadb",
     "cd /var/vcap/store/mariadb",
     "runuser -u vcap -- mv -T data data.abandoned-for-a-copy",
     MONIT_START_COMMAND,
 ];
-/// Its peers wait for a view that it does not have: without its own it joins them.
+/// Commands that restart a member without its stale `gvwstate.dat`, so that it joins its peers instead of blocking
+/// their PC recovery.
 const DISCARD_GVWSTATE_COMMANDS: [&str; 3] = [
     "cd /var/vcap/store/mariadb/data",
     "runuser -u vcap -- mv -T gvwstate.dat gvwstate.dat.old",
@@ -514,9 +502,7 @@ fn describe_joins(stay: &[String], join: &[String]) -> String {
         (!members.is_empty())
             .then(|| format!("{} {}", format_names(members), if members.len() == 1 { singular } else { plural }))
     };
-    let Some(stay) =
-        one_or_more(stay, "stays as it is until an operator acts", "stay as they are until an operator acts")
-    else {
+    let Some(stay) = one_or_more(stay, "stays out until an operator acts", "stay out until an operator acts") else {
         return "members join once they run and reach the others".into();
     };
     let join =
@@ -524,86 +510,86 @@ fn describe_joins(stay: &[String], join: &[String]) -> String {
     std::iter::once(stay).chain(join).collect::<Vec<_>>().join("; ")
 }
 
-/// What follows from a code alone.
+/// Standard advice text for one cluster diagnosis code.
 struct DefaultAdviceText {
-    /// What the software does; none where it does nothing.
+    /// `None` if nothing happens automatically.
     automatic_action: Option<&'static str>,
-    /// What a person does first.
     first_step: &'static str,
-    /// What must not be done.
     forbidden_action: &'static str,
 }
 
-/// One row a code: automatic ("" where nothing is), first, never.
+/// Looks up the standard advice text for a code. Each row is (automatic action, first step, forbidden action); an empty
+/// automatic action means none.
 fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
     let (automatic, first_step, forbidden_action) = match code {
         ClusterCode::NoAgentReachable => (
-            "not known from here",
-            "look at the network, name resolution, password and certificates between here and the agents",
+            "unknown from this VM",
+            "check the network, DNS, password and certificates between this VM and the agents",
             "conclude from this that the database is down",
         ),
         ClusterCode::MembershipConfigMismatch => (
             "nothing is bootstrapped",
-            "let the deployment finish, and look again. If it failed, or does not finish, deploy the last manifest \
-             that succeeded (`bosh manifest`): all members have one configuration then. `bosh recreate` a VM that a \
-             successful deployment left out",
-            "bootstrap while members disagree on who they are",
+            "let the deployment finish, then check again. If it fails or hangs, deploy the last successful manifest \
+             (`bosh manifest`) so that all members have the same configuration. `bosh recreate` any VM that a \
+             successful deployment skipped",
+            "bootstrap while members disagree on the member list",
         ),
         ClusterCode::SplitBrain => (
             "no member joins either side",
-            "send clients to one side only, at once. An operator chooses the side. Stop every member of the other one \
-             with `monit stop mariadb`, and keep a copy of their data. After `monit start mariadb` they wait; \
+            "send clients to one side only, at once. Choose the side to keep. Stop every member of the other side \
+             with `monit stop mariadb`, and copy their data. After `monit start mariadb` they wait; \
              `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on each shows how it joins",
-            "bootstrap, or give up the data of a side before you have a copy of it",
+            "bootstrap, or discard the data of either side before you have a copy of it",
         ),
         ClusterCode::NilStateUuid => (
             "no member joins",
-            "back up, stop all members, then bootstrap from the member that an operator chooses",
-            "rely on a position from now on",
+            "take a backup, stop all members, then bootstrap from the member that you choose",
+            "trust a reported position (UUID:seqno) in this state",
         ),
-        ClusterCode::Healthy => ("the cluster serves", "nothing to do", "bootstrap: the cluster is running"),
+        ClusterCode::Healthy => {
+            ("the cluster is serving clients", "nothing to do", "bootstrap: the cluster is running")
+        }
         ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress => {
-            ("what is under way continues", "wait, and look again", "start or stop members meanwhile")
+            ("the operation in progress continues", "wait, then check again", "start or stop members meanwhile")
         }
         ClusterCode::PrimaryNoUsableMember => (
-            "a donor serves again once nothing holds it. No lock is released, and no setting is changed",
-            "remove the reason of each member: a backup, a session with a global read lock, wsrep_desync, \
+            "a donor serves again once its backup or lock ends. No lock is released, and no setting is changed",
+            "fix the cause on each member: a backup, a session with a global read lock, wsrep_desync, \
              wsrep_reject_queries or read_only. If another member is joining, wait",
             "bootstrap: the cluster is running",
         ),
         ClusterCode::PrimaryWritesStalled => (
             "flow control ends when the member catches up",
-            "look at the named member: disk, long statements, locks. Stop it if two others are Synced",
+            "check the named member: disk, long statements, locks. Stop it if two others are Synced",
             "bootstrap: the cluster is running",
         ),
         ClusterCode::AgentsUnreachable => (
-            "the database keeps serving, and needs nothing",
-            "look at the agents and at the network to them",
+            "the database keeps serving; no recovery is needed",
+            "check the agents and the network to them",
             "restart a member for this",
         ),
         ClusterCode::DegradedToOne => (
             "members join once they run and reach the others",
-            "bring the others back",
-            "stop the one member that is left: no other member serves",
+            "bring the other members back",
+            "stop the last member: no other member is serving",
         ),
         ClusterCode::Degraded => (
             "members join once they run and reach the others",
-            "see what each unhealthy member waits for",
+            "check what each unhealthy member is waiting for",
             "bootstrap, or stop a Synced member meanwhile",
         ),
         ClusterCode::FirstDeploy => {
-            ("the designated member is bootstrapped, once", "wait", "bootstrap by hand meanwhile")
+            ("the designated member is bootstrapped, once", "wait", "bootstrap manually meanwhile")
         }
         ClusterCode::MinorityOnly => (
             "members rejoin once the network is back",
-            "look at the network, and at the members that are not reachable: they may be serving clients",
-            "bootstrap by hand, or restart what runs: it would lose its place",
+            "check the network and the unreachable members: they may be serving clients",
+            "bootstrap manually, or restart a running member: it would lose its place in the view",
         ),
         ClusterCode::NoPrimaryReachable => (
             "",
-            "bring back each member that is not reachable: `bosh start` where its jobs do not run, `bosh cck` where \
-             its VM is gone",
-            "bootstrap by hand (safe_to_bootstrap, pc.bootstrap): that checks nothing",
+            "bring back each unreachable member: `bosh start` if its jobs are stopped, `bosh cck` if its VM is gone",
+            "bootstrap manually (safe_to_bootstrap, pc.bootstrap): that skips all safety checks",
         ),
         ClusterCode::DivergentHistories => (
             "",
@@ -613,11 +599,11 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         ClusterCode::AllNonPrimaryPartitioned => (
             "Galera merges the members once the network is back",
             "repair the network between the members, port 4567",
-            "bootstrap: the halves would part for good",
+            "bootstrap: the partitions would diverge permanently",
         ),
         ClusterCode::NoRecoverablePosition => (
             "",
-            "copy the data directory of the named members; then an operator decides, or restores a backup",
+            "copy the data directory of the named members; then choose a member to bootstrap, or restore a backup",
             "delete grastate.dat to force a start",
         ),
         ClusterCode::AllDownClean
@@ -627,7 +613,7 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         | ClusterCode::AllStuckAtStartup
         | ClusterCode::SurvivorNonPrimary
         | ClusterCode::NonPrimaryMixed => {
-            ("", CHECK_LOGS_ADVICE, "bootstrap a member by hand (--wsrep-new-cluster): that checks nothing")
+            ("", CHECK_LOGS_ADVICE, "bootstrap a member manually (--wsrep-new-cluster): that skips all safety checks")
         }
         ClusterCode::Unknown => ("", CHECK_LOGS_ADVICE, "bootstrap on a guess"),
     };
@@ -638,36 +624,36 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
     }
 }
 
-const CHECK_LOGS_ADVICE: &str = "look at every member's galera-start.log and mariadb.err.log";
+const CHECK_LOGS_ADVICE: &str = "check galera-start.log and mariadb.err.log on every member";
 
-/// What a member's code asks for beside a primary component; the runbook has more on each.
+/// Returns the remedy for a member diagnosis code, assuming that the cluster has a primary component.
 fn member_advice(code: MemberCode) -> &'static str {
     match code {
         MemberCode::MemberOk => "nothing",
         MemberCode::AgentUnreachable => {
-            "`bosh start` it where it was stopped; if not, look at its jobs, `monit summary` on its VM"
+            "`bosh start` it if it was stopped; otherwise check its jobs with `monit summary` on its VM"
         }
-        MemberCode::ObserverPartitioned => "look at the network of this VM",
+        MemberCode::ObserverPartitioned => "check the network of this VM",
         MemberCode::MemberLost => "bring its VM back (`bosh cck`), or repair the network to it",
-        MemberCode::IdentityMismatch => "look at DNS and at the addresses",
+        MemberCode::IdentityMismatch => "check DNS and the member addresses",
         MemberCode::DiskFull => "free or enlarge its disk",
         MemberCode::WritesStalled => {
-            "end the session that holds the lock (SHOW PROCESSLIST, KILL); one that is at work ends on its own"
+            "end the session that holds the lock (SHOW PROCESSLIST, KILL); a running statement finishes on its own"
         }
         MemberCode::TableMissing => {
-            "replace its data by a copy of another member's that has the table. On its VM, as root; all after the \
-             first command only once mariadbd has ended"
+            "replace its data by SST from a member that has the table. Run these as root on its VM; after the first \
+             command, wait until mariadbd has exited"
         }
-        MemberCode::MemberDown => "/var/vcap/sys/log/mariadb/galera-start.log on its VM says what it waits for",
+        MemberCode::MemberDown => "/var/vcap/sys/log/mariadb/galera-start.log on its VM shows what it is waiting for",
         MemberCode::MemberCrashLoop => {
-            "read its mariadb.err.log. If its data is the cause, `galera-ctl rejoin --abandon-data` on its VM replaces \
-             that by a copy. If not, repair the cause, then restart it on its VM"
+            "read its mariadb.err.log. If its data is the cause, `galera-ctl rejoin --abandon-data` on its VM \
+             replaces the data by SST. Otherwise fix the cause, then restart it on its VM"
         }
         MemberCode::AheadOfCluster | MemberCode::StateUuidMismatch => {
-            "an operator decides about its data; this shows the choices, on its VM"
+            "decide what to do with its data; this command on its VM lists the options"
         }
         MemberCode::UnknownPosition | MemberCode::Inconsistent => {
-            "copy its data directory, then an operator decides; this shows the choices, on its VM"
+            "copy its data directory, then decide what to do with the data; this command on its VM lists the options"
         }
         MemberCode::Starting
         | MemberCode::Joining
@@ -679,24 +665,26 @@ fn member_advice(code: MemberCode) -> &'static str {
         | MemberCode::StaleMember
         | MemberCode::GvwstateUnreadable => "wait",
         MemberCode::StuckAtStartup | MemberCode::MinorityPartitioned | MemberCode::NonPrimary => {
-            "look at the network to it, port 4567"
+            "check the network to it, port 4567"
         }
-        MemberCode::ClusterNameMismatch => "see whether its cluster_name is the deployment's",
-        MemberCode::TlsFailure => "check its certificates and those of its peers, and whom each side trusts",
-        MemberCode::SstStuck => "read mariadb.err.log, its own and the donor's",
-        MemberCode::DonorStuck => "look at the joiner and at the network to it; wait: the transfer is ended",
-        MemberCode::ManuallyDesynced => "`SET GLOBAL wsrep_desync=OFF` there, if no backup runs",
+        MemberCode::ClusterNameMismatch => "check that its cluster_name matches the deployment's",
+        MemberCode::TlsFailure => "check its certificates, those of its peers, and the CAs that each side trusts",
+        MemberCode::SstStuck => "read mariadb.err.log on this member and on the donor",
+        MemberCode::DonorStuck => "check the joiner and the network to it, or wait: the transfer will be aborted",
+        MemberCode::ManuallyDesynced => "run `SET GLOBAL wsrep_desync=OFF` on it, unless a backup is running",
         MemberCode::CausingFlowControl => {
-            "look at its disk, and for long statements there; `galera-ctl member out` there takes its clients away"
+            "check its disk and long-running statements; `galera-ctl member out` on its VM drains its clients"
         }
-        MemberCode::Flapping => "look at the network to it",
+        MemberCode::Flapping => "check the network to it",
         MemberCode::TooManyConnections => "find the client that leaks connections",
-        MemberCode::SqlHung => "look at its disk, and for the session that holds a lock",
-        MemberCode::AccessDenied => "restore the account of the VM's administrator in it",
+        MemberCode::SqlHung => "check its disk, and look for a session that holds a lock",
+        MemberCode::AccessDenied => "restore the local administrator account that the agent logs in with",
         MemberCode::SqlFailing => "read its mariadb.err.log",
-        MemberCode::RejectingQueries | MemberCode::ReadOnly => "was it set by hand, and is it still needed?",
+        MemberCode::RejectingQueries | MemberCode::ReadOnly => {
+            "check whether this was set manually and is still needed"
+        }
         MemberCode::WsrepDisabled => {
-            "if clients wrote to it meanwhile, stop it and copy its data; if not, `SET GLOBAL wsrep_on=ON` there"
+            "if clients wrote to it meanwhile, stop it and copy its data; otherwise run `SET GLOBAL wsrep_on=ON` on it"
         }
         MemberCode::Evicted | MemberCode::Disconnected => "read its mariadb.err.log; galera-start restarts it",
     }

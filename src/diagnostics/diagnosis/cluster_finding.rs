@@ -1,4 +1,4 @@
-//! How a cluster is, with what that rests on. The sentence is made in `words`.
+//! Cluster-level findings and their operator-facing messages.
 
 use std::fmt;
 
@@ -8,169 +8,135 @@ use protocol::types::fence::CF_COMPAT_OWNER;
 
 use super::codes::ClusterCode;
 
-/// What was found of a cluster.
+/// Diagnosed state of the cluster, with the details needed for its message.
+///
+/// Variant names start with their [`ClusterCode`], which documents when each applies. A bare `String` or `Vec<String>`
+/// holds the names of the affected members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterFinding {
-    /// No agent is reachable.
     NoAgentReachable {
-        /// How many members there should be.
         member_count: usize,
-        /// What may be behind it.
         likely_cause: LikelyCause,
     },
-    /// Nobody is primary, and the members do not agree on who they are.
     MembershipConfigMismatch,
-    /// Primary components that know nothing of each other, by their members.
+    /// Several disjoint primary components exist. Holds the member names of each.
     SplitBrain(Vec<Vec<String>>),
-    /// The cluster runs on the nil history.
     NilStateUuid,
-    /// All members are Synced in one primary component.
     Healthy {
-        /// How many there are.
         member_count: usize,
     },
-    /// This member is being bootstrapped.
     BootstrapInProgress(String),
-    /// An order holds members; whether it is one of Cloud Foundry's clients.
+    /// Members are fenced by a recovery operation in progress.
     RecoveryInProgressFenced {
-        /// Whether that ends by itself after its last request.
+        /// True if all fences were set through the Cloud Foundry compatibility API. Such fences expire shortly after
+        /// the client's last request.
         by_cf_client: bool,
     },
-    /// These members are on their way up.
+    /// No member is primary yet, and the listed members are starting or recovering their position.
     RecoveryInProgressStarting(Vec<String>),
-    /// These members are primary, and none takes clients.
+    /// A primary component exists, but none of its members (listed) accepts client queries.
     PrimaryNoUsableMember(Vec<String>),
-    /// Primary, and writes do not get through.
     PrimaryWritesStalled(WriteStallCause),
-    /// All members are in the primary component, and the agents of these are silent.
     AgentsUnreachable {
-        /// How many members there are.
         member_count: usize,
-        /// Whose agents are silent.
         unreachable: Vec<String>,
     },
-    /// This member is all that is left of the primary component.
+    /// The primary component has shrunk to the one listed member.
     DegradedToOne(Vec<String>),
-    /// Primary, and not all is well.
     Degraded {
-        /// How many Galera counts.
+        /// Number of data members that Galera counts in the primary component.
         primary_size: u32,
-        /// How many there should be.
         member_count: usize,
-        /// Whether Galera counts somebody who has ended.
+        /// True if Galera still counts a member whose `mariadbd` has already exited.
         counts_stopped_member: bool,
-        /// Who is not well.
         unhealthy: Vec<String>,
     },
-    /// No member has ever had data; this one begins, where one is designated.
+    /// No member has ever had data. Holds the designated bootstrap member, if there is one.
     FirstDeploy(Option<String>),
-    /// These live without quorum, and those that are not reachable may have one.
     MinorityOnly {
-        /// Who lives.
         non_primary: Vec<String>,
-        /// How many members of the last primary view are not reachable.
+        /// Number of members of the last primary view that are unreachable.
         missing_count: usize,
-        /// How many it has.
         last_view_size: usize,
     },
-    /// Nobody who is reachable is primary, and somebody is not reachable.
     NoPrimaryReachable {
-        /// How many are reachable.
         reachable_count: usize,
-        /// How many there should be.
         member_count: usize,
-        /// Who is not reachable.
         unreachable: Vec<String>,
-        /// A member whose component has all of them, without quorum.
+        /// A reachable member whose non-primary component contains every expected member, if any.
         connected_to_all: Option<String>,
     },
-    /// Members have data of different histories.
+    /// Members hold data with different state UUIDs.
     DivergentHistoriesStateUuids,
-    /// Members went on from a common past, each on its own: how that is known.
+    /// Members share a state UUID, but were bootstrapped separately and have diverged since.
     DivergentHistoriesForked(Box<HistoryDivergence>),
-    /// Each of these left the cluster last, which only one can.
+    /// The listed members all have `safe_to_bootstrap: 1` at the highest seqno, which implies separate bootstraps.
     DivergentHistoriesSafeToBootstrap(Vec<String>),
-    /// All live, in several components without quorum.
     AllNonPrimaryPartitioned {
-        /// How many there are.
         member_count: usize,
-        /// Whether links between them are cut.
+        /// True if port probes between members show a broken link.
         has_links_down: bool,
     },
-    /// Nothing tells where these stand.
+    /// The listed members have data but no known position.
     NoRecoverablePosition(Vec<String>),
-    /// All are down.
     AllDown {
-        /// How many there are.
         member_count: usize,
-        /// How they ended.
         shutdown_kind: ClusterShutdownKind,
     },
-    /// All live in one component without quorum.
     AllNonPrimaryConnected {
-        /// How many there are.
         member_count: usize,
     },
-    /// All wait at start-up for a primary component.
     AllStuckAtStartup {
-        /// How many there are.
         member_count: usize,
     },
-    /// These live without quorum since the others went down.
     SurvivorNonPrimary {
-        /// Who lives.
         survivors: Vec<String>,
-        /// Who is down.
         down: Vec<String>,
     },
-    /// Nobody has a quorum, and these do not get one without help.
+    /// No member has quorum, and the listed members are stuck at startup or disconnected until they are restarted.
     NonPrimaryMixed(Vec<String>),
-    /// Nobody is primary, and `mariadbd` of these is being stopped.
+    /// No member is primary, and `mariadbd` is being stopped on the listed members.
     RecoveryInProgressStopping(Vec<String>),
-    /// Nothing of the above.
     Unknown,
 }
 
-/// What may be behind it where no agent is reachable.
+/// Most likely explanation when no member's agent is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LikelyCause {
-    /// All answer, and no answer can be used.
+    /// Every agent responded, but with an invalid response or as the wrong instance.
     WrongCredentials,
-    /// All VMs answer, and no agent runs on them.
+    /// Every VM refused the connection, so the VMs are up and the agents are not.
     AgentsNotRunning,
-    /// All are in one availability zone.
+    /// All members are in one availability zone, which may have failed.
     AzOutage,
-    /// Anything between here and there.
     Unknown,
 }
 
 impl fmt::Display for LikelyCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            LikelyCause::WrongCredentials => {
-                "all answer, and no answer can be used: password, certificates or addresses"
-            }
-            LikelyCause::AgentsNotRunning => "all VMs answer, and no agent runs on them",
+            LikelyCause::WrongCredentials => "all respond, but not validly: check password, certificates and addresses",
+            LikelyCause::AgentsNotRunning => "all VMs are up, but no agent is running on them",
             LikelyCause::AzOutage => {
-                "all are in one availability zone: that zone, its network, or only this place is cut off"
+                "all are in one availability zone: the zone or its network is down, or this VM is isolated"
             }
-            LikelyCause::Unknown => "power, the network, or only this place is cut off",
+            LikelyCause::Unknown => "power or the network is down, or this VM is isolated",
         })
     }
 }
 
-/// Why writes do not get through in a primary component.
+/// Reason why writes are stalled although a primary component exists. Variants list the members involved.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WriteStallCause {
-    /// They get through on none of these.
+    /// Writes are blocked on every Synced member.
     BlockedOnAllMembers(Vec<String>),
-    /// The disk of these takes no write.
+    /// The persistent disk of the listed members is full or not writable.
     DiskFull(Vec<String>),
-    /// All wait for these.
+    /// The listed members have paused replication through flow control.
     FlowControl(Vec<String>),
-    /// Replication stands still, and these do not answer.
+    /// Replication is paused, and the listed members do not answer SQL queries.
     MembersHung(Vec<String>),
-    /// Replication stands still, and no member that is reachable asks for it.
+    /// Replication is paused, but no reachable member is requesting flow control.
     Unknown,
 }
 
@@ -178,32 +144,30 @@ impl fmt::Display for WriteStallCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             WriteStallCause::BlockedOnAllMembers(members) => {
-                write!(f, "writes get through on no member: {}", format_names(members))
+                write!(f, "writes are blocked on every member: {}", format_names(members))
             }
             WriteStallCause::DiskFull(members) => {
-                write!(f, "the disk of {} takes no writes, which holds up all members", format_names(members))
+                write!(f, "the disk of {} is not writable, which stalls all members", format_names(members))
             }
             WriteStallCause::FlowControl(members) => {
-                write!(f, "replication stands still, and all wait for {}", format_names(members))
+                write!(f, "replication is paused by flow control from {}", format_names(members))
             }
             WriteStallCause::MembersHung(members) => {
-                write!(f, "replication stands still, and {} does not answer", format_names(members))
+                write!(f, "replication is paused, and {} is not responding", format_names(members))
             }
-            WriteStallCause::Unknown => f.write_str("replication stands still, and no reachable member asks for it"),
+            WriteStallCause::Unknown => {
+                f.write_str("replication is paused, but no reachable member requests flow control")
+            }
         }
     }
 }
 
-/// How members that are down ended.
+/// Whether the members of a fully stopped cluster shut down cleanly or crashed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClusterShutdownKind {
-    /// All were stopped cleanly.
     Clean,
-    /// None was.
     Crashed,
-    /// Some were.
     Mixed,
-    /// None has data.
     NoData,
 }
 
@@ -219,7 +183,6 @@ impl fmt::Display for ClusterShutdownKind {
 }
 
 impl ClusterFinding {
-    /// Its code.
     pub fn code(&self) -> ClusterCode {
         match self {
             ClusterFinding::NoAgentReachable { .. } => ClusterCode::NoAgentReachable,
@@ -263,42 +226,42 @@ impl fmt::Display for ClusterFinding {
         match self {
             ClusterFinding::NoAgentReachable { member_count, likely_cause } => write!(
                 f,
-                "no agent of {member_count} members is reachable, which says nothing about the database; {likely_cause}"
+                "none of the {member_count} members' agents is reachable, so the database state is unknown; \
+                 {likely_cause}"
             ),
             ClusterFinding::MembershipConfigMismatch => f.write_str(
-                "no member is primary, and the members do not agree on who they are: a deployment is under way, or a \
+                "no member is primary, and the members disagree on the member list: a deployment is in progress, or a \
                  VM has an old configuration",
             ),
             ClusterFinding::SplitBrain(sides) => {
                 let sides: Vec<String> = sides.iter().map(|component| format_names(component)).collect();
-                write!(
-                    f,
-                    "{} primary components take writes, and know nothing of each other: {}",
-                    sides.len(),
-                    sides.join(" | ")
-                )
+                write!(f, "{} separate primary components are accepting writes: {}", sides.len(), sides.join(" | "))
             }
             ClusterFinding::NilStateUuid => f.write_str(
-                "the cluster runs with the all-zero UUID, so positions cannot be compared: all members crashed in a \
-                 DDL, and nobody has compared their data since",
+                "the cluster runs with the all-zero state UUID, so positions cannot be compared: all members crashed \
+                 during a DDL, and their data has not been compared since",
             ),
             ClusterFinding::Healthy { member_count } => {
                 write!(f, "all {member_count} members are Synced in one primary component")
             }
             ClusterFinding::BootstrapInProgress(member) => write!(f, "{member} is being bootstrapped"),
             ClusterFinding::RecoveryInProgressFenced { by_cf_client: false } => {
-                f.write_str("an order holds members; its owner is at work")
+                f.write_str("members are fenced by an operation in progress")
             }
             ClusterFinding::RecoveryInProgressFenced { by_cf_client: true } => write!(
                 f,
-                "{CF_COMPAT_OWNER} holds members; that ends automatically, seconds after its last request, and at \
-                 once by the errand: `/var/vcap/jobs/bootstrap/bin/run`"
+                "members are fenced by {CF_COMPAT_OWNER}; the fences expire seconds after its last request, or at \
+                 once if you run the errand: `/var/vcap/jobs/bootstrap/bin/run`"
             ),
             ClusterFinding::RecoveryInProgressStarting(members) => {
-                write!(f, "no member is primary yet; on the way: {}", format_names(members))
+                write!(f, "no member is primary yet; starting: {}", format_names(members))
             }
             ClusterFinding::PrimaryNoUsableMember(members) => {
-                write!(f, "there is a primary component ({}), and no member of it takes clients", format_names(members))
+                write!(
+                    f,
+                    "there is a primary component ({}), but none of its members accepts clients",
+                    format_names(members)
+                )
             }
             ClusterFinding::PrimaryWritesStalled(reason) => reason.fmt(f),
             ClusterFinding::AgentsUnreachable { member_count, unreachable } => write!(
@@ -308,7 +271,7 @@ impl fmt::Display for ClusterFinding {
             ),
             ClusterFinding::DegradedToOne(members) => write!(
                 f,
-                "{} is all that is left of the primary component: if it stops, so does the service",
+                "{} is the last member of the primary component: if it stops, the database is down",
                 format_names(members)
             ),
             ClusterFinding::Degraded { primary_size, member_count, counts_stopped_member, unhealthy } => write!(
@@ -325,38 +288,40 @@ impl fmt::Display for ClusterFinding {
             }
             ClusterFinding::MinorityOnly { non_primary, missing_count, last_view_size } => write!(
                 f,
-                "{} runs without quorum; {missing_count} of the {last_view_size} members of the last primary view are not reachable, and \
-                 may have a quorum without it",
+                "{} is running without quorum; {missing_count} of the {last_view_size} members of the last primary \
+                 view are not reachable and may have quorum without it",
                 format_names(non_primary)
             ),
             ClusterFinding::NoPrimaryReachable { reachable_count, member_count, unreachable, connected_to_all } => {
                 write!(
                     f,
-                    "{reachable_count} of {member_count} members are reachable, and none of them is primary; not reachable: {}",
+                    "{reachable_count} of {member_count} members are reachable, and none of them is primary; not \
+                     reachable: {}",
                     format_names(unreachable)
                 )?;
                 connected_to_all
                     .as_ref()
                     .map_or(Ok(()), |member| write!(f, "; {member} is connected to all of them, and none has quorum"))
             }
-            ClusterFinding::DivergentHistoriesStateUuids => f.write_str("members have data of different histories"),
+            ClusterFinding::DivergentHistoriesStateUuids => f.write_str("members have data with different state UUIDs"),
             ClusterFinding::DivergentHistoriesForked(divergence) => divergence.fmt(f),
             ClusterFinding::DivergentHistoriesSafeToBootstrap(members) => {
                 write!(
                     f,
-                    "{} each left the cluster last, which only one can: they were bootstrapped apart",
+                    "{} each have safe_to_bootstrap set, which only the last member to leave can: they were \
+                     bootstrapped separately",
                     format_names(members)
                 )
             }
             ClusterFinding::AllNonPrimaryPartitioned { member_count, has_links_down } => write!(
                 f,
-                "all {member_count} members run, in several components, and none has a quorum; {}",
-                if *has_links_down { "links between them are cut" } else { "no cut link is seen from here" }
+                "all {member_count} members are running, split into several components without quorum; {}",
+                if *has_links_down { "links between them are down" } else { "no broken link was detected" }
             ),
             ClusterFinding::NoRecoverablePosition(members) => {
                 write!(
                     f,
-                    "the position of {} is not known, so nothing proves which data is the newest",
+                    "the position of {} is unknown, so the most advanced member cannot be determined",
                     format_names(members)
                 )
             }
@@ -364,23 +329,28 @@ impl fmt::Display for ClusterFinding {
                 write!(f, "all {member_count} members are down: {shutdown_kind}")
             }
             ClusterFinding::AllNonPrimaryConnected { member_count } => {
-                write!(f, "all {member_count} members run in one component, and none of them has a quorum")
+                write!(f, "all {member_count} members are running in one component without quorum")
             }
             ClusterFinding::AllStuckAtStartup { member_count } => write!(
                 f,
-                "all {member_count} members wait at start-up for a primary component that none of them will be; port 4567 \
-                 is open, 3306 is not, and Galera has no time-out for that"
+                "all {member_count} members are stuck at startup, waiting for a primary component that will not form; \
+                 port 4567 is open, 3306 is not, and Galera never times out"
             ),
             ClusterFinding::SurvivorNonPrimary { survivors, down } => {
-                write!(f, "{} runs, and lost its quorum when {} went down", format_names(survivors), format_names(down))
+                write!(
+                    f,
+                    "{} is running, but lost quorum when {} went down",
+                    format_names(survivors),
+                    format_names(down)
+                )
             }
             ClusterFinding::NonPrimaryMixed(members) => {
-                write!(f, "no member has a quorum, and {} cannot get one without a restart", format_names(members))
+                write!(f, "no member has quorum, and {} cannot regain it without a restart", format_names(members))
             }
             ClusterFinding::RecoveryInProgressStopping(members) => {
                 write!(f, "no member is primary; mariadbd is being stopped on {}", format_names(members))
             }
-            ClusterFinding::Unknown => f.write_str("what the members report fits no known situation"),
+            ClusterFinding::Unknown => f.write_str("the members' reports match no known situation"),
         }
     }
 }

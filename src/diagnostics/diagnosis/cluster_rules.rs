@@ -1,11 +1,11 @@
-//! How the cluster is: the first rule that fits is the diagnosis.
+//! Ordered rules that diagnose the cluster as a whole. The first matching rule wins.
 
 use std::collections::BTreeSet;
 
 use galera::wsrep::WsrepLocalState;
 use protocol::rules::primary_component::PrimaryComponents;
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
-use protocol::types::observation::{Observation, PollResult, PortProbe, StartMode, SupervisorPhase};
+use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
 
 use super::advice::{self, AutomaticAction, OperatorAdvice};
 use super::cluster_finding::{ClusterFinding, LikelyCause, WriteStallCause};
@@ -16,13 +16,13 @@ use super::context::{
 use super::evidence::{ClusterEvidence, MemberConfigMismatch};
 use super::{MemberDiagnosis, no_primary_rules};
 
-/// What a rule found.
+/// Result of a cluster diagnosis rule that matched.
 pub(super) struct RuleMatch {
     pub(super) finding: ClusterFinding,
-    /// Where the situation tells it more exactly than the code.
+    /// Advice specific to this situation; `None` selects the standard advice for the code.
     pub(super) advice: Option<OperatorAdvice>,
     pub(super) evidence: Vec<ClusterEvidence>,
-    /// Where it is not as sure as who is seen.
+    /// Overrides the default confidence, which depends on how many members are reachable.
     pub(super) confidence: Option<DiagnosisConfidence>,
 }
 
@@ -38,7 +38,8 @@ impl RuleMatch {
 
 type ClusterRule = fn(&ClusterSnapshot) -> Option<RuleMatch>;
 
-/// In this order. What may be concluded from a part comes before what needs all members to be seen.
+/// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
+/// every member to be reachable.
 const RULES: [ClusterRule; 26] = [
     check_no_agent_reachable,
     check_config_mismatch,
@@ -52,11 +53,11 @@ const RULES: [ClusterRule; 26] = [
     check_agents_unreachable,
     check_degraded_to_one,
     check_degraded,
-    // From here on nobody who is seen is primary.
+    // From here on, no reachable member is primary.
     no_primary_rules::check_first_deploy,
     no_primary_rules::check_minority_only,
     no_primary_rules::check_no_primary_reachable,
-    // From here on everybody is seen.
+    // From here on, every member is reachable.
     no_primary_rules::check_divergent_histories,
     no_primary_rules::check_all_partitioned,
     no_primary_rules::check_no_recoverable_position,
@@ -74,7 +75,7 @@ pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> RuleMatch {
     RULES.iter().find_map(|rule| rule(snapshot)).unwrap_or_else(|| {
         let members =
             snapshot.member_diagnoses.iter().map(|m| ClusterEvidence::UnhealthyMember(Box::new(m.clone()))).collect();
-        // The members act on their rules also where no code fits, and the class says so.
+        // The supervisors follow the bootstrap rules even if no code matches, and the health class reflects that.
         let OperatorAdvice { automatic_action, blocked_by, .. } = no_primary_rules::recovery_advice(snapshot);
         let advice = OperatorAdvice { automatic_action, blocked_by, ..advice::default_advice(ClusterCode::Unknown) };
         RuleMatch {
@@ -84,7 +85,7 @@ pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> RuleMatch {
     })
 }
 
-/// S1, S11: nobody is seen. Our own fault is the first thing to think of.
+/// Matches if no agent is reachable. Checked first, because the fault may be on the observer's side.
 fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     snapshot.observations.is_empty().then_some(())?;
     let zones: BTreeSet<&str> = snapshot.cluster.members.iter().filter_map(|m| m.az.as_deref()).collect();
@@ -104,14 +105,14 @@ fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let listening = snapshot.peers.iter().filter(|v| v.galera_port == Some(PortProbe::Open));
     let listening: Vec<ClusterEvidence> =
         listening.map(|v| ClusterEvidence::GaleraPortOpen(v.member.name.clone())).collect();
-    // Their VMs were asked, and said so.
+    // Every VM refused the connection and no Galera port is open, so the jobs are known to be stopped.
     let stopped = listening.is_empty() && likely_cause == LikelyCause::AgentsNotRunning;
     let finding = ClusterFinding::NoAgentReachable { member_count: snapshot.expected_member_count(), likely_cause };
     let matched = RuleMatch::new(finding, [snapshot.unreachable_evidence(), listening].concat());
     Some(if stopped { matched.with_advice(advice::start_jobs_advice()) } else { matched })
 }
 
-/// Members that expect other members than this configuration does, or another cluster.
+/// Returns the members whose configured cluster name or member list differs from the observer's.
 pub(super) fn find_config_mismatches(snapshot: &ClusterSnapshot) -> Vec<MemberConfigMismatch> {
     let expected: BTreeSet<&str> = snapshot.cluster.members.iter().map(|m| m.name.as_str()).collect();
     let mismatched = snapshot.observations.iter().filter(|o| {
@@ -140,7 +141,8 @@ fn check_config_mismatch(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         .then(|| RuleMatch::new(ClusterFinding::MembershipConfigMismatch, evidence))
 }
 
-/// Two writers. The same history on both proves nothing; memberships without a common member do.
+/// Matches if there are primary components with disjoint membership. An equal state UUID does not rule out a split
+/// brain.
 fn check_split_brain(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let PrimaryComponents::Split(sides) = &snapshot.primaries else { return None };
     let names = sides.iter().map(|side| side.members.clone()).collect();
@@ -163,18 +165,20 @@ fn check_healthy(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         let to_match = |evidence| RuleMatch::new(ClusterFinding::Healthy { member_count }, evidence);
         match snapshot.view_mismatch_evidence() {
             mismatches if mismatches.is_empty() => to_match(snapshot.position_evidence()),
-            // Seen at different moments, of which none may have been like this.
+            // The members were polled across a view change, so they may never have been healthy at the same time.
             mismatches => RuleMatch { confidence: Some(DiagnosisConfidence::Unconfirmed), ..to_match(mismatches) },
         }
     })
 }
 
 fn check_bootstrap_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
-    /// Longer than an ordinary recovery of InnoDB; then it is judged like any other start.
+    /// Time allowed for a bootstrap, longer than a normal InnoDB recovery. After that it is diagnosed like any other
+    /// start.
     const MAX_BOOTSTRAP_SECS: u64 = 600;
     let is_bootstrapping = |o: &&&Observation| {
         let new = o.process.as_ref().is_some_and(|p| p.has_new_cluster_flag);
-        // The argument stays. One that gives its state, hangs or has lost its quorum has served before.
+        // `--wsrep-new-cluster` stays on the command line. A member that is a donor, hung or non-primary has already
+        // finished its bootstrap.
         let is_starting = match server_state(o) {
             ServerState::Starting | ServerState::StuckAtStartup => true,
             ServerState::Primary => !o
@@ -190,7 +194,8 @@ fn check_bootstrap_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> 
     Some(RuleMatch::new(finding, vec![ClusterEvidence::StartedWithNewCluster(bootstrapper.position_status.clone())]))
 }
 
-/// Somebody is at it: an order, or members that restore their view together and still have time.
+/// Matches if a member is fenced, or if no member is primary and some are still within their time for position
+/// recovery, PC recovery or startup.
 fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let fenced = snapshot.observations.iter().filter_map(|o| Some((o, o.supervisor.status()?.fence.as_ref()?)));
     let longest = fenced.clone().map(|(_, fence)| fence.ttl_secs).max();
@@ -208,7 +213,7 @@ fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let is_starting = |o: &Observation| {
         let supervisor = o.supervisor.status();
         let in_pc_recovery =
-            supervisor.and_then(|s| s.child.as_ref()).is_some_and(|c| c.start_mode == StartMode::PcRecovery);
+            supervisor.and_then(|s| s.child.as_ref()).is_some_and(|c| c.start_mode.starts_from_saved_view());
         let recovers_position = supervisor.is_some_and(|s| s.phase == SupervisorPhase::RecoveringPosition)
             || o.retries_position_recovery_soon();
         let starts = server_state(o) == ServerState::Starting
@@ -225,14 +230,12 @@ fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     })
 }
 
-/// The members that are not well, each with why.
 fn unhealthy_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
     snapshot.unhealthy_members().map(|m| ClusterEvidence::UnhealthyMember(Box::new(m.clone()))).collect()
 }
 
 fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let primary = snapshot.primary_component()?;
-    // A member that is not seen may be the one that serves.
     let all_reachable = usize::try_from(primary.data_member_count).is_ok_and(|size| size <= primary.members.len());
     let none_usable = !snapshot.primary_members().any(|(_, wsrep)| accepts_clients(wsrep));
     (all_reachable && none_usable).then(|| {
@@ -240,8 +243,10 @@ fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     })
 }
 
-/// S2, S14: alive is not available. One look shows a pause at this moment; whether it is one most of the
-/// time takes two, so this is one witness's word. A disk that takes no write is no moment.
+/// Matches if the primary component exists but writes are stalled.
+///
+/// One poll cannot distinguish a brief flow control pause from a lasting one, so that case is reported as unconfirmed.
+/// An unwritable disk, or writes blocked on all members, is certain.
 fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     snapshot.primary_component()?;
     let is_in_primary = |o: &Observation| matches!(server_state(o), ServerState::Primary | ServerState::NoWsrepStatus);
@@ -270,7 +275,7 @@ fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     Some(RuleMatch { confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
 }
 
-/// S8: the members are happy; it is only we who do not see some of them.
+/// Matches if the primary component is complete and healthy, and only some agents are unreachable.
 fn check_agents_unreachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let primary = snapshot.primary_component()?;
     let member_count = snapshot.expected_member_count();
@@ -290,12 +295,12 @@ fn check_degraded_to_one(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     Some(matched.with_advice(advice_for_unhealthy_members(snapshot, ClusterCode::DegradedToOne)))
 }
 
-/// What each member that is not well asks for, and what it does by itself.
+/// Builds the advice for a degraded cluster: which members rejoin automatically, and the remedy for each.
 fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -> OperatorAdvice {
     let defaults = advice::default_advice(code);
     let (stay, join): (Vec<_>, Vec<_>) = snapshot.unhealthy_members().partition(|m| advice::needs_operator(m.code));
     let names = |diagnoses: Vec<&MemberDiagnosis>| diagnoses.into_iter().map(|m| m.name.clone()).collect();
-    // Of whoever is not seen it is not known whether it joins by itself, where a person left something out.
+    // After a forced bootstrap, an unreachable member may have excluded commits and so may be unable to rejoin.
     let epoch =
         snapshot.primary_component().and_then(|primary| primary.epochs.latest()).filter(|i| !i.excluded.is_empty());
     let excluded =
@@ -303,7 +308,7 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -
     let automatic_action = AutomaticAction::Rejoin { needing_operator: names(stay), joining: names(join), excluded };
     match advice::steps_for_members(snapshot.unhealthy_members()) {
         steps if steps.is_empty() => defaults,
-        // A backup holds them: nobody has to join.
+        // Donors serving a backup are still in the cluster, so no member has to rejoin.
         steps if snapshot.unhealthy_members().all(|m| m.code == MemberCode::Donor) => OperatorAdvice {
             automatic_action: AutomaticAction::DefaultForCode(ClusterCode::PrimaryNoUsableMember),
             steps,
@@ -329,7 +334,7 @@ fn check_degraded(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     )
 }
 
-/// Whether all that are seen are at this.
+/// Returns true if every member is reachable and its server state satisfies `predicate`.
 pub(super) fn all_servers_match(snapshot: &ClusterSnapshot, predicate: impl Fn(ServerState) -> bool) -> bool {
     snapshot.is_every_member_reachable() && snapshot.observations.iter().all(|o| predicate(context::server_state(o)))
 }

@@ -1,68 +1,68 @@
-//! The words of a diagnosis, and what each asks for. The runbook has a section for every one of them.
+//! Diagnosis and warning codes as operators see them. Each code has a section in `docs/runbook.md`.
 
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-/// How a cluster is. The first that fits, in this order.
+/// Diagnosis code for the cluster as a whole. If several apply, the first in this order is reported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum ClusterCode {
-    /// No agent answers: says nothing about the database (S1, S11).
+    /// No member's agent is reachable, so the state of the database is unknown.
     NoAgentReachable,
-    /// Nobody is primary, and the members do not agree on who they are.
+    /// No member is primary, and the members disagree on the cluster name or the member list.
     MembershipConfigMismatch,
-    /// Two primary components without a common member.
+    /// Two or more primary components with no member in common are accepting writes.
     SplitBrain,
-    /// The cluster runs on the nil history, in which no position means anything.
+    /// The primary component has the all-zero state UUID, so positions cannot be compared.
     NilStateUuid,
-    /// All members are Synced in one primary component and serve.
+    /// All members are Synced in one primary component and accept clients.
     Healthy,
-    /// A member is beginning a new incarnation.
+    /// A member was started with `--wsrep-new-cluster` and is not Synced yet.
     BootstrapInProgress,
-    /// An order holds members, or members are starting together.
+    /// Members are fenced for a recovery, or none is primary yet and some are starting or stopping.
     RecoveryInProgress,
-    /// Primary, and no member of it takes clients.
+    /// A primary component exists, but each of its members is unsynced, read-only or rejecting queries.
     PrimaryNoUsableMember,
-    /// Primary, and writes do not get through.
+    /// A primary component exists, but writes are blocked by flow control, a lock or a full disk.
     PrimaryWritesStalled,
-    /// All members are in the primary component; only agents are silent (S8).
+    /// All members are in the primary component, but some of their agents are unreachable.
     AgentsUnreachable,
-    /// One member is all that is left of the primary component.
+    /// The primary component of a multi-member cluster has only one member left.
     DegradedToOne,
-    /// Primary, and members are out of it or not well.
+    /// A primary component exists, but some members are outside it or unhealthy.
     Degraded,
-    /// No member has ever had data.
+    /// No member has ever had data, so the cluster is waiting for its first bootstrap.
     FirstDeploy,
-    /// What is seen has lost its quorum; those that are not seen may have it.
+    /// The reachable members have lost quorum, and the unreachable ones may still have it.
     MinorityOnly,
-    /// Nobody seen is primary, and somebody is not seen.
+    /// No reachable member is primary, and at least one member is unreachable.
     NoPrimaryReachable,
-    /// Members have data of different pasts.
+    /// No member is primary, and the members' data has different state UUIDs or diverged at separate bootstraps.
     DivergentHistories,
-    /// All live, without quorum, in several components.
+    /// All members are running, but split into several non-primary components.
     AllNonPrimaryPartitioned,
-    /// Nothing tells where a member with data stands.
+    /// No member is primary, and a member with data has no known position, so no bootstrap is provably safe.
     NoRecoverablePosition,
-    /// All stopped cleanly.
+    /// `mariadbd` is down on all members, and all of them shut down cleanly.
     AllDownClean,
-    /// All crashed.
+    /// `mariadbd` is down on all members, and none of them shut down cleanly.
     AllDownCrashed,
-    /// Some stopped cleanly, some crashed.
+    /// `mariadbd` is down on all members after a mix of clean shutdowns and crashes, or no member has data.
     AllDownMixed,
-    /// All live in one component without quorum, SQL open.
+    /// All members answer SQL and are connected in one component, which is non-primary.
     AllNonPrimaryConnected,
-    /// All wait at start-up for a primary component that never comes (K1).
+    /// Every `mariadbd` is stuck at startup, waiting for a primary component that will never form.
     AllStuckAtStartup,
-    /// Some live without quorum, all others are down.
+    /// Some members are running without quorum, and all others are down.
     SurvivorNonPrimary,
-    /// Some wait at start-up, others do not.
+    /// No member is primary; some are stuck at startup or disconnected, and the rest are non-primary, starting or down.
     NonPrimaryMixed,
-    /// None of the above.
+    /// The members' observations match no other cluster diagnosis.
     Unknown,
 }
 
 impl ClusterCode {
-    /// Whether all that is missing is that somebody brings the members back together, which the errand does.
+    /// Returns true if running the bootstrap errand is normally enough to recover from this state.
     pub fn is_recoverable_by_errand(self) -> bool {
         matches!(
             self,
@@ -83,92 +83,92 @@ impl fmt::Display for ClusterCode {
     }
 }
 
-/// How a member is.
+/// Diagnosis code for a single member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum MemberCode {
-    /// Synced in the primary component, and takes clients.
+    /// The member is Synced in the primary component and accepts clients.
     MemberOk,
-    /// Its agent does not answer; it lives, or its VM does (S8).
+    /// The member's agent gives no valid response, but there is no evidence that its VM is down.
     AgentUnreachable,
-    /// We do not reach it, and another member does: our network.
+    /// The member is unreachable from this VM but reachable from a peer, so the fault is in this VM's network.
     ObserverPartitioned,
-    /// Nobody reaches it, and it is not in the primary component (S7).
+    /// Neither this VM nor any peer can reach the member, and it is not in the primary component.
     MemberLost,
-    /// Another instance answered in its place (S18).
+    /// A different BOSH instance answered at the member's address, for example because of stale DNS.
     IdentityMismatch,
-    /// A directory that it needs takes no write: the disk is full or does not answer.
+    /// The member's data, temporary or log directory is not writable, because its disk is full or hung.
     DiskFull,
-    /// Writes hang in it, and Galera calls it well.
+    /// Writes are blocked on the member although Galera reports it as Synced.
     WritesStalled,
-    /// The file of a table is missing.
+    /// A table's data file is missing on the member.
     TableMissing,
-    /// It is being stopped.
+    /// The supervisor is stopping the member's `mariadbd`.
     Leaving,
-    /// An order holds it.
+    /// The member is down and fenced by a recovery operation, so it will not start automatically.
     Fenced,
-    /// It never had data.
+    /// The member is down and has no data, for example on a new persistent disk.
     NoData,
-    /// `mariadbd` does not run.
+    /// `mariadbd` is not running on the member, and no more specific code applies.
     MemberDown,
-    /// `mariadbd` was started again and again, and does not stay.
+    /// `mariadbd` has crashed several times in a row before reaching Synced.
     MemberCrashLoop,
-    /// It is behind: it rejoins, and must not be the source.
+    /// The member is down and behind its peers. It can rejoin, but must not be bootstrapped.
     StaleMember,
-    /// Its saved view says nothing.
+    /// The member's `gvwstate.dat` is empty or corrupt, so it cannot be used for PC recovery.
     GvwstateUnreadable,
-    /// It has transactions that the cluster lacks (Q10).
+    /// The member has committed transactions that the cluster lacks.
     AheadOfCluster,
-    /// Its data is of another history than the cluster's.
+    /// The member's data has a different state UUID than the cluster's.
     StateUuidMismatch,
-    /// It has data, and nothing tells where it stands.
+    /// The member has data, but its position (state UUID and seqno) cannot be determined.
     UnknownPosition,
-    /// `mariadbd` is on its way up.
+    /// `mariadbd` is recovering its position, or is starting while there is no primary component to join.
     Starting,
-    /// It waits at start-up for a primary component, and will not stop waiting (K5).
+    /// `mariadbd` is waiting at startup for a primary component, and Galera will never time out.
     StuckAtStartup,
-    /// Its peers are of another group.
+    /// The Galera handshake fails because the member's `wsrep_cluster_name` differs from its peers'.
     ClusterNameMismatch,
-    /// TLS between it and its peers fails.
+    /// The TLS handshake between the member and its Galera peers fails.
     TlsFailure,
-    /// It is joining, or catching up.
+    /// The member is joining the primary component: starting, receiving an IST or catching up.
     Joining,
-    /// It receives a full copy.
+    /// The member is receiving an SST.
     SstReceiving,
-    /// Its state transfer failed, and it does not give up by itself.
+    /// The member's incoming state transfer has failed or stalled, and `mariadbd` is still waiting for it.
     SstStuck,
-    /// It gives its state to another member.
+    /// The member is in Donor/Desynced state because of a state transfer, a backup or a global read lock.
     Donor,
-    /// It gives its state, and nothing of it is sent any more.
+    /// The member is a donor whose outgoing state transfer has stalled.
     DonorStuck,
-    /// It was desynced by hand.
+    /// The member was desynced with `wsrep_desync=ON`.
     ManuallyDesynced,
-    /// It makes all members wait for it.
+    /// The member is pausing replication for the whole cluster through flow control.
     CausingFlowControl,
-    /// It serves, and was late again and again.
+    /// The member is serving, but its peers have repeatedly listed it in `wsrep_evs_delayed`.
     Flapping,
-    /// No connection is left for clients (1040); it lives.
+    /// `mariadbd` is running, but refuses new connections with error 1040 (too many connections).
     TooManyConnections,
-    /// It takes connections and does not answer.
+    /// `mariadbd` accepts connections, but the agent's query times out.
     SqlHung,
-    /// It lives, and refuses the agent's user (1045).
+    /// `mariadbd` is running, but rejects the agent's login with error 1045 (access denied).
     AccessDenied,
-    /// It answers with another error, or is not ready for statements.
+    /// The agent's SQL probe fails with an unexpected error, or Galera is not ready for queries.
     SqlFailing,
-    /// It turns clients away by `wsrep_reject_queries`.
+    /// The member rejects client queries because `wsrep_reject_queries` is set.
     RejectingQueries,
-    /// `read_only` is ON.
+    /// The member is Synced, but has `read_only=ON`.
     ReadOnly,
-    /// It runs without Galera: what is written to it reaches nobody else.
+    /// `mariadbd` is running without Galera, so writes to this member are not replicated.
     WsrepDisabled,
-    /// Its data differs from the others'; they voted it out.
+    /// The member lost a Galera inconsistency vote: its data differs from the majority's.
     Inconsistent,
-    /// The others evicted it.
+    /// Galera has evicted the member from the cluster; it can rejoin only after a restart.
     Evicted,
-    /// It lives in no group at all, and does not come back by itself.
+    /// `mariadbd` is running with `wsrep_cluster_status=Disconnected`, and needs a restart to rejoin.
     Disconnected,
-    /// It lives without quorum, and others have one.
+    /// The member is non-primary while other members form a primary component.
     MinorityPartitioned,
-    /// It lives without quorum, and nobody has one.
+    /// The member is non-primary, and no reachable member is primary.
     NonPrimary,
 }
 
@@ -178,100 +178,100 @@ impl fmt::Display for MemberCode {
     }
 }
 
-/// What should be known besides.
+/// Code of a warning, which reports a risk or secondary problem in addition to the cluster diagnosis.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum WarningCode {
-    /// Members expect other members than this configuration; normal while a deploy runs.
+    /// Some members are configured with a different member list or cluster name. Normal during a deploy.
     MembershipConfigMismatch,
-    /// An even number of votes (Q13).
+    /// Members and arbitrators add up to an even number of votes, so an even split has no quorum.
     EvenSizedCluster,
-    /// One member: no failure is survived.
+    /// The cluster has one member and cannot tolerate any failure.
     SingleNode,
-    /// Losing one more member without a clean stop loses the quorum.
+    /// The primary component has two votes, so one more crash loses quorum.
     QuorumAtRisk,
     /// All members are in one availability zone.
     MembersInOneAz,
-    /// All members that are not seen are in one availability zone (S12).
+    /// Several members are unreachable, and all of them are in the same availability zone.
     AzUnreachable,
-    /// Several disks are full at once: perhaps one cause (S19).
+    /// The disks of several members are full at once, which suggests a common cause such as shared storage.
     SeveralDisksFull,
-    /// A disk is nearly full.
+    /// A member's persistent disk has less than 512 MiB free.
     DiskNearlyFull,
-    /// A disk takes long for a small write: the member may hold up all others under load.
+    /// A small write and fsync takes a second or more on a member's disk, which can throttle the whole cluster.
     SlowDisk,
-    /// Commits are acknowledged before they are on disk.
+    /// `innodb_flush_log_at_trx_commit` is not 1 on a member, so commits are acknowledged before they are on disk.
     CommitsNotSynced,
-    /// The disk of logs or temporary files is nearly full.
+    /// A member's disk for logs or temporary files has less than 512 MiB free.
     EphemeralDiskNearlyFull,
-    /// Tables are of an engine that Galera does not replicate.
+    /// Some tables use a storage engine other than InnoDB, which Galera does not replicate.
     TablesNotInnoDb,
-    /// Tables have no primary key.
+    /// Some tables have no primary key, so a large change to them can stall replication.
     TablesWithoutPrimaryKey,
-    /// One availability zone has half of the votes, or more.
+    /// One availability zone holds at least half of the votes, so losing it loses quorum.
     QuorumInOneAz,
-    /// The gcache holds the writes of less than half an hour, or of less than a member was away.
+    /// The gcache holds less than 30 minutes of writes, or less than a recent member outage lasted.
     IstWindowShort,
-    /// The clocks of members differ.
+    /// The clocks of two members differ by 30 seconds or more.
     ClockSkew,
-    /// Much of `mariadbd` is in swap.
+    /// At least 256 MiB of a member's `mariadbd` is swapped out.
     ServerInSwap,
-    /// The kernel killed `mariadbd` for memory.
+    /// The kernel's OOM killer terminated `mariadbd` within the last 24 hours.
     OutOfMemory,
-    /// An operator has taken a member out of service for clients.
+    /// An operator has taken a member out of client rotation with `galera-ctl member out`.
     MemberOutOfService,
-    /// An arbitrator that should vote does not.
+    /// A configured arbitrator (`garbd`) is unreachable or not voting.
     ArbitratorAbsent,
-    /// More take part in the group than the deployment has: somebody joined who is not of it.
+    /// `wsrep_cluster_size` exceeds the number of deployed members and arbitrators, so a foreign node has joined.
     UnexpectedMember,
-    /// Members do not reach each other.
+    /// Some running members cannot connect to each other's Galera port.
     PeerLinksDown,
-    /// Members are not reached from here, and others passed their word on: our network.
+    /// Some members are unreachable from this VM, and their status was relayed by a peer.
     ObserverPartitioned,
-    /// No backup that was restored for a test is young enough.
+    /// No sufficiently recent backup has been verified by a test restore.
     NoVerifiedBackup,
-    /// A backup was not taken, not verified, or the store cannot be read.
+    /// Taking or verifying a backup failed, or the backup repository is unreadable.
     BackupFailing,
-    /// Binary logs are not shipped.
+    /// Binlog archiving is overdue, so a point-in-time restore would miss recent commits.
     BinlogArchivingBehind,
-    /// `pc.ignore_sb` is on: both halves of a cut cluster go on writing.
+    /// `pc.ignore_sb` is enabled, so both sides of a network partition would keep accepting writes.
     PcIgnoreSbSet,
-    /// `pc.ignore_quorum` is on: the same.
+    /// `pc.ignore_quorum` is enabled, so both sides of a network partition would keep accepting writes.
     PcIgnoreQuorumSet,
-    /// A certificate ends soon, or has ended: whoever connects then is refused.
+    /// A TLS certificate has expired or expires within 30 days.
     CertificateExpiring,
-    /// Members run different versions.
+    /// Members run different versions of this release or of Galera.
     MixedVersions,
-    /// `mariadbd` died several times within an hour, also where it was Synced in between.
+    /// `mariadbd` crashed at least three times on a member within the last hour or day, even if it recovered each time.
     RepeatedCrashes,
-    /// A DDL failed at one member, which Galera ignored, and was carried out by others.
+    /// Galera ignored a DDL error on one member while others may have applied the statement, so schemas may differ.
     DdlErrorIgnored,
-    /// At the same seqno, members have different tables, columns or indexes.
+    /// Members have different tables, columns or indexes at the same seqno.
     SchemaMismatch,
-    /// The disk of a member lost what it had already committed.
+    /// A member restarted at a lower seqno than it had already committed, so its disk lost transactions.
     PositionRegressed,
-    /// Data of a member was kept aside, and takes room.
+    /// A member has a quarantined or abandoned data directory that uses disk space and may hold unique commits.
     DataQuarantined,
-    /// A member serves with what a full copy brought, and its disk did not take all of that.
+    /// A member is serving data from an SST whose fsync failed, so its files may be corrupt on disk.
     SstNotSynced,
-    /// Members of one primary component remember pasts that exclude each other.
+    /// Two Synced members of the primary component have conflicting epoch histories.
     EpochHistoryMismatch,
-    /// The store has a backup of data that this cluster never had, or has lost.
+    /// The backup repository contains data that this cluster never had or has lost.
     BackupOfUnknownData,
-    /// A member that is out is older than what IST can bring.
+    /// A stopped member is further behind than the gcache reaches, so it needs an SST to rejoin.
     GcacheTooSmallForIst,
-    /// Members were evicted; a cluster with evicted members can fail to form a primary component.
+    /// Galera's evict list is not empty, which can prevent a primary component from forming after an outage.
     EvictedMembers,
-    /// A `safe_to_bootstrap` says what the positions do not.
+    /// A member has `safe_to_bootstrap: 1`, but its position is invalid or behind another member's.
     SafeToBootstrapSuspicious,
-    /// `mariadbd` runs and nobody looks after it.
+    /// `mariadbd` is running on a member without its supervisor, `galera-start`.
     SupervisorNotRunning,
-    /// A person works on the cluster, or on a member: nothing is begun by itself (H1).
+    /// Maintenance mode is on for the cluster or a member, so nothing there starts or recovers automatically.
     Maintenance,
-    /// A maintenance should be over, and is not: it is still on until a person ends it.
+    /// Maintenance mode is still on past its planned end, because it could not be ended automatically.
     MaintenanceExpired,
-    /// Members do not say the same of a maintenance; whoever says ON counts.
+    /// Members disagree on whether maintenance mode is on, or a member's record is unreadable, which counts as on.
     MaintenanceInconsistent,
-    /// Something is half done, and maintenance leaves it to a person (H5).
+    /// An operation on a member is incomplete, and maintenance mode leaves it to the operator.
     UnfinishedOperation,
 }
 
@@ -281,14 +281,14 @@ impl fmt::Display for WarningCode {
     }
 }
 
-/// How sure a diagnosis is.
+/// Reliability of a diagnosis, given how many members were reachable and how often they were polled.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum DiagnosisConfidence {
-    /// All members were seen, or several say the same.
+    /// All members were reachable, or several members confirm the diagnosis.
     Certain,
-    /// It rests on one member's word, or on one moment.
+    /// The diagnosis is based on a single member's report or on a single poll of a changing state.
     Unconfirmed,
-    /// Somebody who is not seen may know better.
+    /// An unreachable member could contradict the diagnosis, or no diagnosis rule matched.
     Unknown,
 }
 
@@ -296,7 +296,7 @@ impl fmt::Display for DiagnosisConfidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             DiagnosisConfidence::Certain => "certain",
-            DiagnosisConfidence::Unconfirmed => "by one witness, or at one moment",
+            DiagnosisConfidence::Unconfirmed => "based on a single member or poll",
             DiagnosisConfidence::Unknown => "not known for certain",
         })
     }

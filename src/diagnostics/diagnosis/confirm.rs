@@ -1,5 +1,5 @@
-//! Two looks are more than one: what was only late is back by then, what only paused
-//! goes on, and what moved in between is evidence of its own (S10, S15).
+//! Confirms a diagnosis with a second poll, which filters out brief delays and pauses and shows whether replication is
+//! advancing.
 
 use std::sync::Arc;
 
@@ -9,13 +9,16 @@ use super::Diagnosis;
 use super::codes::{ClusterCode, DiagnosisConfidence};
 use super::evidence::{ClusterEvidence, MemberEvidence};
 
-/// Paused for so many hundredths of the time, replication stands still, whatever one moment shows.
+/// Replication counts as stalled if flow control paused it for at least this percentage of the time between two polls.
 const STALLED_PAUSE_PERCENT: u64 = 80;
 
-/// The second look as it is to be judged. Flow control lets a few writes through between two pauses, and a look may
-/// fall there.
+/// Returns the second poll with `flow_control_active` set on all members if replication was paused for most of the
+/// interval. Flow control lets a few writes through between pauses, so a single poll can miss the stall.
 pub fn mark_flow_control_pauses(before: &[PeerStatus], now: &[PeerStatus], interval_secs: u64) -> Vec<PeerStatus> {
-    let is_mostly_paused = |evidence: &ClusterEvidence| matches!(evidence, ClusterEvidence::ReplicationProgress { paused_percent, .. } if *paused_percent >= STALLED_PAUSE_PERCENT);
+    let is_mostly_paused = |evidence: &ClusterEvidence| {
+        matches!(evidence, ClusterEvidence::ReplicationProgress { paused_percent, .. }
+            if *paused_percent >= STALLED_PAUSE_PERCENT)
+    };
     let mut peers = now.to_vec();
     if replication_progress(before, now, interval_secs).iter().any(is_mostly_paused) {
         for peer in &mut peers {
@@ -27,7 +30,8 @@ pub fn mark_flow_control_pauses(before: &[PeerStatus], now: &[PeerStatus], inter
     peers
 }
 
-/// The verdict of the second look, with what the first one adds to it. `seconds` lie between them.
+/// Returns the second poll's diagnosis, with its confidence and evidence updated by comparison with the first poll,
+/// taken `interval_secs` earlier.
 pub fn confirm_diagnosis(
     first: (&Diagnosis, &[PeerStatus]),
     second: Diagnosis,
@@ -38,7 +42,7 @@ pub fn confirm_diagnosis(
     let (before, before_peers) = first;
     if before.code == diagnosis.code {
         diagnosis.evidence.push(ClusterEvidence::ConfirmedBySecondPoll(interval_secs));
-        // Only that it was a moment spoke against it.
+        // The stall was unconfirmed only because it had been seen in a single poll.
         if diagnosis.code == ClusterCode::PrimaryWritesStalled {
             diagnosis.confidence = DiagnosisConfidence::Certain;
         }
@@ -58,7 +62,7 @@ pub fn confirm_diagnosis(
     diagnosis
 }
 
-/// What moved between the looks in the primary component, and for how much of the time replication was paused.
+/// Reports, for each primary member, the transactions applied and the share of time paused between two polls.
 fn replication_progress(before: &[PeerStatus], now: &[PeerStatus], interval_secs: u64) -> Vec<ClusterEvidence> {
     let pairs = before.iter().zip(now).filter_map(|(b, n)| Some((&n.member.name, b.observation()?, n.observation()?)));
     let evidence = pairs.filter_map(|(name, before, now)| {

@@ -1,4 +1,4 @@
-//! What several observations show together, before any verdict.
+//! Facts derived from the members' observations, shared by all diagnosis rules.
 
 use galera::log_markers::{LogMarkerKind, last_component};
 use galera::uuid::Uuid;
@@ -12,48 +12,43 @@ use super::codes::{DiagnosisConfidence, MemberCode};
 use super::evidence::{BrokenPeerLink, ClusterEvidence};
 use super::member_finding::DiskFault;
 
-/// A `mariadbd` that waits longer than this before it opens SQL, and neither receives state nor is in a
-/// primary component, is wedged. Longer than all of Galera's own time-outs together, and than the time
-/// that `galera-start` gives a restored view.
+/// Uptime after which a `mariadbd` counts as stuck if it has not opened SQL, is not receiving state and is not in a
+/// primary component. Exceeds the sum of Galera's own timeouts and the supervisor's PC recovery timeout.
 const STUCK_AT_STARTUP_SECS: u64 = 120;
 
-/// All that was seen, sorted.
+/// Results of polling all members once, split into reachable and unreachable members. Input of the diagnosis rules.
 pub(super) struct ClusterSnapshot<'a> {
     pub(super) cluster: &'a ClusterTopology,
     pub(super) peers: &'a [PeerStatus],
     pub(super) observations: Vec<&'a Observation>,
     pub(super) unreachable: Vec<&'a PeerStatus>,
     pub(super) primaries: PrimaryComponents,
-    /// The members' own diagnoses, once there are any.
+    /// Per-member diagnoses, in the order of `peers`. Empty until the member rules have run.
     pub(super) member_diagnoses: Vec<MemberDiagnosis>,
-    /// The same seqno is other data on another member, once that is found.
+    /// True once the cluster is diagnosed as diverged, after which seqnos are not compared between members.
     pub(super) has_diverged: bool,
 }
 
-/// What a member's `mariadbd` is at.
+/// State of a member's `mariadbd`, derived from its process, listening ports and SQL probe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum ServerState {
-    /// It does not run.
     Down,
-    /// It only finds its position.
+    /// `mariadbd` is running only to recover its position (`--wsrep-recover`).
     RecoveringPosition,
-    /// It runs and has not opened SQL.
+    /// `mariadbd` is running but has not opened SQL yet.
     Starting,
-    /// The same, and it will stay so.
+    /// `mariadbd` has not opened SQL and is waiting indefinitely for a primary component.
     StuckAtStartup,
-    /// The same, and a state transfer script runs.
+    /// `mariadbd` has not opened SQL, and a state transfer script is running.
     ReceivingState,
-    /// SQL answers: in a primary component.
     Primary,
-    /// SQL answers: in a component without quorum.
     NonPrimary,
-    /// SQL answers: in no component.
     Disconnected,
-    /// SQL answers: voted out.
+    /// `mariadbd` answers SQL, but has lost a Galera inconsistency vote.
     Inconsistent,
-    /// SQL answers, and there is no Galera.
+    /// `mariadbd` answers SQL, but Galera is disabled or not loaded.
     WsrepDisabled,
-    /// It takes connections, and tells nothing of Galera.
+    /// `mariadbd` accepts connections, but the query for its wsrep status fails.
     NoWsrepStatus,
 }
 
@@ -71,17 +66,15 @@ impl<'a> ClusterSnapshot<'a> {
         }
     }
 
-    /// How many members there should be.
     pub(super) fn expected_member_count(&self) -> usize {
         self.cluster.members.len()
     }
 
-    /// Whether every expected member is seen.
     pub(super) fn is_every_member_reachable(&self) -> bool {
         self.observations.len() == self.expected_member_count()
     }
 
-    /// The primary component, where there is exactly one.
+    /// Returns the primary component, or `None` if there is none or more than one.
     pub(super) fn primary_component(&self) -> Option<&PrimaryComponent> {
         match &self.primaries {
             PrimaryComponents::One(primary) => Some(primary),
@@ -89,8 +82,8 @@ impl<'a> ClusterSnapshot<'a> {
         }
     }
 
-    /// Whether Galera counts a member that has ended: one without a last word is given up only after
-    /// `evs.inactive_timeout` (Q15).
+    /// Returns true if the primary component still counts a member whose `mariadbd` has exited. Galera drops a crashed
+    /// member only after `evs.inactive_timeout`.
     pub(super) fn primary_counts_stopped_member(&self) -> bool {
         let stopped = self.observations.iter().filter(|o| o.process.is_none()).count();
         let size = |primary: &PrimaryComponent| usize::try_from(primary.data_member_count).unwrap_or(usize::MAX);
@@ -98,18 +91,17 @@ impl<'a> ClusterSnapshot<'a> {
             .is_some_and(|primary| size(primary).saturating_add(stopped) > self.expected_member_count())
     }
 
-    /// Whether nobody who is seen is primary.
+    /// Returns true if no reachable member is in a primary component.
     pub(super) fn has_no_primary(&self) -> bool {
         self.primaries == PrimaryComponents::None
     }
 
-    /// Galera's status of those in the primary component.
     pub(super) fn primary_members(&self) -> impl Iterator<Item = (&'a Observation, &'a WsrepStatus)> {
         self.observations.iter().filter_map(|o| Some((*o, o.wsrep.as_ref().filter(|w| w.is_primary())?)))
     }
 
-    /// That the members of the primary component do not describe the same view of it, and how: they were seen at
-    /// different moments, between which it changed.
+    /// Returns each primary member's view if the members report different views, which happens if the view changed
+    /// while they were polled. Empty if they agree.
     pub(super) fn view_mismatch_evidence(&self) -> Vec<ClusterEvidence> {
         let all: Vec<(&Observation, &WsrepStatus)> = self.primary_members().collect();
         let differs = |(_, wsrep): &(&Observation, &WsrepStatus)| {
@@ -124,17 +116,16 @@ impl<'a> ClusterSnapshot<'a> {
         if all.iter().any(differs) { all.iter().map(to_evidence).collect() } else { Vec::new() }
     }
 
-    /// The names of those seen for which this holds.
+    /// Returns the names of the reachable members whose observation satisfies `predicate`.
     pub(super) fn member_names_where(&self, predicate: impl Fn(&Observation) -> bool) -> Vec<String> {
         self.observations.iter().filter(|o| predicate(o)).map(|o| o.member.name.clone()).collect()
     }
 
-    /// The names of those that have one of these codes.
     pub(super) fn member_names_with_code(&self, predicate: impl Fn(MemberCode) -> bool) -> Vec<String> {
         self.member_diagnoses.iter().filter(|m| predicate(m.code)).map(|m| m.name.clone()).collect()
     }
 
-    /// The members that are not well. One that is reached by others only, and said so to them, is well.
+    /// Returns the diagnoses of unhealthy members. A healthy member whose status was relayed by a peer is not included.
     pub(super) fn unhealthy_members(&self) -> impl Iterator<Item = &MemberDiagnosis> {
         let relayed = |v: &PeerStatus| v.relayed_by.is_some();
         self.member_diagnoses.iter().zip(self.peers).filter_map(move |(m, peer)| {
@@ -144,12 +135,10 @@ impl<'a> ClusterSnapshot<'a> {
         })
     }
 
-    /// The names of those that are not seen.
     pub(super) fn unreachable_names(&self) -> Vec<String> {
         self.unreachable.iter().map(|v| v.member.name.clone()).collect()
     }
 
-    /// Who is not seen, and why.
     pub(super) fn unreachable_evidence(&self) -> Vec<ClusterEvidence> {
         let to_evidence = |v: &&PeerStatus| {
             ClusterEvidence::UnreachableMember(v.member.name.clone(), v.unreachable_reason().unwrap_or_default())
@@ -157,7 +146,6 @@ impl<'a> ClusterSnapshot<'a> {
         self.unreachable.iter().map(to_evidence).collect()
     }
 
-    /// Where everybody who is seen stands.
     pub(super) fn position_evidence(&self) -> Vec<ClusterEvidence> {
         self.observations
             .iter()
@@ -165,7 +153,7 @@ impl<'a> ClusterSnapshot<'a> {
             .collect()
     }
 
-    /// What the members who are seen say of one who is not: who reaches it, and who does not (S5).
+    /// Returns the names of the reachable members that can, and of those that cannot, connect to member `name`.
     pub(super) fn reachability_from_peers(&self, name: &str) -> (Vec<String>, Vec<String>) {
         let (mut reachable_from, mut unreachable_from) = (Vec::new(), Vec::new());
         for observer in &self.observations {
@@ -177,8 +165,8 @@ impl<'a> ClusterSnapshot<'a> {
         (reachable_from, unreachable_from)
     }
 
-    /// Whether the primary component counts a member that is not reachable: by its address, or because the
-    /// count leaves no other possibility.
+    /// Returns true if an unreachable member is in the primary component, either because `wsrep_incoming_addresses`
+    /// lists it or because the cluster size leaves no other possibility.
     pub(super) fn is_in_primary_component(&self, peer: &PeerStatus) -> bool {
         let Some(primary) = self.primary_component() else { return false };
         let listed = self.primary_members().any(|(_, wsrep)| {
@@ -186,21 +174,21 @@ impl<'a> ClusterSnapshot<'a> {
             hosts.into_iter().any(|host| host.trim_matches(['[', ']']) == peer.member.address)
         });
         let counted = usize::try_from(primary.data_member_count).unwrap_or_default();
-        // One that gives no answer about Galera may be counted as well.
+        // A member whose wsrep status cannot be read may also account for the cluster size.
         let without_status = self.observations.iter().filter(|o| server_state(o) == ServerState::NoWsrepStatus).count();
         listed || counted >= primary.members.len() + without_status + self.unreachable.len()
     }
 
-    /// The links between members who are seen and whose `mariadbd` runs that do not let anything through.
+    /// Returns the failed Galera port probes from reachable members to members whose `mariadbd` is running.
     pub(super) fn broken_links(&self) -> Vec<BrokenPeerLink> {
         let find_running = |name: &str| {
             let member = self.observations.iter().find(|o| o.member.name == name && o.process.is_some());
             member.filter(|o| o.listening_ports.galera || o.wsrep.is_some())
         };
-        // One that was evicted or voted out closes its port, and refuses: that is no cut.
+        // An evicted or inconsistent member closes its Galera port, so a refused connection is not a network fault.
         let has_left =
             |o: &Observation| matches!(server_state(o), ServerState::Disconnected | ServerState::Inconsistent);
-        // Who has just begun opens it in a moment, and others may have knocked before.
+        // The probe may predate the moment at which a newly started member opened its port.
         let just_started = |o: &Observation| o.process_uptime_secs.is_some_and(|seconds| seconds < 15);
         let is_link_down = |p: &&PeerPortProbes| match p.galera {
             PortProbe::Open => false,
@@ -214,7 +202,7 @@ impl<'a> ClusterSnapshot<'a> {
         links.collect()
     }
 
-    /// How sure a verdict is that rests on whoever is seen.
+    /// Returns the default confidence of a diagnosis, based on how many members are reachable and primary.
     pub(super) fn confidence(&self) -> DiagnosisConfidence {
         match (&self.primaries, self.is_every_member_reachable()) {
             (_, true) | (PrimaryComponents::Split(_), _) => DiagnosisConfidence::Certain,
@@ -225,7 +213,8 @@ impl<'a> ClusterSnapshot<'a> {
     }
 }
 
-/// What this member's `mariadbd` is at. A port or a socket file proves nothing (K4): an answer does.
+/// Classifies a member's `mariadbd`. Only a SQL response proves that it is serving; an open port or socket file does
+/// not.
 pub(super) fn server_state(observation: &Observation) -> ServerState {
     let startup_state = || match &observation.process {
         Some(process) if process.has_sst_script => ServerState::ReceivingState,
@@ -251,8 +240,8 @@ pub(super) fn server_state(observation: &Observation) -> ServerState {
     }
 }
 
-/// 4567 without 3306 (K5), for longer than anything that ends by itself. Where the age is not known,
-/// Galera's last word in the log decides.
+/// Returns true if `mariadbd` has listened on 4567 but not on 3306 for too long without reaching a primary component.
+/// If its uptime is unknown, the last component in the error log decides.
 fn is_stuck_at_startup(observation: &Observation) -> bool {
     let last = last_component(&observation.log_findings);
     let old = match server_uptime_secs(observation) {
@@ -265,7 +254,7 @@ fn is_stuck_at_startup(observation: &Observation) -> bool {
         && !last.is_some_and(|(primary, _)| primary)
 }
 
-/// For how many seconds `mariadbd` has run, as far as anybody knows.
+/// Returns the uptime of `mariadbd`, taken from the process or else from the supervisor.
 pub(super) fn server_uptime_secs(observation: &Observation) -> Option<u64> {
     let supervisor = observation.supervisor.status();
     observation.process_uptime_secs.or_else(|| Some(supervisor?.child.as_ref()?.uptime_secs)).or_else(|| {
@@ -274,7 +263,8 @@ pub(super) fn server_uptime_secs(observation: &Observation) -> Option<u64> {
     })
 }
 
-/// How many members the component has that this member is in without quorum; none if nothing tells.
+/// Returns the size of the member's non-primary component, from its wsrep status or its error log. `None` if the member
+/// is not known to be in one.
 pub(super) fn non_primary_component_size(observation: &Observation) -> Option<u32> {
     match (&observation.wsrep, last_component(&observation.log_findings)) {
         (Some(wsrep), _) if wsrep.cluster_status == WsrepClusterStatus::NonPrimary => Some(wsrep.data_member_count()),
@@ -283,14 +273,14 @@ pub(super) fn non_primary_component_size(observation: &Observation) -> Option<u3
     }
 }
 
-/// Whether Galera lets this member's clients through, as far as Galera is concerned.
+/// Returns true if the member is Synced, writable and not rejecting queries.
 pub(super) fn accepts_clients(wsrep: &WsrepStatus) -> bool {
     wsrep.is_synced() && !wsrep.read_only && !wsrep.reject_queries && wsrep.wsrep_on
 }
 
-/// What is wrong with this member's disk, if it halts the member, and perhaps all others with it.
+/// Returns the fault if the persistent disk is full or not writable, which can stall the whole cluster.
 pub(super) fn datadir_fault(observation: &Observation) -> Option<DiskFault> {
-    /// Less is as good as nothing: Galera's next cache page does not fit.
+    /// A disk with less free space counts as full, because Galera's next gcache page would not fit.
     const MIN_FREE_BYTES: u64 = 32 * 1024 * 1024;
     let full = observation.host.free_bytes.filter(|free| *free < MIN_FREE_BYTES);
     observation
@@ -301,20 +291,19 @@ pub(super) fn datadir_fault(observation: &Observation) -> Option<DiskFault> {
         .or_else(|| full.map(DiskFault::DatadirFull))
 }
 
-/// What is wrong with the directories that a member needs besides its data: Galera goes on without them.
+/// Returns the fault if the temporary or log directory is not writable. Replication continues in that case.
 pub(super) fn ephemeral_disk_fault(observation: &Observation) -> Option<DiskFault> {
     let tmp = observation.host.tmpdir_write_error.clone().map(DiskFault::TmpDirNotWritable);
     tmp.or_else(|| observation.host.logdir_write_error.clone().map(DiskFault::LogDirNotWritable))
 }
 
-/// How many milliseconds a small write and its sync took on this member's disk, if that is slow: each transaction
-/// waits for as much when it is made durable.
+/// Returns the latency of a small write and fsync on the member's disk if it is slow. Every durable commit incurs it.
 pub(super) fn slow_disk_write_ms(observation: &Observation) -> Option<u64> {
     const SLOW_WRITE_MS: u64 = 1000;
     observation.host.write_latency_ms.filter(|latency_ms| *latency_ms >= SLOW_WRITE_MS)
 }
 
-/// The UUID by which the group knows this member.
+/// Returns the member's group communication UUID, from its wsrep status or else from `gvwstate.dat`.
 pub(super) fn gcomm_uuid(observation: &Observation) -> Option<Uuid> {
     observation
         .wsrep
@@ -323,7 +312,7 @@ pub(super) fn gcomm_uuid(observation: &Observation) -> Option<Uuid> {
         .or_else(|| Some(observation.disk.saved_view.content()?.my_uuid))
 }
 
-/// The line of the error log that proves this, where there is one.
+/// Returns the member's most recent error log line of the given kind, if any.
 pub(super) fn find_log_line(observation: &Observation, kind: LogMarkerKind) -> Option<&str> {
     observation.log_findings.iter().find(|e| e.kind == kind).map(|e| e.last_line.as_str())
 }

@@ -1,4 +1,4 @@
-//! For how long it has been so. Nobody keeps a diary for this: the clocks of the members' own states tell.
+//! Estimates how long a diagnosed state has lasted, from the members' own timers, and whether it needs a second poll.
 
 use protocol::types::observation::Observation;
 
@@ -6,8 +6,7 @@ use super::MemberDiagnosis;
 use super::codes::{ClusterCode, MemberCode};
 use super::context::{ClusterSnapshot, ServerState, server_state};
 
-/// For how many seconds the member has been as it is, as far as its supervisor knows. A supervisor that was
-/// restarted since knows less, so this is never too long.
+/// Returns a lower bound on how long the member has been in its current state. A supervisor restart resets the timers.
 pub(super) fn member_state_age_secs(observation: &Observation) -> Option<u64> {
     let supervisor = observation.supervisor.status();
     match server_state(observation) {
@@ -17,13 +16,13 @@ pub(super) fn member_state_age_secs(observation: &Observation) -> Option<u64> {
         | ServerState::Starting
         | ServerState::StuckAtStartup
         | ServerState::ReceivingState => observation.process_uptime_secs,
-        // When it fell silent, nobody noted.
+        // No timer records when these states began.
         ServerState::NoWsrepStatus | ServerState::Inconsistent | ServerState::WsrepDisabled => None,
     }
 }
 
-/// Whether the beginning of this is a change that a supervisor notes. What a moment shows of a member that stays in
-/// its view (a queue, a variable, a connection that is refused) began at some time since that view.
+/// Returns true if the supervisor records when this condition began. Conditions that arise without a view change, such
+/// as a long queue, a changed variable or refused connections, have no recorded start.
 pub(super) fn has_known_start_time(code: MemberCode) -> bool {
     !matches!(
         code,
@@ -42,10 +41,9 @@ pub(super) fn has_known_start_time(code: MemberCode) -> bool {
     )
 }
 
-/// For how many seconds the cluster has been so: since the primary component last changed, or since the
-/// last member fell out of it.
+/// Returns the seconds since the primary component last changed or, without one, since any member last changed state.
 pub(super) fn cluster_state_age_secs(snapshot: &ClusterSnapshot, code: ClusterCode) -> Option<u64> {
-    // What a moment shows (a queue, a hung server, a disk) has no beginning that anybody noted.
+    // These conditions have no recorded start time.
     if matches!(code, ClusterCode::NoAgentReachable | ClusterCode::PrimaryWritesStalled) {
         return None;
     }
@@ -61,9 +59,9 @@ pub(super) fn cluster_state_age_secs(snapshot: &ClusterSnapshot, code: ClusterCo
     }
 }
 
-/// Whether the primary component has counted a member out for so long that Galera itself was sure.
+/// Returns true if the primary view has been unchanged for long enough that a missing member is not merely delayed.
 pub(super) fn is_primary_view_stable(snapshot: &ClusterSnapshot) -> bool {
-    /// Longer than `evs.suspect_timeout` (Q15).
+    /// Chosen to exceed Galera's `evs.suspect_timeout`.
     const STABLE_VIEW_SECS: u64 = 5;
     snapshot
         .primary_members()
@@ -72,8 +70,8 @@ pub(super) fn is_primary_view_stable(snapshot: &ClusterSnapshot) -> bool {
         .is_some_and(|seconds| seconds >= STABLE_VIEW_SECS)
 }
 
-/// Whether one look is not enough for this: what is lost may only be late, and
-/// what stands still may only pause.
+/// Returns true if the diagnosis could be transient, such as a delayed member or a brief pause, and a second poll
+/// should confirm it.
 pub(super) fn needs_second_poll(snapshot: &ClusterSnapshot, code: ClusterCode, members: &[MemberDiagnosis]) -> bool {
     let is_transient = |m: &MemberDiagnosis| {
         matches!(m.code, MemberCode::CausingFlowControl | MemberCode::SqlHung | MemberCode::SqlFailing)
@@ -91,7 +89,7 @@ pub(super) fn needs_second_poll(snapshot: &ClusterSnapshot, code: ClusterCode, m
             | ClusterCode::AllNonPrimaryPartitioned
             | ClusterCode::Unknown
     );
-    // Between two pauses of flow control the queue is still near `gcs.fc_limit`, which is 16 unless it was raised.
+    // Between flow control pauses the receive queue stays near `gcs.fc_limit`, which defaults to 16.
     let queued = snapshot.primary_members().any(|(_, w)| w.local_recv_queue >= 10);
     let mixed = code == ClusterCode::Healthy && (queued || !snapshot.view_mismatch_evidence().is_empty());
     code_is_transient

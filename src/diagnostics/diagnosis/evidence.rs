@@ -1,4 +1,4 @@
-//! What a diagnosis rests on, one line each on a page.
+//! Facts that support a diagnosis. Each is rendered as one line of the status page.
 
 use std::fmt;
 
@@ -12,57 +12,46 @@ use super::MemberDiagnosis;
 use super::cluster_finding::ClusterFinding;
 use super::member_finding::MemberFinding;
 
-/// What the diagnosis of a cluster rests on.
+/// A fact that supports the cluster diagnosis. In tuple variants, the first `String` is a member name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterEvidence {
-    /// A member that is not well.
     UnhealthyMember(Box<MemberDiagnosis>),
-    /// Where a member stands.
     MemberPosition(String, PositionStatus),
-    /// A member that is not reachable, and what was met.
+    /// Name of an unreachable member, and the error from polling it.
     UnreachableMember(String, String),
-    /// A member whose agent is silent, and which listens on the group port.
+    /// A member whose agent is unreachable, but whose Galera port is open.
     GaleraPortOpen(String),
-    /// A member that is configured for another cluster, or for other members.
     ConfigMismatch(MemberConfigMismatch),
-    /// One of several primary components.
+    /// One of several primary components in a split brain.
     PrimaryComponent(Box<PrimaryComponent>),
-    /// What a member's view was when it was looked at: they changed meanwhile.
+    /// The Galera view that one member reported, listed if the members' views differ.
     ReportedView {
-        /// The member.
         member: String,
-        /// Galera's number of the view.
+        /// `wsrep_cluster_conf_id`.
         conf_id: u64,
-        /// How many members it has.
         size: u32,
-        /// Their addresses, as Galera lists them.
+        /// `wsrep_incoming_addresses`.
         addresses: String,
     },
-    /// Its `mariadbd` was started with `--wsrep-new-cluster`, and stands there.
+    /// Position of the member whose `mariadbd` was started with `--wsrep-new-cluster`.
     StartedWithNewCluster(PositionStatus),
-    /// A member that an order holds.
     FencedMember(String, Fence),
-    /// What `galera-start` of a member says.
+    /// A member's name and its supervisor's status message.
     SupervisorDetail(String, String),
-    /// A link that lets nothing through.
     LinkDown(BrokenPeerLink),
-    /// A member in a component of so many without quorum.
+    /// A member's name and the size of its non-primary component.
     NonPrimaryComponentSize(String, u32),
-    /// A line of a member's error log.
     ErrorLogLine(String, String),
-    /// It was so in two looks, so many seconds apart.
+    /// Two polls, this many seconds apart, gave the same diagnosis code.
     ConfirmedBySecondPoll(u64),
-    /// So many seconds earlier it was something else.
+    /// The different finding of the previous poll, and how many seconds earlier that poll was taken.
     PreviousFinding(u64, ClusterFinding),
-    /// What moved between two looks.
+    /// Transactions that one member applied between two polls.
     ReplicationProgress {
-        /// The member.
         member: String,
-        /// How many transactions it applied.
         transactions: u64,
-        /// In how many seconds.
         interval_secs: u64,
-        /// For how many hundredths of that time replication was paused.
+        /// Percentage of the interval during which flow control paused replication.
         paused_percent: u64,
     },
 }
@@ -74,13 +63,14 @@ impl fmt::Display for ClusterEvidence {
                 write!(f, "{}: {}: {}", member.name, member.code, member.message())
             }
             ClusterEvidence::MemberPosition(member, position_status) => {
-                write!(f, "{member} stands at {position_status}")
+                write!(f, "{member} is at position {position_status}")
             }
             ClusterEvidence::UnreachableMember(member, reason) => write!(f, "{member}: {reason}"),
-            ClusterEvidence::GaleraPortOpen(member) => write!(f, "{member} listens on the group port"),
+            ClusterEvidence::GaleraPortOpen(member) => write!(f, "{member} listens on the Galera port"),
             ClusterEvidence::ConfigMismatch(member) => member.fmt(f),
             ClusterEvidence::PrimaryComponent(component) => {
-                let state_uuid = component.state_uuid.map_or("no history".into(), |state_uuid| state_uuid.to_string());
+                let state_uuid =
+                    component.state_uuid.map_or("no state UUID".into(), |state_uuid| state_uuid.to_string());
                 write!(
                     f,
                     "{} at {state_uuid}:{}, wsrep_cluster_size {}",
@@ -100,16 +90,16 @@ impl fmt::Display for ClusterEvidence {
                 write!(f, "{member} is in view {conf_id} of {size} members, {addresses}")
             }
             ClusterEvidence::StartedWithNewCluster(position_status) => {
-                write!(f, "its mariadbd has --wsrep-new-cluster, and stands at {position_status}")
+                write!(f, "mariadbd was started with --wsrep-new-cluster at position {position_status}")
             }
             ClusterEvidence::FencedMember(member, fence) => {
-                write!(f, "{member} is held by {} for {} s more: {}", fence.owner, fence.ttl_secs, fence.reason)
+                write!(f, "{member} is fenced by {} for another {} s: {}", fence.owner, fence.ttl_secs, fence.reason)
             }
             ClusterEvidence::SupervisorDetail(member, detail) => write!(f, "{member}: {detail}"),
             ClusterEvidence::LinkDown(link) => link.fmt(f),
             ClusterEvidence::NonPrimaryComponentSize(member, size) => write!(f, "{member} is in a component of {size}"),
             ClusterEvidence::ErrorLogLine(member, line) => write!(f, "{member}: {line}"),
-            ClusterEvidence::ConfirmedBySecondPoll(seconds) => write!(f, "it was so in two looks, {seconds} s apart"),
+            ClusterEvidence::ConfirmedBySecondPoll(seconds) => write!(f, "confirmed by two polls, {seconds} s apart"),
             ClusterEvidence::PreviousFinding(seconds, earlier) => {
                 write!(f, "{seconds} s earlier it was {}: {earlier}", earlier.code())
             }
@@ -125,47 +115,45 @@ impl fmt::Display for ClusterEvidence {
     }
 }
 
-/// What the diagnosis of a member rests on.
+/// A fact that supports the diagnosis of one member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberEvidence {
-    /// Where it stands.
     Position(PositionStatus),
-    /// What its `galera-start` says.
+    /// The status message of the member's supervisor.
     SupervisorDetail(String),
-    /// With what its `mariadbd` last ended.
+    /// The exit status of the member's last `mariadbd` process.
     LastExit(String),
-    /// What its error log says, and how often.
+    /// A notable error log line and its number of occurrences.
     ErrorLogLine(String, u32),
-    /// What was met when it was asked.
+    /// The error from polling the member's agent.
     Unreachable(String),
-    /// What its group port did, asked from here.
+    /// Result of connecting to the member's Galera port from this VM.
     GaleraPortProbe(PortProbe),
-    /// Who reaches it.
+    /// Peers that can connect to the member.
     ReachableFrom(Vec<String>),
-    /// Who does not.
+    /// Peers that cannot connect to the member.
     UnreachableFrom(Vec<String>),
-    /// The primary component counts it.
     InPrimaryComponent,
-    /// So many seconds earlier it was something else.
+    /// The member's different finding in the previous poll, and how many seconds earlier that poll was taken.
     PreviousFinding(u64, Box<MemberFinding>),
 }
 
 impl fmt::Display for MemberEvidence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MemberEvidence::Position(position_status) => write!(f, "stands at {position_status}"),
+            MemberEvidence::Position(position_status) => write!(f, "at position {position_status}"),
             MemberEvidence::SupervisorDetail(detail) => write!(f, "galera-start: {detail}"),
-            MemberEvidence::LastExit(end) => write!(f, "mariadbd last ended with: {end}"),
+            MemberEvidence::LastExit(end) => write!(f, "last mariadbd exit: {end}"),
             MemberEvidence::ErrorLogLine(line, 1) => write!(f, "log: {line}"),
             MemberEvidence::ErrorLogLine(line, times) => write!(f, "log, {times} times: {line}"),
             MemberEvidence::Unreachable(reason) => f.write_str(reason),
             MemberEvidence::GaleraPortProbe(answer) => f.write_str(match answer {
-                PortProbe::Open => "its group port, asked from here: open",
-                PortProbe::Refused => "its group port, asked from here: refused",
-                PortProbe::NoResponse => "its group port, asked from here: silent",
+                PortProbe::Open => "Galera port, probed from this VM: open",
+                PortProbe::Refused => "Galera port, probed from this VM: refused",
+                PortProbe::NoResponse => "Galera port, probed from this VM: no response",
             }),
-            MemberEvidence::ReachableFrom(members) => write!(f, "reached by {}", format_names(members)),
-            MemberEvidence::UnreachableFrom(members) => write!(f, "not reached by {}", format_names(members)),
+            MemberEvidence::ReachableFrom(members) => write!(f, "reachable from {}", format_names(members)),
+            MemberEvidence::UnreachableFrom(members) => write!(f, "not reachable from {}", format_names(members)),
             MemberEvidence::InPrimaryComponent => f.write_str("the primary component counts it as a member"),
             MemberEvidence::PreviousFinding(seconds, then) => {
                 write!(f, "{seconds} s earlier it was {}: {then}", then.code())
@@ -174,34 +162,35 @@ impl fmt::Display for MemberEvidence {
     }
 }
 
-/// A member that is configured for another cluster, or for other members.
+/// A member whose configured cluster name or member list differs from the observer's, with its configured values.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberConfigMismatch {
-    /// The member.
     pub member: String,
-    /// The cluster's name in its configuration.
     pub cluster_name: String,
-    /// The members in its configuration.
     pub expected_members: Vec<String>,
 }
 
 impl fmt::Display for MemberConfigMismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} is of {} and expects {}", self.member, self.cluster_name, format_names(&self.expected_members))
+        write!(
+            f,
+            "{} is configured for cluster {} with members {}",
+            self.member,
+            self.cluster_name,
+            format_names(&self.expected_members)
+        )
     }
 }
 
-/// A link on the group port that lets nothing through.
+/// A pair of members in which `from` cannot connect to the Galera port of `to`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BrokenPeerLink {
-    /// Who does not reach.
     pub from: String,
-    /// Whom.
     pub to: String,
 }
 
 impl fmt::Display for BrokenPeerLink {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} does not reach {} on the group port", self.from, self.to)
+        write!(f, "{} cannot reach {} on the Galera port", self.from, self.to)
     }
 }

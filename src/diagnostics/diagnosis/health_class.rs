@@ -1,4 +1,4 @@
-//! Diagnoses by class: what a script or an alert needs to know, as an exit code.
+//! Groups diagnosis codes into health classes, which scripts and alerts consume as exit codes.
 
 use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
 use serde::{Deserialize, Serialize};
@@ -6,26 +6,25 @@ use serde::{Deserialize, Serialize};
 use super::codes::ClusterCode;
 use super::context::ClusterSnapshot;
 
-/// How bad it is, and who can end it.
+/// Severity of a cluster diagnosis, and whether recovery needs an operator's decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum HealthClass {
-    /// All is well.
     Healthy,
-    /// There is a primary component, and something is not as it should be.
+    /// A primary component exists, but the cluster is not fully healthy.
     Degraded,
-    /// Nobody is primary, and what brings the cluster back is proven to lose nothing: the members do it by
-    /// themselves, or the errand does.
+    /// No member is primary, but the supervisors or the bootstrap errand can recover the cluster without data loss.
     DownRecoverable,
-    /// A person must mend or decide something: nothing is done by itself.
+    /// The cluster cannot recover until an operator repairs something or makes a decision.
     DownNeedsOperator,
-    /// Nobody is seen: nothing is known.
+    /// No agent is reachable, so the state of the cluster is unknown.
     Unreachable,
 }
 
 impl HealthClass {
-    /// The exit code. They begin above those of all executables (0 to 3), so that a script can tell a sick
-    /// cluster from wrong arguments; BOSH takes any of them for a failed errand.
+    /// Returns the process exit code for this class. Failures start at 10, above the general exit codes 0 to 3, so that
+    /// scripts can distinguish an unhealthy cluster from a usage error. BOSH treats any nonzero code as a failed
+    /// errand.
     pub fn exit_code(self) -> u8 {
         match self {
             HealthClass::Healthy => 0,
@@ -35,34 +34,30 @@ impl HealthClass {
             HealthClass::Unreachable => 13,
         }
     }
-}
-
-impl HealthClass {
-    /// In words.
     pub fn label(self) -> &'static str {
         match self {
             HealthClass::Healthy => "healthy",
             HealthClass::Degraded => "degraded",
             HealthClass::DownRecoverable => "down, recoverable",
-            HealthClass::DownNeedsOperator => "a person is needed",
-            HealthClass::Unreachable => "blind",
+            HealthClass::DownNeedsOperator => "needs an operator",
+            HealthClass::Unreachable => "unreachable",
         }
     }
 }
 
-/// The class of a diagnosis. Whether a cluster without a primary component comes back is asked of the rule
-/// that brings it back, so that this never promises what the members would refuse.
+/// Returns the health class of a diagnosis. Without a primary component it consults the bootstrap rules, so that it
+/// never promises a recovery that the supervisors would refuse.
 pub(super) fn classify_health(code: ClusterCode, snapshot: &ClusterSnapshot) -> HealthClass {
     match code {
         ClusterCode::Healthy => HealthClass::Healthy,
         ClusterCode::NoAgentReachable => HealthClass::Unreachable,
-        // Two writers, or positions that mean nothing: worse than down, and nothing ends it by itself.
+        // Two writers or incomparable positions are worse than an outage, and never resolve automatically.
         ClusterCode::SplitBrain | ClusterCode::NilStateUuid => HealthClass::DownNeedsOperator,
         _ if snapshot.primary_component().is_some() => HealthClass::Degraded,
         ClusterCode::FirstDeploy | ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress => {
             HealthClass::DownRecoverable
         }
-        // The network must be mended first, whatever could be promoted in one of the halves.
+        // The network must be repaired first, even if a member of one partition could be promoted.
         ClusterCode::AllNonPrimaryPartitioned | ClusterCode::MinorityOnly => HealthClass::DownNeedsOperator,
         _ => match plan_bootstrap(snapshot.cluster, snapshot.peers) {
             BootstrapPlan::Wait(_) | BootstrapPlan::Bootstrap(_) => HealthClass::DownRecoverable,

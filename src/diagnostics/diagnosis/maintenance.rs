@@ -1,4 +1,4 @@
-//! Maintenance beside the diagnosis: it never changes what is wrong, only what happens by itself.
+//! Effect of maintenance mode on a diagnosis: it changes the advice and adds warnings, but never changes the code.
 
 use protocol::maintenance::{
     ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed, check_start_allowed,
@@ -18,7 +18,8 @@ fn cluster_maintenance(snapshot: &ClusterSnapshot) -> ClusterMaintenance {
     ClusterMaintenance::from_observations(snapshot.observations.iter().copied())
 }
 
-/// The advice of the code, and that nothing of it happens by itself, where that is so.
+/// If maintenance mode blocks automatic recovery, removes the automatic action from `advice` and prepends the steps to
+/// end or override maintenance.
 pub(super) fn adjust_advice_for_maintenance(
     snapshot: &ClusterSnapshot,
     code: ClusterCode,
@@ -48,12 +49,13 @@ pub(super) fn adjust_advice_for_maintenance(
     }
 }
 
-/// What a person does without ending it: beside a primary component members are let start, and nothing is bootstrapped.
+/// Returns the steps that work without ending maintenance mode: starting stopped members if there is a primary
+/// component, otherwise bootstrapping from a named member.
 fn override_steps(snapshot: &ClusterSnapshot, maintenance: &ClusterMaintenance) -> Vec<OperatorStep> {
     if snapshot.has_no_primary() {
         return vec![OperatorStep::BootstrapDuringMaintenance];
     }
-    // A start helps nobody whose data keeps it out.
+    // An override does not help a member whose join would be refused because of its data.
     let is_refusal = |code| matches!(code, MemberCode::AheadOfCluster | MemberCode::StateUuidMismatch);
     let is_join_refused =
         |o: &Observation| snapshot.member_diagnoses.iter().any(|m| m.name == o.member.name && is_refusal(m.code));
@@ -65,7 +67,7 @@ fn override_steps(snapshot: &ClusterSnapshot, maintenance: &ClusterMaintenance) 
 
 pub(super) fn maintenance_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let maintenance = cluster_maintenance(snapshot);
-    // By the latest of the members' clocks.
+    // Use the latest of the members' clocks.
     let now = snapshot.observations.iter().map(|o| o.maintenance.read_at_unix_secs).max().unwrap_or_default();
     let mut warnings = Vec::new();
     for record in maintenance.records().iter().filter(|n| n.is_on()) {
@@ -81,7 +83,8 @@ pub(super) fn maintenance_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWar
     warnings
 }
 
-/// Members hear of each other within seconds; what stays so is worth a look.
+/// Warns if members disagree with the newest maintenance record. Records propagate within seconds, so a lasting
+/// disagreement indicates a fault.
 fn check_record_consistency(snapshot: &ClusterSnapshot, newest: &MaintenanceRecord) -> Option<ClusterWarning> {
     let is_on = |o: &Observation, scope: &MaintenanceScope| {
         o.maintenance.records.for_scope(scope).is_some_and(MaintenanceRecord::is_on)

@@ -1,4 +1,4 @@
-//! How one member is, with what that rests on. The sentence is made in `words`.
+//! Per-member findings and their operator-facing messages.
 
 use std::fmt;
 
@@ -12,221 +12,186 @@ use protocol::types::position_status::PositionStatus;
 use super::codes::MemberCode;
 use super::evidence::MemberEvidence;
 
-/// What was found of one member.
+/// Diagnosed state of one member, with the details needed for its message.
+///
+/// Most variant names start with their [`MemberCode`], which documents when each applies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberFinding {
-    /// It is Synced in the primary component, and takes clients.
     MemberOk,
-    /// Another instance answered in its place, as this says.
+    /// A different BOSH instance answered at the member's address. Holds the poll error.
     IdentityMismatch(String),
-    /// Its agent answers, and nothing that can be used.
     AgentUnreachableBadResponse,
-    /// Only its agent is silent: the primary component counts it, or else its `mariadbd` listens.
+    /// The agent is unreachable, but the member is in the primary component or its Galera port is open.
     AgentUnreachableServerUp {
-        /// Whether the primary component counts it.
         in_primary_component: bool,
     },
-    /// Its VM answers, and neither agent nor `mariadbd` listens.
+    /// The VM refuses connections on both the agent port and the Galera port, so its jobs are stopped.
     AgentUnreachableJobsStopped,
-    /// We do not reach it, and these members do.
+    /// The member is unreachable from this VM, but the listed peers can reach it.
     ObserverPartitioned(Vec<String>),
-    /// We do not reach it, and nobody else can be asked.
+    /// The member is unreachable from this VM, and no peer has reported on it.
     AgentUnreachableNoPeerToAsk,
-    /// Neither we nor these members reach it.
+    /// Neither this VM nor the listed peers can reach the member.
     MemberLost(Vec<String>),
-    /// Nothing is known but logs, and there is none of it.
+    /// The diagnosis was made from error logs alone, and there is no log from this member.
     AgentUnreachableNoLog,
-    /// A directory that it needs takes no write.
     DiskFull(DiskFault),
-    /// It is being stopped.
     Leaving,
-    /// The others voted it out.
     Inconsistent {
-        /// Whether it carried out what the others failed at: it may have what clients were told is committed.
+        /// True if a statement succeeded on this member but failed on the others, so it may hold acknowledged commits
+        /// that they lack.
         succeeded_alone: bool,
-        /// Whether `galera-start` must be started before anything can be decided.
+        /// True if the supervisor is not running and must be started before the operator can resolve this.
         unsupervised: bool,
     },
-    /// It serves without Galera.
     WsrepDisabled,
-    /// It lives without quorum, and nobody has one.
     NonPrimary,
-    /// It lives without quorum, and others have one.
     MinorityPartitioned,
-    /// It lives in no group of members.
     Disconnected,
-    /// No connection is left (1040).
     TooManyConnections {
-        /// Whether it serves those that are connected.
+        /// True if the member is known to be Synced and still serves its existing connections.
         is_serving: bool,
     },
-    /// It takes connections and does not answer.
     SqlHung,
-    /// It refuses the agent's user (1045).
     AccessDenied,
-    /// It answers with this error.
+    /// The agent's SQL probe failed with this error message.
     SqlFailingError(String),
-    /// It answers, and tells nothing of Galera.
     SqlFailingNoWsrepStatus,
-    /// It is in a state that has no name here: what Galera calls it.
+    /// The member is primary but in an unexpected state. Holds `wsrep_local_state_comment`.
     SqlFailingUnexpectedState(String),
-    /// `wsrep_ready` is OFF.
+    /// The member is Synced, but `wsrep_ready` is OFF.
     SqlFailingNotReady,
-    /// Its state transfer failed.
+    /// The error log shows that the incoming state transfer failed.
     SstStuckFailed {
-        /// Whether its server ends only when it is restarted.
+        /// True if the transfer script has exited, so that only a restart of `mariadbd` helps.
         needs_restart: bool,
     },
-    /// It receives its state by a script.
+    /// A state transfer script is running on the joining member.
     SstReceiving {
-        /// Whether that is a full copy; none while it is not known.
+        /// True for an SST; `None` until the kind of transfer is known.
         is_sst: Option<bool>,
-        /// For so many seconds nothing has arrived.
+        /// Seconds since data last arrived; `None` unless the transfer has stalled.
         stalled_secs: Option<u64>,
-        /// How far it has come.
         progress: Option<SstProgress>,
     },
-    /// It receives its state, and nothing has arrived for half of the time that it is given.
+    /// The incoming state transfer has received no data for at least half of its stall timeout.
     SstStuckNoProgress(TransferStall),
-    /// It receives what it has missed (IST).
     JoiningIst {
-        /// Where it is, and where the cluster is.
+        /// The member's last committed seqno and the cluster's, if both are known.
         member_and_cluster_seqno: Option<(u64, u64)>,
-        /// Where it stands still.
         stall: Option<TransferStall>,
     },
-    /// It asks for its state, or receives it.
+    /// The member is in Galera's Joining state: it has requested a state transfer or is receiving one.
     JoiningStateRequested,
-    /// It has its state, and applies what came meanwhile.
+    /// The member is in Galera's Joined state: it has its state and is applying queued write-sets.
     JoiningCatchingUp,
-    /// The others evicted it.
     Evicted(EvictionOutcome),
-    /// Its peers are of another group.
     ClusterNameMismatch,
-    /// It and its peers do not agree on TLS: what the log says.
+    /// The TLS handshake with the Galera peers fails. Holds the error log line.
     TlsFailure(String),
-    /// It waits at start-up for a primary component.
     StuckAtStartup {
-        /// How many are in its component.
         component_size: Option<u32>,
-        /// Whether its saved view is older than another member's, and so keeps the others waiting.
+        /// True if the member's `gvwstate.dat` is older than a peer's, which blocks PC recovery.
         has_stale_view: bool,
     },
-    /// Its position was not found, and is looked for again and again.
+    /// Position recovery (`--wsrep-recover`) has failed repeatedly and is being retried.
     UnknownPositionRecoveryFailing(PositionStatus),
-    /// Its position is being found.
     StartingPositionRecovery,
-    /// `mariadbd` runs, and has not opened SQL.
     StartingSqlNotOpen {
-        /// Whether there is a primary component to join.
+        /// True if there is a primary component to join.
         is_joining: bool,
     },
-    /// `wsrep_desync` is ON.
     ManuallyDesynced,
-    /// It gives its state to another member, or to a backup.
+    /// The member is a donor for a state transfer or a backup.
     Donor,
-    /// It gives its state, and sends nothing of it any more.
     DonorStuck(TransferStall),
-    /// Nobody joins from it: a backup or a read lock holds it, and so many transactions wait.
+    /// The member is Donor/Desynced without any joiner, so a backup or a global read lock is the cause.
     DonorReadLocked {
-        /// Transactions that wait.
+        /// Number of write-sets waiting to be applied.
         recv_queue: u64,
     },
-    /// `wsrep_reject_queries` is on.
     RejectingQueries,
-    /// Writes do not get through.
     WritesStalled(WriteStall),
-    /// These tables have no file.
+    /// The data files of the listed tables are missing.
     TableMissing(Vec<String>),
-    /// `read_only` is ON.
     ReadOnly,
-    /// All others wait for it.
     CausingFlowControl {
-        /// Transactions that wait here.
+        /// Number of write-sets waiting to be applied.
         recv_queue: u64,
-        /// How many milliseconds a small write takes, where that is slow.
+        /// Latency of a small write and fsync; `None` unless the disk is slow.
         disk_write_ms: Option<u64>,
     },
-    /// The others found it late so many times.
+    /// Peers have listed the member in `wsrep_evs_delayed` this many times.
     Flapping(u32),
-    /// An order holds it.
     Fenced(Fence),
-    /// It must not join the cluster that runs, or not yet.
+    /// The join rule does not let the member join the running cluster, or not yet.
     JoinRefused(JoinRefused),
-    /// It was ahead of the cluster, and Galera zeroed its position: what the log says.
+    /// Galera found the member ahead of the cluster, aborted and zeroed its position. Holds the error log line.
     AheadOfCluster(String),
-    /// `mariadbd` died again and again before it was Synced.
     MemberCrashLoop {
-        /// So many times in a row.
         consecutive_crashes: u32,
-        /// With what it last ended.
         last_exit: Option<String>,
     },
-    /// It has data, and nothing tells where it stands: why.
+    /// The member has data but no known position. Holds the reason.
     UnknownPosition(String),
-    /// It has no data.
     NoData,
-    /// Its saved view cannot be read: why.
+    /// The member's `gvwstate.dat` is corrupt. Holds the parse error.
     GvwstateUnreadable(String),
-    /// It lacks transactions older than this one, the oldest that IST can bring.
+    /// The member is too far behind for IST. Holds the oldest seqno in any donor's gcache.
     StaleMemberNeedsSst(u64),
-    /// It is so many transactions behind another member.
+    /// The member is this many transactions behind the most advanced member.
     StaleMemberBehind(u64),
-    /// Its saved view is older than another member's.
+    /// The member is at the highest seqno, but its `gvwstate.dat` is older than a peer's.
     StaleMemberOlderView,
-    /// `mariadbd` does not run.
     MemberDown(MemberSupervision),
 }
 
-/// A directory that takes no write, with what was met.
+/// A directory that `mariadbd` cannot write to. String fields hold the error from the write test.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DiskFault {
-    /// That of the data, which can halt all members.
     DatadirNotWritable(String),
-    /// The same: so many bytes are left.
+    /// The persistent disk has only this many bytes free.
     DatadirFull(u64),
-    /// That of temporary files.
     TmpDirNotWritable(String),
-    /// That of logs.
     LogDirNotWritable(String),
 }
 
 impl fmt::Display for DiskFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const CLUSTER_HALT_NOTE: &str = "a member that cannot write can halt all others";
+        const CLUSTER_HALT_NOTE: &str = "a member that cannot write can stall the whole cluster";
         match self {
             DiskFault::DatadirNotWritable(fault) => write!(f, "{fault}; {CLUSTER_HALT_NOTE}"),
             DiskFault::DatadirFull(left) => write!(f, "the persistent disk has {left} bytes left; {CLUSTER_HALT_NOTE}"),
             DiskFault::TmpDirNotWritable(fault) => {
                 write!(f, "{fault}; statements that need a temporary file fail")
             }
-            DiskFault::LogDirNotWritable(fault) => write!(f, "{fault}; scripts of state transfers end where they log"),
+            DiskFault::LogDirNotWritable(fault) => {
+                write!(f, "{fault}; state transfer scripts fail when they write their logs")
+            }
         }
     }
 }
 
-/// What becomes of a member that the others evicted.
+/// Next step for a member that Galera has evicted, which can rejoin only after a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum EvictionOutcome {
-    /// `galera-start` restarts it.
     RestartedBySupervisor,
-    /// A person must restart it.
+    /// The supervisor is not running, so an operator must restart `mariadbd`.
     NeedsManualRestart,
-    /// It has ended.
+    /// `mariadbd` has already exited and can be started again.
     Exited,
 }
 
-/// Who looks after a member that is down.
+/// Whether the supervisor is running on a member whose `mariadbd` is down.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberSupervision {
-    /// `galera-start`, which says what it is at.
+    /// The supervisor is running. Holds its status message.
     Supervised(String),
-    /// Nobody: why.
+    /// The supervisor is not running. Holds the error from contacting it.
     Unsupervised(String),
 }
 
 impl MemberFinding {
-    /// Its code.
     pub fn code(&self) -> MemberCode {
         match self {
             MemberFinding::MemberOk => MemberCode::MemberOk,
@@ -302,7 +267,7 @@ impl MemberFinding {
         }
     }
 
-    /// Whether nothing of ours runs on its VM that could look after it: it is started before anything else is decided.
+    /// Returns true if the finding says that the member's supervisor is not running and must be started first.
     pub fn is_unsupervised(&self) -> bool {
         matches!(
             self,
@@ -310,9 +275,7 @@ impl MemberFinding {
                 | MemberFinding::Inconsistent { unsupervised: true, .. }
         )
     }
-}
-
-impl MemberFinding {
+    /// Returns true if the finding's message already contains this evidence, so that it need not be listed again.
     pub(super) fn already_states(&self, evidence: &MemberEvidence) -> bool {
         match (self, evidence) {
             (
@@ -354,99 +317,104 @@ impl MemberFinding {
 impl fmt::Display for MemberFinding {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            MemberFinding::MemberOk => f.write_str("it serves"),
+            MemberFinding::MemberOk => f.write_str("serving clients"),
             MemberFinding::IdentityMismatch(reason) => f.write_str(reason),
-            MemberFinding::AgentUnreachableBadResponse => {
-                f.write_str("its agent answers, and the answer cannot be used")
-            }
+            MemberFinding::AgentUnreachableBadResponse => f.write_str("the agent returned an invalid response"),
             MemberFinding::AgentUnreachableServerUp { in_primary_component: true } => {
-                f.write_str("only its agent does not answer; it is in the primary component")
+                f.write_str("the agent is not responding, but the member is in the primary component")
             }
             MemberFinding::AgentUnreachableServerUp { in_primary_component: false } => {
-                f.write_str("only its agent does not answer; its mariadbd listens on the group port")
+                f.write_str("the agent is not responding, but mariadbd listens on the Galera port")
             }
             MemberFinding::AgentUnreachableJobsStopped => {
-                f.write_str("its VM answers, and neither agent nor mariadbd listens: its jobs do not run")
+                f.write_str("the VM is up, but neither the agent nor mariadbd is listening: its jobs are stopped")
             }
             MemberFinding::ObserverPartitioned(others) => {
                 write!(
                     f,
-                    "it is not reached from here, and {} can reach it: the network here is at fault",
+                    "not reachable from this VM, but reachable from {}: this VM's network is at fault",
                     format_names(others)
                 )
             }
             MemberFinding::AgentUnreachableNoPeerToAsk => {
-                f.write_str("it is not reached from here, and no other member can be asked")
+                f.write_str("not reachable from this VM, and no other member can be asked")
             }
             MemberFinding::MemberLost(by) => write!(
                 f,
-                "it is reached neither from here nor by {}: its VM is gone, or the network to it is cut",
+                "not reachable from this VM or from {}: its VM is gone, or the network to it is down",
                 format_names(by)
             ),
-            MemberFinding::AgentUnreachableNoLog => f.write_str("there is no log of it, so nothing is known of it"),
+            MemberFinding::AgentUnreachableNoLog => {
+                f.write_str("no log from this member is available, so its state is unknown")
+            }
             MemberFinding::DiskFull(fault) => fault.fmt(f),
-            MemberFinding::Leaving => f.write_str("it is being stopped"),
+            MemberFinding::Leaving => f.write_str("mariadbd is being stopped"),
             MemberFinding::Inconsistent { succeeded_alone, unsupervised } => {
                 write_inconsistent_message(f, *succeeded_alone, *unsupervised)
             }
             MemberFinding::WsrepDisabled => {
-                f.write_str("it serves without Galera: what is written to it reaches no other member")
+                f.write_str("mariadbd is running without Galera: writes to it are not replicated")
             }
-            MemberFinding::NonPrimary => f.write_str("it runs without quorum and refuses statements (error 1047)"),
+            MemberFinding::NonPrimary => f.write_str("running without quorum and refusing statements (error 1047)"),
             MemberFinding::MinorityPartitioned => f.write_str(
-                "it runs without quorum, cut off from the members that have one; it rejoins once the network is back",
+                "running without quorum, partitioned from the primary component; it rejoins once the network is back",
             ),
             MemberFinding::Disconnected => f.write_str(
-                "its mariadbd runs, and is in no group of members; it needs a restart, which galera-start does",
+                "mariadbd is running but disconnected from the cluster; it needs a restart, which galera-start \
+                 performs",
             ),
-            MemberFinding::TooManyConnections { is_serving: true } => f.write_str(
-                "it serves the clients that are connected, and has no connection left for others (error 1040)",
-            ),
-            MemberFinding::TooManyConnections { is_serving: false } => {
-                f.write_str("it runs, and has no connection left (error 1040)")
+            MemberFinding::TooManyConnections { is_serving: true } => {
+                f.write_str("serving connected clients, but refusing new ones: too many connections (error 1040)")
             }
-            MemberFinding::SqlHung => f.write_str("it takes connections and does not answer in time"),
-            MemberFinding::AccessDenied => f.write_str("it runs, and refuses the agent's user (error 1045)"),
-            MemberFinding::SqlFailingError(reason) => write!(f, "it answers with an error: {reason}"),
-            MemberFinding::SqlFailingNoWsrepStatus => f.write_str("it answers, and has no Galera status"),
-            MemberFinding::SqlFailingUnexpectedState(comment) => write!(f, "Galera calls its state {comment}"),
-            MemberFinding::SqlFailingNotReady => f.write_str("wsrep_ready is OFF: it refuses statements"),
+            MemberFinding::TooManyConnections { is_serving: false } => {
+                f.write_str("mariadbd is running, but has too many connections (error 1040)")
+            }
+            MemberFinding::SqlHung => f.write_str("mariadbd accepts connections, but queries time out"),
+            MemberFinding::AccessDenied => {
+                f.write_str("mariadbd is running, but denies access to the agent's user (error 1045)")
+            }
+            MemberFinding::SqlFailingError(reason) => write!(f, "the SQL probe failed: {reason}"),
+            MemberFinding::SqlFailingNoWsrepStatus => {
+                f.write_str("mariadbd answers queries, but reports no wsrep status")
+            }
+            MemberFinding::SqlFailingUnexpectedState(comment) => write!(f, "unexpected Galera state: {comment}"),
+            MemberFinding::SqlFailingNotReady => f.write_str("wsrep_ready is OFF, so statements are refused"),
             MemberFinding::SstStuckFailed { needs_restart: true } => {
-                f.write_str("its state transfer failed, and it needs a restart")
+                f.write_str("the state transfer failed, and mariadbd needs a restart")
             }
             MemberFinding::SstStuckFailed { needs_restart: false } => {
-                f.write_str("its state transfer failed, and it still waits for it")
+                f.write_str("the state transfer failed, but mariadbd is still waiting for it")
             }
             MemberFinding::SstReceiving { is_sst, stalled_secs: stall, progress } => {
-                write!(f, "it receives {}", if *is_sst == Some(true) { "a full copy (SST)" } else { "its state" })?;
+                write!(f, "receiving {}", if *is_sst == Some(true) { "an SST" } else { "a state transfer" })?;
                 progress.map_or(Ok(()), |progress| write!(f, ", {progress}"))?;
-                stall.map_or(Ok(()), |seconds| write!(f, "; nothing has arrived for {seconds} s"))
+                stall.map_or(Ok(()), |seconds| write!(f, "; no data received for {seconds} s"))
             }
             MemberFinding::SstStuckNoProgress(TransferStall { stalled_secs, timeout_secs, is_sst }) => write!(
                 f,
-                "nothing of its {} has arrived for {stalled_secs} s; galera-start gives the transfer up after {timeout_secs} s, \
-                 and restarts it",
-                if *is_sst == Some(true) { "full copy (SST)" } else { "state" }
+                "the {} has received no data for {stalled_secs} s; galera-start aborts it after {timeout_secs} s and \
+                 restarts mariadbd",
+                if *is_sst == Some(true) { "SST" } else { "state transfer" }
             ),
             MemberFinding::JoiningIst { member_and_cluster_seqno, stall } => {
                 write_ist_progress(f, *member_and_cluster_seqno, *stall)
             }
-            MemberFinding::JoiningStateRequested => f.write_str("it is receiving its state"),
-            MemberFinding::JoiningCatchingUp => f.write_str("it has its state and is catching up"),
+            MemberFinding::JoiningStateRequested => f.write_str("receiving a state transfer"),
+            MemberFinding::JoiningCatchingUp => f.write_str("state transfer complete; catching up with the cluster"),
             MemberFinding::Evicted(EvictionOutcome::Exited) => {
-                f.write_str("the others evicted it before it ended; it may be started again")
+                f.write_str("evicted by its peers before mariadbd exited; it can be started again")
             }
             MemberFinding::Evicted(then) => write!(
                 f,
-                "the others evicted it; it takes part again only after a restart, and {}",
+                "evicted by its peers; it can rejoin only after a restart, and {}",
                 if *then == EvictionOutcome::RestartedBySupervisor {
                     "galera-start restarts it"
                 } else {
                     "an operator must restart it, because galera-start does not run"
                 }
             ),
-            MemberFinding::ClusterNameMismatch => f.write_str("its peers are of a group of another name"),
-            MemberFinding::TlsFailure(line) => write!(f, "it and its peers do not agree on TLS: {line}"),
+            MemberFinding::ClusterNameMismatch => f.write_str("its cluster name differs from that of its peers"),
+            MemberFinding::TlsFailure(line) => write!(f, "the TLS handshake with its peers fails: {line}"),
             MemberFinding::StuckAtStartup { component_size, has_stale_view } => {
                 let group = component_size.map_or(String::new(), |size| format!(" of {size}"));
                 let stale = if *has_stale_view {
@@ -456,127 +424,135 @@ impl fmt::Display for MemberFinding {
                 };
                 write!(
                     f,
-                    "it waits at start-up in a component{group} without quorum: port 4567 is open and 3306 is \
-                     not{stale}; Galera has no time-out for that, and mariadbd ignores SIGTERM meanwhile"
+                    "stuck at startup in a component{group} without quorum: port 4567 is open and 3306 is not{stale}; \
+                     Galera never times out here, and mariadbd ignores SIGTERM meanwhile"
                 )
             }
             MemberFinding::UnknownPositionRecoveryFailing(position) => {
-                write!(f, "galera-start looks for its position once more, which failed before: {position}")
+                write!(f, "galera-start is retrying position recovery, which failed before: {position}")
             }
-            MemberFinding::StartingPositionRecovery => f.write_str("galera-start is finding its position"),
+            MemberFinding::StartingPositionRecovery => {
+                f.write_str("galera-start is recovering its position (--wsrep-recover)")
+            }
             MemberFinding::StartingSqlNotOpen { .. } => {
-                f.write_str("its mariadbd was started and has not opened SQL yet")
+                f.write_str("mariadbd is starting and does not accept SQL connections yet")
             }
-            MemberFinding::ManuallyDesynced => f.write_str(
-                "it was desynced by hand (wsrep_desync = ON): it may fall behind without holding up the others",
-            ),
-            MemberFinding::Donor => f.write_str("it gives its state to another member, or to a backup"),
+            MemberFinding::ManuallyDesynced => {
+                f.write_str("desynced manually (wsrep_desync = ON): it can fall behind without triggering flow control")
+            }
+            MemberFinding::Donor => f.write_str("donor for a state transfer or a backup"),
             MemberFinding::DonorStuck(TransferStall { stalled_secs, timeout_secs, .. }) => write!(
                 f,
-                "its transfer has sent nothing for {stalled_secs} s; galera-start ends it after {timeout_secs} s, and this member \
-                 is Synced again"
+                "the outgoing state transfer has sent no data for {stalled_secs} s; galera-start aborts it after \
+                 {timeout_secs} s, and this member returns to Synced"
             ),
             MemberFinding::DonorReadLocked { recv_queue } => write!(
                 f,
-                "no member joins from it: a backup, or a session with a global read lock (FLUSH TABLES WITH READ \
-                 LOCK), holds it{}",
+                "desynced although no member is joining: the cause is a backup or a global read lock (FLUSH TABLES \
+                 WITH READ LOCK){}",
                 format_queue_suffix(*recv_queue)
             ),
-            MemberFinding::RejectingQueries => f.write_str("wsrep_reject_queries turns clients away"),
+            MemberFinding::RejectingQueries => {
+                f.write_str("wsrep_reject_queries is set, so client queries are rejected")
+            }
             MemberFinding::WritesStalled(stall) => write_stall_message(f, stall),
             MemberFinding::TableMissing(tables) => write!(
                 f,
-                "{}: the file of this table is missing here. After the first write to it, the others vote this member \
-                 out",
+                "{}: the table's data file is missing on this member. The first write to the table makes it leave the \
+                 cluster as inconsistent",
                 format_names(tables)
             ),
             MemberFinding::ReadOnly => f.write_str("read_only is ON"),
             MemberFinding::CausingFlowControl { recv_queue, disk_write_ms } => {
-                write!(f, "all others wait for it{}", format_queue_suffix(*recv_queue))?;
+                write!(f, "pausing replication through flow control{}", format_queue_suffix(*recv_queue))?;
                 disk_write_ms
-                    .map_or(Ok(()), |took| write!(f, "; its disk is slow: {took} ms for a small write and its sync"))
+                    .map_or(Ok(()), |took| write!(f, "; its disk is slow: {took} ms for a small write and fsync"))
             }
-            MemberFinding::Flapping(times) => write!(f, "it serves, and was late {times} times: look at its link"),
+            MemberFinding::Flapping(times) => {
+                write!(f, "serving, but reported as delayed {times} times: check its network link")
+            }
             MemberFinding::Fenced(fence) => {
-                write!(f, "held by {} for {} s more: {}", fence.owner, fence.ttl_secs, fence.reason)
+                write!(f, "fenced by {} for another {} s: {}", fence.owner, fence.ttl_secs, fence.reason)
             }
             MemberFinding::JoinRefused(refusal) => f.write_str(&join_refusal_message(refusal)),
             MemberFinding::AheadOfCluster(line) => write!(
                 f,
-                "it is ahead of the cluster: Galera found out, aborted, and zeroed its position; its data is still \
-                 there ({line})"
+                "ahead of the cluster: Galera aborted the join and zeroed its position; its data is kept ({line})"
             ),
             MemberFinding::MemberCrashLoop { consecutive_crashes, last_exit } => {
-                write!(f, "its mariadbd died {consecutive_crashes} times in a row before it was Synced")?;
-                last_exit.as_ref().map_or(Ok(()), |end| write!(f, ", at last with: {end}"))
+                write!(f, "mariadbd crashed {consecutive_crashes} times in a row before reaching Synced")?;
+                last_exit.as_ref().map_or(Ok(()), |end| write!(f, "; last exit: {end}"))
             }
             MemberFinding::UnknownPosition(reason) => f.write_str(reason),
-            MemberFinding::NoData => f.write_str("it has no data: its disk is new, or another one than before"),
-            MemberFinding::GvwstateUnreadable(reason) => write!(f, "{reason}; it counts as none"),
+            MemberFinding::NoData => f.write_str("no data: the persistent disk is new or was replaced"),
+            MemberFinding::GvwstateUnreadable(reason) => write!(f, "{reason}; the file is ignored"),
             MemberFinding::StaleMemberNeedsSst(oldest) => {
-                write!(f, "it lacks transactions older than {oldest}, the oldest that IST can bring: it needs an SST")
+                write!(
+                    f,
+                    "it lacks transactions before seqno {oldest}, the oldest available for IST, so it needs an SST"
+                )
             }
             MemberFinding::StaleMemberBehind(by) => {
-                write!(f, "it is {by} transaction{} behind another member", if *by == 1 { "" } else { "s" })
+                write!(f, "{by} transaction{} behind another member", if *by == 1 { "" } else { "s" })
             }
             MemberFinding::StaleMemberOlderView => f.write_str("its saved view is older than another member's"),
             MemberFinding::MemberDown(MemberSupervision::Supervised(detail)) => {
-                write!(f, "its mariadbd is down; galera-start: {detail}")
+                write!(f, "mariadbd is down; galera-start: {detail}")
             }
             MemberFinding::MemberDown(MemberSupervision::Unsupervised(reason)) => {
-                write!(f, "its mariadbd does not run; {reason}")
+                write!(f, "mariadbd is not running; {reason}")
             }
         }
     }
 }
 
-/// A queue may be empty at the moment at which it is read, which says nothing.
+/// Formats the receive queue length. Omits an empty queue, which may be a momentary reading.
 fn format_queue_suffix(queue: u64) -> String {
-    if queue == 0 { String::new() } else { format!("; {queue} transactions are queued here") }
+    if queue == 0 { String::new() } else { format!("; {queue} transactions are in its receive queue") }
 }
 
 fn write_inconsistent_message(f: &mut fmt::Formatter<'_>, succeeded_alone: bool, unsupervised: bool) -> fmt::Result {
     f.write_str(
-        "the others voted it out: its data differs from theirs, and the minority may be right; its data is kept until \
-         an operator decides",
+        "lost an inconsistency vote: its data differs from the majority's, but may be the correct copy; the data is \
+         kept until an operator decides",
     )?;
-    // Galera counts members, and not what they say.
+    // Galera's vote follows the majority, even if the majority's result was the failure.
     if succeeded_alone {
         f.write_str(
-            ". It carried out what the others failed at: look what they failed with (\"initiates vote\" in \
-             mariadb.err.log). Where their disks were full, say, it has what clients were told is committed, and they \
-             do not",
+            ". A statement succeeded here but failed on the others: check their error (\"initiates vote\" in \
+             mariadb.err.log). If their disks were full, for example, only this member has commits that clients saw \
+             acknowledged",
         )?;
     }
     if unsupervised {
-        f.write_str(". galera-start does not run, and is needed for that: `monit start mariadb` first")?;
+        f.write_str(". galera-start is needed for that and is not running: run `monit start mariadb` first")?;
     }
     Ok(())
 }
 
-/// Only what it has missed: how far that is, and whether it goes on.
+/// Writes the progress or stall of an IST. `at` holds the member's seqno and the cluster's.
 fn write_ist_progress(f: &mut fmt::Formatter<'_>, at: Option<(u64, u64)>, stall: Option<TransferStall>) -> fmt::Result {
-    let progress = at.map_or(String::new(), |(own, all)| format!(" at {own} of {all}"));
+    let progress = at.map_or(String::new(), |(own, all)| format!(" at seqno {own} of {all}"));
     match stall {
-        None => write!(f, "it receives what it has missed (IST){progress}"),
+        None => write!(f, "receiving an IST{progress}"),
         Some(stall) => write!(
             f,
-            "IST stands{progress} for {} s: is port 4568 open between it and the others? galera-start gives it up after {} \
-             s, and restarts it",
+            "IST stalled{progress} for {} s: check that port 4568 is open between the members. galera-start aborts it \
+             after {} s and restarts mariadbd",
             stall.stalled_secs, stall.timeout_secs
         ),
     }
 }
 
-/// Writes that do not get through; what they wait for, and who may be behind it.
+/// Describes stalled writes: the blocked statement, and the statement or sessions that may be blocking it.
 fn write_stall_message(f: &mut fmt::Formatter<'_>, stall: &WriteStall) -> fmt::Result {
-    write!(f, "writes have not got through for {} s: {}", stall.stalled_secs, stall.blocked_statement)?;
+    write!(f, "writes have been blocked for {} s: {}", stall.stalled_secs, stall.blocked_statement)?;
     match (&stall.running_statement, stall.lock_holders.as_slice()) {
-        (Some(behind), _) => write!(f, ", and waits for {behind}, which is at work"),
+        (Some(behind), _) => write!(f, ", and waits for {behind}, which is still running"),
         (None, []) => Ok(()),
-        (None, before) if stall.lock_holders_confirmed => {
-            write!(f, "; the lock is held by session {}", before.join("; "))
+        (None, holders) if stall.lock_holders_confirmed => {
+            write!(f, "; the lock is held by session {}", holders.join("; "))
         }
-        (None, before) => write!(f, "; a guess: one of these sessions may hold the lock: {}", before.join("; ")),
+        (None, holders) => write!(f, "; one of these sessions may hold the lock: {}", holders.join("; ")),
     }
 }

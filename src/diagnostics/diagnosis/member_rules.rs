@@ -1,4 +1,5 @@
-//! How one member is. First match wins; a member that is out of a primary component is judged against it.
+//! Rules that diagnose a single member. The first match wins. A member outside the primary component is compared with
+//! that component.
 
 use galera::log_markers::{LogMarker, LogMarkerKind, last_component};
 use galera::uuid::Uuid;
@@ -19,7 +20,7 @@ use super::evidence::MemberEvidence;
 use super::member_finding::{EvictionOutcome, MemberFinding, MemberSupervision};
 use super::{MemberDiagnosis, duration};
 
-/// A member that was late so often is not only late now.
+/// Count in `wsrep_evs_delayed` at which a member is considered flapping rather than briefly delayed.
 const FLAPPING_DELAY_COUNT: u32 = 5;
 
 pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> MemberDiagnosis {
@@ -28,7 +29,7 @@ pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> 
         .map_or_else(|| classify_unreachable(snapshot, peer), |observation| classify_reachable(snapshot, observation));
     let relayed_by = peer.observation().and(peer.relayed_by.clone());
     let code = match finding.code() {
-        // What a member said to another one, and not to us: our network is at fault.
+        // The member is healthy but reachable only through a peer, so the observer's network is at fault.
         MemberCode::MemberOk if relayed_by.is_some() => MemberCode::ObserverPartitioned,
         code => code,
     };
@@ -42,7 +43,7 @@ pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> 
     MemberDiagnosis { name: peer.member.name.clone(), code, finding, relayed_by, age_secs, evidence }
 }
 
-/// Facts and the error log's words; the peers' word is part of every member's diagnosis (S5).
+/// Collects a reachable member's position, supervisor status, notable log lines and reachability from its peers.
 fn reachable_member_evidence(snapshot: &ClusterSnapshot, observation: &Observation) -> Vec<MemberEvidence> {
     let mut evidence = vec![MemberEvidence::Position(observation.position_status.clone())];
     evidence.extend(observation.supervisor.status().map(|s| MemberEvidence::SupervisorDetail(s.detail.clone())));
@@ -72,7 +73,7 @@ fn reachability_evidence(snapshot: &ClusterSnapshot, name: &str) -> Vec<MemberEv
         .collect()
 }
 
-/// A member that is not reachable: is it the member, its agent, or only us (S1, S5, S7, S8)?
+/// Determines whether an unreachable member is down, only its agent is down, or the observer is partitioned.
 fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> MemberFinding {
     let (reachable_from, unreachable_from) = snapshot.reachability_from_peers(&peer.member.name);
     let port_open = peer.galera_port == Some(PortProbe::Open);
@@ -109,7 +110,7 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
             |wsrep| classify_primary(snapshot, observation, wsrep),
         ),
         ServerState::NonPrimary if snapshot.has_no_primary() => MemberFinding::NonPrimary,
-        // Galera calls it so until what it has missed is applied; it is in its component all the same.
+        // Galera reports non-Primary until the IST has been applied, although the member is in the primary component.
         ServerState::NonPrimary
             if observation.wsrep.as_ref().is_some_and(|w| w.local_state == WsrepLocalState::Joining) =>
         {
@@ -143,9 +144,9 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
     }
 }
 
-/// A transfer may take as long as it takes; what tells is whether anything arrives.
+/// Classifies an incoming state transfer by whether data is still arriving. Its total duration is not limited.
 fn classify_state_transfer(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
-    /// The disk is asked to write what has arrived from time to time only.
+    /// Shorter stalls are not reported, because received data is written to disk only periodically.
     const MIN_REPORTED_STALL_SECS: u64 = 10;
     let child = observation.supervisor.status().and_then(|s| s.child.as_ref());
     let transfer_stall = child.and_then(|child| child.joiner_stall);
@@ -159,7 +160,7 @@ fn classify_state_transfer(snapshot: &ClusterSnapshot, observation: &Observation
         };
     }
     match stall {
-        // Half of the time that it is given, so that this is seen before it is over.
+        // Report the stall at half of the timeout, so that it is visible before the transfer is aborted.
         Some(stall) if 2 * stall.stalled_secs >= stall.timeout_secs => MemberFinding::SstStuckNoProgress(stall),
         stall => MemberFinding::SstReceiving {
             is_sst,
@@ -169,7 +170,7 @@ fn classify_state_transfer(snapshot: &ClusterSnapshot, observation: &Observation
     }
 }
 
-/// SQL takes connections and tells nothing: it lives, whatever else it is (S9).
+/// Classifies a running `mariadbd` that accepts connections but does not return its wsrep status.
 fn classify_sql_failure(observation: &Observation) -> MemberFinding {
     match &observation.sql {
         SqlProbe::TooManyConnections => MemberFinding::TooManyConnections { is_serving: false },
@@ -180,7 +181,7 @@ fn classify_sql_failure(observation: &Observation) -> MemberFinding {
     }
 }
 
-/// Why a member that runs is in no component, where something tells.
+/// Returns the reason why a running member is isolated, if known: eviction or a failed handshake.
 fn check_isolation_cause(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<MemberFinding> {
     let uuid = gcomm_uuid(observation);
     let listed = |list: &str| {
@@ -195,17 +196,18 @@ fn check_isolation_cause(snapshot: &ClusterSnapshot, observation: &Observation) 
             EvictionOutcome::NeedsManualRestart
         }));
     }
-    // A handshake that failed once is no reason where the group was found after all.
+    // An earlier handshake failure is irrelevant if the member has since connected to a peer.
     if non_primary_component_size(observation).is_some_and(|size| size > 1) {
         return None;
     }
     check_handshake_failure(observation)
 }
 
-/// Why a member that has found no component in its last life will find none. Galera ends a join after 30 s
-/// (`pc.wait_prim_timeout`), so such a member is always just starting, and never old enough to count as wedged.
+/// Detects a handshake failure or crash loop in a member that reached no component in its latest run. Galera aborts a
+/// join after 30 s (`pc.wait_prim_timeout`), so such a member never runs long enough to count as stuck at startup.
 fn check_join_failure(observation: &Observation) -> Option<MemberFinding> {
-    // Only the end of the log is read: of a long life, that has no component either.
+    // Only the tail of the log is scanned, and after a long run it has no component line either. Requiring the start
+    // line excludes that case.
     (find_log_line(observation, LogMarkerKind::ServerStarted).is_some()
         && last_component(&observation.log_findings).is_none())
     .then(|| check_handshake_failure(observation).or_else(|| check_crash_loop(observation)))?
@@ -227,7 +229,7 @@ fn check_handshake_failure(observation: &Observation) -> Option<MemberFinding> {
     Some(MemberFinding::TlsFailure(tls.to_owned()))
 }
 
-/// Whether another member saved a newer view.
+/// Returns true if another member's `gvwstate.dat` has a newer view than this member's.
 pub(super) fn has_stale_saved_view(snapshot: &ClusterSnapshot, observation: &Observation) -> bool {
     let seq = |o: &Observation| o.disk.saved_view.content().map(|v| v.seq);
     let newest = snapshot.observations.iter().filter_map(|o| seq(o)).max();
@@ -238,7 +240,7 @@ fn classify_primary(snapshot: &ClusterSnapshot, observation: &Observation, wsrep
     match wsrep.local_state {
         WsrepLocalState::Joining => MemberFinding::JoiningStateRequested,
         WsrepLocalState::Joined => MemberFinding::JoiningCatchingUp,
-        // A donor is desynced too, and the variable tells who did it.
+        // Donor and Desynced are the same local state; `wsrep_desync` shows whether it was set manually.
         WsrepLocalState::Donor if wsrep.desync => MemberFinding::ManuallyDesynced,
         WsrepLocalState::Donor => donor_stall(observation)
             .map_or_else(|| classify_donor(snapshot, observation, wsrep), MemberFinding::DonorStuck),
@@ -251,7 +253,7 @@ fn classify_primary(snapshot: &ClusterSnapshot, observation: &Observation, wsrep
     }
 }
 
-/// What keeps a member that Galera calls well from being it.
+/// Checks a Synced member for problems that its Galera state does not show.
 fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
     if let Some(stall) = &observation.write_stall {
         MemberFinding::WritesStalled(stall.clone())
@@ -273,14 +275,14 @@ fn classify_synced(snapshot: &ClusterSnapshot, observation: &Observation, wsrep:
     }
 }
 
-/// A transfer out of this member that has stood still for half of the time that it is given.
+/// Returns the stall of the member's outgoing state transfer once it has lasted half of its timeout.
 fn donor_stall(observation: &Observation) -> Option<TransferStall> {
     let stall = observation.supervisor.status()?.child.as_ref()?.donor_stall?;
     (2 * stall.stalled_secs >= stall.timeout_secs).then_some(stall)
 }
 
-/// MariaDB desyncs a member too while a session holds `FLUSH TABLES WITH READ LOCK`: it then applies nothing, and
-/// holds nobody up (S9).
+/// Distinguishes a real donor from a read-locked member. MariaDB also desyncs a member while a session holds `FLUSH
+/// TABLES WITH READ LOCK`; that member applies nothing and sends no flow control.
 fn classify_donor(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: &WsrepStatus) -> MemberFinding {
     let script = observation.process.as_ref().is_some_and(|p| p.has_sst_script);
     let is_joiner = |o: &&Observation| {
@@ -295,8 +297,8 @@ fn classify_donor(snapshot: &ClusterSnapshot, observation: &Observation, wsrep: 
     }
 }
 
-/// Whether this member asks for flow control; where replication stands still and nobody admits to it,
-/// the longest queue tells. One look only: whether it is so most of the time takes two.
+/// Returns true if the member requests flow control, or has the longest receive queue while replication is paused and
+/// no member requests it. Reflects a single poll, so the condition may be transient.
 fn is_causing_flow_control(snapshot: &ClusterSnapshot, wsrep: &WsrepStatus) -> bool {
     let all: Vec<&WsrepStatus> = snapshot.primary_members().map(|(_, w)| w).collect();
     let none_requested = !all.iter().any(|w| w.flow_control_requested);
@@ -305,7 +307,7 @@ fn is_causing_flow_control(snapshot: &ClusterSnapshot, wsrep: &WsrepStatus) -> b
     wsrep.flow_control_requested || (paused && none_requested && longest)
 }
 
-/// How often the others found this member late, if often.
+/// Returns the member's highest count in any peer's `wsrep_evs_delayed`, if it reaches the flapping threshold.
 fn flapping_delay_count(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<u32> {
     let uuid = gcomm_uuid(observation)?;
     let entries = snapshot.primary_members().flat_map(|(_, w)| w.evs_delayed.split(','));
@@ -322,7 +324,8 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
     if let Some(fence) = supervisor.and_then(|s| s.fence.as_ref()) {
         return MemberFinding::Fenced(fence.clone());
     }
-    // Its log alone is no verdict: whoever looks at the data reads that too.
+    // The error log alone is not trusted here. The supervisor takes it into account when it inspects the data
+    // directory.
     if matches!(
         observation.position_status,
         PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, .. }
@@ -336,7 +339,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
     let refusal = snapshot
         .primary_component()
         .and_then(|primary| check_join(&observation.position_status, &observation.member_state, primary).err());
-    // Nobody has looked yet: that is no verdict about the data.
+    // An unknown position says nothing about the data until position recovery has run.
     let is_pending = |refused: &JoinRefused| {
         matches!(refused, JoinRefused::OwnPositionUnknown(_)) && is_position_recovery_pending(observation)
     };
@@ -346,7 +349,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
             _ => MemberFinding::JoinRefused(refused),
         };
     }
-    // The log of a member that somebody stopped may be of before the repair.
+    // Without a recent crash the member was stopped deliberately, and its log may predate the fix.
     if let Some(finding) = check_join_failure(observation)
         .filter(|_| observation.crashes.consecutive > 0)
         .or_else(|| check_crash_loop(observation))
@@ -378,8 +381,8 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
     })
 }
 
-/// Whether nothing can be said of its data yet. With a torn memory the look at it will not tell more, once somebody
-/// looks.
+/// Returns true if the member's position is unknown only because the supervisor has not inspected or recovered it yet.
+/// If the member state file is unreadable, recovery after the inspection would not yield a position either.
 pub(super) fn is_position_recovery_pending(observation: &Observation) -> bool {
     let not_recovered = matches!(
         observation.position_status,
@@ -388,8 +391,7 @@ pub(super) fn is_position_recovery_pending(observation: &Observation) -> bool {
     observation.is_datadir_uninspected() || (not_recovered && observation.member_state.read_error.is_none())
 }
 
-/// Whether the member is behind in a way that matters: IST does not reach back to it, or others are ahead
-/// while nobody is primary.
+/// Reports a stopped member that is too far behind for IST or, without a primary component, behind another member.
 fn check_stale(snapshot: &ClusterSnapshot, observation: &Observation) -> Option<MemberFinding> {
     let position = observation.position_status.position().filter(|_| !snapshot.has_diverged)?;
     if snapshot.primary_component().is_some() {

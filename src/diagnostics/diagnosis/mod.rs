@@ -1,24 +1,21 @@
-//! What it all means: one code for the cluster, one for each member, and what to do. The sentences and the page are
-//! made of these values in `words`.
+//! Diagnoses a cluster from its members' observations: one code for the cluster, one per member, and advice.
 //!
-//! A cluster has exactly one diagnosis: the first of [`cluster_rules::RULES`] that fits. What else there is
-//! to say becomes a warning. Whether something *may* be done is asked of the rules that answer that
-//! ([`super::bootstrap`], [`super::join`], [`super::restore`]), and not answered here.
+//! The cluster's diagnosis is the first matching rule in `cluster_rules::RULES`; anything else of note is a warning.
+//! Whether a bootstrap, join or PC recovery is allowed is decided by [`protocol::rules`], never here.
 //!
-//! [`diagnose`] is one look. Where that is not enough, it says so, and [`confirmed`] puts two together.
+//! [`diagnose`] evaluates a single poll. If it sets `needs_second_poll`, poll again and call [`confirm_diagnosis`].
 //!
-//! | question | answered in |
+//! | Module | Purpose |
 //! |---|---|
-//! | which codes are there? | [`codes`] |
-//! | what may be found, with its evidence? | [`cluster_finding`], [`member_finding`], [`warning`], [`grounds`] |
-//! | what do several observations show together? | [`facts`] |
-//! | how is a member? | [`member_rules`] |
-//! | how is the cluster? | [`cluster_rules`]; where nobody is primary, [`no_primary`] |
-//! | what should be known besides? | [`warnings`]; what hurts at the next failure, [`fitness`] |
-//! | how bad is it, as an exit code? | [`class`] |
-//! | what to run, and what never? | [`advice`] |
-//! | since when, and is one look enough? | [`since`], [`second_look`] |
-//! | what does maintenance change about it? Nothing but the advice | [`maintained`] |
+//! | `codes` | Diagnosis and warning codes |
+//! | `cluster_finding`, `member_finding`, `warning`, `evidence` | Findings and their messages |
+//! | `context` | Facts derived from all observations |
+//! | `member_rules`, `cluster_rules`, `no_primary_rules` | Rules that choose the findings |
+//! | `warning_rules`, `risk_rules` | Rules that raise warnings |
+//! | `health_class` | Severity and exit code |
+//! | [`advice`], `maintenance` | Operator advice, and how maintenance mode changes it |
+//! | `duration`, `confirm` | Age of a state, and confirmation by a second poll |
+//! | `json` | JSON form of a diagnosis |
 
 pub mod advice;
 mod cluster_finding;
@@ -29,6 +26,7 @@ mod context;
 mod duration;
 mod evidence;
 mod health_class;
+mod json;
 mod maintenance;
 mod member_finding;
 mod member_rules;
@@ -42,14 +40,11 @@ mod warning_rules;
 use std::fmt;
 
 use protocol::format::group_by_key;
-use protocol::shell_commands::ShellCommand;
 use protocol::text::wrap_indented;
 use protocol::types::member::{ClusterTopology, join_names};
 use protocol::types::observation::PeerStatus;
-use serde::{Serialize, Serializer};
 
 pub use self::advice::OperatorAdvice;
-use self::advice::OperatorStep;
 pub use self::cluster_finding::{ClusterFinding, ClusterShutdownKind, LikelyCause, WriteStallCause};
 pub use self::codes::{ClusterCode, DiagnosisConfidence, MemberCode, WarningCode};
 pub use self::confirm::{confirm_diagnosis, mark_flow_control_pauses};
@@ -59,48 +54,22 @@ pub use self::health_class::HealthClass;
 pub use self::member_finding::{DiskFault, EvictionOutcome, MemberFinding, MemberSupervision};
 pub use self::warning::{AbsentArbitrator, ClusterWarning};
 
-/// The diagnosis of a cluster.
+/// Complete diagnosis of a cluster: its state, the evidence, operator advice, warnings and each member's state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Diagnosis {
-    /// What it is: the finding's code.
     pub code: ClusterCode,
-    /// How bad that is, and who can end it.
     pub class: HealthClass,
-    /// The same, with its evidence.
     pub finding: ClusterFinding,
-    /// For how many seconds at least it has been so, where anybody knows.
+    /// Lower bound on how long the cluster has been in this state; `None` if unknown.
     pub age_secs: Option<u64>,
-    /// What to do, what happens by itself, and what never to do.
     pub advice: OperatorAdvice,
-    /// What it rests on.
     pub evidence: Vec<ClusterEvidence>,
-    /// How sure it is (S15, S23).
     pub confidence: DiagnosisConfidence,
-    /// Whether one look is not enough for this.
+    /// True if the state could be transient and should be confirmed by a second poll.
     pub needs_second_poll: bool,
-    /// What should be known besides.
     pub warnings: Vec<ClusterWarning>,
-    /// Each member, in the order of the configuration.
+    /// One diagnosis per expected member, in configuration order.
     pub members: Vec<MemberDiagnosis>,
-}
-
-impl Serialize for Diagnosis {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let warning = |w: &ClusterWarning| WarningJson { code: w.code(), message: w.to_string() };
-        DiagnosisJson {
-            code: self.code,
-            class: self.class,
-            message: self.finding.to_string(),
-            duration_secs: self.age_secs,
-            advice: advice_to_json(&self.advice),
-            evidence: self.evidence.iter().map(ToString::to_string).collect(),
-            confidence: self.confidence,
-            needs_confirmation: self.needs_second_poll,
-            warnings: self.warnings.iter().map(warning).collect(),
-            members: self.members.iter().map(member_to_json).collect(),
-        }
-        .serialize(serializer)
-    }
 }
 
 impl fmt::Display for Diagnosis {
@@ -111,7 +80,7 @@ impl fmt::Display for Diagnosis {
 }
 
 impl Diagnosis {
-    /// The same without advice.
+    /// Renders the headline, unhealthy members and warnings, omitting the operator advice.
     pub fn render_without_advice(&self) -> String {
         [vec![self.render_headline()], self.member_and_warning_lines()].concat().join("\n")
     }
@@ -124,7 +93,6 @@ impl Diagnosis {
         wrap_indented("", &format!("{}: {}{confidence}.", self.code, self.finding))
     }
 
-    /// What it is, and what to do.
     pub(crate) fn render_headline_and_advice(&self) -> String {
         let mut lines = vec![self.render_headline()];
         if self.code != ClusterCode::Healthy {
@@ -133,14 +101,14 @@ impl Diagnosis {
         lines.join("\n")
     }
 
-    /// The unhealthy members, then the warnings.
+    /// Returns one wrapped entry per group of unhealthy members with the same message, then one per warning.
     pub(crate) fn member_and_warning_lines(&self) -> Vec<String> {
-        // Where no member is primary, all wait for what was just said of the cluster.
+        // While the cluster is down, each supervisor's status would only repeat the cluster diagnosis.
         let down = matches!(self.class, HealthClass::DownRecoverable | HealthClass::DownNeedsOperator);
         let describe = |member: &MemberDiagnosis| {
             let message = match &member.finding {
                 MemberFinding::MemberDown(MemberSupervision::Supervised(_)) if down => {
-                    "its mariadbd is down, and galera-start runs".into()
+                    "mariadbd is down, galera-start is running".into()
                 }
                 _ => member.message(),
             };
@@ -155,47 +123,46 @@ impl Diagnosis {
     }
 }
 
-/// The diagnosis of one member.
+/// Diagnosis of one member, with its supporting evidence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberDiagnosis {
-    /// The member.
     pub name: String,
-    /// What it is: the finding's code, but that of our network where it is well and not reached from here.
+    /// The finding's code, except that a healthy member reachable only through a peer gets `ObserverPartitioned`.
     pub code: MemberCode,
-    /// The same, with its evidence.
     pub finding: MemberFinding,
-    /// Who passed its word on, where it is not reached from here.
+    /// Peer that relayed this member's observation; `None` if the member was polled directly.
     pub relayed_by: Option<String>,
-    /// For how many seconds at least it has been so, where anybody knows.
+    /// Lower bound on how long the member has been in this state; `None` if unknown.
     pub age_secs: Option<u64>,
-    /// What it rests on.
     pub evidence: Vec<MemberEvidence>,
 }
 
 impl MemberDiagnosis {
-    /// What is found of it, in a sentence.
+    /// Returns the operator-facing message for the finding, noting if the observation was relayed by a peer.
     pub fn message(&self) -> String {
         match (&self.finding, &self.relayed_by) {
             (MemberFinding::MemberOk, Some(by)) => {
-                format!("it serves, as it told {by}; it is not reached from here: the network here is at fault")
+                format!(
+                    "serving clients (relayed by {by}), but not reachable from this VM: this VM's network is at fault"
+                )
             }
-            (finding, Some(by)) => format!("{finding} (told to {by}; it is not reached from here)"),
+            (finding, Some(by)) => format!("{finding} (relayed by {by}; not reachable from this VM)"),
             (finding, None) => finding.to_string(),
         }
     }
 
-    /// What it rests on, without what the sentence says already.
+    /// Returns the evidence that the finding's message does not already contain.
     pub fn additional_evidence(&self) -> impl Iterator<Item = &MemberEvidence> {
         self.evidence.iter().filter(|evidence| !self.finding.already_states(evidence))
     }
 }
 
-/// Whether nothing is wrong with the one of these that has this name.
+/// Returns true if the member called `name` is diagnosed as `MemberOk`.
 pub fn is_member_healthy(members: &[MemberDiagnosis], name: &str) -> bool {
     members.iter().any(|m| m.name == name && m.code == MemberCode::MemberOk)
 }
 
-/// Concludes from what was seen of every expected member.
+/// Diagnoses the cluster from one poll. `peers` holds the poll result of every expected member.
 pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
     let mut snapshot = ClusterSnapshot::new(cluster, peers);
     let diagnose_members =
@@ -222,79 +189,5 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
         confidence: matched.confidence.unwrap_or_else(|| snapshot.confidence()),
         warnings: warning_rules::collect_warnings(&snapshot, code),
         members: snapshot.member_diagnoses,
-    }
-}
-
-#[derive(Serialize)]
-struct DiagnosisJson {
-    code: ClusterCode,
-    class: HealthClass,
-    message: String,
-    duration_secs: Option<u64>,
-    advice: AdviceJson,
-    evidence: Vec<String>,
-    confidence: DiagnosisConfidence,
-    needs_confirmation: bool,
-    warnings: Vec<WarningJson>,
-    members: Vec<MemberDiagnosisJson>,
-}
-
-#[derive(Serialize)]
-struct AdviceJson {
-    first_steps: String,
-    automatic: String,
-    prevented_by: Option<String>,
-    last_resort: Option<String>,
-    commands: Vec<CommandJson>,
-    never: &'static str,
-}
-
-#[derive(Serialize)]
-struct CommandJson {
-    member: Option<String>,
-    command: String,
-    last_resort: bool,
-}
-
-#[derive(Serialize)]
-struct WarningJson {
-    code: WarningCode,
-    message: String,
-}
-
-#[derive(Serialize)]
-struct MemberDiagnosisJson {
-    name: String,
-    code: MemberCode,
-    message: String,
-    duration_secs: Option<u64>,
-    evidence: Vec<String>,
-}
-
-fn member_to_json(member: &MemberDiagnosis) -> MemberDiagnosisJson {
-    MemberDiagnosisJson {
-        name: member.name.clone(),
-        code: member.code,
-        message: member.message(),
-        duration_secs: member.age_secs,
-        evidence: member.additional_evidence().map(ToString::to_string).collect(),
-    }
-}
-
-fn advice_to_json(advice: &OperatorAdvice) -> AdviceJson {
-    let to_json = |ShellCommand { member, command_line: command }: ShellCommand, last_resort: bool| CommandJson {
-        member,
-        command,
-        last_resort,
-    };
-    let first = advice.steps.iter().flat_map(OperatorStep::shell_commands).map(|command| to_json(command, false));
-    let last = advice.last_resort.iter().filter_map(|last| Some(to_json(last.shell_command()?, true)));
-    AdviceJson {
-        first_steps: advice.first_steps_text(),
-        automatic: advice.automatic_action_text(),
-        prevented_by: advice.blocked_by.as_ref().map(ToString::to_string),
-        last_resort: advice.last_resort_text(),
-        commands: first.chain(last).collect(),
-        never: advice.forbidden_action_text(),
     }
 }

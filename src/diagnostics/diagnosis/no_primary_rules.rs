@@ -1,7 +1,7 @@
-//! How a cluster is in which nobody who is seen is primary.
+//! Diagnosis rules for a cluster in which no reachable member is primary.
 //!
-//! What may be bootstrapped is asked of [`super::super::recovery`], as the members and the errand ask it, so
-//! that this never advises what they would refuse.
+//! The advice comes from [`plan_bootstrap`], which the supervisors and the errand also use, so it never recommends a
+//! bootstrap that they would refuse.
 
 use galera::gvwstate::SavedView;
 use galera::position::ComparablePositions;
@@ -24,12 +24,11 @@ use super::context::{ClusterSnapshot, ServerState, non_primary_component_size, s
 use super::evidence::ClusterEvidence;
 use super::member_rules::{has_stale_saved_view, is_position_recovery_pending};
 
-/// The others, as this member would see them.
 fn other_peers<'a>(snapshot: &'a ClusterSnapshot, own_name: &'a str) -> Vec<PeerStatus> {
     snapshot.peers.iter().filter(|v| v.member.name != own_name).cloned().collect()
 }
 
-/// What the members do by themselves, and what a person can do where they do not.
+/// Builds the advice from the bootstrap plan: the automatic recovery, or the operator's steps if there is none.
 pub(super) fn recovery_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     let defaults = advice::default_advice(ClusterCode::AllDownCrashed);
     match plan_bootstrap(snapshot.cluster, snapshot.peers) {
@@ -39,7 +38,7 @@ pub(super) fn recovery_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
             ..defaults
         },
         BootstrapPlan::Bootstrap(proof) => {
-            // It is that member's own configuration that counts, for it is the one to act.
+            // The member to be bootstrapped is the one that acts, so its own `auto_recovery` setting applies.
             let candidate = snapshot.observations.iter().find(|o| o.member.name == proof.member());
             let auto = candidate.and_then(|o| o.member.auto_recovery).unwrap_or(AutoRecovery::Provable);
             match operator_required_reason(auto, snapshot.peers, &proof) {
@@ -68,13 +67,13 @@ pub(super) fn recovery_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     }
 }
 
-/// Nothing more is done by itself, and why; and what a person may decide all the same.
+/// Adds the reason for a refused bootstrap to `defaults`, and a forced bootstrap as the last resort if one is possible.
 fn refusal_advice(snapshot: &ClusterSnapshot, defaults: OperatorAdvice, refusal: BootstrapRefused) -> OperatorAdvice {
     let last_resort = advise_forced_bootstrap(snapshot.cluster, snapshot.peers, &refusal);
     OperatorAdvice { last_resort, blocked_by: Some(AutomationBlocker::BootstrapRefused(refusal)), ..defaults }
 }
 
-/// What the code asks for, and what the members do all the same, or what a person may decide.
+/// Combines the standard advice for the matched code with the outcome of the bootstrap plan.
 fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: RuleMatch) -> RuleMatch {
     let defaults = advice::default_advice(matched.finding.code());
     matched.with_advice(match plan_bootstrap(snapshot.cluster, snapshot.peers) {
@@ -89,7 +88,7 @@ fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: RuleMatch) -> RuleM
     })
 }
 
-/// G1, Q17: only where the rule that lets the designated member begin says so.
+/// Matches if the designated member has a first-deploy proof, or if all members are empty and none is designated.
 pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     snapshot.has_no_primary().then_some(())?;
     let designated = snapshot.peers.iter().find(|v| v.member.bootstrap);
@@ -115,12 +114,12 @@ pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<RuleMatch
     with_designated.or_else(without_designated)
 }
 
-/// Members that live without quorum, while those who are not seen may have one. Counted in the newest
-/// primary view that anybody saved; a member that only waits, down, is no minority but an old witness (G10).
+/// Matches if running members lack quorum while at least half of the newest saved primary view is unreachable. Stopped
+/// members do not trigger this rule, because their information may be outdated.
 pub(super) fn check_minority_only(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     snapshot.has_no_primary().then_some(())?;
     let expected = snapshot.expected_member_count();
-    // A component of all members has nobody outside it, whoever of their agents is seen.
+    // A component that contains every member is no minority, even if some agents are unreachable.
     let is_partitioned = |o: &Observation| {
         let complete =
             non_primary_component_size(o).is_some_and(|size| usize::try_from(size).is_ok_and(|size| size >= expected));
@@ -140,7 +139,8 @@ pub(super) fn check_minority_only(snapshot: &ClusterSnapshot) -> Option<RuleMatc
     )
 }
 
-/// How many members of the last primary view that anybody knows are not seen, and how many it has.
+/// Returns the number of unreachable members in the newest saved primary view, and the size of that view. Falls back to
+/// the configured members if no view is saved.
 fn count_missing_from_last_view(snapshot: &ClusterSnapshot) -> (usize, usize) {
     let saved_views = || snapshot.observations.iter().filter_map(|o| o.disk.saved_view.content());
     match saved_views().max_by_key(|v| v.seq) {
@@ -155,7 +155,7 @@ fn count_missing_from_last_view(snapshot: &ClusterSnapshot) -> (usize, usize) {
     }
 }
 
-/// G10, G11: whoever is not seen may be primary, or ahead.
+/// Matches if no reachable member is primary and some member is unreachable, and so could be primary or ahead.
 pub(super) fn check_no_primary_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     (snapshot.has_no_primary() && !snapshot.is_every_member_reachable()).then(|| {
         let sees_all = |o: &&&Observation| {
@@ -175,7 +175,7 @@ pub(super) fn check_no_primary_reachable(snapshot: &ClusterSnapshot) -> Option<R
     })
 }
 
-/// G12: positions of different histories, or of one history that parted, are never compared.
+/// Matches if the members' seqnos are not comparable, because their state UUIDs differ or their histories forked.
 pub(super) fn check_divergent_histories(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     (snapshot.has_no_primary() && snapshot.is_every_member_reachable()).then_some(())?;
     let positions =
@@ -202,7 +202,7 @@ pub(super) fn check_divergent_histories(snapshot: &ClusterSnapshot) -> Option<Ru
     })
 }
 
-/// Whether it says that it left last, and nobody is ahead of it.
+/// Returns true if the member is stopped, has `safe_to_bootstrap: 1`, and is at the highest known seqno.
 fn is_safe_at_highest_seqno(snapshot: &ClusterSnapshot, observation: &Observation) -> bool {
     let positions = snapshot.observations.iter().filter_map(|o| o.position_status.position());
     let highest_seqno = positions.map(|p| p.seqno()).max();
@@ -210,7 +210,7 @@ fn is_safe_at_highest_seqno(snapshot: &ClusterSnapshot, observation: &Observatio
     safe && observation.process.is_none() && observation.position_status.position().map(|p| p.seqno()) == highest_seqno
 }
 
-/// All live, and Galera counts fewer in a component than there are.
+/// Matches if all members are running without quorum and are split into several components.
 pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let alive = snapshot.has_no_primary()
         && all_servers_match(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::StuckAtStartup));
@@ -237,7 +237,7 @@ pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Optio
     let unknown = snapshot.member_names_where(|o| {
         matches!(o.position_status, PositionStatus::Unknown { .. }) && !is_position_recovery_pending(o)
     });
-    // A bound may be enough to prove who is newest.
+    // An upper bound on an unknown position can be enough to prove which member is the most advanced.
     let proven = matches!(plan_bootstrap(snapshot.cluster, snapshot.peers), BootstrapPlan::Bootstrap(_));
     (!unknown.is_empty() && !proven).then(|| {
         with_recovery_advice(
@@ -247,7 +247,7 @@ pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Optio
     })
 }
 
-/// Whether all are down, and what of their stops: clean, crashed.
+/// Returns whether any member with data shut down cleanly, and whether any crashed. `None` unless all members are down.
 fn clean_and_crashed_flags(snapshot: &ClusterSnapshot) -> Option<(bool, bool)> {
     (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::Down)).then_some(())?;
     let clean = |o: &&Observation| {
@@ -292,14 +292,15 @@ pub(super) fn check_all_non_primary_connected(snapshot: &ClusterSnapshot) -> Opt
     })
 }
 
-/// The same, where what is awaited does not come about.
+/// Makes waiting for `awaited` the first step of `base`, replacing any other wait step.
 fn prepend_wait_step(awaited: AwaitedEvent, base: OperatorAdvice) -> OperatorAdvice {
     let rest =
         base.steps.into_iter().filter(|step| !matches!(step, OperatorStep::WaitFor(_) | OperatorStep::DiagnoseAgain));
     OperatorAdvice { steps: std::iter::once(OperatorStep::WaitFor(awaited)).chain(rest).collect(), ..base }
 }
 
-/// K1: two days of this, once.
+/// Matches if every `mariadbd` is stuck at startup. Galera never leaves this state; one recorded outage lasted two
+/// days.
 pub(super) fn check_all_stuck_at_startup(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::StuckAtStartup)).then(|| {
         let finding = ClusterFinding::AllStuckAtStartup { member_count: snapshot.expected_member_count() };
@@ -318,7 +319,8 @@ fn stuck_startup_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
     snapshot.position_evidence().into_iter().chain(snapshot.observations.iter().flat_map(log_evidence)).collect()
 }
 
-/// What `galera-start` does about it by itself, and the cheapest way out where a person must do it.
+/// Builds the advice for stuck startups: wait for the supervisors to abort them or, without supervisors, use the least
+/// disruptive manual fix.
 fn stuck_startup_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     let supervised = snapshot.observations.iter().all(|o| o.supervisor.status().is_some());
     let base = OperatorAdvice { prohibition: ProhibitedAction::ManualBootstrapOrSigterm, ..recovery_advice(snapshot) };
@@ -334,8 +336,8 @@ fn stuck_startup_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     }
 }
 
-/// The members without which the others are exactly those of the view that they saved, and would be
-/// primary at once.
+/// Returns the members with a stale saved view, if the remaining members are exactly those of the newest saved view.
+/// Removing the stale members then lets PC recovery complete at once.
 fn members_blocking_pc_recovery(snapshot: &ClusterSnapshot) -> Option<Vec<String>> {
     let stale = |o: &Observation| has_stale_saved_view(snapshot, o);
     let rest: Vec<&SavedView> = snapshot
@@ -381,7 +383,8 @@ pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<Rule
     })
 }
 
-/// A server that ends tells nothing any more; who brings the cluster back is found out once it has ended.
+/// Matches while `mariadbd` is being stopped on some member. Its position, and so the member to bootstrap, is known
+/// only after it has exited.
 pub(super) fn check_members_stopping(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let is_stopping = |o: &Observation| o.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Stopping);
     let stopping = snapshot.member_names_where(is_stopping);

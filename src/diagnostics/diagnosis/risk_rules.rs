@@ -1,4 +1,4 @@
-//! What does no harm today, and hurts at the next failure.
+//! Warnings about conditions that are harmless now but would make the next failure worse.
 
 use protocol::types::observation::Observation;
 use protocol::types::schema::{TableSample, UnsupportedTables};
@@ -7,14 +7,14 @@ use super::context::{ClusterSnapshot, ephemeral_disk_fault};
 use super::warning::ClusterWarning;
 use super::warning_rules::LOW_DISK_BYTES;
 
-/// Seconds. Members are not looked at in the same moment: an observation may be 11 s old, and take seconds to come.
+/// Clock difference that raises a warning. Allows for observations being up to 11 s old and taking seconds to arrive.
 const MAX_CLOCK_SKEW_SECS: u64 = 30;
-/// Bytes. The kernel moves some pages that nobody uses to swap also where memory is plenty.
+/// Swap usage of `mariadbd` that raises a warning. The kernel swaps out some idle pages even if memory is plentiful.
 const SWAP_WARNING_BYTES: u64 = 256 << 20;
 
 pub(super) fn risk_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let non_empty = |names: Vec<String>| Some(names).filter(|names| !names.is_empty());
-    // One that takes no write any more is that member's finding.
+    // A disk that is already unwritable is reported as the member's finding instead.
     let is_nearly_full = |o: &Observation| {
         ephemeral_disk_fault(o).is_none() && o.host.ephemeral_free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
     };
@@ -40,7 +40,7 @@ pub(super) fn risk_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     warnings.into_iter().flatten().collect()
 }
 
-/// By the member that has most of them.
+/// Returns the selected table list from the member that reports the most such tables; `None` if all lists are empty.
 fn largest_table_list(
     snapshot: &ClusterSnapshot,
     select: fn(&UnsupportedTables) -> &TableSample,
@@ -49,7 +49,8 @@ fn largest_table_list(
     all.max_by_key(|tables| tables.count).filter(|tables| tables.count > 0).cloned()
 }
 
-/// Two votes cannot be spread better, and that all members are in one zone is told by another warning.
+/// Warns if one AZ holds at least half of the votes. Skips clusters with two votes, which cannot be spread better, and
+/// clusters in a single AZ, which get `MembersInOneAz`.
 fn check_quorum_in_one_az(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
     let total_votes = snapshot.cluster.names_with_az().count();
     let (zone, in_zone) = snapshot
@@ -61,7 +62,7 @@ fn check_quorum_in_one_az(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> 
     (!all_members).then_some(ClusterWarning::QuorumInOneAz { zone, votes: in_zone.len(), total_votes })
 }
 
-/// Only where a whole gcache was really written within half an hour: a burst of seconds is not projected.
+/// Warns if more than a whole gcache was written within the last half hour. Short bursts are not extrapolated.
 fn check_ist_window(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
     let measured = snapshot.observations.iter().filter_map(|o| o.capacity.write_rate.zip(o.capacity.gcache_bytes));
     let overrun = measured.filter(|(written, gcache)| written.bytes > *gcache);

@@ -1,4 +1,4 @@
-//! What should be known besides the diagnosis. The sentence is made in `words`.
+//! Warnings that accompany a diagnosis, and their operator-facing messages.
 
 use std::fmt;
 
@@ -13,166 +13,121 @@ use super::codes::WarningCode;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};
 use crate::backup_summary::format_age;
 
-/// Something that should be known, and is not the diagnosis.
+/// A risk or secondary problem reported in addition to the cluster diagnosis.
+///
+/// Variant names start with their [`WarningCode`], which documents when each applies. Unless noted otherwise, `String`
+/// fields in tuple variants are member names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ClusterWarning {
-    /// There is one member.
     SingleNode,
-    /// There is an even number of votes: members and arbitrators together.
+    /// The total number of members and arbitrators, which is even.
     EvenSizedCluster(usize),
-    /// Two vote: one more loss without a clean stop loses the quorum.
     QuorumAtRisk,
-    /// Arbitrators that do not vote, and why.
     ArbitratorAbsent(Vec<AbsentArbitrator>),
-    /// More take part in the group than the deployment has.
     UnexpectedMember {
-        /// How many take part.
         cluster_size: u32,
-        /// How many the deployment has.
         expected_size: usize,
     },
-    /// All members are in this availability zone.
+    /// Name of the availability zone that contains all members.
     MembersInOneAz(String),
-    /// Members that are configured for others, while somebody is primary.
     MembershipConfigMismatch(Vec<MemberConfigMismatch>),
-    /// The disks of these are full at once.
     SeveralDisksFull(Vec<String>),
-    /// The disks of these are nearly full.
     DiskNearlyFull(Vec<String>),
-    /// Disks that take long for a small write, and how many milliseconds.
+    /// Members with a slow disk, each with the latency of a small write and fsync in milliseconds.
     SlowDisk(Vec<(String, u64)>),
-    /// These acknowledge commits before they are on disk.
     CommitsNotSynced(Vec<String>),
-    /// These have little room for logs or temporary files.
     EphemeralDiskNearlyFull(Vec<String>),
-    /// An operator has taken these out.
     MemberOutOfService(Vec<String>),
-    /// Tables of other engines than InnoDB.
     TablesNotInnoDb(TableSample),
-    /// Tables without a primary key.
     TablesWithoutPrimaryKey(TableSample),
-    /// The others have no quorum without this availability zone.
     QuorumInOneAz {
-        /// The zone.
         zone: String,
-        /// Its votes.
         votes: usize,
-        /// All votes.
         total_votes: usize,
     },
-    /// The gcache holds the writes of so many seconds only.
+    /// The gcache holds only this many seconds of writes.
     IstWindowShort(u64),
-    /// The same, and a member was away for longer lately.
+    /// The gcache covers less time than the longest member outage of the last 30 days.
     IstWindowShortForDowntime {
-        /// Seconds.
         window_secs: u64,
-        /// Seconds.
         downtime_secs: u64,
     },
-    /// So many bytes of `mariadbd` are in swap at these.
+    /// Members whose `mariadbd` is partly swapped out, each with the swapped size in bytes.
     ServerInSwap(Vec<(String, u64)>),
-    /// The kernel killed `mariadbd` of these for memory within the last day.
     OutOfMemory(Vec<String>),
-    /// `mariadbd` of this member died so often within the last day.
+    /// A member's name and its number of `mariadbd` crashes in the last 24 hours.
     RepeatedCrashesLastDay(String, usize),
-    /// Clocks differ.
     ClockSkew {
-        /// Whose is the latest.
+        /// Member with the latest clock.
         ahead: String,
-        /// Whose is the earliest.
+        /// Member with the earliest clock.
         behind: String,
-        /// By how much.
         skew_secs: u64,
     },
-    /// This certificate ends first at these.
+    /// The certificate that expires first, and the members that use it.
     CertificateExpiring(CertificateExpiry, Vec<String>),
-    /// `mariadbd` of these runs, and nobody looks after it.
     SupervisorNotRunning(Vec<String>),
-    /// Members run different versions.
     MixedVersions {
-        /// Of what: Galera, or else this release.
+        /// True if `versions` lists Galera versions, false if it lists versions of this release.
         is_galera_version: bool,
-        /// Which.
         versions: Vec<String>,
     },
-    /// `mariadbd` of this member died again and again, and came back.
     RepeatedCrashesLastHour(String, CrashStats),
-    /// This member ignored the failure of a DDL that others may have carried out, as its log says.
+    /// A member that ignored a DDL error, and the error log line that shows it.
     DdlErrorIgnored(String, String),
-    /// The members of each of these groups have other tables than those of the others.
+    /// Members grouped by identical schema; the groups differ from each other.
     SchemaMismatch(Vec<Vec<String>>),
-    /// The disk of this member lost what it had committed.
     PositionRegressed(String, PositionRegression),
-    /// Data of a member was set aside.
     DataQuarantined {
-        /// The member.
         member: String,
-        /// What a person gave up.
+        /// Paths of data directories that an operator abandoned.
         abandoned: Vec<String>,
-        /// What the cluster was not known to have all of.
+        /// Paths of data directories that were quarantined automatically, because the cluster might lack their commits.
         quarantined: Vec<String>,
     },
-    /// These serve with a full copy that their disks did not take all of.
     SstNotSynced(Vec<String>),
-    /// These two serve together, and remember pasts that exclude each other.
     EpochHistoryMismatch(String, String),
-    /// This backup is of data that the cluster never had.
+    /// Name of a backup that contains data this cluster never had.
     BackupOfUnknownData(String),
-    /// This one has transactions of the cluster's history that no member has any more.
+    /// Name of a backup that has the cluster's state UUID but is ahead of every member.
     BackupOfUnknownDataAhead(String),
-    /// All members that are not reachable are in this availability zone.
+    /// Name of the availability zone that contains all unreachable members.
     AzUnreachable(String),
-    /// Members that are not reached from here, and who passed their word on.
+    /// Members that are unreachable from this VM, each with the peer that relayed its observation.
     ObserverPartitioned(Vec<(String, String)>),
-    /// Links that let nothing through.
     PeerLinksDown(Vec<BrokenPeerLink>),
-    /// `pc.ignore_sb` is on at these.
     PcIgnoreSbSet(Vec<String>),
-    /// `pc.ignore_quorum` is on at these.
     PcIgnoreQuorumSet(Vec<String>),
-    /// No proven backup of the cluster's history is young enough; the newest is so many seconds old.
+    /// No verified backup is recent enough. Holds the age of the newest one in seconds, or `None` if there is none.
     NoVerifiedBackup(Option<u64>),
-    /// What these members failed at.
     BackupFailing(Vec<(String, BackupTaskFailure)>),
-    /// No logs were shipped for so many seconds, and what each member says to that.
+    /// Seconds since binlogs were last archived, and each member's archiver state.
     BinlogArchivingBehind(u64, Vec<(String, BinlogArchiveState)>),
-    /// Members were evicted.
     EvictedMembers,
-    /// These are out, and older than what IST can bring.
     GcacheTooSmallForIst(Vec<String>),
-    /// `safe_to_bootstrap` of this member says what the positions do not.
     SafeToBootstrapSuspicious(String),
-    /// Maintenance is on.
     Maintenance(MaintenanceRecord),
-    /// Maintenance should be over by now (seconds since the epoch), and is on.
+    /// Maintenance mode is still on past its planned end. Holds the record and the current Unix time in seconds.
     MaintenanceExpired(MaintenanceRecord, u64),
-    /// Members do not say the same of a maintenance.
     MaintenanceInconsistent {
-        /// What it covers.
         scope: MaintenanceScope,
-        /// What the newest notice says.
+        /// True if maintenance mode is on according to the newest record.
         is_on: bool,
-        /// How many say the same.
         agreeing_count: usize,
-        /// How many were seen.
         reachable_count: usize,
-        /// Who says something else.
         disagreeing: Vec<String>,
     },
-    /// What this member knows of maintenance cannot be read, and why.
+    /// A member whose maintenance records are unreadable, and the read error.
     MaintenanceInconsistentUnreadable(String, String),
-    /// Something is half done, and left to a person.
     UnfinishedOperation(UnfinishedOperation),
 }
 
-/// An arbitrator that does not vote.
+/// A configured arbitrator (`garbd`) that is not voting.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AbsentArbitrator {
-    /// The arbitrator.
     pub name: String,
-    /// Whether it answered.
     pub is_reachable: bool,
-    /// What it said, or why there is no answer.
+    /// The arbitrator's status message, or the poll error if it is unreachable.
     pub reason: String,
 }
 
@@ -189,7 +144,6 @@ impl fmt::Display for AbsentArbitrator {
 }
 
 impl ClusterWarning {
-    /// Its code.
     pub fn code(&self) -> WarningCode {
         match self {
             ClusterWarning::SingleNode => WarningCode::SingleNode,
@@ -253,34 +207,35 @@ impl ClusterWarning {
 impl fmt::Display for ClusterWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ClusterWarning::SingleNode => f.write_str("there is one member: no failure is survived"),
+            ClusterWarning::SingleNode => f.write_str("the cluster has one member and cannot tolerate any failure"),
             ClusterWarning::EvenSizedCluster(votes) => {
-                write!(f, "{votes} votes survive no more failures than {}, and half of them is no quorum", votes - 1)
+                write!(f, "{votes} votes tolerate no more failures than {}, and an even split has no quorum", votes - 1)
             }
             ClusterWarning::QuorumAtRisk => {
-                f.write_str("two members are primary: if one is lost without a clean stop, the other loses its quorum")
+                f.write_str("the primary component has two votes: if one crashes, the other loses quorum")
             }
             ClusterWarning::ArbitratorAbsent(items) => f.write_str(&join_formatted(items, AbsentArbitrator::to_string)),
             ClusterWarning::UnexpectedMember { cluster_size, expected_size } => write!(
                 f,
-                "{cluster_size} take part in the group, and the deployment has {expected_size}: somebody joined who is not of it"
+                "the Galera cluster has {cluster_size} nodes, but the deployment has {expected_size}: a node from \
+                 outside the deployment has joined"
             ),
             ClusterWarning::MembersInOneAz(zone) => write!(f, "all members are in availability zone {zone}"),
             ClusterWarning::MembershipConfigMismatch(items) => {
                 write!(f, "{}; normal while a deployment runs", join_formatted(items, ToString::to_string))
             }
             ClusterWarning::SeveralDisksFull(members) => {
-                write!(f, "{}: one cause for all, such as shared storage, is likely", format_names(members))
+                write!(f, "{}: a common cause, such as shared storage, is likely", format_names(members))
             }
             ClusterWarning::DiskNearlyFull(members) => write!(f, "less than 512 MiB free: {}", format_names(members)),
             ClusterWarning::SlowDisk(items) => write!(
                 f,
-                "a small write and its sync: {}; under load all members wait for the slowest",
+                "slow write and fsync: {}; under load all members wait for the slowest",
                 join_formatted(items, |(name, elapsed_ms)| format!("{name} took {elapsed_ms} ms"))
             ),
             ClusterWarning::CommitsNotSynced(members) => write!(
                 f,
-                "innodb_flush_log_at_trx_commit is not 1 at {}. A power loss of all members loses commits",
+                "innodb_flush_log_at_trx_commit is not 1 on {}. A power loss of all members loses commits",
                 format_names(members)
             ),
             ClusterWarning::EphemeralDiskNearlyFull(members) => {
@@ -288,22 +243,23 @@ impl fmt::Display for ClusterWarning {
             }
             ClusterWarning::TablesNotInnoDb(tables) => write!(f, "not InnoDB: {tables}. Such rows are not replicated"),
             ClusterWarning::TablesWithoutPrimaryKey(tables) => {
-                write!(f, "no primary key: {tables}. A large change there can stop all writes")
+                write!(f, "no primary key: {tables}. A large change to such a table can stall all writes")
             }
             ClusterWarning::QuorumInOneAz { zone, votes, total_votes } => {
                 write!(
                     f,
-                    "availability zone {zone} has {votes} of {total_votes} votes. The cluster stops when it fails"
+                    "availability zone {zone} has {votes} of {total_votes} votes. The cluster loses quorum if that \
+                     zone fails"
                 )
             }
             ClusterWarning::IstWindowShort(seconds) => write!(
                 f,
-                "the gcache holds the writes of about {}. A member that is away for longer needs an SST",
+                "the gcache holds about {} of writes. A member that is down for longer needs an SST",
                 format_approx_duration(*seconds)
             ),
             ClusterWarning::IstWindowShortForDowntime { window_secs, downtime_secs } => write!(
                 f,
-                "the gcache holds the writes of about {}. A member was away for {} within the last 30 days. That would \
+                "the gcache holds about {} of writes. A member was down for {} within the last 30 days. That would \
                  need an SST now",
                 format_approx_duration(*window_secs),
                 format_approx_duration(*downtime_secs)
@@ -311,18 +267,18 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::ServerInSwap(items) => write!(
                 f,
                 "mariadbd is partly in swap: {}. Under load all members wait for the slowest",
-                join_formatted(items, |(name, bytes)| format!("{} at {name}", format_bytes(*bytes)))
+                join_formatted(items, |(name, bytes)| format!("{} on {name}", format_bytes(*bytes)))
             ),
             ClusterWarning::OutOfMemory(members) => {
                 write!(f, "{}: memory ran out within the last 24 h, and mariadbd was killed", format_names(members))
             }
             ClusterWarning::RepeatedCrashesLastDay(member, times) => {
-                write!(f, "{member}: mariadbd died {times} times within the last 24 h. Its mariadb.err.log tells why")
+                write!(f, "{member}: mariadbd crashed {times} times within the last 24 h. See its mariadb.err.log")
             }
             ClusterWarning::MemberOutOfService(members) => {
                 write!(
                     f,
-                    "taken out of service for clients: {}. `galera-ctl member in` there ends that",
+                    "taken out of service for clients: {}. Run `galera-ctl member in` there to undo it",
                     format_names(members)
                 )
             }
@@ -332,11 +288,11 @@ impl fmt::Display for ClusterWarning {
                 format_approx_duration(*skew_secs)
             ),
             ClusterWarning::CertificateExpiring(certificate, members) => {
-                write!(f, "{certificate} ({}): whoever connects after that is refused", format_names(members))
+                write!(f, "{certificate} ({}): TLS connections fail once it has expired", format_names(members))
             }
             ClusterWarning::SupervisorNotRunning(members) => write!(
                 f,
-                "mariadbd runs without galera-start on {}: nothing looks after it; `monit start mariadb`",
+                "mariadbd is running without its supervisor, galera-start, on {}: run `monit start mariadb`",
                 format_names(members)
             ),
             ClusterWarning::MixedVersions { is_galera_version, versions } => {
@@ -348,18 +304,18 @@ impl fmt::Display for ClusterWarning {
                 )
             }
             ClusterWarning::RepeatedCrashesLastHour(member, crashes) => {
-                let end = crashes.last_exit.as_ref().map_or(String::new(), |end| format!(", last with {end}"));
+                let end = crashes.last_exit.as_ref().map_or(String::new(), |end| format!(", last exit {end}"));
                 write!(
                     f,
-                    "{member}: mariadbd died {} times within {} s{end}: its mariadb.err.log and \
-                     the kernel's log (OOM) tell why",
+                    "{member}: mariadbd crashed {} times within {} s{end}: see its mariadb.err.log and the kernel log \
+                     (OOM)",
                     crashes.last_hour_count, crashes.last_hour_span_secs
                 )
             }
             ClusterWarning::DdlErrorIgnored(member, line) => write!(
                 f,
-                "{member} ignored the failure of a DDL that others may have carried out, so its tables may differ: \
-                 {line}"
+                "{member} ignored an error in a DDL statement that other members may have applied, so its schema may \
+                 differ: {line}"
             ),
             ClusterWarning::SchemaMismatch(groups) => {
                 let groups: Vec<String> = groups.iter().map(|group| group.join(", ")).collect();
@@ -371,9 +327,9 @@ impl fmt::Display for ClusterWarning {
             }
             ClusterWarning::PositionRegressed(member, regression) => write!(
                 f,
-                "{member} had {}, and after its last start its disk had {}: it lost {} transactions that were \
-                 committed (innodb_flush_log_at_trx_commit, or a disk that says that it wrote and did not), unless \
-                 these only drew from a sequence",
+                "{member} was at position {}, but its disk had only {} at the last start: it lost {} committed \
+                 transactions, unless they only advanced a sequence. Check innodb_flush_log_at_trx_commit, and that \
+                 the disk honors fsync",
                 regression.previous,
                 regression.current,
                 regression.previous.seqno().saturating_sub(regression.current.seqno())
@@ -383,46 +339,56 @@ impl fmt::Display for ClusterWarning {
             }
             ClusterWarning::SstNotSynced(members) => write!(
                 f,
-                "{} serves with what a full copy (SST) brought, and its disk did not take all of it: its files may be \
-                 torn. Look at the disk, and then `bosh restart` it: it keeps what it has aside, and takes a new copy",
+                "{} is serving data from an SST whose fsync failed, so its files may be corrupt. Check the disk, then \
+                 `bosh restart` the member: it quarantines its data and requests a new SST",
                 format_names(members)
             ),
             ClusterWarning::EpochHistoryMismatch(one, other) => write!(
                 f,
-                "{one} and {other} serve together, and remember different pasts. Their data may differ, and the next \
-                 outage may need a person. See the runbook"
+                "{one} and {other} are both Synced but have conflicting epoch histories. Their data may differ, and \
+                 the next outage may need an operator. See the runbook"
             ),
             ClusterWarning::BackupOfUnknownData(name) => write!(
                 f,
-                "backup {name} is of data that this cluster never had. If all disks were lost, this cluster began \
-                 EMPTY: keep clients away, and see docs/backups.md"
+                "backup {name} contains data that this cluster never had. If all disks were lost, this cluster was \
+                 bootstrapped EMPTY: keep clients away, and see docs/backups.md"
             ),
             ClusterWarning::BackupOfUnknownDataAhead(name) => write!(
                 f,
-                "backup {name} has transactions that this cluster lacks. If disks went back to snapshots, this cluster \
-                 serves OLD data: keep clients away, and see docs/backups.md"
+                "backup {name} has transactions that this cluster lacks. If disks were reverted to snapshots, this \
+                 cluster serves OLD data: keep clients away, and see docs/backups.md"
             ),
             ClusterWarning::AzUnreachable(zone) => {
-                write!(f, "all members that are not reachable are in availability zone {zone}")
+                write!(f, "all unreachable members are in availability zone {zone}")
             }
             ClusterWarning::ObserverPartitioned(items) => write!(
                 f,
-                "not reached from here, and reached by others: {}; the network here is at fault",
-                items.iter().map(|(name, by)| format!("{name} (told by {by})")).collect::<Vec<_>>().join(", ")
+                "reachable from peers but not from this VM: {}; this VM's network is at fault",
+                items.iter().map(|(name, by)| format!("{name} (relayed by {by})")).collect::<Vec<_>>().join(", ")
             ),
             ClusterWarning::PeerLinksDown(links) => f.write_str(&join_formatted(links, ToString::to_string)),
             ClusterWarning::PcIgnoreSbSet(members) => {
-                write!(f, "pc.ignore_sb is on at {}: after a cut both halves go on writing", format_names(members))
+                write!(
+                    f,
+                    "pc.ignore_sb is enabled on {}: both sides of a network partition would accept writes",
+                    format_names(members)
+                )
             }
             ClusterWarning::PcIgnoreQuorumSet(members) => {
-                write!(f, "pc.ignore_quorum is on at {}: after a cut both halves go on writing", format_names(members))
+                write!(
+                    f,
+                    "pc.ignore_quorum is enabled on {}: both sides of a network partition would accept writes",
+                    format_names(members)
+                )
             }
             ClusterWarning::NoVerifiedBackup(seconds) => {
                 match seconds {
-                    Some(seconds) => write!(f, "the newest proven backup is {} old", format_age(*seconds))?,
-                    None => f.write_str("no backup of this cluster's data was restored for a test")?,
+                    Some(seconds) => write!(f, "the newest verified backup is {} old", format_age(*seconds))?,
+                    None => f.write_str("no backup of this cluster's data has been verified by a test restore")?,
                 }
-                f.write_str(". Where no schedule does it: `bosh run-errand backup`, then `bosh run-errand verify`")
+                f.write_str(
+                    ". If no schedule is configured, run `bosh run-errand backup`, then `bosh run-errand verify`",
+                )
             }
             ClusterWarning::BackupFailing(items) => f.write_str(&format_grouped_by_message(items)),
             ClusterWarning::BinlogArchivingBehind(seconds, items) => {
@@ -432,18 +398,18 @@ impl fmt::Display for ClusterWarning {
                 f.write_str("members were evicted; after an outage such a cluster can fail to form a primary component")
             }
             ClusterWarning::GcacheTooSmallForIst(members) => {
-                write!(f, "{} needs a full copy (SST): gcache_size is small for such an absence", format_names(members))
+                write!(f, "{} needs an SST: gcache_size is too small for the time it was down", format_names(members))
             }
             ClusterWarning::SafeToBootstrapSuspicious(member) => {
-                write!(f, "{member} says safe_to_bootstrap, and its position does not: the flag is not believed")
+                write!(f, "{member} has safe_to_bootstrap set, but its position contradicts that: the flag is ignored")
             }
             ClusterWarning::Maintenance(record) => {
                 write!(f, "{record}; nothing is started or recovered automatically there")
             }
             ClusterWarning::MaintenanceExpired(record, now) => write!(
                 f,
-                "maintenance of {} should be over (it is {}), and ends automatically only when all is well and nothing \
-                 would happen; it is still on: `{}`",
+                "maintenance of {} is past its planned end (now {}), but ends automatically only if healthy and no \
+                 action is pending. To end it: `{}`",
                 record.scope,
                 format_unix_secs(*now),
                 record.scope.end_command()
@@ -452,13 +418,14 @@ impl fmt::Display for ClusterWarning {
                 let (state, other) = if *is_on { ("on", "off") } else { ("off", "on") };
                 write!(
                     f,
-                    "maintenance of {scope} is {state} by the newest notice ({agreeing_count} of {reachable_count} reachable members say \
-                     so), and {} still says {other}; it takes the newer one over once its agent hears of it",
+                    "maintenance of {scope} is {state} according to the newest record ({agreeing_count} of \
+                     {reachable_count} reachable members agree), but {} still reports {other}; its agent adopts the \
+                     newer record on receiving it",
                     format_names(disagreeing)
                 )
             }
             ClusterWarning::MaintenanceInconsistentUnreadable(member, reason) => {
-                write!(f, "what {member} knows of maintenance cannot be read, which counts as on: {reason}")
+                write!(f, "the maintenance state of {member} is unreadable, which counts as on: {reason}")
             }
             ClusterWarning::UnfinishedOperation(operation) => operation.fmt(f),
         }
@@ -469,7 +436,7 @@ fn join_formatted<T>(items: &[T], format_item: impl Fn(&T) -> String) -> String 
     items.iter().map(format_item).collect::<Vec<_>>().join("; ")
 }
 
-/// What members say, and each thing once.
+/// Formats `(member, message)` pairs, listing members with an identical message together.
 fn format_grouped_by_message(reports: &[(String, impl ToString)]) -> String {
     join_formatted(&group_by_key(reports.iter(), |(_, message)| message.to_string()), |(members, message)| {
         format!("{}: {message}", format_names(&members.iter().map(|(name, _)| name.clone()).collect::<Vec<_>>()))
@@ -480,19 +447,19 @@ fn write_quarantine_warning(
     f: &mut fmt::Formatter<'_>,
     member: &str,
     abandoned: &[String],
-    kept: &[String],
+    quarantined: &[String],
 ) -> fmt::Result {
     let describe =
         |paths: &[String], reason: &str| (!paths.is_empty()).then(|| format!("{reason}: {}", paths.join(" ")));
     let reasons = [
-        describe(abandoned, "an operator gave it up"),
-        describe(kept, "it was not known that the cluster has all of it"),
+        describe(abandoned, "abandoned by an operator"),
+        describe(quarantined, "the cluster may lack some of its commits"),
     ];
     write!(
         f,
-        "{member} keeps data that was set aside, and that may have transactions that no other member has ({}). To read \
-         it: `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on its VM tells how. Delete it (rm -r) once \
-         nobody needs it",
+        "{member} has quarantined data that may contain transactions no other member has ({}). \
+         `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on its VM shows how to read it. Delete it (rm -r) \
+         once it is no longer needed",
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
     )
 }

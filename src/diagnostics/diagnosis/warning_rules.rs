@@ -1,4 +1,4 @@
-//! What should be known besides the diagnosis: the structure of the cluster, and dangers that are none yet.
+//! Rules that raise warnings about the topology, VMs, servers, network, Galera settings and backups.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -70,7 +70,8 @@ fn topology_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
 }
 
 fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
-    /// So many days before its end a certificate is warned of: the time for a change in three deployments.
+    /// Days before expiry at which a certificate raises a warning. Leaves time for a rotation, which takes three
+    /// deploys.
     const CERTIFICATE_WARNING_DAYS: i64 = 30;
     let mut warnings = Vec::new();
     let mut warn_about = |names: Vec<String>, warning: fn(Vec<String>) -> ClusterWarning| {
@@ -112,9 +113,8 @@ fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     warnings
 }
 
-/// What the servers' past and their logs tell.
+/// Returns warnings about crashes, schema differences, lost commits, quarantined data and unsynced SSTs.
 fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
-    /// Once is a mishap.
     const REPEATED_CRASH_COUNT: u32 = 3;
     let mut warnings = Vec::new();
     let name = |o: &Observation| o.member.name.clone();
@@ -149,7 +149,7 @@ fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
             quarantined: paths_with_suffix(QUARANTINE_PREFIX),
         });
     }
-    // While the sync of this boot goes on, nothing is wrong.
+    // An fsync that is still running in the current boot is not a fault.
     let unsynced = snapshot.member_names_where(|o| {
         o.process.is_some() && o.member_state.sst_data_may_be_torn(o.member.boot_id.parse().ok())
     });
@@ -157,8 +157,8 @@ fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     warnings
 }
 
-/// Whether a member lived when another one wrote this line about a DDL that failed there, and did not fail in the same
-/// way.
+/// Returns true if this member may have applied the DDL that another member logged as failed in `line`: it was running
+/// at the time and did not log the same error.
 fn may_have_applied_ddl(observation: &Observation, line: &str) -> bool {
     let failure = |line: &str| line.split_once("Ignoring error").map(|(_, error)| error.to_owned());
     let same = find_log_line(observation, LogMarkerKind::DdlErrorIgnored).and_then(failure) == failure(line);
@@ -169,7 +169,7 @@ fn may_have_applied_ddl(observation: &Observation, line: &str) -> bool {
     !same && started_at.zip(logged_at).is_some_and(|(started_at, logged_at)| started_at <= logged_at)
 }
 
-/// Why an expected arbitrator does not vote. Any member that sees it vote is enough.
+/// Returns the reason why an arbitrator is not voting, or `None` if any member reports that it is.
 fn check_arbitrator_absent(snapshot: &ClusterSnapshot, name: &str) -> Option<AbsentArbitrator> {
     let statuses = || snapshot.observations.iter().flat_map(|o| o.arbitrators.iter().filter(|w| w.name == name));
     if statuses().any(ArbitratorPoll::is_voting) {
@@ -184,7 +184,7 @@ fn check_arbitrator_absent(snapshot: &ClusterSnapshot, name: &str) -> Option<Abs
     reported.or_else(|| statuses().find_map(|w| Some(absence(false, w.unreachable_reason.as_ref()?))))
 }
 
-/// Below this many bytes a disk is nearly full.
+/// Free space below which a disk counts as nearly full.
 pub(super) const LOW_DISK_BYTES: u64 = 512 * 1024 * 1024;
 
 fn network_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<ClusterWarning> {
@@ -202,7 +202,7 @@ fn network_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<C
     let relayed: Vec<(String, String)> = snapshot.peers.iter().filter_map(relayed).collect();
     warnings.extend((!relayed.is_empty()).then_some(ClusterWarning::ObserverPartitioned(relayed)));
     let links = snapshot.broken_links();
-    // Where that is the diagnosis, it is its evidence.
+    // `AllNonPrimaryPartitioned` already lists the broken links as its evidence.
     if !links.is_empty() && diagnosis != ClusterCode::AllNonPrimaryPartitioned {
         warnings.push(ClusterWarning::PeerLinksDown(links));
     }
@@ -242,7 +242,7 @@ fn galera_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     warnings
 }
 
-/// Nothing where job `backup` is not used: another program may take them.
+/// Returns backup warnings. Empty if no member runs the `backup` job, since another tool may take the backups.
 fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let Some(status) = ClusterBackupStatus::from_observations(snapshot.observations.iter().copied()) else {
         return Vec::new();
@@ -264,8 +264,8 @@ fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     warnings.into_iter().flatten().collect()
 }
 
-/// A flag on the nil history is what Galera leaves behind; one with a position below another's means that
-/// the cluster went on elsewhere.
+/// Returns true if a stopped member's `safe_to_bootstrap: 1` cannot be trusted. Galera leaves the flag set in a zeroed
+/// `grastate.dat`, and a position behind another member's means that the cluster continued without this member.
 fn is_safe_to_bootstrap_suspicious(snapshot: &ClusterSnapshot, observation: &Observation) -> bool {
     let FileState::Present(grastate) = &observation.disk.grastate else { return false };
     let positions =

@@ -1,4 +1,4 @@
-//! The cluster from which a forecast begins.
+//! The current state of the cluster, to which the forecast applies each failure.
 
 use std::fmt;
 
@@ -7,19 +7,20 @@ use protocol::rules::primary_component::{PrimaryComponents, find_primary_compone
 use protocol::types::member::ClusterTopology;
 use protocol::types::observation::{Observation, PeerStatus};
 
-/// Each agent makes a forecast every ten seconds, and the pairs grow with the square.
+/// Largest cluster that gets a forecast. Every agent computes one every ten seconds, and the number of two-VM failures
+/// grows quadratically.
 const MAX_FORECAST_MEMBERS: usize = 15;
 
-/// Why nothing is forecast.
+/// Reason why no failure forecast can be made.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ForecastUnavailable {
-    /// There is not exactly one primary component, with a history: the failure has come already.
+    /// There is not exactly one primary component with a valid state UUID, so the cluster has already failed.
     NoSinglePrimary,
-    /// Galera counts other votes than those that are seen with all of their data.
+    /// Galera's cluster size does not match the reachable members with complete data plus the voting arbitrators.
     VotesUnknown,
-    /// `pc.ignore_sb` or `pc.ignore_quorum` is on: both sides of a cut may take writes.
+    /// `pc.ignore_sb` or `pc.ignore_quorum` is enabled, so both sides of a partition could accept writes.
     QuorumIgnored,
-    /// There are more members than this.
+    /// The cluster has more members than this limit.
     TooManyMembers(usize),
 }
 
@@ -30,8 +31,8 @@ impl fmt::Display for ForecastUnavailable {
                 f.write_str("No forecast: the cluster is down, split or not reachable now. Run `galera-ctl diagnose`.")
             }
             ForecastUnavailable::VotesUnknown => f.write_str(
-                "No forecast: it is not known who votes. A member joins or leaves, an agent does not answer, or this \
-                 configuration lacks an arbitrator. Run `galera-ctl status`, and try again.",
+                "No forecast: the voting members are unknown. A member is joining or leaving, an agent is not \
+                 responding, or this configuration lacks an arbitrator. Run `galera-ctl status`, and try again.",
             ),
             ForecastUnavailable::QuorumIgnored => f.write_str(
                 "No forecast: a member ignores the quorum. A network failure may split the cluster, and lose commits. \
@@ -44,13 +45,14 @@ impl fmt::Display for ForecastUnavailable {
     }
 }
 
-/// One primary component, of which all votes are known.
+/// Starting point of a forecast: a single primary component whose voters are all known.
 pub(super) struct ForecastBaseline<'a> {
     pub(super) cluster: &'a ClusterTopology,
     pub(super) peers: &'a [PeerStatus],
-    /// Its members, then its arbitrators.
+    /// Names of the voting members, followed by the voting arbitrators.
     pub(super) voters: Vec<String>,
-    /// Where it stands. Members were asked at different moments; a failure meets all at the same one.
+    /// The cluster's highest position. Used for all members, because they were polled at different times but would fail
+    /// at the same time.
     pub(super) position: Position,
 }
 
@@ -88,23 +90,21 @@ impl<'a> ForecastBaseline<'a> {
         Ok(ForecastBaseline { cluster, peers, voters, position })
     }
 
-    /// The members that vote.
     pub(super) fn voting_members(&self) -> impl Iterator<Item = &Observation> {
         self.peers.iter().filter_map(PeerStatus::observation).filter(|o| self.voters.contains(&o.member.name))
     }
 
-    /// All members and arbitrators.
+    /// Returns the names of all configured members and arbitrators.
     pub(super) fn instance_names(&self) -> Vec<String> {
         self.cluster.names_with_az().map(|(name, _)| name.to_owned()).collect()
     }
 
-    /// Those of them that do not vote.
     pub(super) fn non_voters(&self) -> Vec<String> {
         self.instance_names().into_iter().filter(|name| !self.voters.contains(name)).collect()
     }
 
-    /// Whether these go on where all others fall silent at once: more than half of the votes (`have_quorum` in
-    /// gcomm/src/pc_proto.cpp; the job refuses `pc.weight`), and data among them.
+    /// Returns true if `partition` stays primary when all other instances fail at once. It needs a data member and more
+    /// than half of the votes (`have_quorum` in gcomm/src/pc_proto.cpp; the job rejects `pc.weight`).
     pub(super) fn keeps_quorum(&self, partition: &[String]) -> bool {
         let votes = self.voters.iter().filter(|name| partition.contains(name)).count();
         2 * votes > self.voters.len() && self.voting_members().any(|o| partition.contains(&o.member.name))

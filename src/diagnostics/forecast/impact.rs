@@ -1,4 +1,4 @@
-//! What comes of one failure: while it lasts, and once it is repaired.
+//! Predicts the impact of one failure scenario, both while it lasts and after it is repaired.
 
 use std::fmt;
 
@@ -15,69 +15,64 @@ use super::baseline::ForecastBaseline;
 use super::scenario::{FailureKind, FailureScenario};
 use super::simulate;
 
-/// A failure, and what comes of it.
+/// One failure scenario and its predicted impact.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ForecastCase {
-    /// The failure.
     pub failure: FailureScenario,
-    /// While it lasts, and so for ever where it is not repaired.
+    /// Impact while the failure lasts, which is permanent if it is never repaired.
     pub during_failure: FailureImpact,
-    /// Once the VMs run again, and reach each other.
+    /// Impact once all VMs are running and connected again.
     pub after_repair: FailureImpact,
-    /// Whether it goes on in the zone that is cut off, which clients elsewhere do not reach.
+    /// True if the primary component survives in the partitioned AZ, where clients in other AZs cannot reach it.
     pub primary_in_isolated_az: bool,
-    /// How members come back into a cluster that went on without them.
+    /// Rejoin method of each member that drops out while the rest of the cluster keeps quorum.
     pub rejoins: Vec<(String, RejoinMethod)>,
-    /// Which acknowledged commits may be gone after the repair.
+    /// Acknowledged commits that may be lost; `None` if all are safe.
     pub commit_loss: Option<CommitLossRisk>,
 }
 
-/// What the cluster does.
+/// Predicted effect of a failure on the cluster's availability.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FailureImpact {
-    /// It keeps its quorum.
     KeepsQuorum,
-    /// It has stopped, and returns automatically.
+    /// The cluster loses quorum, but recovers without an operator.
     RecoversAutomatically(AutoRecoveryMethod),
-    /// It has stopped, and stays so.
+    /// The cluster loses quorum and does not recover automatically.
     StaysDown(RecoveryObstacle),
-    /// It takes the failure for its first deployment.
+    /// The cluster mistakes the failure for a first deploy and bootstraps without data.
     BootstrapsEmpty,
 }
 
-/// How it returns.
+/// Mechanism by which a cluster regains quorum without an operator.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AutoRecoveryMethod {
-    /// All have lived, and Galera merges them.
+    /// All members kept running, and Galera merges their components when the network returns.
     ComponentMerge,
-    /// The members restore their saved view.
+    /// The members restore the primary component from `gvwstate.dat` (`pc.recovery`).
     PcRecovery,
-    /// One bootstraps, or is promoted, on a proof.
+    /// A member with a bootstrap proof is bootstrapped or promoted.
     Bootstrap,
 }
 
-/// Why nothing happens automatically.
+/// Reason why the cluster or a member would not recover automatically after a simulated failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RecoveryObstacle {
-    /// No member runs.
     NoMemberRunning,
-    /// `galera-start` does not run.
     NoSupervisor,
-    /// Maintenance is on.
     Maintenance,
-    /// There is a proof, and the errand is to act on it.
+    /// A bootstrap proof holds, but only the bootstrap errand may act on it.
     ErrandRequired,
-    /// There is none.
+    /// No bootstrap proof holds.
     BootstrapRefused(BootstrapRefused),
-    /// A member decides this.
+    /// The supervisor would make this start decision, which fits none of the other obstacles.
     OtherDecision(Box<StartDecision>),
 }
 
 impl fmt::Display for RecoveryObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            RecoveryObstacle::NoMemberRunning => f.write_str("No member runs."),
-            RecoveryObstacle::NoSupervisor => f.write_str("galera-start does not run on a member."),
+            RecoveryObstacle::NoMemberRunning => f.write_str("No member is running."),
+            RecoveryObstacle::NoSupervisor => f.write_str("galera-start is not running on a member."),
             RecoveryObstacle::Maintenance => f.write_str("Maintenance is on. Nothing starts automatically."),
             RecoveryObstacle::ErrandRequired => f.write_str("An operator must run `bosh run-errand bootstrap`."),
             RecoveryObstacle::BootstrapRefused(
@@ -86,38 +81,37 @@ impl fmt::Display for RecoveryObstacle {
                 let members: Vec<String> = members.iter().map(|(name, _)| name.clone()).collect();
                 write!(
                     f,
-                    "Without {} it is not proven who has the newest data. An operator decides.",
+                    "Without {} the most advanced member cannot be determined. An operator decides.",
                     format_names(&members)
                 )
             }
             RecoveryObstacle::BootstrapRefused(BootstrapRefused::MayHaveLostData(_)) => {
                 f.write_str("The lost disk may have had the newest data. An operator decides.")
             }
-            RecoveryObstacle::BootstrapRefused(refusal) => write!(f, "Nothing is proven: {refusal}."),
+            RecoveryObstacle::BootstrapRefused(refusal) => write!(f, "No bootstrap is provably safe: {refusal}."),
             RecoveryObstacle::OtherDecision(decision) => write!(f, "A member would {decision}."),
         }
     }
 }
 
-/// How a member comes back.
+/// State transfer by which a member would rejoin the cluster after a simulated failure.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RejoinMethod {
-    /// By IST, as long as the others' gcache has what it missed.
+    /// IST, provided that a donor's gcache still holds the missed transactions.
     Ist,
-    /// By SST.
     Sst,
-    /// Not automatically.
+    /// The member would not rejoin automatically.
     Blocked(RecoveryObstacle),
 }
 
-/// Acknowledged commits that may be gone.
+/// Reason why a failure could lose acknowledged commits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CommitLossRisk {
-    /// Those of about the last second: they were not synced.
+    /// About the last second of commits may not have been flushed to disk.
     NotSynced,
-    /// The last ones of the member whose disk is lost: the others had them in memory only.
+    /// The lost disk may hold commits that the other members had received but not yet applied.
     NotApplied,
-    /// All that only the lost disk had: no other member serves today.
+    /// The lost disk belongs to the only serving member, so it holds the only current copy of the data.
     OnlyCopy,
 }
 
@@ -126,24 +120,22 @@ impl fmt::Display for CommitLossRisk {
         f.write_str(match self {
             CommitLossRisk::NotSynced => "Commits of the last second may be lost: they may not be on disk yet.",
             CommitLossRisk::NotApplied => "The lost disk may have commits that the others had not applied yet.",
-            CommitLossRisk::OnlyCopy => "This disk has the only current copy. What no backup has may be lost.",
+            CommitLossRisk::OnlyCopy => "This disk has the only current copy. Data that is in no backup may be lost.",
         })
     }
 }
 
-/// How bad a failure is for clients.
+/// Severity of a failure from the clients' point of view, ordered from least to most severe.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum FailureSeverity {
-    /// They are served on.
     NoOutage = 0,
-    /// They are served again without a person, after the repair at the latest.
+    /// Service resumes without an operator, at the latest when the failure is repaired.
     RecoversAutomatically = 1,
-    /// The repair is not enough.
+    /// Repairing the failure is not enough; an operator must also recover the cluster.
     NeedsOperator = 2,
 }
 
 impl ForecastCase {
-    /// How bad it is.
     pub fn severity(&self) -> FailureSeverity {
         match self.after_repair {
             FailureImpact::KeepsQuorum => FailureSeverity::NoOutage,
@@ -152,7 +144,7 @@ impl ForecastCase {
         }
     }
 
-    /// What a person must see to after the repair.
+    /// Returns the obstacle that an operator must resolve after the repair, for the cluster or else for a member.
     pub fn obstacle_after_repair(&self) -> Option<&RecoveryObstacle> {
         let member_obstacle = self
             .rejoins
@@ -163,7 +155,7 @@ impl ForecastCase {
 }
 
 impl AutoRecoveryMethod {
-    /// About how long that takes, by `docs/measured.md`: without the boot of a VM, and InnoDB's own recovery.
+    /// Returns the typical recovery time from `docs/measured.md`, excluding VM boot and InnoDB crash recovery.
     pub fn estimated_secs(self) -> u64 {
         match self {
             AutoRecoveryMethod::PcRecovery => 5,
@@ -200,9 +192,9 @@ pub(super) fn forecast_case(baseline: &ForecastBaseline, failure: FailureScenari
     let after_repair = match &during_failure {
         FailureImpact::RecoversAutomatically(_) => during_failure.clone(),
         _ if failure.powered_off.is_empty() => FailureImpact::RecoversAutomatically(AutoRecoveryMethod::ComponentMerge),
-        // "Automatic" must hold also where a survivor is behind.
+        // Forecast an automatic recovery only if it also works when the survivors are one commit behind.
         _ => match simulate_impact(baseline, &simulate::with_in_flight_commit(&failure, baseline, &after)) {
-            waits @ FailureImpact::StaysDown(_) => waits,
+            stays_down @ FailureImpact::StaysDown(_) => stays_down,
             _ => simulate_impact(baseline, &after),
         },
     };
@@ -216,7 +208,7 @@ pub(super) fn forecast_case(baseline: &ForecastBaseline, failure: FailureScenari
     }
 }
 
-/// What the supervisor of this member decides; none where it does not run.
+/// Returns the decision that this member's supervisor would make, or `None` if the supervisor is not running.
 fn simulate_start_decision(
     baseline: &ForecastBaseline,
     own: &Observation,
@@ -225,7 +217,7 @@ fn simulate_start_decision(
     own.supervisor.status()?;
     let me = baseline.cluster.member(&own.member.name)?;
     let others: Vec<PeerStatus> = peers.iter().filter(|v| v.member.name != me.name).cloned().collect();
-    // Nothing is promised of an agent that does not say.
+    // Assume the most restrictive setting if the agent does not report one.
     let auto = own.member.auto_recovery.unwrap_or(AutoRecovery::Errand);
     Some(match own.process.as_ref().map(|_| decide_without_primary(baseline.cluster, auto, me, own, &others)) {
         Some(NonPrimaryDecision::Bootstrap(proof)) => StartDecision::Coordinate(proof),
@@ -247,7 +239,8 @@ fn simulate_impact(baseline: &ForecastBaseline, peers: &[PeerStatus]) -> Failure
     }))
 }
 
-/// One that acts is enough. Of those that wait, one that waits for another member tells least.
+/// Reduces per-member impacts to the cluster's. One member that acts is enough to recover; among waiting members, one
+/// that merely waits for a peer is the least informative.
 fn most_informative_impact(impacts: impl Iterator<Item = FailureImpact>) -> FailureImpact {
     let rank = |impact: &FailureImpact| match impact {
         FailureImpact::StaysDown(RecoveryObstacle::NoMemberRunning) => 3,
@@ -259,7 +252,7 @@ fn most_informative_impact(impacts: impl Iterator<Item = FailureImpact>) -> Fail
 }
 
 fn simulate_rejoin(baseline: &ForecastBaseline, own: &Observation, peers: &[PeerStatus]) -> RejoinMethod {
-    // Galera takes in whoever lives, and asks nobody.
+    // Galera readmits a member that kept running, without involving its supervisor.
     if own.process.is_some() {
         return RejoinMethod::Ist;
     }
@@ -277,16 +270,20 @@ fn obstacle_from_decision(decision: Option<StartDecision>) -> RecoveryObstacle {
         (Some(BootstrapRefused::NoSupervisor(_)), _) => RecoveryObstacle::NoSupervisor,
         (Some(refusal), _) => RecoveryObstacle::BootstrapRefused(refusal.clone()),
         (None, WaitReason::Maintenance { .. }) => RecoveryObstacle::Maintenance,
-        (None, WaitReason::NoPrimary(waits)) if matches!(waits.reason, NoPrimaryReason::NeedsOperator(..)) => {
+        (None, WaitReason::NoPrimary(no_primary))
+            if matches!(no_primary.reason, NoPrimaryReason::NeedsOperator(..)) =>
+        {
             RecoveryObstacle::ErrandRequired
         }
         (None, _) => RecoveryObstacle::OtherDecision(Box::new(decision)),
     }
 }
 
-/// A commit is acknowledged once all members have received it, and its own member has committed it. So members that
-/// keep the quorum have all. One that loses it may drop what it has received and not delivered yet. Then only the disk
-/// of the commit's own member is sure to have it, and that may be any member.
+/// Returns the risk that `failure` loses acknowledged commits.
+///
+/// A commit is acknowledged once all members have received it and the originating member has committed it, so a
+/// partition that keeps quorum has every commit. A member that loses quorum may drop write-sets that it has received
+/// but not delivered. Only the originating member's disk is then certain to have them, and that can be any member.
 fn commit_loss_risk(baseline: &ForecastBaseline, failure: &FailureScenario) -> Option<CommitLossRisk> {
     let mut powered_off = baseline.voting_members().filter(|o| failure.powered_off.contains(&o.member.name));
     if failure.partitions.iter().any(|side| baseline.keeps_quorum(side)) {
@@ -318,10 +315,10 @@ mod tests {
             (
                 StaysDown(RecoveryObstacle::ErrandRequired),
                 RecoversAutomatically(AutoRecoveryMethod::Bootstrap),
-                "one that acts is enough",
+                "one member that recovers is enough",
             ),
-            (for_another(), StaysDown(RecoveryObstacle::Maintenance), "what keeps the one that is waited for"),
-            (StaysDown(RecoveryObstacle::NoMemberRunning), for_another(), "a member runs on the other side"),
+            (for_another(), StaysDown(RecoveryObstacle::Maintenance), "the obstacle of the awaited member is reported"),
+            (StaysDown(RecoveryObstacle::NoMemberRunning), for_another(), "a member is running in the other partition"),
         ];
         check_all_rows(rows, |(less, more, reason)| {
             assert_eq!(most_informative_impact([less, more.clone()].into_iter()), more, "{reason}")

@@ -1,16 +1,19 @@
-//! What would happen if? Each failure is applied to today's observations, and the members' own rules
-//! ([`super::start`]) are asked what they would do. Only what Galera does is told here: who keeps the quorum, and that
-//! members that live merge again. `ci/forecast` holds all of it against real clusters.
+//! Predicts how the running cluster would respond to VM, disk, AZ and network failures.
 //!
-//! | question | answered in |
+//! Each failure is applied to the current observations, and the supervisor's own rules ([`protocol::rules::startup`])
+//! decide what each member would do. Only Galera's behavior is modeled here: which partition keeps quorum, and that
+//! running members merge again. `ci/forecast` checks the predictions against real clusters.
+//!
+//! | Module | Purpose |
 //! |---|---|
-//! | who votes today? | [`today`] |
-//! | what may fail? | [`failure`] |
-//! | what would the agents report then? | [`supposed`] |
-//! | what comes of that? | [`outcome`] |
-//! | for how long does an IST do, and how long takes an SST? | [`transfers`] |
-//! | in which order would BOSH restart them? | [`restart`] |
-//! | what would make it better? | [`better`] |
+//! | `baseline` | Current voters and position |
+//! | `scenario` | Failures to simulate |
+//! | `simulate` | Observations that the agents would report after a failure |
+//! | `impact` | Effect on availability and commits |
+//! | `transfers` | IST window and SST duration |
+//! | `rolling_restart` | BOSH's restart order, and drains that would refuse |
+//! | `recommendations` | Changes that would improve the forecast |
+//! | [`render`] | Text and JSON output |
 
 mod baseline;
 mod impact;
@@ -36,32 +39,30 @@ pub use self::rolling_restart::RollingRestartForecast;
 pub use self::scenario::{FailureKind, FailureScenario};
 pub use self::transfers::{SST_BYTES_PER_SEC, StateTransferEstimate};
 
-/// What would happen.
+/// Predicted response of the cluster to each failure scenario, with transfer estimates and recommendations.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailureForecast {
-    /// Members and arbitrators that vote today.
+    /// Members and arbitrators that currently vote.
     pub voters: Vec<String>,
-    /// Those that do not. They are taken to stay as they are.
+    /// Configured members and arbitrators that do not vote now. The forecast assumes that they stay out.
     pub non_voters: Vec<String>,
-    /// Each failure, those of one kind one after the other.
+    /// One case per failure scenario. Cases of the same kind are adjacent.
     pub cases: Vec<ForecastCase>,
-    /// How members get what they missed.
     pub transfers: StateTransferEstimate,
-    /// What BOSH would do.
+    /// Forecast of a BOSH rolling restart; `None` if the bootstrap instance is unknown.
     pub rolling_restart: Option<RollingRestartForecast>,
-    /// What would make it better, the most effective first.
+    /// Changes that would improve the forecast, most effective first.
     pub recommendations: Vec<Recommendation>,
 }
 
 impl FailureForecast {
-    /// The cases of each kind.
     pub fn cases_by_kind(&self) -> impl Iterator<Item = (FailureKind, &[ForecastCase])> {
         let kinds = self.cases.chunk_by(|a, b| a.failure.kind == b.failure.kind);
         kinds.filter_map(|cases| Some((cases.first()?.failure.kind, cases)))
     }
 }
 
-/// Concludes from what was seen of every expected member.
+/// Forecasts all failure scenarios. `peers` holds the poll result of every expected member.
 pub fn forecast_failures(
     cluster: &ClusterTopology,
     peers: &[PeerStatus],

@@ -1,4 +1,5 @@
-//! What would make a forecast better: first what keeps commits, then what prevents an outage, then what shortens one.
+//! Recommends changes that would improve a forecast: first those that protect commits, then those that prevent an
+//! outage, then those that shorten one.
 
 use std::fmt;
 
@@ -11,24 +12,20 @@ use super::impact::{FailureSeverity, ForecastCase, RecoveryObstacle};
 use super::scenario::FailureKind;
 use super::transfers::StateTransferEstimate;
 
-/// Something that an operator can change.
+/// A change that an operator can make to improve the cluster's tolerance of failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Recommendation {
-    /// Have each commit synced.
+    /// Set `innodb_flush_log_at_trx_commit` to 1.
     SyncCommits,
-    /// Bring back those that do not vote.
     RejoinMissingVoters,
-    /// Deploy three votes.
     DeployThreeVoters,
-    /// Have less than half of the votes in each zone.
+    /// Place fewer than half of the votes in each availability zone.
     SpreadAcrossAzs,
-    /// Start `galera-start` where it does not run.
     StartSupervisor,
-    /// End maintenance.
     EndMaintenance,
-    /// Let members act on a proof.
+    /// Set `auto_recovery` to `provable`, so that supervisors bootstrap automatically if they have a proof.
     EnableAutoRecovery,
-    /// A gcache of so many bytes, which lasts for so many seconds.
+    /// Increase the gcache. Holds the recommended size in bytes and the IST window that it gives in seconds.
     IncreaseGcache(u64, u64),
 }
 
@@ -37,14 +34,14 @@ impl fmt::Display for Recommendation {
         match self {
             Recommendation::SyncCommits => f.write_str("Set innodb_flush_log_at_trx_commit to 1."),
             Recommendation::RejoinMissingVoters => {
-                f.write_str("Bring back what is away. `galera-ctl diagnose` tells how.")
+                f.write_str("Bring back the missing instances. `galera-ctl diagnose` shows how.")
             }
             Recommendation::DeployThreeVoters => f.write_str("Deploy three members, or two and an arbitrator."),
             Recommendation::SpreadAcrossAzs => {
                 f.write_str("Use three AZs. Each must have less than half of the votes.")
             }
             Recommendation::StartSupervisor => {
-                f.write_str("Run `monit start mariadb` where galera-start does not run.")
+                f.write_str("Run `monit start mariadb` wherever galera-start is not running.")
             }
             Recommendation::EndMaintenance => f.write_str("End maintenance when the work is done."),
             Recommendation::EnableAutoRecovery => f.write_str("Set auto_recovery to provable."),

@@ -1,30 +1,26 @@
-//! What may fail. Each failure comes at one moment, and without a clean stop.
+//! Failure scenarios covered by the forecast. Each failure is instantaneous, without a clean shutdown.
 
 use super::baseline::ForecastBaseline;
 
-/// What kind of failure.
+/// Category of a simulated failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FailureKind {
-    /// One VM loses power.
     VmPowerLoss,
-    /// One VM is lost with its persistent disk.
+    /// One VM is lost together with its persistent disk.
     DiskLoss,
-    /// All VMs of an availability zone lose power.
     AzPowerLoss,
-    /// An availability zone is cut off from the others.
+    /// One availability zone loses its network connection to the others.
     AzPartition,
-    /// Two VMs lose power.
     TwoVmPowerLoss,
-    /// No VM reaches another one.
+    /// The network fails completely, so that every VM is isolated.
     FullPartition,
-    /// All VMs lose power.
     TotalPowerLoss,
-    /// The same, and one disk is lost with it.
+    /// All VMs lose power, and one persistent disk is lost.
     TotalPowerAndDiskLoss,
 }
 
 impl FailureKind {
-    /// For programs.
+    /// Returns the identifier of this failure kind in machine-readable output.
     pub fn as_str(self) -> &'static str {
         match self {
             FailureKind::VmPowerLoss => "vm",
@@ -39,22 +35,20 @@ impl FailureKind {
     }
 }
 
-/// One failure.
+/// One concrete failure to simulate: the instances that lose power or their disk, and how the rest is partitioned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FailureScenario {
-    /// Its kind.
     pub kind: FailureKind,
-    /// The instances, or the zone, by which it differs from others of its kind.
+    /// The instances or the AZ that distinguish this scenario from others of the same kind.
     pub targets: Vec<String>,
-    /// Who is off while it lasts.
     pub powered_off: Vec<String>,
-    /// Who comes back with an empty disk.
+    /// Members that come back with an empty persistent disk.
     pub lost_disks: Vec<String>,
-    /// Those that run meanwhile, in groups that reach each other; a zone that is cut off first.
+    /// Instances that keep running, grouped by connectivity. A partitioned AZ is the first group.
     pub partitions: Vec<Vec<String>>,
 }
 
-/// All that are forecast.
+/// Returns every failure scenario for this cluster, grouped by kind.
 pub(super) fn all_scenarios(baseline: &ForecastBaseline) -> Vec<FailureScenario> {
     let all = baseline.instance_names();
     let all_except =

@@ -1,5 +1,5 @@
-//! What the agents would report after a failure, once Galera and the supervisors have noticed it. What members
-//! remember, their saved views, maintenance and their configuration stay as they are today.
+//! Simulates the observations that the agents would report once Galera and the supervisors have noticed a failure.
+//! Member state, saved views, maintenance mode and configuration keep their current values.
 
 use galera::position::Position;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
@@ -13,7 +13,8 @@ use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPo
 use super::baseline::ForecastBaseline;
 use super::scenario::FailureScenario;
 
-/// All members, as those see them that reach `reached`. Whoever was off, and is reached, has just been started.
+/// Returns the status of all members after `failure`, as seen by an observer that can reach only `reachable`. A member
+/// that lost power and is in `reachable` is simulated as just rebooted.
 pub(super) fn simulate_peers(
     baseline: &ForecastBaseline,
     failure: &FailureScenario,
@@ -28,9 +29,9 @@ pub(super) fn simulate_peers(
         let Some(mut o) = peer.observation().cloned() else { return peer.clone() };
         let has_quorum = primary.is_some_and(|partition| partition.contains(name));
         if let Some(wsrep) = o.wsrep.as_mut().filter(|_| baseline.voters.contains(name)) {
-            // The view without the others takes a seqno.
+            // The view change that removes the failed members consumes a seqno.
             let seqno = baseline.position.seqno().saturating_add(u64::from(has_quorum));
-            // One that is a donor today has ended that by then.
+            // Assume that a current donor has finished by then.
             (wsrep.last_committed, wsrep.local_state) = (Some(seqno), WsrepLocalState::Synced);
             o.position_status = PositionStatus::Known { position: baseline.position, source: PositionSource::LiveSql };
         }
@@ -48,7 +49,7 @@ pub(super) fn simulate_peers(
     baseline.peers.iter().map(peer).collect()
 }
 
-/// The same, where those that were off have one more commit: it was on its way when the others lost the quorum.
+/// Returns `peers` with the powered-off voters one commit ahead, as if it was in flight when the survivors lost quorum.
 pub(super) fn with_in_flight_commit(
     failure: &FailureScenario,
     baseline: &ForecastBaseline,
@@ -67,7 +68,7 @@ pub(super) fn with_in_flight_commit(
     peers.iter().map(|peer| ahead(peer).unwrap_or_else(|| peer.clone())).collect()
 }
 
-/// Galera keeps its saved view: it writes primary ones only.
+/// Makes a member non-primary. Its `gvwstate.dat` is unchanged, because Galera saves only primary views.
 fn simulate_quorum_loss(o: &mut Observation) {
     o.arbitrators.iter_mut().for_each(|arbitrator| arbitrator.status = None);
     let Some(wsrep) = o.wsrep.as_mut().filter(|w| w.is_primary()) else { return };
@@ -79,7 +80,7 @@ fn simulate_quorum_loss(o: &mut Observation) {
     }
 }
 
-/// A supervisor that does not run today does not run then: monit remembers what it is not to watch.
+/// Simulates a reboot. A supervisor that is stopped now stays stopped, because monit persists the unmonitored state.
 fn simulate_restart(o: &mut Observation) {
     if let (Some(_), PositionStatus::Known { source, .. }) = (o.process.take(), &mut o.position_status) {
         *source = PositionSource::WsrepRecover;

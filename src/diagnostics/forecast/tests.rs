@@ -1,4 +1,5 @@
-//! Cases, one a line, and pages in `spec/golden/forecast`: `GOLDEN=write cargo test forecast` writes those anew.
+//! Table tests of the forecast, and golden tests against `spec/golden/forecast`. Regenerate the golden files with
+//! `GOLDEN=write cargo test forecast`.
 
 use galera::garbd_log::GarbdComponent;
 use galera::table_test::check_all_rows;
@@ -20,7 +21,8 @@ use super::*;
 #[derive(Clone)]
 struct TestTopology(ClusterTopology, Vec<PeerStatus>);
 
-/// A member in each of these zones. The first `serving` of them serve, and were asked one after the other.
+/// Builds a cluster with one member per entry of `zones`. The first `serving` members are Synced, with increasing
+/// seqnos as if polled one after another; the rest are unreachable.
 fn topology_in_zones(zones: &[u32], serving: u32) -> TestTopology {
     let (all, voters) = (u32::try_from(zones.len()).unwrap(), Vec::from_iter(0..serving));
     let mut cluster = cluster_of_size(all);
@@ -122,16 +124,22 @@ fn forecasts_impact_after_repair() {
         MemberBlocker::Unreachable(unreachable_peer(2).unreachable_reason().unwrap()),
     )]);
     let rows = [
-        (three_members(), VmPowerLoss, "mysql/0", KeepsQuorum, "two of three"),
-        (three_members(), AzPartition, "z1", KeepsQuorum, "the same"),
+        (three_members(), VmPowerLoss, "mysql/0", KeepsQuorum, "two of three keep quorum"),
+        (three_members(), AzPartition, "z1", KeepsQuorum, "two of three keep quorum in a partition"),
         (
             three_members(),
             TwoVmPowerLoss,
             "mysql/1 mysql/2",
             RecoversAutomatically(AutoRecoveryMethod::PcRecovery),
-            "who was asked first is not behind for that",
+            "the member polled first does not count as behind",
         ),
-        (three_members(), FullPartition, "", RecoversAutomatically(AutoRecoveryMethod::ComponentMerge), "all live"),
+        (
+            three_members(),
+            FullPartition,
+            "",
+            RecoversAutomatically(AutoRecoveryMethod::ComponentMerge),
+            "all members keep running",
+        ),
         (
             three_members(),
             TotalPowerLoss,
@@ -139,13 +147,19 @@ fn forecasts_impact_after_repair() {
             RecoversAutomatically(AutoRecoveryMethod::PcRecovery),
             "all have the saved view",
         ),
-        (three_members(), TotalPowerAndDiskLoss, "mysql/1", emptied, "it may have been ahead"),
+        (
+            three_members(),
+            TotalPowerAndDiskLoss,
+            "mysql/1",
+            emptied,
+            "the member that lost its disk may have been ahead",
+        ),
         (
             three_members().map_members(with_errand_recovery),
             TotalPowerLoss,
             "",
             RecoversAutomatically(AutoRecoveryMethod::PcRecovery),
-            "that is no bootstrap",
+            "PC recovery does not need the errand",
         ),
         (
             three_members().map_members(with_errand_recovery),
@@ -159,30 +173,30 @@ fn forecasts_impact_after_repair() {
             TotalPowerLoss,
             "",
             StaysDown(RecoveryObstacle::Maintenance),
-            "nothing starts",
+            "maintenance mode blocks the restart",
         ),
         (
             three_members().map_members(Observation::in_maintenance),
             FullPartition,
             "",
             RecoversAutomatically(AutoRecoveryMethod::ComponentMerge),
-            "Galera asks nobody",
+            "Galera merges components even in maintenance mode",
         ),
         (
             three_members().map_member(1, Observation::without_supervisor),
             TotalPowerLoss,
             "",
             StaysDown(RecoveryObstacle::NoSupervisor),
-            "unmonitored",
+            "an unmonitored supervisor stays stopped",
         ),
         (
             topology_in_zones(&[1, 2, 1], 3),
             AzPowerLoss,
             "z1",
             RecoversAutomatically(AutoRecoveryMethod::PcRecovery),
-            "most votes are there",
+            "the failed AZ has the majority",
         ),
-        (topology_in_zones(&[1, 2, 1], 3), AzPartition, "z1", KeepsQuorum, "and go on there"),
+        (topology_in_zones(&[1, 2, 1], 3), AzPartition, "z1", KeepsQuorum, "the partitioned AZ keeps quorum"),
         (
             topology_in_zones(&[1, 2, 1, 2], 4),
             AzPartition,
@@ -191,43 +205,55 @@ fn forecasts_impact_after_repair() {
             "half is no quorum",
         ),
         (topology_in_zones(&[1, 2, 3, 1, 2], 5), TwoVmPowerLoss, "mysql/0 mysql/1", KeepsQuorum, "three of five"),
-        (topology_in_zones(&[1, 2, 3, 1, 2], 3), VmPowerLoss, "mysql/0", KeepsQuorum, "the quorum is of today's view"),
+        (
+            topology_in_zones(&[1, 2, 3, 1, 2], 3),
+            VmPowerLoss,
+            "mysql/0",
+            KeepsQuorum,
+            "quorum is computed from the current view",
+        ),
         (
             topology_in_zones(&[1, 2, 3], 2),
             TotalPowerLoss,
             "",
             RecoversAutomatically(AutoRecoveryMethod::PcRecovery),
-            "who is missing was not in the view",
+            "the missing member was not in the view",
         ),
         (
             lags,
             TotalPowerLoss,
             "",
             StaysDown(RecoveryObstacle::BootstrapRefused(unknown)),
-            "but may have what those had not applied",
+            "the missing member may have commits that the others had not applied",
         ),
         (
             topology_in_zones(&[1], 1),
             VmPowerLoss,
             "mysql/0",
             RecoversAutomatically(AutoRecoveryMethod::PcRecovery),
-            "alone",
+            "single member",
         ),
-        (topology_in_zones(&[1], 1), DiskLoss, "mysql/0", BootstrapsEmpty, "nobody remembers a cluster"),
+        (
+            topology_in_zones(&[1], 1),
+            DiskLoss,
+            "mysql/0",
+            BootstrapsEmpty,
+            "no member has state from an earlier cluster",
+        ),
         (two_members_and_arbitrator("z3"), AzPowerLoss, "z1", KeepsQuorum, "the arbitrator votes"),
         (
             two_members_and_arbitrator("z1"),
             AzPowerLoss,
             "z1",
             RecoversAutomatically(AutoRecoveryMethod::Bootstrap),
-            "not where it fails with the member",
+            "the arbitrator fails together with the member",
         ),
         (
             two_members_and_arbitrator("z3"),
             TotalPowerLoss,
             "",
             RecoversAutomatically(AutoRecoveryMethod::Bootstrap),
-            "it saves no view",
+            "the arbitrator saves no view, so PC recovery is impossible",
         ),
         (
             members_and_arbitrator(1, "z2"),
@@ -241,7 +267,7 @@ fn forecasts_impact_after_repair() {
             TotalPowerLoss,
             "",
             StaysDown(RecoveryObstacle::ErrandRequired),
-            "so this is a bootstrap",
+            "the bootstrap after losing the arbitrator needs the errand",
         ),
     ];
     check_all_rows(rows, |(topology, kind, targets, impact, description)| {
@@ -272,32 +298,38 @@ fn forecasts_rejoin_method() {
             FailureKind::VmPowerLoss,
             "mysql/2",
             RejoinMethod::Ist,
-            "who was asked last is not ahead for that",
+            "the member polled last does not count as ahead",
         ),
-        (three_members().map_members(donor), FailureKind::VmPowerLoss, "mysql/2", RejoinMethod::Ist, "a backup ends"),
+        (
+            three_members().map_members(donor),
+            FailureKind::VmPowerLoss,
+            "mysql/2",
+            RejoinMethod::Ist,
+            "a running backup will have finished",
+        ),
         (
             three_members().map_member(2, copied),
             FailureKind::VmPowerLoss,
             "mysql/2",
             RejoinMethod::Sst,
-            "its last copy is not on disk yet",
+            "the last SST is not fsynced yet",
         ),
-        (three_members(), FailureKind::DiskLoss, "mysql/2", RejoinMethod::Sst, "it has nothing"),
+        (three_members(), FailureKind::DiskLoss, "mysql/2", RejoinMethod::Sst, "the new disk is empty"),
         (
             maintained(),
             FailureKind::DiskLoss,
             "mysql/2",
             RejoinMethod::Blocked(RecoveryObstacle::Maintenance),
-            "the others tell it",
+            "the member learns of maintenance mode from its peers",
         ),
-        (maintained(), FailureKind::AzPartition, "z3", RejoinMethod::Ist, "it lives"),
         (
-            topology_in_zones(&[1, 1, 2], 3),
+            maintained(),
             FailureKind::AzPartition,
-            "z1",
+            "z3",
             RejoinMethod::Ist,
-            "the smaller side comes back",
+            "a member that keeps running rejoins despite maintenance mode",
         ),
+        (topology_in_zones(&[1, 1, 2], 3), FailureKind::AzPartition, "z1", RejoinMethod::Ist, "the minority rejoins"),
     ];
     check_all_rows(rows, |(topology, kind, targets, method, description)| {
         assert_eq!(topology.find_case(kind, targets).rejoins, [(member(2).name, method)], "{description}")
@@ -308,20 +340,20 @@ fn forecasts_rejoin_method() {
 fn forecasts_commit_loss() {
     let unknown_sync = |o: Observation| o.with(|o| o.capacity.flushes_log_at_commit = None);
     let rows = [
-        (three_members(), FailureKind::TotalPowerLoss, "", None, "all are synced"),
+        (three_members(), FailureKind::TotalPowerLoss, "", None, "all members flush at commit"),
         (
             three_members().map_member(1, with_unsynced_commits),
             FailureKind::TotalPowerLoss,
             "",
             Some(CommitLossRisk::NotSynced),
-            "that one may be the writer",
+            "the member that does not flush may be the writer",
         ),
         (
             three_members().map_member(1, unknown_sync),
             FailureKind::TotalPowerLoss,
             "",
             Some(CommitLossRisk::NotSynced),
-            "what is not known is not promised",
+            "an unknown flush setting counts as unsafe",
         ),
         (
             three_members().map_members(with_unsynced_commits),
@@ -335,42 +367,42 @@ fn forecasts_commit_loss() {
             FailureKind::TwoVmPowerLoss,
             "mysql/0 mysql/1",
             None,
-            "it keeps what it has",
+            "the member that does not flush keeps running",
         ),
         (
             three_members().map_members(with_unsynced_commits),
             FailureKind::DiskLoss,
             "mysql/0",
             None,
-            "a quorum has all",
+            "a partition with quorum has every commit",
         ),
         (
             topology_in_zones(&[1, 2], 2),
             FailureKind::DiskLoss,
             "mysql/0",
             Some(CommitLossRisk::NotApplied),
-            "one of two is none",
+            "one of two members has no quorum",
         ),
         (
             two_members_and_arbitrator("z3").map_members(with_unsynced_commits),
             FailureKind::TwoVmPowerLoss,
             "mysql/0 mysql/1",
             Some(CommitLossRisk::NotSynced),
-            "this one has none",
+            "the surviving arbitrator has no data",
         ),
         (
             three_members(),
             FailureKind::TotalPowerAndDiskLoss,
             "mysql/0",
             Some(CommitLossRisk::NotApplied),
-            "others apply later",
+            "the other members apply commits later",
         ),
         (
             topology_in_zones(&[1, 2, 3], 1),
             FailureKind::DiskLoss,
             "mysql/0",
             Some(CommitLossRisk::OnlyCopy),
-            "it serves alone",
+            "the only serving member loses its disk",
         ),
     ];
     check_all_rows(rows, |(topology, kind, targets, loss, description)| {
@@ -382,7 +414,7 @@ fn forecasts_commit_loss() {
 fn recommends_changes_in_priority_order() {
     let waited = |o: Observation| o.with(|o| o.journal_stats.longest_peer_absence_secs = Some(3600));
     let rows = [
-        (three_members(), vec![], "nothing"),
+        (three_members(), vec![], "nothing to improve"),
         (
             topology_in_zones(&[1], 1).map_members(with_errand_recovery),
             vec![Recommendation::DeployThreeVoters],
@@ -391,14 +423,14 @@ fn recommends_changes_in_priority_order() {
         (
             two_members_and_arbitrator("z3").map_members(with_errand_recovery),
             vec![Recommendation::EnableAutoRecovery],
-            "here some do",
+            "some failures need the errand",
         ),
-        (topology_in_zones(&[1, 2, 3], 2), vec![Recommendation::RejoinMissingVoters], "the zones are right"),
-        (topology_in_zones(&[1, 2], 2), vec![Recommendation::DeployThreeVoters], "two"),
+        (topology_in_zones(&[1, 2, 3], 2), vec![Recommendation::RejoinMissingVoters], "the AZ placement is correct"),
+        (topology_in_zones(&[1, 2], 2), vec![Recommendation::DeployThreeVoters], "two members"),
         (
             topology_in_zones(&[1, 2, 1], 3).map_members(with_unsynced_commits),
             vec![Recommendation::SyncCommits, Recommendation::SpreadAcrossAzs],
-            "commits first",
+            "protecting commits comes first",
         ),
         (three_members().map_members(Observation::in_maintenance), vec![Recommendation::EndMaintenance], "maintenance"),
         (
@@ -406,22 +438,22 @@ fn recommends_changes_in_priority_order() {
             vec![Recommendation::StartSupervisor],
             "unmonitored",
         ),
-        (three_members().map_members(with_write_volume(0)), vec![], "the gcache lasts for ever"),
-        (three_members().map_members(with_write_volume(512)), vec![], "for half an hour"),
+        (three_members().map_members(with_write_volume(0)), vec![], "without writes the IST window is unlimited"),
+        (three_members().map_members(with_write_volume(512)), vec![], "the IST window is 30 minutes"),
         (
             three_members().map_members(with_write_volume(513)),
             vec![Recommendation::IncreaseGcache(1026 << 20, 3600)],
-            "for less",
+            "the IST window is under 30 minutes",
         ),
         (
             topology_in_zones(&[1], 1).map_members(with_write_volume(513)),
             vec![Recommendation::DeployThreeVoters],
-            "one alone gives no IST",
+            "a single member needs no IST window",
         ),
         (
             three_members().map_member(1, waited),
             vec![Recommendation::IncreaseGcache(1200 << 20, 7200)],
-            "for less than a member was away",
+            "the IST window is shorter than a recent outage",
         ),
     ];
     check_all_rows(rows, |(topology, expected, description)| {
@@ -437,16 +469,20 @@ fn sst_duration_is_estimated_from_last_sst() {
         }
     };
     let rows = [
-        (three_members(), 424, "by its size"),
+        (three_members(), 424, "estimated from the data size"),
         (three_members().map_member(0, took(1, 10 << 10, 1015)), 2015, "the data has doubled"),
         (
             three_members().map_member(0, took(2, 20 << 10, 60)).map_member(1, took(1, 20 << 10, 900)),
             60,
-            "the last one",
+            "the most recent SST is used",
         ),
-        (three_members().map_member(0, took(1, 480, 30)), 430, "a small one tells no pace"),
-        (three_members().map_member(0, took(1, 1 << 10, 35)), 415, "one of a GiB does"),
-        (three_members().map_member(0, took(1, 10 << 10, 20)), 30, "at least half of a quick one was copying"),
+        (three_members().map_member(0, took(1, 480, 30)), 430, "a small SST does not determine the rate"),
+        (three_members().map_member(0, took(1, 1 << 10, 35)), 415, "an SST of 1 GiB determines the rate"),
+        (
+            three_members().map_member(0, took(1, 10 << 10, 20)),
+            30,
+            "at least half of a quick SST counts as transfer time",
+        ),
     ];
     check_all_rows(rows, |(topology, seconds, description)| {
         assert_eq!(topology.run_forecast().transfers.sst_duration_secs(), Some(seconds), "{description}")
@@ -460,15 +496,20 @@ fn forecasts_bosh_restart_order_and_drain_refusal() {
     let mut out_first = topology_in_zones(&[1, 2, 3], 2);
     out_first.0.members.iter_mut().for_each(|m| m.bootstrap = m.index == 2);
     let rows = [
-        (topology_in_zones(&[2, 3, 1, 2, 1], 5), vec![0, 3, 2, 4, 1], None, "the first one's zone, then zones by name"),
-        (topology_in_zones(&[1, 2, 3], 2), vec![0, 1, 2], Some(0), "it would leave one alone"),
+        (
+            topology_in_zones(&[2, 3, 1, 2, 1], 5),
+            vec![0, 3, 2, 4, 1],
+            None,
+            "the bootstrap instance's AZ first, then AZs by name",
+        ),
+        (topology_in_zones(&[1, 2, 3], 2), vec![0, 1, 2], Some(0), "the drain would leave a single member"),
         (
             topology_in_zones(&[1, 2, 3], 2).map_members(Observation::in_maintenance),
             vec![0, 1, 2],
             None,
-            "a person answers for it",
+            "in maintenance mode the operator is responsible",
         ),
-        (out_first, vec![2, 0, 1], None, "its restart may mend the one that is out"),
+        (out_first, vec![2, 0, 1], None, "the restart may repair the missing member"),
     ];
     let name = |n| member(n).name;
     check_all_rows(rows, |(topology, order, refuses, description)| {
@@ -485,7 +526,7 @@ fn forecast_is_unavailable_without_known_baseline() {
     let ignores = |o: Observation| o.with_wsrep(|w| w.quorum_override_options = vec!["pc.ignore_sb".into()]);
     let joins = |o: Observation| o.with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining);
     let rows = [
-        (topology_in_zones(&[1, 2, 3], 0), ForecastUnavailable::NoSinglePrimary, "nobody is seen"),
+        (topology_in_zones(&[1, 2, 3], 0), ForecastUnavailable::NoSinglePrimary, "no member is reachable"),
         (
             topology_in_zones(&[1, 2, 3], 2).with_third_member(reachable(primary_member(2, 9, &[2]))),
             ForecastUnavailable::NoSinglePrimary,
@@ -494,16 +535,24 @@ fn forecast_is_unavailable_without_known_baseline() {
         (
             three_members().with_third_member(refusing_peer(2)),
             ForecastUnavailable::VotesUnknown,
-            "one votes, and its agent is down",
+            "a voting member's agent is down",
         ),
-        (three_members().map_member(2, joins), ForecastUnavailable::VotesUnknown, "one votes without its data"),
+        (
+            three_members().map_member(2, joins),
+            ForecastUnavailable::VotesUnknown,
+            "a voting member has incomplete data",
+        ),
         (
             three_members().map_member(2, |o| o.with_saved_view(saved_view(2, 5, &[0, 1, 2]))),
             ForecastUnavailable::VotesUnknown,
-            "the view changes",
+            "the view is changing",
         ),
-        (three_members().map_member(1, ignores), ForecastUnavailable::QuorumIgnored, "a cut would split it"),
-        (topology_in_zones(&[1; 16], 16), ForecastUnavailable::TooManyMembers(15), "too many pairs"),
+        (
+            three_members().map_member(1, ignores),
+            ForecastUnavailable::QuorumIgnored,
+            "a partition would cause a split brain",
+        ),
+        (topology_in_zones(&[1; 16], 16), ForecastUnavailable::TooManyMembers(15), "too many members"),
     ];
     check_all_rows(rows, |(topology, expected, description)| {
         assert_eq!(forecast_failures(&topology.0, &topology.1), Err(expected), "{description}")
@@ -515,9 +564,9 @@ fn counts_voters_and_az_partitions() {
     let unreachable = ArbitratorPoll { name: "arbitrator/0".into(), status: None, unreachable_reason: None };
     let two = topology_in_zones(&[1, 2], 2).map_members(|o| o.with(|o| o.arbitrators = vec![unreachable.clone()]));
     let rows = [
-        (two_members_and_arbitrator("z3"), 3, 3, "each has its zone"),
+        (two_members_and_arbitrator("z3"), 3, 3, "one voter per AZ"),
         (TestTopology(two_members_and_arbitrator("z3").0, two.1), 2, 3, "the arbitrator is down"),
-        (topology_in_zones(&[1; 15], 15), 15, 0, "as many as are forecast, and no other zone"),
+        (topology_in_zones(&[1; 15], 15), 15, 0, "maximum cluster size, all in one AZ"),
     ];
     check_all_rows(rows, |(TestTopology(cluster, peers), votes, cuts, description)| {
         let baseline = ForecastBaseline::from_peers(&cluster, &peers).unwrap();

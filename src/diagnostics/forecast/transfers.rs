@@ -1,29 +1,29 @@
-//! For how long a member may be away and still get an IST, and how long an SST takes.
+//! Estimates how long a member can be down and still rejoin by IST, and how long an SST takes.
 
 use protocol::types::capacity::WriteRate;
 use protocol::types::journal_stats::SstMeasurement;
 
 use super::baseline::ForecastBaseline;
 
-/// Bytes a second: mariabackup over 500 Mbit/s (`docs/measured.md`).
+/// Assumed SST throughput, measured with mariabackup over a 500 Mbit/s link (`docs/measured.md`).
 pub const SST_BYTES_PER_SEC: u64 = 50 << 20;
-/// Seconds, whatever the size: the donor's script sleeps for ten, and the server starts.
+/// Fixed cost of an SST of any size: the donor's script sleeps for ten seconds, and the server has to start.
 const SST_OVERHEAD_SECS: u64 = 15;
-/// A smaller copy is mostly that, and tells no pace.
+/// Smallest SST from which throughput is derived. The duration of a smaller one is mostly fixed overhead.
 const MIN_SST_SAMPLE_BYTES: u64 = 1 << 30;
 
-/// What that is told by. Each is none while no member has measured it.
+/// Measurements from which the IST window and SST duration are estimated. A field is `None` until a member reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct StateTransferEstimate {
-    /// The smallest gcache: any member may be the only donor.
+    /// Size of the smallest gcache, because any member may be the only available donor.
     pub gcache_bytes: Option<u64>,
-    /// By the member that has counted for the longest time: all get the same write-sets.
+    /// Write volume from the member with the longest measurement window. All members receive the same write-sets.
     pub write_volume: Option<WriteRate>,
-    /// The largest copy.
+    /// Size of the largest data directory.
     pub data_bytes: Option<u64>,
-    /// The last SST that any member received.
+    /// The most recent SST that any member received.
     pub last_sst: Option<SstMeasurement>,
-    /// Seconds for which a member was away, at most, within the last 30 days.
+    /// Longest outage of any member within the last 30 days.
     pub longest_downtime_secs: Option<u64>,
 }
 
@@ -42,12 +42,12 @@ impl StateTransferEstimate {
         }
     }
 
-    /// The IST window; none also where nothing is written.
+    /// Returns how long a member can be down and still rejoin by IST. `None` if not measured or if there are no writes.
     pub fn ist_window_secs(&self) -> Option<u64> {
         self.write_volume?.secs_to_fill_gcache(self.gcache_bytes?)
     }
 
-    /// About how long an SST takes.
+    /// Estimates the duration of an SST from the data size and the last measured SST. `None` if the size is unknown.
     pub fn sst_duration_secs(&self) -> Option<u64> {
         let bytes = self.data_bytes?;
         Some(match self.last_sst {

@@ -1,4 +1,5 @@
-//! How maintenance ends: what would happen by itself then, and whether that is nothing (H9).
+//! Predicts the automatic actions that ending maintenance mode would trigger, and decides whether it can end without an
+//! operator's confirmation.
 
 #[cfg(test)]
 pub mod tests;
@@ -19,12 +20,10 @@ use crate::diagnosis::{
     ClusterCode, ClusterFinding, Diagnosis, MemberCode, MemberDiagnosis, diagnose, is_member_healthy,
 };
 
-/// What a member would do by itself.
+/// An automatic action that maintenance mode currently blocks, and the member that would perform it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeferredMemberAction {
-    /// The member.
     pub member: String,
-    /// What.
     pub action: DeferredAction,
 }
 
@@ -34,14 +33,14 @@ impl fmt::Display for DeferredMemberAction {
     }
 }
 
-/// What a member would do by itself.
+/// An action that a supervisor would take as soon as maintenance mode ends.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeferredAction {
-    /// Start, in this way.
+    /// Start `mariadbd` according to this decision.
     Start(StartDecision),
-    /// Bring the cluster back on this proof.
+    /// Bootstrap the cluster with this proof.
     Bootstrap(BootstrapProof),
-    /// Stop its `mariadbd`, and decide anew: others went on without it.
+    /// Stop the non-primary `mariadbd` and re-evaluate, because the listed members formed a newer primary component.
     Restart(NewerPrimaryMembers),
 }
 
@@ -49,37 +48,19 @@ impl fmt::Display for DeferredAction {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             DeferredAction::Start(start) => start.fmt(f),
-            DeferredAction::Bootstrap(proof) => write!(f, "bring the cluster back: {proof}"),
-            DeferredAction::Restart(others) => write!(f, "stop its mariadbd, and decide again: {others}"),
+            DeferredAction::Bootstrap(proof) => write!(f, "recover the cluster: {proof}"),
+            DeferredAction::Restart(others) => write!(f, "stop mariadbd and re-evaluate: {others}"),
         }
     }
 }
 
-/// Who ended a maintenance, where no person did. It travels as the sentence that it is in `words`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum MaintenanceEndedBy {
-    /// Its time is over, and all is well.
-    Expiry,
-}
-
-impl fmt::Display for MaintenanceEndedBy {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            MaintenanceEndedBy::Expiry => f.write_str("its time being over, with all well and nothing to do"),
-        }
-    }
-}
-
-/// Why a maintenance may not end without anybody deciding.
+/// Reason why maintenance mode cannot end without an operator's confirmation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MaintenanceExitRefused {
-    /// The cluster is not well.
     ClusterUnhealthy(Box<ClusterFinding>),
-    /// The member is not well.
     MemberUnhealthy(Box<MemberDiagnosis>),
-    /// There is no member of this name.
     UnknownMember(String),
-    /// Something would happen.
+    /// Ending maintenance mode would trigger this automatic action.
     ActionPending(Box<DeferredMemberAction>),
 }
 
@@ -90,13 +71,13 @@ impl fmt::Display for MaintenanceExitRefused {
             MaintenanceExitRefused::MemberUnhealthy(member) => {
                 write!(f, "{}: {}: {}", member.name, member.code, member.message())
             }
-            MaintenanceExitRefused::UnknownMember(name) => write!(f, "{name}: it is not one of the members"),
+            MaintenanceExitRefused::UnknownMember(name) => write!(f, "{name} is not a member of this cluster"),
             MaintenanceExitRefused::ActionPending(planned) => planned.fmt(f),
         }
     }
 }
 
-/// What members would do by themselves if this scope were not in maintenance: the same decisions that they make.
+/// Returns the actions that members would take if maintenance mode ended for `scope`, using the supervisors' own rules.
 pub fn predict_deferred_actions(
     cluster: &ClusterTopology,
     auto_recovery: AutoRecovery,
@@ -151,7 +132,8 @@ fn deferred_action(
     }
 }
 
-/// Whether this scope's maintenance may end without anybody deciding: all is well, and nothing would happen.
+/// Checks that maintenance mode can end for `scope` without confirmation: the cluster or member must be healthy, and no
+/// automatic action may be pending.
 pub fn check_maintenance_exit(
     scope: &MaintenanceScope,
     diagnosis: &Diagnosis,
@@ -173,8 +155,10 @@ pub fn check_maintenance_exit(
     deferred.first().map_or(Ok(()), |first| Err(MaintenanceExitRefused::ActionPending(Box::new(first.clone()))))
 }
 
-/// What is over by itself: a maintenance whose time has come while all is well, and what was left undone by
-/// members that are well again. The notices as they then are, none if nothing changes.
+/// Ends expired maintenance records if that is safe, and drops unfinished operations of members that are healthy again.
+///
+/// `now` is in Unix seconds. Returns the updated records, or `None` if nothing changed or a member's records are
+/// unreadable.
 pub fn expire_maintenance_records(
     cluster: &ClusterTopology,
     auto_recovery: AutoRecovery,
@@ -199,7 +183,7 @@ pub fn expire_maintenance_records(
             .is_ok()
         {
             updated.setting =
-                MaintenanceSetting::Off { ended_by: MaintenanceEndedBy::Expiry.to_string(), ended_at: now };
+                MaintenanceSetting::Off { ended_by: "expiry (healthy, no action pending)".to_owned(), ended_at: now };
         }
         if updated == *record {
             return records;

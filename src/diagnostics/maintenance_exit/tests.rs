@@ -1,3 +1,5 @@
+//! Tests of ending maintenance mode, on request and on expiry.
+
 use galera::table_test::check_all_rows;
 use protocol::fixtures::*;
 use protocol::types::auto_recovery::AutoRecovery;
@@ -22,7 +24,7 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
             &cluster_wide,
             "",
             true,
-            "all is well",
+            "healthy cluster",
         ),
         (
             vec![pair(0), pair(1), down_member(2, 9)],
@@ -43,14 +45,14 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
             &member_scope(2),
             "",
             true,
-            "one member, and it is well",
+            "maintenance of one healthy member",
         ),
         (
             vec![primary_member(0, 9, &[0, 1]), primary_member(1, 9, &[0, 1]), only_2(down_member(2, 9))],
             &member_scope(2),
             "mysql/2: join",
             false,
-            "one member, and it is down",
+            "maintenance of one member that is down",
         ),
         (
             vec![
@@ -64,7 +66,7 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
             &member_scope(2),
             "",
             false,
-            "the whole cluster's goes on, so nothing would happen, and it is not well",
+            "cluster-wide maintenance continues, so no action is pending, but the member is unhealthy",
         ),
     ];
     check_all_rows(rows, |(peers, scope, planned, ready, case)| {
@@ -75,8 +77,8 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
             messages.join("; ").contains(planned) && messages.is_empty() == planned.is_empty(),
             "{case}: {messages:?}"
         );
-        let verdict = check_maintenance_exit(scope, &diagnose(&cluster_of_size(3), &peers), &plan);
-        assert_eq!(verdict.is_ok(), ready, "{case}: {verdict:?}");
+        let result = check_maintenance_exit(scope, &diagnose(&cluster_of_size(3), &peers), &plan);
+        assert_eq!(result.is_ok(), ready, "{case}: {result:?}");
     });
 }
 
@@ -94,17 +96,22 @@ fn expired_maintenance_ends_only_if_the_cluster_is_healthy() {
         vec![reachable(pair(0)), reachable(pair(1)), reachable(down_member(2, 9))]
     };
     let rows = [
-        (peers(reachable(primary_of_three(2))), 8200, Some((false, 0)), "its time is over, and all is well"),
-        (peers(reachable(primary_of_three(2))), 8199, Some((true, 0)), "not yet; but what was left undone is done"),
-        (peers(unreachable_peer(2)), 9999, None, "one is not seen"),
+        (peers(reachable(primary_of_three(2))), 8200, Some((false, 0)), "expired, and the cluster is healthy"),
+        (
+            peers(reachable(primary_of_three(2))),
+            8199,
+            Some((true, 0)),
+            "not expired yet, but the unfinished operation is complete",
+        ),
+        (peers(unreachable_peer(2)), 9999, None, "one member is unreachable"),
         (pair(), 9999, None, "one is down, and would join"),
-        (peers(reachable(with_read_error(primary_of_three(2)))), 9999, None, "what one says cannot be read"),
+        (peers(reachable(with_read_error(primary_of_three(2)))), 9999, None, "one member's records are unreadable"),
     ];
     check_all_rows(rows, |(peers, now, expected, case)| {
         let found = expire_maintenance_records(&cluster_of_size(3), AutoRecovery::Provable, &peers, now);
         let record = found.as_ref().and_then(|n| n.for_scope(&MaintenanceScope::Cluster));
         assert_eq!(record.map(|n| (n.is_on(), n.unfinished.len())), expected, "{case}");
-        assert!(record.is_none_or(|n| n.revision == 2), "{case}: the newer word");
+        assert!(record.is_none_or(|n| n.revision == 2), "{case}: the revision must increase");
     });
 }
 

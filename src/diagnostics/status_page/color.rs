@@ -1,23 +1,20 @@
-//! Colour, where somebody looks.
+//! ANSI colors for terminal output.
 
 use crate::diagnosis::HealthClass;
 
-/// Whether there is colour: on a terminal, and not where `NO_COLOR` is set.
+/// Whether output uses ANSI colors. Callers choose `Ansi` on a terminal unless `NO_COLOR` is set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ColorMode {
-    /// Escape sequences of a terminal.
     Ansi,
-    /// Text alone.
     Plain,
 }
 
 impl ColorMode {
-    /// A heading.
     pub(super) fn style_heading(self, text: &str) -> String {
         self.apply_sgr("1", text)
     }
 
-    /// The verdict, in the colour of its class.
+    /// Colors `text` green, yellow or red according to the health class.
     pub(super) fn style_by_health(self, class: HealthClass, text: &str) -> String {
         match class {
             HealthClass::Healthy => self.apply_sgr("1;32", text),

@@ -1,25 +1,21 @@
-//! Who reaches whom: so that "it is not reached from here" and "nobody reaches it" differ (S5, S7, H10).
+//! Connectivity between members, which shows whether a member is unreachable from all peers or only from this VM.
 
 use protocol::types::observation::{PeerPortProbes, PeerStatus, PortProbe};
 use serde::Serialize;
 
-/// More columns do not fit a terminal; then only what is cut is told.
+/// Largest cluster whose connectivity matrix fits a terminal. For larger ones, only failed links are listed.
 const MAX_MATRIX_MEMBERS: usize = 7;
 
-/// What one member's connects to another met.
+/// Result of one member's TCP probes of another member's agent port and Galera port.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct PeerLink {
-    /// Who connected.
     pub from: String,
-    /// To whom.
     pub to: String,
-    /// What its agent's port did.
     pub agent_port: PortProbe,
-    /// What its group port did.
     pub galera_port: PortProbe,
 }
 
-/// All that is known.
+/// Returns the port probe results reported by all reachable members.
 pub fn collect_peer_links(peers: &[PeerStatus]) -> Vec<PeerLink> {
     let to_link = |from: &str, p: &PeerPortProbes| PeerLink {
         from: from.to_owned(),
@@ -36,14 +32,14 @@ pub fn collect_peer_links(peers: &[PeerStatus]) -> Vec<PeerLink> {
         .collect()
 }
 
-/// Among the members.
+/// Renders the connectivity between members as a one-line summary, a matrix, or a list of failed links.
 pub(super) fn render_peer_links(peers: &[PeerStatus]) -> Vec<String> {
     let links = collect_peer_links(peers);
     let is_open = |r: &&PeerLink| r.agent_port == PortProbe::Open && r.galera_port == PortProbe::Open;
     if links.is_empty() {
         Vec::new()
     } else if links.iter().all(|r| is_open(&r)) {
-        vec!["every reachable member reaches every other, agent and group port".to_owned()]
+        vec!["every reachable member reaches every other on the agent and Galera ports".to_owned()]
     } else if peers.len() <= MAX_MATRIX_MEMBERS {
         render_link_matrix(peers, &links)
     } else {
@@ -51,27 +47,27 @@ pub(super) fn render_peer_links(peers: &[PeerStatus]) -> Vec<String> {
     }
 }
 
-/// Who is reached only through another member. Why one is not reached at all is told with that member.
+/// Lists the members that are reachable only through a peer. Fully unreachable members are covered by their diagnosis.
 pub(super) fn render_relayed_members(peers: &[PeerStatus]) -> Vec<String> {
     peers.iter().filter_map(describe_relayed_member).collect()
 }
 
 fn describe_relayed_member(peer: &PeerStatus) -> Option<String> {
     let (name, relay) = (&peer.member.name, peer.relayed_by.as_ref()?);
-    Some(format!("here -> {name}: not reached; {relay} reaches it, and passed its word on"))
+    Some(format!("this VM -> {name}: not reachable; status relayed by {relay}"))
 }
 
 pub(super) fn describe_link(link: &PeerLink) -> String {
     let label = |probe| match probe {
         PortProbe::Open => "open",
         PortProbe::Refused => "refused",
-        PortProbe::NoResponse => "silent",
+        PortProbe::NoResponse => "no response",
     };
-    format!("agent {}, group port {}", label(link.agent_port), label(link.galera_port))
+    format!("agent {}, Galera port {}", label(link.agent_port), label(link.galera_port))
 }
 
-/// A row for who connects, a column for whom: agent's port, then group port. Instances are long names, and the
-/// columns carry their number in the table's rows.
+/// Renders a matrix with a row per probing member and a column per target. Each cell shows the agent port, then the
+/// Galera port. Columns are headed by the instance index, because full names are too wide.
 fn render_link_matrix(peers: &[PeerStatus], links: &[PeerLink]) -> Vec<String> {
     let width = peers.iter().map(|v| v.member.name.chars().count()).max().unwrap_or_default().max(4);
     let cell = |text: &str| format!("  {text:<7.7}");
@@ -91,7 +87,7 @@ fn render_link_matrix(peers: &[PeerStatus], links: &[PeerLink]) -> Vec<String> {
                 .collect();
         lines.push(format!("{:width$}{row}", from.member.name).trim_end().to_owned());
     }
-    lines.push("agent, then group port: ok, no (nobody listens), ?? (no answer), - not told".into());
+    lines.push("agent port, Galera port: ok, no (refused), ?? (no response), - (no data)".into());
     lines
 }
 

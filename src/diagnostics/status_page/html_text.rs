@@ -1,4 +1,4 @@
-//! What the page for a browser says besides. `agent/page.rs` has its markup.
+//! Labels and text of the HTML status page. The markup is in `app/agent/status_page.rs`.
 
 use galera::timestamp::Timestamp;
 use protocol::types::journal_stats::JournalStatsEntry;
@@ -7,31 +7,22 @@ use protocol::types::observation::{PeerStatus, PortProbe, SupervisorPhase};
 use super::{StatusPage, connectivity, tables};
 use crate::timeline::journal_text::describe_journal_event;
 
-/// The verdict.
 pub const STATE_HEADING: &str = "State";
-/// The advice.
 pub const ADVICE_HEADING: &str = "What to do";
-/// The lanes.
 pub const MEMBERS_HEADING: &str = "Members";
-/// The warnings.
 pub const WARNINGS_HEADING: &str = "Warnings";
-/// The forecast.
 pub const FORECAST_HEADING: &str = "What a failure would do now";
-/// The page of the terminal.
-pub const FULL_DIAGNOSIS_HEADING: &str = "The whole diagnosis";
-/// In a lane.
+pub const FULL_DIAGNOSIS_HEADING: &str = "Full diagnosis";
 pub const EVENTS_HEADING: &str = "Last events (UTC)";
-/// A link.
 pub const START_RELOAD_LABEL: &str = "Reload every 10 s";
-/// The link back.
 pub const STOP_RELOAD_LABEL: &str = "Stop reloading";
 
-/// From where and when.
+/// Returns the caption that states from which VM and at what time the cluster was polled.
 pub fn observer_caption(page: &StatusPage) -> String {
-    format!("Seen from {} at {}.", page.observer, humantime::format_rfc3339_seconds(page.observed_at))
+    format!("Polled from {} at {}.", page.observer, humantime::format_rfc3339_seconds(page.observed_at))
 }
 
-/// What a member tells of itself, each after its label.
+/// Returns the (label, value) rows of a member's card: AZ, Galera state, position, connectivity and current activity.
 pub fn member_detail_rows(peer: &PeerStatus) -> Vec<(&'static str, String)> {
     let mut rows = Vec::from_iter(peer.member.az.clone().map(|zone| ("AZ", zone)));
     let Some(observation) = peer.observation() else { return rows };
@@ -42,16 +33,18 @@ pub fn member_detail_rows(peer: &PeerStatus) -> Vec<(&'static str, String)> {
         .partition(|link| link.agent_port == PortProbe::Open && link.galera_port == PortProbe::Open);
     let reachable: Vec<String> = reachable.into_iter().map(|link| link.to).collect();
     rows.extend((!reachable.is_empty()).then(|| ("Reaches", reachable.join(", "))));
-    rows.extend(broken.iter().map(|link| ("Misses", format!("{}: {}", link.to, connectivity::describe_link(link)))));
+    rows.extend(
+        broken.iter().map(|link| ("Cannot reach", format!("{}: {}", link.to, connectivity::describe_link(link)))),
+    );
     let busy = observation
         .supervisor
         .status()
-        .filter(|link| link.phase != SupervisorPhase::Serving || observation.is_non_primary());
-    rows.extend(busy.map(|link| ("Now", link.detail.clone())));
+        .filter(|supervisor| supervisor.phase != SupervisorPhase::Serving || observation.is_non_primary());
+    rows.extend(busy.map(|supervisor| ("Now", supervisor.detail.clone())));
     rows
 }
 
-/// When, to the second, and what.
+/// Returns a journal entry's time, to the second, and its description. `None` if the timestamp is invalid.
 pub fn journal_event_row(entry: &JournalStatsEntry) -> Option<(String, String)> {
     Some((
         Timestamp::parse(&entry.at)?.to_rfc3339().get(..19)?.replace('T', " "),

@@ -1,4 +1,4 @@
-//! The same for programs: `docs/diagnose.schema.json` describes it, and a test holds it to that.
+//! JSON form of the status page. A test checks it against `docs/diagnose.schema.json`.
 
 use protocol::types::observation::{Observation, PeerStatus, PortProbe};
 use serde::Serialize;
@@ -8,10 +8,10 @@ use super::connectivity::{self, PeerLink};
 use super::most_advanced::{self, MostAdvancedPosition};
 use crate::diagnosis::Diagnosis;
 
-/// The form's number; it grows when a key goes or changes its meaning.
+/// Version of the JSON format. Increment it if a key is removed or changes its meaning.
 const SCHEMA_VERSION: u32 = 1;
 
-/// What `galera-ctl diagnose --json` prints.
+/// The JSON document printed by `galera-ctl diagnose --json`.
 #[derive(Debug, Serialize)]
 pub struct StatusDocument<'a> {
     schema: u32,
@@ -25,7 +25,7 @@ pub struct StatusDocument<'a> {
     members: Vec<MemberStatusJson<'a>>,
 }
 
-/// What was seen of one member.
+/// A member's identity and raw poll result in the JSON document.
 #[derive(Debug, Serialize)]
 struct MemberStatusJson<'a> {
     name: &'a str,
@@ -39,7 +39,6 @@ struct MemberStatusJson<'a> {
 }
 
 impl<'a> StatusDocument<'a> {
-    /// Of what is on a page.
     pub fn from_page(page: &StatusPage<'a>) -> StatusDocument<'a> {
         StatusDocument {
             schema: SCHEMA_VERSION,

@@ -1,5 +1,8 @@
-//! All of a diagnosis on a page, for somebody who was woken: what is wrong, what to do (what happens automatically,
-//! what to do first, the last resort, what never to do), since when, who has the newest data. Then the facts.
+//! Renders a full diagnosis for an on-call operator: what is wrong, what to do, since when, and which member has the
+//! newest data, followed by the supporting facts.
+//!
+//! `tables`, `connectivity` and `most_advanced` render individual sections. [`summary`] is the short form for
+//! `galera-ctl status`; [`json`] and [`html_text`] serve the other output formats.
 
 mod color;
 mod connectivity;
@@ -27,23 +30,19 @@ use crate::diagnosis::{
     ClusterCode, ClusterEvidence, Diagnosis, DiagnosisConfidence, MemberCode, MemberDiagnosis, MemberEvidence,
 };
 
-/// What a page is made of.
+/// Input of the full status page: a diagnosis and the poll results from which it was made.
 #[derive(Debug)]
 pub struct StatusPage<'a> {
-    /// The cluster's name.
     pub cluster: &'a str,
-    /// From where it was looked.
+    /// Name of the instance that polled the members.
     pub observer: &'a str,
-    /// When.
     pub observed_at: SystemTime,
-    /// What was concluded.
     pub diagnosis: &'a Diagnosis,
-    /// What was seen.
     pub peers: &'a [PeerStatus],
 }
 
 impl StatusPage<'_> {
-    /// The text, at most 80 columns wide except where a word is longer.
+    /// Renders the page as text, wrapped at 80 columns except for words that are longer.
     pub fn render(&self, color: ColorMode) -> String {
         let diagnosis = self.diagnosis;
         let mut page = color.style_by_health(diagnosis.class, &wrap_indented("", &self.title()));
@@ -67,7 +66,7 @@ impl StatusPage<'_> {
         section("Arbitrators", &wrap_sentences(self.arbitrator_lines()));
         section("Disks", &indent_lines(tables::render_disk_table(self.peers)));
         section(
-            "Who reaches whom",
+            "Connectivity",
             &[
                 indent_lines(connectivity::render_peer_links(self.peers)),
                 wrap_sentences(connectivity::render_relayed_members(self.peers)),
@@ -79,7 +78,7 @@ impl StatusPage<'_> {
         page
     }
 
-    /// Who diverged from the others, with numbers that the others have for something else.
+    /// Returns the members whose data has diverged, so that their seqnos are not comparable with the others'.
     fn diverged_members(&self) -> Vec<&str> {
         let split = matches!(self.diagnosis.code, ClusterCode::SplitBrain | ClusterCode::DivergentHistories);
         let diverged = self.diagnosis.members.iter().filter(|m| split || m.code == MemberCode::AheadOfCluster);
@@ -107,16 +106,17 @@ impl StatusPage<'_> {
     fn problem_lines(&self) -> Vec<String> {
         let diagnosis = self.diagnosis;
         let confidence_line = (diagnosis.confidence != DiagnosisConfidence::Certain)
-            .then(|| format!("How sure: {}", diagnosis.confidence));
+            .then(|| format!("Confidence: {}", diagnosis.confidence));
         let mut lines = wrap_sentences(std::iter::once(diagnosis.finding.to_string()).chain(confidence_line));
-        // What has a section of its own below is not said twice.
+        // Skip evidence that a later section shows.
         let shown_below = |evidence: &&ClusterEvidence| match evidence {
             ClusterEvidence::UnhealthyMember(_)
             | ClusterEvidence::MemberPosition(..)
             | ClusterEvidence::UnreachableMember(..)
             | ClusterEvidence::LinkDown(_) => true,
             ClusterEvidence::ErrorLogLine(member, line) => {
-                let is_same_line = |evidence: &MemberEvidence| matches!(evidence, MemberEvidence::ErrorLogLine(same, _) if same == line);
+                let is_same_line =
+                    |e: &MemberEvidence| matches!(e, MemberEvidence::ErrorLogLine(same, _) if same == line);
                 diagnosis.members.iter().any(|m| {
                     m.name == *member && m.code != MemberCode::MemberOk && m.additional_evidence().any(is_same_line)
                 })
@@ -149,7 +149,7 @@ impl StatusPage<'_> {
         }])
     }
 
-    /// What the members heard of each; the word of one that it votes with counts first.
+    /// Returns one line per arbitrator. If members' reports differ, one that shows the arbitrator voting is preferred.
     fn arbitrator_lines(&self) -> Vec<String> {
         let mut reports: Vec<&ArbitratorPoll> = self
             .peers
@@ -171,7 +171,7 @@ impl StatusPage<'_> {
 
     fn unhealthy_member_lines(&self) -> Vec<String> {
         let unhealthy = self.diagnosis.members.iter().filter(|m| m.code != MemberCode::MemberOk);
-        // Where they stand, and who reaches them, have sections of their own.
+        // Positions and connectivity have their own sections.
         let shown_above = |evidence: &MemberEvidence| {
             matches!(
                 evidence,

@@ -1,4 +1,4 @@
-//! Who has the newest data, and how do we know?
+//! Determines which members have the most advanced position, and how that position is known.
 
 use std::collections::BTreeMap;
 
@@ -9,38 +9,32 @@ use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::position_status::{PositionSource, PositionStatus};
 use serde::Serialize;
 
-/// The furthest of one history. Positions of two histories are never compared.
+/// Highest known position for one state UUID. Positions with different state UUIDs are never compared.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MostAdvancedPosition {
-    /// The history.
     pub state_uuid: Uuid,
-    /// The highest sequence number that is known in it.
     pub seqno: u64,
-    /// Who has it, and how that is known.
+    /// Members that are at this position.
     pub members: Vec<MostAdvancedMember>,
-    /// By how much each of the others is behind.
+    /// Members with the same state UUID and a lower seqno.
     pub behind: Vec<LaggingMember>,
 }
 
-/// A member and how its position is known.
+/// A member at the most advanced position, with a description of how its position was determined.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct MostAdvancedMember {
-    /// The member.
     pub name: String,
-    /// How its position is known.
     pub position_source: String,
 }
 
-/// A member that is behind.
+/// A member that is behind the most advanced position, and by how many transactions.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct LaggingMember {
-    /// The member.
     pub name: String,
-    /// By so many transactions.
     pub transactions: u64,
 }
 
-/// The furthest of each history that is seen.
+/// Returns the most advanced position for each state UUID among the reachable members.
 pub fn most_advanced_positions(peers: &[PeerStatus]) -> Vec<MostAdvancedPosition> {
     let mut by_uuid: BTreeMap<Uuid, Vec<(&Observation, Position, PositionSource)>> = BTreeMap::new();
     for observation in peers.iter().filter_map(PeerStatus::observation) {
@@ -69,7 +63,7 @@ fn most_advanced_for_uuid(
     MostAdvancedPosition { state_uuid, seqno, members: known.collect(), behind: behind.collect() }
 }
 
-/// A member whose position is not known, but not to be below the furthest of this history.
+/// Describes a member whose position is unknown but whose upper bound exceeds `newest`; otherwise returns `None`.
 fn describe_if_possibly_ahead(peer: &PeerStatus, newest: &MostAdvancedPosition) -> Option<String> {
     match &peer.observation()?.position_status {
         PositionStatus::Unknown { upper_bound: Some(upper_bound), .. } => {
@@ -80,19 +74,19 @@ fn describe_if_possibly_ahead(peer: &PeerStatus, newest: &MostAdvancedPosition) 
     }
 }
 
-/// How a position is known, for somebody who has to trust it.
+/// Describes how a position was determined, so that an operator can judge its reliability.
 fn describe_position_source(source: PositionSource) -> String {
     let reason = match source {
-        PositionSource::LiveSql => "its server says so",
+        PositionSource::LiveSql => "reported by the running server",
         PositionSource::CleanShutdown => "read from grastate.dat",
         PositionSource::WsrepRecover => "found in InnoDB by --wsrep-recover",
-        PositionSource::StartArgument => "its server was started with it, and has applied nothing since",
+        PositionSource::StartArgument => "mariadbd was started at it, and has applied nothing since",
     };
     format!("{source}: {reason}")
 }
 
-/// The same in lines, with what is not known. Those that diverged (`apart`) have numbers that say nothing beside the
-/// others'.
+/// Renders the most advanced members, followed by those whose position is unknown. If any members are listed in
+/// `diverged`, seqnos are not ranked, because equal seqnos no longer mean equal data.
 pub(super) fn render_most_advanced(peers: &[PeerStatus], diverged: &[&str]) -> Vec<String> {
     let per_uuid = most_advanced_positions(peers);
     let mut lines: Vec<String> = Vec::new();
@@ -100,10 +94,10 @@ pub(super) fn render_most_advanced(peers: &[PeerStatus], diverged: &[&str]) -> V
     if !ranked {
         let names =
             if diverged.len() == peers.len() { "the members".into() } else { join_names(diverged.iter().copied()) };
-        lines.push(format!("no seqno tells that: {names} diverged, so the same number is not the same data there"));
+        lines.push(format!("cannot be determined by seqno: {names} diverged, so equal seqnos do not mean equal data"));
     }
     if per_uuid.len() > 1 {
-        lines.push(format!("{} histories, whose numbers cannot be compared:", per_uuid.len()));
+        lines.push(format!("{} state UUIDs, whose seqnos cannot be compared:", per_uuid.len()));
     }
     for newest in per_uuid.iter().filter(|_| ranked || per_uuid.len() > 1) {
         let sources: std::collections::BTreeSet<&str> =
@@ -115,11 +109,11 @@ pub(super) fn render_most_advanced(peers: &[PeerStatus], diverged: &[&str]) -> V
             newest.seqno,
             sources.into_iter().collect::<Vec<_>>().join("; ")
         ));
-        // Where nobody knows where a member stands, it may be the one that is ahead.
+        // A member whose position is unknown may be further ahead.
         let possibly_ahead: Vec<String> =
             peers.iter().filter_map(|peer| describe_if_possibly_ahead(peer, newest)).collect();
         if !possibly_ahead.is_empty() {
-            lines.push(format!("may have more: {}", possibly_ahead.join(", ")));
+            lines.push(format!("may be ahead: {}", possibly_ahead.join(", ")));
         }
         if ranked && !newest.behind.is_empty() {
             let behind: Vec<String> =

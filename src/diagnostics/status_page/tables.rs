@@ -1,4 +1,4 @@
-//! The members side by side.
+//! The member tables of the status page.
 
 use std::time::Duration;
 
@@ -8,12 +8,12 @@ use protocol::types::datadir::FileState;
 use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use protocol::types::position_status::PositionStatus;
 
-/// What runs, what it says, and where it stands.
+/// Renders each member's process, ports, SQL probe, Galera state and position. Empty if no member is reachable.
 pub(super) fn render_runtime_table(peers: &[PeerStatus]) -> Vec<String> {
     if peers.iter().all(|peer| peer.observation().is_none()) {
         return Vec::new();
     }
-    let head = ["instance", "process", "ports", "SQL", "Galera", "position", "known by"];
+    let head = ["instance", "process", "ports", "SQL", "Galera", "position", "source"];
     let rows = peers.iter().map(|peer| {
         let name = peer.member.name.clone();
         let Some(observation) = peer.observation() else {
@@ -33,9 +33,9 @@ pub(super) fn render_runtime_table(peers: &[PeerStatus]) -> Vec<String> {
     align_columns(head, rows.collect())
 }
 
-/// What lies on the disks.
+/// Renders each reachable member's `grastate.dat`, `gvwstate.dat`, latest epoch, free space and write latency.
 pub(super) fn render_disk_table(peers: &[PeerStatus]) -> Vec<String> {
-    let head = ["instance", "grastate.dat", "saved view", "lineage", "free", "write+sync"];
+    let head = ["instance", "grastate.dat", "saved view", "epoch", "free", "write+sync"];
     let rows = peers.iter().filter_map(|peer| {
         let observation = peer.observation()?;
         let epoch = observation
@@ -63,7 +63,7 @@ fn process_cell(observation: &Observation) -> String {
     }
 }
 
-/// The listeners, 4567 and 3306 first: the one without the other is a state of its own (K5).
+/// Lists the listening ports, 4567 and 3306 first, because 4567 without 3306 indicates a stuck startup.
 fn ports_cell(observation: &Observation) -> String {
     let ports = observation.listening_ports;
     let open = [(ports.galera, "4567"), (ports.sql, "3306"), (ports.sst, "4444"), (ports.ist, "4568")];
@@ -91,7 +91,7 @@ pub(super) fn galera_state_cell(observation: &Observation) -> String {
     }
 }
 
-/// `Donor/Desynced` is as long as a column.
+/// Shortens `wsrep_local_state_comment` to its first word, because `Donor/Desynced` would fill the whole column.
 fn first_word(comment: &str) -> &str {
     comment.split(['/', ' ']).next().unwrap_or(comment)
 }
@@ -111,7 +111,7 @@ pub(super) fn position_cells(status: &PositionStatus) -> (String, String) {
 fn grastate_cell(observation: &Observation) -> String {
     match &observation.disk.grastate {
         FileState::Absent => "none".into(),
-        FileState::Corrupt(_) => "garbled".into(),
+        FileState::Corrupt(_) => "corrupt".into(),
         FileState::Present(g) => {
             let safe = if g.safe_to_bootstrap { " safe" } else { "" };
             format!("{}:{}{safe}", uuid_prefix(&g.uuid.to_string()), g.seqno)
@@ -122,17 +122,17 @@ fn grastate_cell(observation: &Observation) -> String {
 fn gvwstate_cell(observation: &Observation) -> String {
     match &observation.disk.saved_view {
         FileState::Absent => "none".into(),
-        FileState::Corrupt(_) => "garbled".into(),
+        FileState::Corrupt(_) => "corrupt".into(),
         FileState::Present(view) => format!("no. {}, of {}", view.seq, view.members.len()),
     }
 }
 
-/// The first part of a UUID tells histories apart well enough on one page.
+/// Returns the first group of a UUID, which is enough to distinguish state UUIDs on one page.
 fn uuid_prefix(uuid: &str) -> &str {
     uuid.split('-').next().unwrap_or(uuid)
 }
 
-/// A duration in its largest unit.
+/// Formats a duration in a single unit, such as `90s`, `5m` or `3d`.
 pub(super) fn format_duration_short(seconds: u64) -> String {
     match seconds {
         0..120 => format!("{seconds}s"),
@@ -142,7 +142,7 @@ pub(super) fn format_duration_short(seconds: u64) -> String {
     }
 }
 
-/// A duration as it is said.
+/// Formats a duration with all its units, such as `1m 30s`.
 pub(super) fn format_duration_long(seconds: u64) -> String {
     humantime::format_duration(Duration::from_secs(seconds)).to_string()
 }

@@ -1,4 +1,4 @@
-//! The page as a person reads it, and the document as its schema has it.
+//! Tests of the status page's text, and of the JSON document against its schema.
 
 use std::sync::Arc;
 
@@ -49,16 +49,16 @@ fn scenarios() -> Vec<(&'static str, Vec<PeerStatus>)> {
             ],
         ),
         (
-            "two histories",
+            "two state UUIDs",
             vec![
                 reachable(down_member(0, 7)),
                 reachable(down_member(1, 9).with_state_uuid(5)),
                 reachable(empty_member(2)),
             ],
         ),
-        ("blind", vec![unreachable_peer(0), unreachable_peer(1), refusing_peer(2)]),
+        ("none reachable", vec![unreachable_peer(0), unreachable_peer(1), refusing_peer(2)]),
         (
-            "wedged",
+            "stuck at startup",
             vec![
                 reachable(member_waiting_for_primary(0, 9, 3)),
                 reachable(member_waiting_for_primary(1, 9, 3)),
@@ -83,7 +83,7 @@ fn scenarios() -> Vec<(&'static str, Vec<PeerStatus>)> {
             ]
         }),
         (
-            "nobody knows",
+            "unknown positions",
             vec![
                 reachable(down_member(0, 7).with_upper_bound_only()),
                 reachable(down_member(1, 9)),
@@ -110,12 +110,12 @@ fn page_has_all_sections_and_fits_80_columns() {
         }
         let wide: Vec<&str> = page.lines().filter(is_too_wide).collect();
         assert!(wide.is_empty(), "{name}: {wide:#?}");
-        assert!(!page.contains('\x1b'), "no colour in a pipe");
+        assert!(!page.contains('\x1b'), "plain output must have no escape sequences");
         assert!(render_page(&peers, ColorMode::Ansi).starts_with("\x1b["), "{name}");
     }
 }
 
-/// What must be copied in one piece may be longer than a line.
+/// Returns true if a line exceeds 80 columns. Commands are exempt, because they must be copied in one piece.
 fn is_too_wide(line: &&str) -> bool {
     line.chars().count() > 80 && !line.trim().trim_start_matches('`').starts_with("/var/vcap/")
 }
@@ -132,13 +132,13 @@ proptest::proptest! {
     }
 }
 
+// A peer's agent can report arbitrary values.
 #[test]
-// What another agent says may be anything.
 fn duration_reaching_before_1970_is_rendered() {
     let old = |n| {
         down_member(n, 9).with(|observation| match &mut observation.supervisor {
             SupervisorPoll::Present(s) => s.phase_elapsed_secs = u64::from(u32::MAX),
-            _ => unreachable!("it has a supervisor"),
+            _ => unreachable!("the fixture has a supervisor"),
         })
     };
     assert!(
@@ -155,27 +155,27 @@ fn page_shows_evidence_for_the_diagnosis() {
         (
             "one lost",
             vec![
-                "mysql/2: MemberLost: it is reached neither",
+                "mysql/2: MemberLost: not reachable from this VM or from",
                 "mysql/0, mysql/1 at 746e46f3",
-                "live SQL: its server says so",
+                "live SQL: reported by the running server",
             ],
         ),
         ("one lost", vec!["- its agent does not answer", "?? ??", "for 1m"]),
-        ("one relayed", vec!["Healthy", "Here -> mysql/2: not reached; mysql/1 reaches it", "ObserverCutOff"]),
+        (
+            "one relayed",
+            vec!["Healthy", "This VM -> mysql/2: not reachable; status relayed by mysql/1", "ObserverPartitioned"],
+        ),
         (
             "all crashed",
             vec!["mysql/1, mysql/2 at", "behind, in transactions: mysql/0 by 2", "mysql/1 is bootstrapped"],
         ),
+        ("two writers", vec!["SplitBrain", "equal seqnos do not mean equal data", "/bin/galera-ctl rejoin` on each"]),
+        ("two state UUIDs", vec!["2 state UUIDs, whose seqnos cannot be compared", "no data: mysql/2"]),
         (
-            "two writers",
-            vec!["SplitBrain", "the same number is not the same data there", "/bin/galera-ctl rejoin` on each"],
-        ),
-        ("two histories", vec!["2 histories, whose numbers cannot be compared", "no data: mysql/2"]),
-        (
-            "nobody knows",
+            "unknown positions",
             vec!["not known: mysql/0, a crash in a DDL; at most", "not known, because not reachable: mysql/2"],
         ),
-        ("blind", vec!["no position is known", "conclude from this that the database is down"]),
+        ("none reachable", vec!["no position is known", "conclude from this that the database is down"]),
     ] {
         let peers: Vec<PeerStatus> = scenario(name)
             .into_iter()
@@ -213,24 +213,23 @@ fn large_cluster_lists_only_broken_links() {
             )
         })
         .collect();
-    assert!(render_page(&peers, ColorMode::Plain).contains("mysql/3 -> mysql/0: agent open, group port silent"));
+    assert!(render_page(&peers, ColorMode::Plain).contains("mysql/3 -> mysql/0: agent open, Galera port no response"));
 }
 
-#[test]
-// S10, S15, S16
 // Covers: S10, S15, S16
+#[test]
 fn second_poll_confirms_diagnosis_or_reports_the_change() {
     let cluster = cluster_of_size(3);
     let diagnose_peers = |peers: &[PeerStatus]| diagnose(&cluster, peers);
     let scenario = |wanted: &str| scenarios().into_iter().find(|(name, _)| *name == wanted).unwrap().1;
-    let (lost, blind, healthy, stalled) =
-        (scenario("one lost"), scenario("blind"), scenario("healthy"), scenario("stalled"));
+    let (lost, none_reachable, healthy, stalled) =
+        (scenario("one lost"), scenario("none reachable"), scenario("healthy"), scenario("stalled"));
     let rows = [
-        (&healthy, false, "nothing to be sure of"),
-        (&blind, true, "s11: perhaps only us, and only now"),
-        (&lost, true, "s7: Galera has not said for how long it is out"),
-        (&stalled, true, "s14: a pause of one moment"),
-        (&scenario("all crashed"), false, "their own agents say so"),
+        (&healthy, false, "a healthy cluster needs no confirmation"),
+        (&none_reachable, true, "the observer may be briefly isolated (S11)"),
+        (&lost, true, "the age of the view is unknown (S7)"),
+        (&stalled, true, "the pause may be momentary (S14)"),
+        (&scenario("all crashed"), false, "each member's own agent reports the crash"),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
         assert_eq!(diagnose_peers(peers).needs_second_poll, expected, "{case}");
@@ -240,10 +239,7 @@ fn second_poll_confirms_diagnosis_or_reports_the_change() {
         reachable(primary_of_two(1).with_view_age(20)),
         unreachable_peer(2),
     ];
-    assert!(
-        !diagnose_peers(&settled).needs_second_poll,
-        "the primary component has been without it for 20 s: that is the first look"
-    );
+    assert!(!diagnose_peers(&settled).needs_second_poll, "a view that has been stable for 20 s needs no second poll");
 
     let twice = confirm_diagnosis((&diagnose_peers(&stalled), &stalled), diagnose_peers(&stalled), &stalled, 5);
     assert_eq!((twice.code, twice.confidence), (ClusterCode::PrimaryWritesStalled, DiagnosisConfidence::Certain));
@@ -291,7 +287,7 @@ fn relayed_observation_is_used_and_flagged() {
     let diagnosis =
         diagnose(&cluster_of_size(3), &[reachable(primary_of_three(0)), reachable(primary_of_three(1)), sick]);
     assert_eq!((diagnosis.code, diagnosis.members[2].code), (ClusterCode::Degraded, MemberCode::SqlHung));
-    assert!(diagnosis.members[2].message().contains("told to mysql/1"), "{diagnosis}");
+    assert!(diagnosis.members[2].message().contains("relayed by mysql/1"), "{diagnosis}");
 }
 
 // Covers: S11
@@ -305,31 +301,36 @@ fn exit_code_follows_health_class() {
         (
             peers([0, 1, 2].map(|n| primary_of_three(n).with_wsrep(|w| w.read_only = true))),
             10,
-            "lives, and serves nobody",
+            "running, but read-only on all members",
         ),
-        (peers([down_member(0, 9), down_member(1, 9), down_member(2, 8)]), 11, "k7: proven"),
+        (peers([down_member(0, 9), down_member(1, 9), down_member(2, 8)]), 11, "a bootstrap proof holds (K7)"),
         (
             peers([down_member(0, 9).fenced(), down_member(1, 9).fenced(), down_member(2, 9).fenced()]),
             11,
-            "somebody is at it",
+            "recovery in progress",
         ),
-        (peers([empty_member(0), empty_member(1), empty_member(2)]), 11, "the very first"),
+        (peers([empty_member(0), empty_member(1), empty_member(2)]), 11, "first deploy"),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
             12,
-            "g10: whoever is not seen may be ahead",
+            "an unreachable member may be ahead (G10)",
         ),
-        (peers([down_member(0, 9), down_member(1, 9).with_state_uuid(5), down_member(2, 9)]), 12, "two pasts"),
-        (peers([lone(0), lone(1), lone(2)]), 12, "the network must be mended"),
+        (
+            peers([down_member(0, 9), down_member(1, 9).with_state_uuid(5), down_member(2, 9)]),
+            12,
+            "different state UUIDs",
+        ),
+        (peers([lone(0), lone(1), lone(2)]), 12, "the network must be repaired"),
         (peers([primary_member(0, 9, &[0]), primary_member(1, 9, &[1]), down_member(2, 9)]), 12, "two writers"),
-        (vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)], 13, "s1: nothing is known"),
+        (vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)], 13, "no member is reachable (S1)"),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
         assert_eq!(diagnose(&cluster_of_size(3), &peers).class.exit_code(), expected, "{case}");
     });
 }
 
-/// As much of JSON Schema as that file uses; what it does not know is an error.
+/// Validates `value` against the subset of JSON Schema that `docs/diagnose.schema.json` uses. Returns the first
+/// violation, and panics on an unsupported keyword.
 fn find_schema_violation(schema: &Value, value: &Value, root: &Value, at: &str) -> Option<String> {
     let keywords = schema.as_object().unwrap();
     if let Some(target) = keywords.get("$ref") {
@@ -359,7 +360,7 @@ fn find_schema_violation(schema: &Value, value: &Value, root: &Value, at: &str) 
                 value.as_object().unwrap().keys().all(|key| keywords["properties"].get(key).is_some())
             }
             "required" | "properties" | "items" | "description" | "title" | "$schema" | "$defs" => true,
-            other => panic!("{at}: {other} is not known here"),
+            other => panic!("{at}: unsupported keyword {other}"),
         };
         (!fits).then(|| format!("{at}: {keyword} {rule}: {value}"))
     });
@@ -395,7 +396,7 @@ fn json_document_matches_its_schema() {
         assert!(
             find_schema_violation(&schema, &document, &schema, "$").is_some_and(|m| m.starts_with("$.diagnosis.code"))
         );
-        document.as_object_mut().unwrap().remove("reach");
+        document.as_object_mut().unwrap().remove("connectivity");
         assert!(
             find_schema_violation(&schema, &document, &schema, "$").is_some_and(|m| m.contains("required")),
             "{name}"

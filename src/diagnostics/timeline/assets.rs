@@ -1,6 +1,6 @@
-//! Style and script of the page.
+//! CSS and JavaScript embedded in the HTML timeline.
 
-/// For screen and print.
+/// Stylesheet of the HTML timeline, for screen and print.
 pub(super) const STYLE: &str = r#":root { --ink: #1d2733; --soft: #5b6775; --line: #dfe4ea; --red: #b3261e; }
 * { box-sizing: border-box; }
 body { margin: 0 auto; max-width: 1220px; padding: 28px 30px 60px; color: var(--ink); background: #fff;
@@ -10,15 +10,15 @@ h2 { margin: 30px 0 10px; font-size: 16px; }
 .window, .small { color: var(--soft); }
 .window { margin: 4px 0 0; }
 .small { font-size: 12px; }
-section.verdict { margin-top: 22px; padding: 2px 20px 14px; border: 1px solid var(--line); border-left: 5px solid var(--ink); border-radius: 4px; }
-section.verdict h2 { margin: 12px 0 4px; font-size: 18px; }
-section.verdict p { margin: 4px 0; max-width: 110ch; overflow-wrap: anywhere; }
+section.diagnosis { margin-top: 22px; padding: 2px 20px 14px; border: 1px solid var(--line); border-left: 5px solid var(--ink); border-radius: 4px; }
+section.diagnosis h2 { margin: 12px 0 4px; font-size: 18px; }
+section.diagnosis p { margin: 4px 0; max-width: 110ch; overflow-wrap: anywhere; }
 .members { margin-top: 8px; border-collapse: collapse; }
 .members th, .members td { padding: 2px 16px 2px 0; text-align: left; vertical-align: top; overflow-wrap: anywhere; }
 .members th, .members td:nth-child(2) { white-space: nowrap; }
 .notes ul { margin: 0; padding-left: 20px; }
-.picture { overflow-x: auto; border: 1px solid var(--line); border-radius: 4px; padding: 12px 10px 6px; }
-.picture > svg { display: block; width: 100%; min-width: 900px; height: auto; }
+.chart { overflow-x: auto; border: 1px solid var(--line); border-radius: 4px; padding: 12px 10px 6px; }
+.chart > svg { display: block; width: 100%; min-width: 900px; height: auto; }
 svg text { font-size: 11px; fill: var(--ink); }
 svg .name { font-size: 13px; font-weight: 600; }
 svg .time, svg .date { font-size: 10.5px; fill: var(--soft); text-anchor: middle; font-variant-numeric: tabular-nums; }
@@ -33,21 +33,21 @@ svg .lane { stroke: var(--line); fill: none; }
 .band.recovering rect { fill: url(#dots); stroke: #6f9cc4; }
 .band.down rect { fill: #eef0f3; stroke: #a9b2bd; }
 .band.nonprimary text { font-weight: 600; paint-order: stroke; stroke: #fbe3b0; stroke-width: 4px; }
-.cut rect { fill: #fff; }
-.cut path { stroke: #9aa4b0; stroke-dasharray: 3 3; fill: none; }
-.cut text { font-size: 10px; fill: var(--soft); text-anchor: middle; }
-.sign path, .sign circle { fill: var(--soft); stroke: none; }
-.sign.start path { fill: #1f6fb2; }
-.sign.stop path { fill: #55606d; }
-.sign.crash path { fill: none; stroke: var(--red); stroke-width: 2.6; }
-.sign.transfer path { fill: #7a4fb5; }
-.sign.order path { fill: #0f766e; }
-.sign.verdict circle { fill: #fff; stroke: var(--ink); stroke-width: 2; }
-.sign.trouble path { fill: #d97706; }
-.sign.view circle { fill: #2b8a63; }
-.sign.no-quorum circle { fill: #b86e00; }
-a.sign { cursor: pointer; }
-a.sign:hover path, a.sign:hover circle, a.sign:focus path { stroke: var(--ink); stroke-width: 2; }
+.gap rect { fill: #fff; }
+.gap path { stroke: #9aa4b0; stroke-dasharray: 3 3; fill: none; }
+.gap text { font-size: 10px; fill: var(--soft); text-anchor: middle; }
+.marker path, .marker circle { fill: var(--soft); stroke: none; }
+.marker.start path { fill: #1f6fb2; }
+.marker.stop path { fill: #55606d; }
+.marker.crash path { fill: none; stroke: var(--red); stroke-width: 2.6; }
+.marker.transfer path { fill: #7a4fb5; }
+.marker.decision path { fill: #0f766e; }
+.marker.diagnosis circle { fill: #fff; stroke: var(--ink); stroke-width: 2; }
+.marker.problem path { fill: #d97706; }
+.marker.view circle { fill: #2b8a63; }
+.marker.no-quorum circle { fill: #b86e00; }
+a.marker { cursor: pointer; }
+a.marker:hover path, a.marker:hover circle, a.marker:focus path { stroke: var(--ink); stroke-width: 2; }
 .key { width: 14px; height: 14px; vertical-align: -2px; }
 .key.band { width: 22px; height: 12px; vertical-align: -1px; }
 .legend { margin: 8px 2px 0; font-size: 12px; color: var(--soft); line-height: 1.9; }
@@ -61,7 +61,7 @@ a.sign:hover path, a.sign:hover circle, a.sign:focus path { stroke: var(--ink); 
 td.lane { width: 130px; white-space: nowrap; font-weight: 600; }
 .events td:nth-child(3) { width: 26px; }
 .events tr.crash td:last-child, .events tr.crash summary { color: var(--red); font-weight: 600; }
-.events tr.trouble td:last-child { color: #8a4b00; }
+.events tr.problem td:last-child { color: #8a4b00; }
 .events tr:target td { background: #fff6db; }
 summary { cursor: pointer; list-style-position: outside; margin-left: 14px; }
 details pre { margin: 4px 0 8px 14px; padding: 8px 12px; background: #f5f7f9; border-radius: 4px; color: var(--ink); font-weight: 400;
@@ -71,17 +71,17 @@ details pre i { color: var(--soft); font-style: normal; }
   @page { size: A4 landscape; margin: 12mm; }
   body { max-width: none; padding: 0; font-size: 10pt; }
   * { print-color-adjust: exact; -webkit-print-color-adjust: exact; }
-  .picture { overflow: visible; break-inside: avoid; }
-  .picture > svg { min-width: 0; }
-  .events tr, section.verdict, .legend { break-inside: avoid; }
+  .chart { overflow: visible; break-inside: avoid; }
+  .chart > svg { min-width: 0; }
+  .events tr, section.diagnosis, .legend { break-inside: avoid; }
   thead { display: table-header-group; }
   summary { list-style: none; margin-left: 0; }
   details pre { font-size: 7.5pt; }
 }
 "#;
 
-/// Only comfort: the page is whole without it.
-pub(super) const SCRIPT: &str = r#"// Only comfort: every sign is a link to its row, and every row opens by itself, without this.
+/// Optional script that expands the linked event row, and all rows for printing. The page works without it.
+pub(super) const SCRIPT: &str = r#"// Optional: markers link to their rows and rows can be expanded without this script.
 (function () {
   function open(hash) {
     var row = hash && document.getElementById(hash.slice(1));

@@ -1,19 +1,18 @@
-//! A timeline as one page that needs nothing but itself: it can be mailed, printed, and read without scripts.
+//! Renders a timeline as a self-contained HTML page that can be mailed, printed and read without JavaScript.
 
 use std::fmt::Write as _;
 
 use super::assets::{SCRIPT, STYLE};
-use super::captions::{TimelineCaption, describe_time_window, timeline_title};
+use super::captions::{NO_EVENTS, describe_time_window, timeline_title};
 use super::svg::marker_shape;
 use super::{Timeline, TimelineEvent, TimelineEventKind};
 
-/// More rows than this are not shown; the text has them all.
+/// Maximum number of events in the HTML table. The text form lists all of them.
 const MAX_TABLE_ROWS: usize = 4000;
-/// More lines than this of one event are counted only.
+/// Maximum number of log lines shown for one event; the rest are only counted.
 const MAX_EVIDENCE_LINES: usize = 12;
 
 impl Timeline {
-    /// As a page.
     pub fn render_html(&self) -> String {
         let title = timeline_title(&escape_html(&self.cluster));
         let mut page = format!(
@@ -24,13 +23,13 @@ impl Timeline {
         );
         self.write_diagnosis(&mut page);
         if !self.notes.is_empty() {
-            let _ = writeln!(page, "<section class=\"notes\">\n<h2>{}</h2>\n<ul>", TimelineCaption::NotesHeading);
+            page.push_str("<section class=\"notes\">\n<h2>Notes</h2>\n<ul>\n");
             for note in &self.notes {
                 let _ = writeln!(page, "<li>{}</li>", escape_html(note));
             }
             page.push_str("</ul>\n</section>\n");
         }
-        let _ = writeln!(page, "<section>\n<h2>{}</h2>\n<div class=\"picture\">", TimelineCaption::ChartHeading);
+        page.push_str("<section>\n<h2>Member states</h2>\n<div class=\"chart\">\n");
         page.push_str(&self.render_svg());
         let _ = write!(page, "</div>\n{}</section>\n", render_legend());
         self.write_table(&mut page);
@@ -41,7 +40,7 @@ impl Timeline {
     fn time_range_caption(&self) -> String {
         match (self.events.first(), self.events.last()) {
             (Some(first), Some(last)) => describe_time_window(first.at, last.at, self.lanes.len(), self.events.len()),
-            _ => TimelineCaption::NoEvents.to_string(),
+            _ => NO_EVENTS.to_owned(),
         }
     }
 
@@ -49,7 +48,7 @@ impl Timeline {
         let Some(diagnosis) = &self.diagnosis else { return };
         let _ = write!(
             page,
-            "<section class=\"verdict\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">By {}; {}.</p>\n",
+            "<section class=\"diagnosis\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">Based on {}. Confidence: {}.</p>\n",
             diagnosis.code,
             escape_html(&diagnosis.finding.to_string()),
             if self.diagnosed_from_agents {
@@ -57,7 +56,7 @@ impl Timeline {
             } else {
                 String::new()
             },
-            escape_html(&self.diagnosis_basis().to_string()),
+            escape_html(self.diagnosis_basis()),
             diagnosis.confidence
         );
         page.push_str("<table class=\"members\">\n");
@@ -87,7 +86,7 @@ impl Timeline {
         }
         page.push_str("</tbody>\n</table>\n");
         if let Some(more) = self.events.len().checked_sub(MAX_TABLE_ROWS).filter(|more| *more > 0) {
-            let _ = writeln!(page, "<p>{}</p>", TimelineCaption::MoreEvents(more));
+            let _ = writeln!(page, "<p>{more} later events are omitted; the text timeline lists them.</p>");
         }
         page.push_str("</section>\n");
     }
@@ -97,7 +96,7 @@ impl Timeline {
         let clock = event.at.to_rfc3339();
         let shown = clock.get(11..19).unwrap_or_default();
         let marker = format!(
-            "<svg class=\"key sign {class}\" viewBox=\"-7 -7 14 14\">{}</svg>",
+            "<svg class=\"key marker {class}\" viewBox=\"-7 -7 14 14\">{}</svg>",
             marker_shape(event.kind, 0.0, 0.0)
         );
         let _ = write!(
@@ -114,7 +113,7 @@ impl Timeline {
             let _ = writeln!(page, "<i>{}</i> {}", escape_html(&line.location), escape_html(&line.text));
         }
         if let Some(more) = event.evidence.len().checked_sub(MAX_EVIDENCE_LINES).filter(|more| *more > 0) {
-            let _ = writeln!(page, "{}", TimelineCaption::MoreEvidence(more));
+            let _ = writeln!(page, "and {more} more similar lines");
         }
         page.push_str("</pre></details></td></tr>\n");
     }
@@ -126,7 +125,7 @@ fn render_legend() -> String {
         ("primary", "primary component"),
         ("nonprimary", "no quorum"),
         ("starting", "starting"),
-        ("recovering", "finding its position"),
+        ("recovering", "recovering position"),
         ("down", "down"),
     ] {
         let _ = write!(
@@ -146,16 +145,16 @@ fn render_legend() -> String {
         let label = kind.label();
         let _ = write!(
             out,
-            "<span><svg class=\"key sign {label}\" viewBox=\"-7 -7 14 14\">{}</svg>{label}</span>",
+            "<span><svg class=\"key marker {label}\" viewBox=\"-7 -7 14 14\">{}</svg>{label}</span>",
             marker_shape(kind, 0.0, 0.0)
         );
     }
-    let _ = writeln!(out, "<span>{}</span></p>", TimelineCaption::Legend);
+    out.push_str("<span>Gray gaps are shortened idle periods. Each marker links to its event.</span></p>\n");
     out
 }
 
-/// Whatever comes from logs is text and nothing else: no tag, no attribute, no control character, and no
-/// mark that turns the direction of reading round.
+/// Escapes untrusted log text for HTML content and attributes. Control characters and bidirectional text marks are
+/// replaced with U+FFFD.
 pub fn escape_html(text: &str) -> String {
     let mut out = String::with_capacity(text.len());
     for c in text.chars() {

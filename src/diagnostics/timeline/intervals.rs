@@ -1,58 +1,51 @@
-//! What each member was at, from when to when.
+//! Derives from the events the intervals during which each member was down, starting, primary or non-primary.
 
 use galera::log_events::ErrorLogEvent;
 use galera::timestamp::Timestamp;
 
-use super::captions::LogInferenceText;
 use super::{EvidenceLine, TimelineEvent, TimelineEventKind};
 
-/// What a member was at.
+/// State of a member's `mariadbd` during one interval of the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IntervalState {
-    /// `mariadbd` did not run.
     Down,
-    /// It only looked for its position.
+    /// `mariadbd` was running only to recover its position (`--wsrep-recover`).
     RecoveringPosition,
-    /// It ran, and was in no component yet.
+    /// `mariadbd` was running but had not joined a component yet.
     Starting,
-    /// In a component with quorum.
     Primary,
-    /// In a component without.
     NonPrimary,
 }
 
-/// A stretch of time in which a member was at one thing.
+/// A period during which one member's state and component size did not change.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StateInterval {
-    /// The member's lane.
+    /// Index of the member in `Timeline::lanes`.
     pub lane: usize,
-    /// From when.
     pub from: Timestamp,
-    /// Until when.
     pub to: Timestamp,
-    /// What it was at.
     pub state: IntervalState,
-    /// How many members its component had.
+    /// Number of members in the component; 0 unless the state is `Primary` or `NonPrimary`.
     pub component_size: u32,
 }
 
-/// How far apart journal and error log tell of one start, at most, in milliseconds.
+/// Maximum difference between the journal's and the error log's timestamps for the same `mariadbd` start.
 const SAME_START_TOLERANCE_MS: u64 = 5000;
 
-/// A life that ended without a word: a start that follows no end tells of it.
+/// Inserts a crash event wherever `mariadbd` started again without a logged stop or crash.
 pub(super) fn insert_inferred_crashes(events: &mut Vec<TimelineEvent>, lane_count: usize) {
     for lane in 0..lane_count {
         let mut crashes = Vec::new();
-        // Since when it lives, and whether its log says so.
+        // Start time of the current run, and whether it came from the error log rather than the journal.
         let mut running_since: Option<(Timestamp, bool)> = None;
         let mut recovery: Option<()> = None;
         for (index, event) in events.iter().enumerate().filter(|(_, e)| e.lane == lane) {
             match &event.log_event {
                 Some(ErrorLogEvent::PositionRecoveryStarted) => recovery = Some(()),
-                // A run that only finds the position ends by itself, and says nothing about it.
+                // A `--wsrep-recover` run exits without logging a shutdown.
                 Some(ErrorLogEvent::ServerStarted(_)) if recovery.take().is_some() => {}
                 Some(ErrorLogEvent::ServerStarted(pid)) => {
-                    // Journal and error log tell of the same start, each by its own clock.
+                    // The journal and the error log both record each start, with slightly different timestamps.
                     let same_start = running_since.is_some_and(|(since, from_log)| {
                         from_log != pid.is_some() && event.at.millis_since(since) < SAME_START_TOLERANCE_MS
                     });
@@ -66,7 +59,7 @@ pub(super) fn insert_inferred_crashes(events: &mut Vec<TimelineEvent>, lane_coun
             }
         }
         for (index, when, evidence) in crashes.into_iter().rev() {
-            let text = LogInferenceText::UncleanShutdown.to_string();
+            let text = "unclean exit before this time: a start follows without a shutdown".to_owned();
             let log_event = Some(ErrorLogEvent::Crashed(String::new()));
             events.insert(
                 index,
@@ -76,7 +69,7 @@ pub(super) fn insert_inferred_crashes(events: &mut Vec<TimelineEvent>, lane_coun
     }
 }
 
-/// The bands of all lanes. Before the first word of a member nothing is known of it.
+/// Builds the state intervals of all members up to `end`. A member has no interval before its first state event.
 pub(super) fn build_intervals(events: &[TimelineEvent], lane_count: usize, end: Timestamp) -> Vec<StateInterval> {
     let mut intervals = Vec::new();
     for lane in 0..lane_count {
@@ -120,7 +113,7 @@ pub(super) fn build_intervals(events: &[TimelineEvent], lane_count: usize, end: 
 }
 
 impl EvidenceLine {
-    /// One that was written in this file, at this number.
+    /// Creates the evidence for line `number` of `file`, truncating the text to 400 characters.
     pub(super) fn new(file: &str, number: usize, text: &str) -> EvidenceLine {
         EvidenceLine { location: format!("{file}:{number}"), text: text.chars().take(400).collect() }
     }

@@ -1,4 +1,4 @@
-//! The lines of a journal as events of a timeline. `words::journal` has their sentences.
+//! Parses the supervisor's and agent's JSON journals into timeline events. `journal_text` provides the descriptions.
 
 use galera::log_events::ErrorLogEvent;
 use galera::timestamp::Timestamp;
@@ -7,18 +7,18 @@ use serde_json::Value;
 use super::journal_text::{describe_journal_event, json_value_to_text};
 use super::{EvidenceLine, LogSource, TimelineEvent, TimelineEventKind};
 
-/// All events of a journal. A line that is torn is left out: a crash may have cut the last one.
+/// Parses all events of a journal. Malformed lines are skipped, because a crash may have truncated the last one.
 pub fn parse_journal(source: &LogSource) -> Vec<TimelineEvent> {
     let lines = source.text.lines().enumerate();
     lines
-        .filter_map(|(at, line)| {
-            let (at, number) = (parse_journal_line(line)?, at.saturating_add(1));
-            Some(TimelineEvent { evidence: vec![EvidenceLine::new(&source.file, number, line)], ..at })
+        .filter_map(|(index, line)| {
+            let (event, number) = (parse_journal_line(line)?, index.saturating_add(1));
+            Some(TimelineEvent { evidence: vec![EvidenceLine::new(&source.file, number, line)], ..event })
         })
         .collect()
 }
 
-/// One line of a journal, if it is one.
+/// Parses one journal line into an event in lane 0. Returns `None` if the line is malformed.
 pub fn parse_journal_line(line: &str) -> Option<TimelineEvent> {
     let entry: Value = serde_json::from_str(line).ok()?;
     let at = Timestamp::parse(entry.get("at")?.as_str()?)?;
@@ -37,7 +37,7 @@ pub fn parse_journal_line(line: &str) -> Option<TimelineEvent> {
 fn classify_journal_event(event: &str, details: &Value) -> (TimelineEventKind, Option<ErrorLogEvent>) {
     match event {
         "mariadbd.started" => (TimelineEventKind::Start, Some(ErrorLogEvent::ServerStarted(None))),
-        "mariadbd.died" => {
+        "mariadbd.crashed" => {
             (TimelineEventKind::Crash, Some(ErrorLogEvent::Crashed(json_value_to_text(details.get("status")))))
         }
         "mariadbd.stopped" => (TimelineEventKind::Stop, Some(ErrorLogEvent::Stopped)),
@@ -45,10 +45,21 @@ fn classify_journal_event(event: &str, details: &Value) -> (TimelineEventKind, O
             TimelineEventKind::View { primary: details.get("primary").and_then(Value::as_bool).unwrap_or_default() },
             None,
         ),
-        "start.decided" | "mariadbd.stopping" | "maintenance.on" | "maintenance.off" | "maintenance.permit"
-        | "leave" | "hold.granted" | "hold.released" | "bootstrap.begun" | "recovery.begun" | "recovery.ended"
-        | "data.abandoned" | "data.restored" | "session.ended" => (TimelineEventKind::Decision, None),
-        "mariadbd.kept" | "maintenance.expired" | "hold.ended" | "bootstrap.by_hand" => {
+        "start.decided"
+        | "mariadbd.stopping"
+        | "maintenance.on"
+        | "maintenance.off"
+        | "maintenance.override"
+        | "leave"
+        | "fence.granted"
+        | "fence.released"
+        | "bootstrap.started"
+        | "auto_bootstrap.started"
+        | "auto_bootstrap.finished"
+        | "data.abandoned"
+        | "data.restored"
+        | "session.killed" => (TimelineEventKind::Decision, None),
+        "mariadbd.left_running" | "maintenance.expired" | "fence.expired" | "bootstrap.manual" => {
             (TimelineEventKind::Problem, None)
         }
         "diagnosis.changed" => (TimelineEventKind::Diagnosis, None),
@@ -64,13 +75,14 @@ mod tests {
     #[test]
     fn journal_events_are_rendered_as_text() {
         for (event, details, expected) in [
-            ("member.departed", r#"{"member":"mysql/2"}"#, "hears that mysql/2 left in order"),
+            ("member.departed", r#"{"member":"mysql/2"}"#, "notified that mysql/2 left gracefully"),
             (
                 "maintenance.on",
-                r#"{"from":"a person","notice":{"epoch":3,"is":"on","owner":"ada","reason":"new disks","since":0,"until":60,"scope":"cluster","undone":[]}}"#,
-                "maintenance of the whole cluster is on, by ada: new disks (since 1970-01-01T00:00:00Z, until 1970-01-01T00:01:00Z)",
+                r#"{"from":"an operator","record":{"revision":3,"type":"on","owner":"ada","reason":"new disks","since":0,"until":60,"scope":"cluster","unfinished":[]}}"#,
+                "maintenance of the whole cluster is on, by ada: new disks (since 1970-01-01T00:00:00Z, until \
+                 1970-01-01T00:01:00Z)",
             ),
-            ("maintenance.off", r#"{"notice":7}"#, r#"{"notice":7}"#),
+            ("maintenance.off", r#"{"record":7}"#, r#"{"record":7}"#),
             ("x.unknown", r#"{"a":1}"#, r#"x.unknown {"a":1}"#),
         ] {
             let line = format!(r#"{{"at":"2026-11-21T10:03:00Z","event":"{event}","details":{details}}}"#);

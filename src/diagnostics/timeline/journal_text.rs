@@ -1,94 +1,96 @@
-//! What the lines of a journal mean, in words for a person. `galera-ctl events` prints these.
+//! Human-readable descriptions of journal events, as shown by `galera-ctl events` and in timelines.
 
 use protocol::types::journal_stats::{OOM_KILLED_EVENT, SST_MEASURED_EVENT};
 use protocol::types::maintenance::MaintenanceRecord;
 use serde_json::Value;
 
-/// The sentence of an event. One that this version does not know is shown as it is.
+/// Describes a journal event in one line. An unknown event is shown as its name followed by its raw details.
 pub fn describe_journal_event(event: &str, details: &Value) -> String {
     let field = |pointer: &str| json_value_to_text(details.pointer(pointer));
     match event {
-        "position.found" => format!("stands at {}", describe_position_status(details.get("standing"))),
+        "position.found" => format!("position: {}", describe_position_status(details.get("position_status"))),
         "start.decided" => format!("decided: {}", field("/decision")),
-        "mariadbd.started" => format!("starts mariadbd: {}", field("/mode").replace('_', " ")),
-        "mariadbd.adopted" => format!("takes over mariadbd, process {}", field("/process/pid")),
-        "mariadbd.died" => {
+        "mariadbd.started" => format!("started mariadbd: {}", field("/mode").replace('_', " ")),
+        "mariadbd.adopted" => format!("adopted the running mariadbd, process {}", field("/process/pid")),
+        "mariadbd.crashed" => {
             let errors = field("/errors");
             let errors_suffix = if errors.is_empty() { String::new() } else { format!("; its last errors: {errors}") };
             let status = field("/status");
-            format!("mariadbd died: {status}{errors_suffix}")
+            format!("mariadbd crashed: {status}{errors_suffix}")
         }
-        "mariadbd.stopping" => format!("stops mariadbd ({}): {}", field("/signal"), field("/why")),
+        "mariadbd.stopping" => format!("stopping mariadbd ({}): {}", field("/signal"), field("/reason")),
         "mariadbd.stopped" => format!("mariadbd is down: {}, at {}", field("/status"), field("/grastate")),
         "view.changed" => {
             let primary = details.get("primary").and_then(Value::as_bool).unwrap_or_default();
             let quorum = if primary { "primary" } else { "without quorum" };
-            format!("SQL says: {}, component of {}, {quorum}", field("/state"), field("/size"))
+            format!("wsrep state: {}, component of {}, {quorum}", field("/state"), field("/size"))
         }
         "synced" => format!("Synced in a component of {}, at {}", field("/size"), field("/position")),
-        "mariadbd.kept" => format!("mariadbd is left as it is: {}", field("/why")),
-        "member.departed" => format!("hears that {} left in order", field("/member")),
+        "mariadbd.left_running" => format!("left mariadbd running: {}", field("/reason")),
+        "member.departed" => format!("notified that {} left gracefully", field("/member")),
         "maintenance.on" | "maintenance.off" => describe_maintenance_record(details),
-        "maintenance.expired" => format!("its time is over: {}", describe_maintenance_record(details)),
-        "maintenance.permit" => {
-            format!("may start once during maintenance, by {}: {}", field("/by"), field("/reason"))
+        "maintenance.expired" => format!("past its planned end: {}", describe_maintenance_record(details)),
+        "maintenance.override" => {
+            format!("maintenance override for one start, granted by {}: {}", field("/owner"), field("/reason"))
         }
-        "leave" => format!("leaves: {}", field("/why")),
-        "hold.granted" => format!("is held by {}: {}", field("/hold/owner"), field("/hold/reason")),
-        "hold.released" => {
-            let outcome = field("/outcome/text");
+        "leave" => format!("leaving the cluster: {}", field("/reason")),
+        "fence.granted" => format!("fenced by {}: {}", field("/fence/owner"), field("/fence/reason")),
+        "fence.released" => {
+            let outcome = field("/outcome/message");
             let suffix = if outcome.is_empty() { String::new() } else { format!(": {outcome}") };
-            format!("is let go{suffix}")
+            format!("fence released{suffix}")
         }
-        "hold.ended" => format!("the hold of {} ended unreleased", field("/hold/owner")),
-        "bootstrap.begun" => {
-            let (proof, by) = (field("/incarnation/proof"), field("/proof"));
-            format!("begins a new incarnation: {proof}{by}")
+        "fence.expired" => format!("the fence set by {} expired without being released", field("/fence/owner")),
+        "bootstrap.started" => {
+            let (proof, by) = (field("/epoch/proof"), field("/proof"));
+            format!("bootstrapping a new epoch: {proof}{by}")
         }
-        "bootstrap.announced" => {
-            format!("hears that {} is about to begin a new incarnation", field("/beginning/by/name"))
+        "bootstrap.intent_recorded" => {
+            format!("notified that {} is about to bootstrap a new epoch", field("/intent/bootstrap_member/name"))
         }
-        "bootstrap.by_hand" => {
-            format!("was bootstrapped by hand: {}", field("/incarnation/proof"))
+        "bootstrap.manual" => {
+            format!("bootstrapped manually: {}", field("/epoch/proof"))
         }
-        "recovery.begun" => format!("brings the cluster back: {}", field("/proof")),
-        "recovery.ended" => format!("the recovery ended ({}): {}", field("/exit"), field("/text")),
-        "data.abandoned" => format!("its data was given up, and moved to data.{}", field("/as")),
-        "data.restored" => format!("was brought back to backup {}", field("/as/restored")),
+        "auto_bootstrap.started" => format!("automatic recovery started: {}", field("/proof")),
+        "auto_bootstrap.finished" => {
+            format!("automatic recovery finished ({}): {}", field("/exit_code"), field("/message"))
+        }
+        "data.abandoned" => format!("data abandoned and moved to data.{}", field("/name")),
+        "data.restored" => format!("restored from backup {}", field("/epoch/restored_backup")),
         "diagnosis.changed" => {
-            let before = field("/before");
+            let before = field("/previous_code");
             let before = if before.is_empty() { String::new() } else { format!(" (before: {before})") };
-            format!("{}: {}{before}", field("/code"), field("/sentence"))
+            format!("{}: {}{before}", field("/code"), field("/message"))
         }
-        "session.ended" => {
+        "session.killed" => {
             format!(
-                "ended the idle session {} of {}: all members waited for its lock",
+                "killed idle session {} of {}: its lock was blocking all members",
                 field("/session"),
                 field("/user")
             )
         }
-        SST_MEASURED_EVENT => format!("its SST took {} s", field("/seconds")),
+        SST_MEASURED_EVENT => format!("the SST took {} s", field("/seconds")),
         OOM_KILLED_EVENT => "mariadbd was killed when the kernel ran out of memory".into(),
-        "incident.kept" => format!("an incident report was kept in {}", field("/directory")),
+        "incident.saved" => format!("incident report saved in {}", field("/directory")),
         other => format!("{other} {}", truncated_json(details)),
     }
 }
 
 fn describe_position_status(status: Option<&Value>) -> String {
     let field = |key: &str| json_value_to_text(status.and_then(|s| s.get(key)));
-    match field("is").as_str() {
-        "at" => format!("{} ({})", field("position"), field("from").replace('_', " ")),
+    match field("type").as_str() {
+        "known" => format!("{} ({})", field("position"), field("source").replace('_', " ")),
         "empty" => "no data".into(),
         _ => format!("unknown: {}", field("detail")),
     }
 }
 
 fn describe_maintenance_record(details: &Value) -> String {
-    let parsed = details.get("notice").and_then(|n| serde_json::from_value::<MaintenanceRecord>(n.clone()).ok());
+    let parsed = details.get("record").and_then(|n| serde_json::from_value::<MaintenanceRecord>(n.clone()).ok());
     parsed.map_or_else(|| truncated_json(details), |record| record.to_string())
 }
 
-/// A detail as text; one that is missing is empty.
+/// Formats a JSON value for display: strings without quotes, and a missing or null value as an empty string.
 pub fn json_value_to_text(value: Option<&Value>) -> String {
     match value {
         None | Some(Value::Null) => String::new(),

@@ -1,5 +1,5 @@
-//! What logs alone say of the members at their end, for whoever has nothing else: an observation of each
-//! that wrote one, made of its own words, and the same diagnosis as ever.
+//! Diagnoses a cluster from error logs alone. Builds an observation from the end of each member's log, and applies the
+//! normal diagnosis rules.
 
 use std::collections::BTreeMap;
 
@@ -18,26 +18,26 @@ use protocol::types::observation::{
 use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
 use protocol::types::process::{CrashStats, ServerProcess};
 
-use super::captions::LogInferenceText;
+use super::ParsedErrorLog;
 use super::member_names::MemberNameIndex;
-use super::{ParsedErrorLog, Timeline};
 use crate::diagnosis::{Diagnosis, MemberFinding, WarningCode, diagnose};
 
-/// What the end of a log says.
+/// State of a member's `mariadbd` at the end of its error log.
 #[derive(Default)]
 struct FinalLogState {
     is_running: bool,
     is_sql_open: bool,
     is_synced: bool,
     stopped_cleanly: bool,
+    /// Last logged component, as (is primary, member count).
     component: Option<(bool, u32)>,
-    /// Who is in it, by name, and its number.
+    /// Last logged view, as (member names, sequence number).
     view: (Vec<String>, String),
     position: Option<String>,
     connected_position: Option<String>,
 }
 
-/// The diagnosis of what wrote these logs; none where no log tells of a server's life.
+/// Diagnoses the cluster as of the end of the logs. Returns `None` if no log contains a `mariadbd` start.
 pub(super) fn diagnose_from_logs(
     logs: &[ParsedErrorLog],
     names: &MemberNameIndex,
@@ -51,11 +51,11 @@ pub(super) fn diagnose_from_logs(
     let cluster = expected.cloned().unwrap_or_else(|| infer_cluster(&newest, names));
     let peer = |member: &Member| match newest.get(&member.name) {
         Some(log) => PeerStatus::from_observation(member, observation_from_log(member, &cluster, log, names)),
-        None => PeerStatus::from_poll_result(member, PollResult::NoResponse(LogInferenceText::NoLog.to_string())),
+        None => PeerStatus::from_poll_result(member, PollResult::NoResponse("no log is available".to_owned())),
     };
     let peers: Vec<PeerStatus> = cluster.members.iter().map(peer).collect();
     let mut diagnosis = diagnose(&cluster, &peers);
-    // What only somebody who is there can say.
+    // An error log does not show whether the supervisor was running.
     diagnosis.warnings.retain(|w| w.code() != WarningCode::SupervisorNotRunning);
     for member in diagnosis.members.iter_mut().filter(|m| !newest.contains_key(&m.name)) {
         member.finding = MemberFinding::AgentUnreachableNoLog;
@@ -63,7 +63,7 @@ pub(super) fn diagnose_from_logs(
     Some(diagnosis)
 }
 
-/// Rotated logs of one member end before the one that is written.
+/// Picks the log with the latest last event for each member, which skips rotated logs.
 fn newest_log_per_member<'a>(
     logs: &'a [ParsedErrorLog<'a>],
     names: &MemberNameIndex,
@@ -79,7 +79,7 @@ fn newest_log_per_member<'a>(
     newest
 }
 
-/// The cluster that these logs tell of: who wrote them, and whom they met.
+/// Infers the member list from the members that wrote the logs and the peer addresses that appear in them.
 fn infer_cluster(newest: &BTreeMap<String, &ParsedErrorLog>, names: &MemberNameIndex) -> ClusterTopology {
     let mut addresses: BTreeMap<String, String> = newest.keys().map(|name| (name.clone(), String::new())).collect();
     for address in newest.values().flat_map(|log| log.identities.address_by_id.values()) {
@@ -117,7 +117,7 @@ fn observation_from_log(
     let position_status = match end.position.as_ref().and_then(|p| p.parse().ok()) {
         Some(position) => PositionStatus::Known { position, source },
         None => {
-            PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, LogInferenceText::NoPosition.to_string())
+            PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, "its log contains no position".to_owned())
         }
     };
     Observation {
@@ -133,7 +133,7 @@ fn observation_from_log(
             mariadb_series: None,
         },
         observed_at: log.events.last().map(|e| e.timestamp.to_rfc3339()).unwrap_or_default(),
-        supervisor: SupervisorPoll::Absent { reason: LogInferenceText::NoSupervisor.to_string() },
+        supervisor: SupervisorPoll::Absent { reason: "only its error log is available".to_owned() },
         process_uptime_secs: None,
         process,
         crashes: CrashStats::default(),
@@ -142,7 +142,7 @@ fn observation_from_log(
         sql: if end.is_sql_open {
             SqlProbe::Open { latency_ms: 0 }
         } else {
-            SqlProbe::Closed { reason: LogInferenceText::SqlNotOpen.to_string() }
+            SqlProbe::Closed { reason: "not opened yet".to_owned() }
         },
         write_stall: None,
         stall_damping_active: false,
@@ -217,7 +217,7 @@ impl FinalLogState {
         let (state_uuid, seqno) =
             self.connected_position.as_deref().and_then(|at| at.split_once(':')).unwrap_or_default();
         let (view_members, seq) = &self.view;
-        // By name, and by address where that is known.
+        // List each view member by name, and also by address if that is known.
         let addresses = view_members.iter().filter_map(|name| Some(format!("{}:0", cluster.member(name)?.address)));
         let incoming: Vec<String> = view_members.iter().cloned().chain(addresses).collect();
         let rows = [
@@ -235,12 +235,5 @@ impl FinalLogState {
             ("wsrep_local_index", "0".to_owned()),
         ];
         WsrepStatus::from_rows(&rows.map(|(k, v)| (k.to_owned(), v)).into(), false)
-    }
-}
-
-impl Timeline {
-    /// Whether there is anything to show.
-    pub fn is_empty(&self) -> bool {
-        self.events.is_empty()
     }
 }

@@ -1,4 +1,4 @@
-//! Which member an identifier of Galera, or an address, names.
+//! Maps Galera node UUIDs, addresses and log files to member names.
 
 use std::collections::BTreeMap;
 
@@ -6,15 +6,15 @@ use galera::log_node_ids::parse_uuid_prefix;
 
 use super::{LogSource, ParsedErrorLog, TimelineContext};
 
-/// What is known of names.
+/// Lookup tables from Galera node UUIDs, addresses and log files to member names.
 #[derive(Debug, Default)]
 pub(super) struct MemberNameIndex {
-    /// By the first eight digits of an identifier.
+    /// Member name by the first eight hex digits of a Galera node UUID.
     by_id: BTreeMap<String, String>,
     by_address: BTreeMap<String, String>,
-    /// The lane of a file's member, where its own log names it otherwise.
+    /// Member name by error log file, which can differ from the name that the file's path suggests.
     by_file: BTreeMap<String, String>,
-    /// The same for whatever else this member wrote.
+    /// Member name by `LogSource::member`, used for that member's other files such as journals.
     by_member: BTreeMap<String, String>,
     expected_members: Vec<String>,
 }
@@ -35,7 +35,7 @@ impl MemberNameIndex {
             let source = log.source;
             let own_address =
                 log.identities.current_own_id.as_ref().and_then(|id| log.identities.address_by_id.get(id));
-            // A configuration knows best; then the log itself; then its file.
+            // Prefer the configured name, then the node name in the log, then the name derived from the file.
             let by_address = own_address.and_then(|a| names.by_address.get(a)).cloned();
             let own = match (names.expected_members.contains(&source.member), by_address, &log.identities.own_node_name)
             {
@@ -70,13 +70,13 @@ impl MemberNameIndex {
         names
     }
 
-    /// The lane of a text's member.
+    /// Returns the name of the member that wrote `source`, which is also the name of its timeline lane.
     pub(super) fn lane_for_source(&self, source: &LogSource) -> String {
         let own = self.by_file.get(&source.file).or_else(|| self.by_member.get(&source.member));
         own.unwrap_or(&source.member).clone()
     }
 
-    /// All lanes: the expected members first, then whoever wrote something besides.
+    /// Returns the names of all timeline lanes: the configured members, then any other member that wrote a source.
     pub(super) fn lane_names(&self, sources: &[LogSource]) -> Vec<String> {
         let mut lanes = self.expected_members.clone();
         let mut others: Vec<String> = sources.iter().map(|s| self.lane_for_source(s)).collect();
@@ -89,12 +89,12 @@ impl MemberNameIndex {
         lanes
     }
 
-    /// The name of whoever has this address.
+    /// Returns the name of the member with this address, or the address if it is unknown.
     pub(super) fn name_for_address<'a>(&'a self, address: &'a str) -> &'a str {
         self.by_address.get(address).map_or(address, String::as_str)
     }
 
-    /// A text with identifiers in it replaced by names.
+    /// Replaces each known Galera node UUID in `text`, full or abbreviated, with the member's name.
     pub(super) fn replace_ids_with_names(&self, text: &str) -> String {
         let mut out = String::with_capacity(text.len());
         let (mut rest, mut inside_word) = (text, false);

@@ -1,14 +1,14 @@
-//! What happened, when, on which member: error logs and journals of all members merged into one timeline.
+//! Merges the error logs and journals of all members into one timeline of events.
 //!
-//! Pure: texts in, events out. It serves the incident report, and a folder of logs that somebody sent.
+//! Used for incident reports and for analyzing a directory of collected logs.
 //!
-//! | question | answered in |
+//! | Module | Purpose |
 //! |---|---|
-//! | what does a journal's line mean in words? | [`journal`] |
-//! | which member does an identifier of Galera name? | [`names`] |
-//! | what was each member at, from when to when? | [`bands`] |
-//! | what can be said of the members at the end of the logs? | [`from_logs`] |
-//! | how is it shown? | [`text`], [`html`], [`picture`] |
+//! | [`journal`], [`journal_text`] | Parsing and describing journal events |
+//! | `member_names` | Member names for Galera node UUIDs and addresses |
+//! | `intervals` | Each member's state over time |
+//! | `log_diagnosis` | Diagnosis from the end of the logs |
+//! | `text`, [`html`], `svg`, [`captions`], `assets` | Rendering |
 
 mod assets;
 pub mod captions;
@@ -29,118 +29,106 @@ use galera::timestamp::Timestamp;
 use galera::untrusted_log_text::sanitize_log;
 use protocol::types::member::ClusterTopology;
 
-use self::captions::{LogInferenceText, describe_view};
+use self::captions::describe_view;
 use self::intervals::StateInterval;
 use self::member_names::MemberNameIndex;
 use crate::diagnosis::Diagnosis;
 
-/// A text that tells of one member.
+/// Contents of one error log or journal file, and the member that wrote it.
 #[derive(Debug, Clone)]
 pub struct LogSource {
-    /// The member that wrote it, as far as its file tells; an error log may know better.
+    /// Member name derived from the file's path. A node name inside an error log can override it.
     pub member: String,
-    /// The file, for evidence.
+    /// File name, cited in the evidence for each event.
     pub file: String,
-    /// What kind of text it is.
     pub kind: LogSourceKind,
-    /// The text.
     pub text: String,
 }
 
-/// Kinds of text.
+/// Format of a log file that feeds the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum LogSourceKind {
     /// MariaDB's error log.
     ErrorLog,
-    /// Our journal, or our agent's.
+    /// The JSON Lines journal of the supervisor or the agent.
     Journal,
 }
 
-/// How an event is to be seen.
+/// Category of a timeline event, which selects its marker and color.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TimelineEventKind {
-    /// `mariadbd` began.
     Start,
-    /// It ended in order.
+    /// `mariadbd` shut down cleanly.
     Stop,
-    /// It ended otherwise.
     Crash,
-    /// A view, with quorum or without.
+    /// Galera installed a new view, primary or non-primary.
     View {
-        /// With quorum.
         primary: bool,
     },
-    /// A state transfer.
     StateTransfer,
-    /// Somebody, or a member by itself, decided something.
+    /// An operator or a supervisor made a decision, such as a start, stop, fence or bootstrap.
     Decision,
-    /// A diagnosis.
+    /// The cluster diagnosis changed.
     Diagnosis,
-    /// Something is wrong.
     Problem,
-    /// Something worth knowing.
     Note,
 }
 
-/// A line that an event rests on.
+/// A raw log or journal line that supports a timeline event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct EvidenceLine {
-    /// Its file, and number.
+    /// Source of the line, as `file:line`.
     pub location: String,
-    /// The line as it was written.
     pub text: String,
 }
 
-/// Something that happened.
+/// One event on one member, derived from its error log or journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TimelineEvent {
-    /// When, by the member's clock.
+    /// Time of the event according to the member's own clock.
     pub at: Timestamp,
-    /// The number of the member's lane.
+    /// Index of the member in [`Timeline::lanes`].
     pub lane: usize,
-    /// How it is to be seen.
     pub kind: TimelineEventKind,
-    /// In words, with members by their names.
+    /// Description of the event, with Galera node UUIDs replaced by member names.
     pub text: String,
-    /// What it rests on.
     pub evidence: Vec<EvidenceLine>,
-    /// What it says of the member's state, if anything.
+    /// The equivalent error log event, used to derive state intervals; `None` if there is none.
     log_event: Option<ErrorLogEvent>,
 }
 
-/// The timeline of a cluster.
+/// Merged, chronological record of events on all members, with state intervals and a diagnosis.
 #[derive(Debug, Clone)]
 pub struct Timeline {
-    /// The cluster's name, where it is known.
+    /// Name of the cluster; empty if unknown.
     pub cluster: String,
-    /// The members, one lane each.
+    /// Member names, one per horizontal lane of the chart.
     pub lanes: Vec<String>,
-    /// In order of time.
+    /// All events, sorted by time.
     pub events: Vec<TimelineEvent>,
-    /// What each member was at.
     pub intervals: Vec<StateInterval>,
-    /// What must be known to read it: clocks that differ, texts that are missing or cut.
+    /// Caveats for the reader, such as clock skew or missing and truncated logs.
     pub notes: Vec<String>,
-    /// What it all means.
     pub diagnosis: Option<Diagnosis>,
-    /// Whether agents were asked for the verdict. Logs alone do not tell what runs, so no advice follows from them.
+    /// True if the diagnosis is based on live agent polls. Logs alone do not show what is running, so no advice is
+    /// rendered otherwise.
     pub diagnosed_from_agents: bool,
 }
 
-/// What is known besides the texts.
+/// Optional information for building a timeline, in addition to the log files.
 #[derive(Debug, Clone, Default)]
 pub struct TimelineContext {
-    /// The members that are expected, where there is a configuration.
+    /// The configured members; `None` if only logs are available.
     pub cluster: Option<ClusterTopology>,
-    /// Identifiers of members in the group, by name: what agents and saved views tell.
+    /// Pairs of member name and Galera node UUID, taken from the agents and from `gvwstate.dat`.
     pub gcomm_uuids: Vec<(String, String)>,
-    /// From when.
+    /// Events before this time are omitted.
     pub from: Option<Timestamp>,
-    /// Until when.
+    /// Events after this time are omitted.
     pub to: Option<Timestamp>,
-    /// Notes for the reader.
+    /// Caveats to show with the timeline, such as missing logs.
     pub notes: Vec<String>,
-    /// A diagnosis that rests on more than logs.
+    /// Diagnosis from live agent polls. If `None`, the diagnosis is derived from the logs.
     pub diagnosis: Option<Diagnosis>,
 }
 
@@ -151,7 +139,7 @@ struct ParsedErrorLog<'a> {
 }
 
 impl Timeline {
-    /// Merges these texts.
+    /// Builds a timeline by parsing and merging error logs and journals.
     pub fn from_sources(sources: &[LogSource], context: TimelineContext) -> Timeline {
         let logs: Vec<ParsedErrorLog> = sources
             .iter()
@@ -176,7 +164,7 @@ impl Timeline {
             let in_range = journal::parse_journal(source).into_iter().filter(|e| is_in_range(e.at));
             events.extend(in_range.map(|e| TimelineEvent { lane, text: names.replace_ids_with_names(&e.text), ..e }));
         }
-        // Stable: what one member wrote in one second stays in the order in which it wrote it.
+        // The sort is stable, so a member's events within one second keep their log order.
         events.sort_by_key(|e| e.at);
         merge_duplicate_transfers(&mut events);
         intervals::insert_inferred_crashes(&mut events, lanes.len());
@@ -188,18 +176,27 @@ impl Timeline {
         Timeline { cluster, lanes, events, intervals, notes: context.notes, diagnosis, diagnosed_from_agents }
     }
 
-    /// What the verdict rests on.
-    fn diagnosis_basis(&self) -> LogInferenceText {
-        if self.diagnosed_from_agents { LogInferenceText::BasedOnAgents } else { LogInferenceText::BasedOnLogs }
+    /// Describes the source of the diagnosis, phrased to follow "Based on".
+    fn diagnosis_basis(&self) -> &'static str {
+        if self.diagnosed_from_agents {
+            "the state of the agents and processes at collection time"
+        } else {
+            "the end of the logs alone (a member without a log counts as not reachable)"
+        }
     }
 
-    /// The name of a lane.
+    /// Returns true if the timeline has no events.
+    pub fn is_empty(&self) -> bool {
+        self.events.is_empty()
+    }
+
+    /// Returns the name of the member in lane `number`, or an empty string if there is no such lane.
     pub fn lane_name(&self, number: usize) -> &str {
         self.lanes.get(number).map(String::as_str).unwrap_or_default()
     }
 }
 
-/// Some time after the last event, so that what it led to is seen.
+/// Returns the end of the chart, slightly after the last event so that the resulting state is visible.
 fn display_end_time(events: &[TimelineEvent], to: Option<Timestamp>) -> Timestamp {
     let (first, last) = (events.first().map(|e| e.at), events.last().map(|e| e.at).unwrap_or(Timestamp(0)));
     let margin_ms = first.map_or(0, |first| (last.millis_since(first) / 12).clamp(1000, 60_000));
@@ -207,7 +204,7 @@ fn display_end_time(events: &[TimelineEvent], to: Option<Timestamp>) -> Timestam
     to.map_or(end, |to| end.min(to.max(last)))
 }
 
-/// The events of one error log. What only says the same again becomes evidence of what it repeats.
+/// Appends the events of one error log. Continuation lines and repeated messages become evidence of the earlier event.
 fn append_log_events<'a>(
     events: &mut Vec<TimelineEvent>,
     in_range: impl Iterator<Item = &'a ErrorLogEntry>,
@@ -266,7 +263,7 @@ fn event_kind(log_event: &ErrorLogEvent) -> TimelineEventKind {
     }
 }
 
-/// Every member logs who asks whom for state: told once, with the lines of all.
+/// Merges the state transfer messages that every member logs into one event with all members' lines as evidence.
 fn merge_duplicate_transfers(events: &mut Vec<TimelineEvent>) {
     const DUPLICATE_WINDOW_MS: u64 = 3000;
     let mut index = 0;

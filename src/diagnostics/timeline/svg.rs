@@ -1,10 +1,9 @@
-//! A timeline as a picture (SVG): a lane a member, bands for what it was at, signs for what happened.
+//! Renders a timeline as an SVG chart with one lane per member, bands for its states and markers for events.
 
 use std::fmt::Write as _;
 
 use galera::timestamp::{Timestamp, format_duration_ms};
 
-use super::captions::TimelineCaption;
 use super::html::escape_html;
 use super::intervals::IntervalState;
 use super::{Timeline, TimelineEvent, TimelineEventKind};
@@ -15,17 +14,16 @@ const MARGIN_RIGHT: f64 = 60.0;
 const MARGIN_TOP: f64 = 34.0;
 const LANE_HEIGHT: f64 = 64.0;
 const INTERVAL_HEIGHT: f64 = 20.0;
-/// Signs closer than this would cover each other.
+/// Minimum horizontal distance at which event markers do not overlap.
 const MIN_MARKER_SPACING: f64 = 13.0;
-/// So many in one place are shown as one, with their number.
+/// Maximum number of markers drawn at one spot. Larger groups are collapsed to one marker per event kind.
 const MAX_STACKED_MARKERS: usize = 5;
 
-/// Where a moment lies. Long silences are cut short, or a night would leave no room for the minute that
-/// matters.
+/// Maps timestamps to x coordinates. Long idle periods are compressed to leave room for the incident itself.
 struct TimeScale {
-    /// Moment, and how far from the left; strictly growing.
+    /// Pairs of timestamp and x coordinate, strictly increasing.
     anchors: Vec<(Timestamp, f64)>,
-    /// Silences that were cut short: where, and how long they were.
+    /// Compressed idle periods, as (x coordinate, real duration in milliseconds).
     compressed_gaps: Vec<(f64, u64)>,
 }
 
@@ -38,7 +36,7 @@ impl TimeScale {
         let gaps: Vec<u64> = timestamps.windows(2).filter_map(|w| Some(w.last()?.millis_since(*w.first()?))).collect();
         let busy: u64 = gaps.iter().map(|g| (*g).min(20_000)).sum();
         let longest = (busy / 4).max(20_000);
-        // A second in which much happened still needs room.
+        // Give very short gaps a minimum width, so that bursts of events stay readable.
         let shown = |gap: u64| if gap > 2 * longest { longest } else { gap.max(400) };
         let total: u64 = gaps.iter().map(|g| shown(*g)).sum::<u64>().max(1);
         let room = WIDTH - MARGIN_LEFT - MARGIN_RIGHT - 14.0;
@@ -69,14 +67,13 @@ impl TimeScale {
 }
 
 impl Timeline {
-    /// The picture. Signs are links to the rows of the table, so that it needs no script.
+    /// Renders the SVG chart. Markers are plain links to the rows of the event table, so no script is needed.
     pub(super) fn render_svg(&self) -> String {
         let scale = TimeScale::from_timeline(self);
         let bottom = MARGIN_TOP + LANE_HEIGHT * self.lanes.len() as f64;
         let height = bottom + 12.0;
         let mut svg = format!(
-            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"{}\">\n{SVG_PATTERN_DEFS}",
-            TimelineCaption::ChartAltText
+            "<svg viewBox=\"0 0 {WIDTH} {height}\" role=\"img\" aria-label=\"Member states over time, one lane per member\">\n{SVG_PATTERN_DEFS}"
         );
         self.draw_axis(&mut svg, &scale, bottom);
         for (number, lane) in self.lanes.iter().enumerate() {
@@ -85,7 +82,7 @@ impl Timeline {
         for (x, gap) in &scale.compressed_gaps {
             let _ = writeln!(
                 svg,
-                "<g class=\"cut\"><rect x=\"{:.1}\" y=\"{MARGIN_TOP}\" width=\"9\" height=\"{:.1}\"/><path d=\"M{:.1} {MARGIN_TOP}V{bottom}M{:.1} {MARGIN_TOP}V{bottom}\"/><text x=\"{x:.1}\" y=\"{:.1}\">{}</text></g>",
+                "<g class=\"gap\"><rect x=\"{:.1}\" y=\"{MARGIN_TOP}\" width=\"9\" height=\"{:.1}\"/><path d=\"M{:.1} {MARGIN_TOP}V{bottom}M{:.1} {MARGIN_TOP}V{bottom}\"/><text x=\"{x:.1}\" y=\"{:.1}\">{}</text></g>",
                 x - 4.5,
                 bottom - MARGIN_TOP,
                 x - 4.5,
@@ -102,7 +99,7 @@ impl Timeline {
         let mut last = f64::MIN;
         let mut day = String::new();
         for (timestamp, x) in &scale.anchors {
-            // A label is about 54 wide.
+            // A time label is about 54 units wide.
             if x - last < 66.0 || *x > WIDTH - 40.0 {
                 continue;
             }
@@ -132,9 +129,8 @@ impl Timeline {
         if !self.events.iter().any(|e| e.lane == number) {
             let _ = writeln!(
                 svg,
-                "<text class=\"none\" x=\"{MARGIN_LEFT}\" y=\"{:.1}\">{}</text>",
+                "<text class=\"none\" x=\"{MARGIN_LEFT}\" y=\"{:.1}\">no events for this member in this time range</text>",
                 interval_y + 14.0,
-                TimelineCaption::EmptyLane
             );
         }
         for interval in self.intervals.iter().filter(|b| b.lane == number) {
@@ -142,7 +138,7 @@ impl Timeline {
             let width = (to - from).max(2.0);
             let (class, short) = interval_class_and_label(interval.state, interval.component_size);
             let counted = matches!(interval.state, IntervalState::Primary | IntervalState::NonPrimary);
-            let label = if counted { format!("{short} together") } else { short.clone() };
+            let label = if counted { format!("{short} in component") } else { short.clone() };
             let title = format!(
                 "{label}, {} to {} ({})",
                 interval.from,
@@ -154,7 +150,7 @@ impl Timeline {
                 "<g class=\"band {class}\"><title>{}</title><rect x=\"{from:.1}\" y=\"{interval_y:.1}\" width=\"{width:.1}\" height=\"{INTERVAL_HEIGHT}\"/>",
                 escape_html(&title)
             );
-            // About 6.8 a character, bold ones a little more.
+            // A character is about 6.8 units wide, slightly more in bold.
             let number = interval.component_size.to_string();
             let number = if interval.component_size > 0 { number.as_str() } else { "" };
             let fits = |w: &&str| w.chars().count() as f64 * 6.8 + 8.0 < width;
@@ -182,7 +178,7 @@ impl Timeline {
             let near =
                 markers.iter().skip(from).take_while(|(other, _, _)| other - x < MIN_MARKER_SPACING).count().max(1);
             let group = markers.get(from..from + near).unwrap_or_default();
-            // The worst is what must be seen.
+            // Keep one marker of each kind in a crowded group, so that a crash is never hidden.
             let mut kinds: Vec<&(f64, usize, &TimelineEvent)> = Vec::new();
             for marker in group {
                 if near <= MAX_STACKED_MARKERS || !kinds.iter().any(|(_, _, k)| k.kind == marker.2.kind) {
@@ -200,7 +196,7 @@ impl Timeline {
                 };
                 let _ = writeln!(
                     svg,
-                    "<a href=\"#e{at}\" class=\"sign {}\"><title>{} {}: {}{more}</title>{}</a>",
+                    "<a href=\"#e{at}\" class=\"marker {}\"><title>{} {}: {}{more}</title>{}</a>",
                     event.kind.label().replace(' ', "-"),
                     event.at,
                     event.kind.label(),
@@ -216,14 +212,14 @@ impl Timeline {
 fn interval_class_and_label(state: IntervalState, members: u32) -> (&'static str, String) {
     match state {
         IntervalState::Down => ("down", "down".into()),
-        IntervalState::RecoveringPosition => ("recovering", "finding its position".into()),
+        IntervalState::RecoveringPosition => ("recovering", "recovering position".into()),
         IntervalState::Starting => ("starting", "starting".into()),
         IntervalState::Primary => ("primary", format!("primary, {members}")),
         IntervalState::NonPrimary => ("nonprimary", format!("no quorum, {members}")),
     }
 }
 
-/// A sign around this point: told apart by form and not by colour alone.
+/// Returns the SVG shape of an event marker centered on (x, y). Kinds differ in shape as well as in color.
 pub(super) fn marker_shape(kind: TimelineEventKind, x: f64, y: f64) -> String {
     let path = |d: String| format!("<path d=\"{d}\"/>");
     match kind {
@@ -240,7 +236,7 @@ pub(super) fn marker_shape(kind: TimelineEventKind, x: f64, y: f64) -> String {
     }
 }
 
-/// Hatches, so that a black and white print still tells the bands apart.
+/// SVG fill patterns that keep the state bands distinguishable in black-and-white print.
 const SVG_PATTERN_DEFS: &str = "<defs>\
 <pattern id=\"hatch\" width=\"6\" height=\"6\" patternUnits=\"userSpaceOnUse\" patternTransform=\"rotate(45)\"><rect width=\"6\" height=\"6\" fill=\"#f6c667\"/><path d=\"M0 0V6\" stroke=\"#b86e00\" stroke-width=\"2\"/></pattern>\
 <pattern id=\"dots\" width=\"5\" height=\"5\" patternUnits=\"userSpaceOnUse\"><rect width=\"5\" height=\"5\" fill=\"#dbe9f6\"/><circle cx=\"2\" cy=\"2\" r=\"1\" fill=\"#6f9cc4\"/></pattern>\

@@ -1,4 +1,4 @@
-//! The timeline of what really happened: seed 000, and whatever a hostile log may say.
+//! Tests of the timeline, using a recorded outage, synthetic logs and hostile log content.
 
 use super::intervals::IntervalState;
 use super::*;
@@ -26,8 +26,8 @@ fn recorded_outage_is_diagnosed_from_its_log() {
     assert_eq!(timeline.lanes, ["node"]);
     let diagnosis = timeline.diagnosis.as_ref().unwrap();
     assert_eq!((diagnosis.code, diagnosis.confidence), (ClusterCode::NoPrimaryReachable, DiagnosisConfidence::Unknown));
-    assert!(!timeline.render_text().contains("monit start"), "a log does not tell what runs");
-    assert_eq!(diagnosis.members.len(), 3, "it met two others: {diagnosis}");
+    assert!(!timeline.render_text().contains("monit start"), "logs alone must not produce advice");
+    assert_eq!(diagnosis.members.len(), 3, "the log mentions two peers: {diagnosis}");
     let own = diagnosis.members.iter().find(|m| m.name == "node").unwrap();
     assert_eq!(own.code, MemberCode::StuckAtStartup);
     assert!(
@@ -45,10 +45,7 @@ fn recorded_outage_is_diagnosed_from_its_log() {
             (IntervalState::NonPrimary, 3)
         ]
     );
-    assert!(
-        timeline.events.iter().all(|e| e.kind != TimelineEventKind::Crash),
-        "the run that finds the position is no crash"
-    );
+    assert!(timeline.events.iter().all(|e| e.kind != TimelineEventKind::Crash), "a --wsrep-recover run is not a crash");
     let text = timeline.render_text();
     for fragment in
         ["2017-10-21 (UTC", "21:57:32  node  > mariadbd started as process 1890", "non-primary view 111 of node"]
@@ -75,14 +72,14 @@ fn two_starts_without_stop_imply_a_crash() {
     let stopped =
         two.replacen("memb_num = 3\n", "memb_num = 3\n2026-11-21 10:04:00 0 [Note] x: Shutdown complete\n", 1);
     assert_eq!(crashes(&[error_log_source("a", &stopped)]).0, Vec::<String>::new());
-    let died = journal_source(
+    let crashed = journal_source(
         "a",
-        &[r#"{"at":"2026-11-21T10:03:00.5Z","event":"mariadbd.died","details":{"status":"signal: 9 (SIGKILL)"}}"#],
+        &[r#"{"at":"2026-11-21T10:03:00.5Z","event":"mariadbd.crashed","details":{"status":"signal: 9 (SIGKILL)"}}"#],
     );
     assert_eq!(
-        crashes(&[error_log_source("a", &two), died]),
+        crashes(&[error_log_source("a", &two), crashed]),
         (vec!["10:03:00".to_owned()], 3),
-        "the journal knows when"
+        "the journal has the exact crash time"
     );
     let both = journal_source(
         "a",
@@ -91,7 +88,7 @@ fn two_starts_without_stop_imply_a_crash() {
     assert_eq!(
         crashes(&[error_log_source("a", &server_run("10:00:00")), both]).0,
         Vec::<String>::new(),
-        "one start, told twice"
+        "one start, recorded in both the log and the journal"
     );
 }
 
@@ -113,12 +110,13 @@ fn logs_are_merged_by_time_with_member_names() {
             (1, "suspects a peer: suspecting node: mysql/0"),
             (
                 0,
-                "asks for state: Member 1.0 (mysql/2) requested state transfer from '*any*'. Selected 0.0 (mysql/0)(SYNCED) as donor."
+                "requests a state transfer: Member 1.0 (mysql/2) requested state transfer from '*any*'. Selected 0.0 \
+                 (mysql/0)(SYNCED) as donor."
             )
         ],
-        "what both say is told once"
+        "a state transfer logged by both members appears once"
     );
-    assert_eq!(timeline.events[4].evidence.len(), 2, "with the lines of both");
+    assert_eq!(timeline.events[4].evidence.len(), 2, "the merged event has the lines of both members");
 }
 
 // Covers: K16
@@ -177,11 +175,14 @@ fn hostile_log_text_is_escaped() {
     );
     assert!(!timeline.is_empty());
     let page = timeline.render_html();
-    assert_eq!(page.matches("<script").count(), 1, "only our own");
+    assert_eq!(page.matches("<script").count(), 1, "only the page's own script may appear");
     for tag in ["<img", "<b>", "<i>,", "<u>", "onload='", "\u{202e}", "\u{7}"] {
         assert!(!page.contains(tag), "{tag:?}");
     }
-    assert!(!page.contains("http://") && !page.contains("https://") && !page.contains("url(h"), "nothing from outside");
+    assert!(
+        !page.contains("http://") && !page.contains("https://") && !page.contains("url(h"),
+        "the page must not load external resources"
+    );
     assert!(!timeline.render_text().contains('\u{7}'));
 }
 
@@ -193,8 +194,8 @@ fn html_has_lanes_intervals_markers_and_rows() {
     for part in [
         "<svg viewBox",
         "class=\"band nonprimary\"",
-        "class=\"sign start\"",
-        "<h2>PartialKnowledge</h2>",
+        "class=\"marker start\"",
+        "<h2>NoPrimaryReachable</h2>",
         "<details><summary>",
         "node.log:5",
     ] {
@@ -202,6 +203,6 @@ fn html_has_lanes_intervals_markers_and_rows() {
     }
     let rows = page.matches("<tr id=\"e").count();
     for target in page.split("href=\"#e").skip(1).filter_map(|rest| rest.split('"').next()) {
-        assert!(target.parse::<usize>().unwrap() < rows, "a sign leads to its row");
+        assert!(target.parse::<usize>().unwrap() < rows, "each marker links to an existing row");
     }
 }

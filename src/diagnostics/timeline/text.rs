@@ -1,31 +1,32 @@
-//! A timeline as text.
+//! Renders a timeline as plain text.
 
 use std::fmt::Write as _;
 
 use protocol::text::{sanitize_for_terminal, wrap_after_prefix, wrap_indented};
 
-use super::captions::TimelineCaption;
+use super::captions::NO_EVENTS;
 use super::{Timeline, TimelineEventKind};
 
 impl Timeline {
-    /// As text, on 80 columns: the verdict, then the events.
+    /// Renders the diagnosis, notes and events as text wrapped at 80 columns.
     pub fn render_text(&self) -> String {
         let mut out = String::new();
         if let Some(diagnosis) = &self.diagnosis {
             let summary =
                 if self.diagnosed_from_agents { diagnosis.to_string() } else { diagnosis.render_without_advice() };
-            let _ = writeln!(out, "{}\n{summary}\n", wrap_indented("", &format!("By {}:", self.diagnosis_basis())));
+            let _ =
+                writeln!(out, "{}\n{summary}\n", wrap_indented("", &format!("Based on {}:", self.diagnosis_basis())));
         }
         for note in &self.notes {
             let _ = writeln!(out, "{}", wrap_indented("", &format!("note: {note}")));
         }
         if self.events.is_empty() {
-            let _ = writeln!(out, "{}", TimelineCaption::NoEvents);
+            let _ = writeln!(out, "{NO_EVENTS}");
         }
         sanitize_for_terminal(&out) + &self.render_events_text()
     }
 
-    /// The events alone, under their days.
+    /// Renders only the events, grouped under a heading for each day.
     pub fn render_events_text(&self) -> String {
         let mut out = String::new();
         let lane_width = self.lanes.iter().map(|l| l.chars().count()).max().unwrap_or_default();
@@ -35,11 +36,11 @@ impl Timeline {
             let (date, clock) = when.split_once(' ').unwrap_or_default();
             if day != date {
                 date.clone_into(&mut day);
-                let _ = writeln!(out, "{}", TimelineCaption::DayHeading(date));
+                let _ = writeln!(out, "{date} (UTC, by each member's clock)");
             }
             let lane = self.lane_name(event.lane);
             let more = event.evidence.len().saturating_sub(1);
-            let times = if more > 1 { TimelineCaption::MoreLines(more).to_string() } else { String::new() };
+            let times = if more > 1 { format!(" (and {more} more lines)") } else { String::new() };
             let prefix = format!("  {clock}  {lane:lane_width$}  {} ", event.kind.symbol());
             let _ = writeln!(out, "{}", wrap_after_prefix(&prefix, &format!("{}{times}", strip_newlines(&event.text))));
         }
@@ -47,13 +48,13 @@ impl Timeline {
     }
 }
 
-/// What comes from logs stays on its line.
+/// Replaces line breaks with spaces, so that untrusted log text cannot forge output lines.
 fn strip_newlines(text: &str) -> String {
     text.replace(['\n', '\r'], " ")
 }
 
 impl TimelineEventKind {
-    /// One character for text.
+    /// Returns the character that marks this event kind in the text timeline.
     pub fn symbol(self) -> char {
         match self {
             TimelineEventKind::Start => '>',
@@ -69,7 +70,7 @@ impl TimelineEventKind {
         }
     }
 
-    /// What it stands for.
+    /// Returns the name of this event kind in the HTML legend, which also serves as its CSS class.
     pub fn label(self) -> &'static str {
         match self {
             TimelineEventKind::Start => "start",
@@ -78,9 +79,9 @@ impl TimelineEventKind {
             TimelineEventKind::View { primary: true } => "view",
             TimelineEventKind::View { primary: false } => "no quorum",
             TimelineEventKind::StateTransfer => "transfer",
-            TimelineEventKind::Decision => "order",
-            TimelineEventKind::Diagnosis => "verdict",
-            TimelineEventKind::Problem => "trouble",
+            TimelineEventKind::Decision => "decision",
+            TimelineEventKind::Diagnosis => "diagnosis",
+            TimelineEventKind::Problem => "problem",
             TimelineEventKind::Note => "note",
         }
     }

@@ -1,4 +1,4 @@
-//! Asks agents: all at once, every question bounded.
+//! HTTP(S) client for the agent API. Members are polled concurrently, and every request has a timeout.
 
 use std::future::Future;
 use std::net::SocketAddr;
@@ -23,21 +23,20 @@ use crate::dns::{self, ResolveError};
 use crate::ports::probe_port_async;
 
 impl AgentClient {
-    /// What the agents of these members keep of maintenance, all asked at once.
+    /// Fetches each member's maintenance records concurrently. The results are in the order of `members`.
     pub fn fetch_maintenance(&self, members: &[&Member]) -> Vec<Result<LocalMaintenance>> {
         self.get_from_all(members, routes::MAINTENANCE)
     }
 }
 
-/// How long a connect may take, whatever the answer may. A VM that is off would otherwise hold up each round by
-/// the whole limit; one that is only slow is asked again in the next.
+/// TCP connect timeout, independent of the request timeout. Without it, a powered-off VM would delay every poll by the
+/// full request timeout. A VM that is merely slow is retried in the next poll.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// How long an agent has for its answer before its VM is asked something else at the same time.
+/// Response time after which an agent counts as slow, and the member's Galera port is probed in parallel.
 const SLOW_RESPONSE_THRESHOLD: Duration = Duration::from_millis(500);
-/// The largest answer that is read, in bytes.
 const MAX_RESPONSE_BYTES: usize = 4 * 1024 * 1024;
 
-/// A client of all agents of a cluster.
+/// Client for the agent API of every member in a cluster.
 #[derive(Debug, Clone)]
 pub struct AgentClient {
     agents: AgentClientConfig,
@@ -46,26 +45,25 @@ pub struct AgentClient {
 }
 
 impl AgentClient {
-    /// A client that gives each question `limit`.
+    /// Creates a client that applies `timeout` to each request.
     pub fn new(agents: &AgentClientConfig, timeout: Duration, galera_port: u16) -> AgentClient {
         AgentClient { agents: agents.clone(), timeout, galera_port }
     }
 
-    /// A client as this member is to ask.
     pub fn from_config(config: &MemberConfig) -> AgentClient {
         AgentClient::new(&config.agents, config.timeouts.agent, config.mariadb.galera_port)
     }
 
-    /// What must not appear anywhere.
+    /// Returns the agent passwords, so that callers can redact them from output.
     pub fn passwords(&self) -> impl Iterator<Item = &str> {
         self.agents.passwords()
     }
 
-    /// What the agents of all other members say, as this member asks them; with `applied`, once all that their group
-    /// had delivered by then is applied there.
+    /// Polls the agents of all other members. If `applied` is set, each agent first waits until its server has applied
+    /// every write set delivered so far.
     ///
-    /// Silence is evidence, so whoever is silent gets all its time. What the others said is old by then: they are asked
-    /// again, briefly.
+    /// Decisions rely on a member being unreachable, so a silent member gets the full timeout. The other responses are
+    /// stale by then, so the members that responded are polled again with a short timeout.
     pub fn poll_peers(config: &MemberConfig, applied: bool) -> Vec<PeerStatus> {
         let others: Vec<&Member> = config.cluster.members.iter().filter(|m| m.name != config.instance).collect();
         let client = AgentClient::from_config(config);
@@ -83,18 +81,18 @@ impl AgentClient {
                     peer.poll_result = polled;
                 }
             };
-            // What is not said anew stands.
+            // If the second poll fails, the first response is kept.
             let _ = block_on(join_all(peers.iter_mut().filter(|peer| peer.observation().is_some()).map(repoll)));
         }
         peers
     }
 
-    /// What the agents of these members say, all asked at once.
     pub fn poll_members(&self, members: &[&Member]) -> Vec<PeerStatus> {
         self.poll_route(members, routes::OBSERVATION)
     }
 
-    /// The same as they last saw it themselves, a second ago mostly: that makes no work for them but the answer.
+    /// Polls the members for their agents' cached observations, which are usually about a second old. This is cheap for
+    /// the agents because it triggers no new probes.
     pub fn poll_members_cached(&self, members: &[&Member]) -> Vec<PeerStatus> {
         self.poll_route(members, &format!("{}?{}", routes::OBSERVATION, routes::QUERY_LATEST))
     }
@@ -108,9 +106,10 @@ impl AgentClient {
         })
     }
 
-    /// The same, and whoever is not reached from here is asked for through those who say that they reach it. All
-    /// of it ends within the one limit, or half a second later where an agent takes all of that. For a diagnosis only:
-    /// a decision rests on what a member says itself.
+    /// Polls the members, and retries each unreachable one through the agents that report being able to reach it.
+    ///
+    /// Finishes within one request timeout, plus half a second if a direct poll uses all of it. Use for diagnosis only:
+    /// decisions must be based on a member's direct response.
     pub fn poll_members_with_relay(&self, members: &[&Member]) -> Vec<PeerStatus> {
         let started_at = Instant::now();
         let mut peers = self.poll_members(members);
@@ -124,14 +123,14 @@ impl AgentClient {
         peers
     }
 
-    /// What a member that gave no answer told one that reaches it.
+    /// Fetches an unreachable member's observation through another agent. Returns the relay's name and the result.
     async fn poll_via_relay(
         &self,
         peer: &PeerStatus,
         peers: &[PeerStatus],
         timeout: Duration,
     ) -> Option<(String, PollResult)> {
-        /// So many are asked, one after the other: whoever reaches it mostly gets an answer.
+        /// Maximum number of relays tried in sequence. An agent that can reach the member usually gets a response.
         const MAX_RELAYS: usize = 3;
         if !matches!(peer.poll_result, PollResult::NoResponse(_) | PollResult::ConnectionRefused) {
             return None;
@@ -152,10 +151,11 @@ impl AgentClient {
         None
     }
 
-    /// Where no agent answers, the group port may still tell that mariadbd is there.
+    /// Polls one member. If its agent does not respond, also probes the Galera port, which shows whether `mariadbd` is
+    /// running.
     async fn poll_member(&self, member: &Member, route: &str) -> PeerStatus {
         let mut request = std::pin::pin!(self.fetch_observation(member, route));
-        // Over when a connect to the agent is: a round of questions takes no longer for it.
+        // The probe ends no later than the connect to the agent, so it does not lengthen the poll.
         let probe_port = || {
             probe_port_async(
                 &member.address,
@@ -175,7 +175,6 @@ impl AgentClient {
         PeerStatus { member: member.clone(), poll_result: result, galera_port, relayed_by: None }
     }
 
-    /// What the agent of this member saw last.
     pub async fn fetch_cached_observation(&self, member: &Member) -> PollResult {
         self.fetch_observation(member, &format!("{}?{}", routes::OBSERVATION, routes::QUERY_LATEST)).await
     }
@@ -184,18 +183,18 @@ impl AgentClient {
         match self.get_json::<Observation>(member, route, self.timeout).await {
             Ok(observation) => verify_identity(member, observation),
             Err(e) => {
-                // The library's own words repeat the URL; the root cause says what was met.
+                // reqwest's own message repeats the URL, so report only the root cause.
                 let reason = format!("{}:{}: {}", member.address, self.agents.port, describe_root_cause(&e));
                 let refused = e.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind);
                 match e.downcast_ref::<reqwest::Error>() {
                     Some(_) if refused == Some(std::io::ErrorKind::ConnectionRefused) => PollResult::ConnectionRefused,
-                    // The handshake is part of connecting, and whoever takes part in it answers.
+                    // reqwest reports a TLS failure as a connect error, but a handshake proves that the VM is up.
                     Some(_) if reached_tls_handshake(&e) => PollResult::InvalidResponse(reason),
-                    // To a VM that is off, connecting times out now, and a second later there is no route: that is no
-                    // news.
-                    Some(e) if e.is_connect() => PollResult::NoResponse(
-                        AgentPollFailure::ConnectFailed(&member.address, self.agents.port).to_string(),
-                    ),
+                    // Connects to a powered-off VM alternate between "timed out" and "no route". Use one message for
+                    // both, so that the reason does not appear to change.
+                    Some(e) if e.is_connect() => {
+                        PollResult::NoResponse(format!("{}:{} is unreachable", member.address, self.agents.port))
+                    }
                     Some(e) if e.is_timeout() => PollResult::NoResponse(reason),
                     None if e.is::<ResolveError>() => PollResult::NoResponse(reason),
                     _ => PollResult::InvalidResponse(reason),
@@ -204,7 +203,7 @@ impl AgentClient {
         }
     }
 
-    /// Whether clients may be sent to this member, and why, as its agent tells load balancers.
+    /// Calls the member's load balancer health check. Returns whether the member is healthy, and the response body.
     pub fn check_health(&self, member: &Member) -> Result<(bool, String)> {
         block_on(async {
             let response = self.get_response(member, routes::HEALTH, self.timeout).await?;
@@ -212,7 +211,6 @@ impl AgentClient {
         })?
     }
 
-    /// What these arbitrators say of themselves, all asked at once.
     pub fn poll_arbitrators(&self, arbitrators: &[Arbitrator]) -> Vec<ArbitratorPoll> {
         block_on(join_all(arbitrators.iter().map(|arbitrator| self.poll_arbitrator(arbitrator)))).unwrap_or_default()
     }
@@ -221,18 +219,18 @@ impl AgentClient {
         let result = self.get_json::<ArbitratorStatus>(&arbitrator.as_member(), ARBITRATOR, self.timeout).await;
         let (status, unreachable_reason) = match result {
             Ok(status) if status.id == arbitrator.id => (Some(status), None),
-            Ok(other) => (None, Some(AgentPollFailure::WrongInstance(&other.id, &arbitrator.address).to_string())),
+            Ok(other) => (None, Some(format!("instance {} answered at {}", other.id, arbitrator.address))),
             Err(e) => (None, Some(format!("{}:{}: {}", arbitrator.address, self.agents.port, describe_root_cause(&e)))),
         };
         ArbitratorPoll { name: arbitrator.name.clone(), status, unreachable_reason }
     }
 
-    /// Tells an agent something. A refusal is an error with the agent's sentence.
+    /// Posts a JSON body to a member's agent. A refusal is returned as an error with the agent's message.
     pub fn post<B: Serialize, A: DeserializeOwned>(&self, member: &Member, route: &str, body: &B) -> Result<A> {
         self.post_with_timeout(member, route, body, self.timeout)
     }
 
-    /// The same, with a limit of its own.
+    /// Like [`Self::post`], but overrides the client's request timeout.
     pub fn post_with_timeout<B: Serialize, A: DeserializeOwned>(
         &self,
         member: &Member,
@@ -246,23 +244,23 @@ impl AgentClient {
             )
             .await
         })?
-        .with_context(|| format!("tell the agent of {} to {}", member.name, route.trim_start_matches("/v1/")))
+        .with_context(|| format!("send {} request to the agent of {}", route.trim_start_matches("/v1/"), member.name))
     }
 
-    /// Tells an agent something whose answer is only words.
+    /// Posts a command to a member's agent and returns the message in its response.
     pub fn send_command<B: Serialize>(&self, member: &Member, route: &str, body: &B) -> Result<String> {
         Ok(self.post::<B, AcceptedResponse>(member, route, body)?.message)
     }
 
-    /// The same for what a supervisor writes to its disk before it answers.
+    /// Like [`Self::send_command`], with a longer timeout for commands that the supervisor persists before replying.
     pub fn send_durable_command<B: Serialize>(&self, member: &Member, route: &str, body: &B) -> Result<String> {
-        /// One whose disk is slow says after 4 s that it is at it: whoever gave up before would take that for a
-        /// refusal.
+        /// A supervisor with a slow disk replies "in progress" after 4 s. A client that timed out earlier would mistake
+        /// the delay for a refusal.
         const DURABLE_COMMAND_TIMEOUT: Duration = Duration::from_secs(7);
         Ok(self.post_with_timeout::<B, AcceptedResponse>(member, route, body, DURABLE_COMMAND_TIMEOUT)?.message)
     }
 
-    /// What the agents of these members answer, all asked at once.
+    /// Sends a GET request to the members' agents concurrently. The results are in the order of `members`.
     pub(crate) fn get_from_all<A: DeserializeOwned>(&self, members: &[&Member], route: &str) -> Vec<Result<A>> {
         block_on(join_all(members.iter().map(|member| self.get_json(member, route, self.timeout)))).unwrap_or_else(
             |e| {
@@ -276,13 +274,14 @@ impl AgentClient {
         parse_response(self.get_response(member, route, timeout).await?).await
     }
 
-    /// A question without a body.
     pub async fn get_response(&self, member: &Member, route: &str, timeout: Duration) -> Result<Response> {
         self.send_with_tls_fallback(member, route, timeout, |client, url| client.get(url)).await
     }
 
-    /// By HTTPS where it is configured. While a deployment switches to it, some agents know HTTP only: whoever answers
-    /// that is asked by it, where the configuration allows it. Otherwise the password never goes there in clear.
+    /// Sends a request, over HTTPS if it is configured.
+    ///
+    /// While a deployment migrates to HTTPS, some agents only speak HTTP. The request is retried over HTTP only if
+    /// `allow_plaintext` is set. Otherwise the password is never sent in plaintext.
     async fn send_with_tls_fallback(
         &self,
         member: &Member,
@@ -304,8 +303,10 @@ impl AgentClient {
         }
     }
 
-    /// As the user that agents know. While a deployment changes the password, one of them may know only the one
-    /// before: unseen, it would keep the next member from leaving, and the deployment from going on.
+    /// Sends a request with Basic auth, and retries with the previous password after a 401.
+    ///
+    /// During a password rotation, some agents only know the previous password. If they appeared unreachable, the next
+    /// member could not leave the cluster and the deployment would stall.
     async fn send_authenticated(&self, request: RequestBuilder) -> Result<Response> {
         let send_with = |request: RequestBuilder, password: &Secret| {
             request.basic_auth(&self.agents.username, Some(password.reveal())).send()
@@ -321,7 +322,6 @@ impl AgentClient {
     }
 }
 
-/// A client for one question, and its URL.
 fn build_client_and_url(
     tls: Option<&AgentClientTls>,
     member: &Member,
@@ -330,15 +330,15 @@ fn build_client_and_url(
     timeout: Duration,
 ) -> Result<(reqwest::Client, String)> {
     tls::install_crypto_provider();
-    // No proxy of the environment: agents are asked directly or not at all. No authority but the one configured, so the
-    // system's are not even read. Nor is the password taken to wherever an answer points.
+    // Ignore proxy environment variables, trust only the configured CA (the system roots are not loaded), and follow no
+    // redirects, which could leak the password.
     let builder = reqwest::Client::builder()
         .timeout(timeout)
         .connect_timeout(timeout.min(CONNECT_TIMEOUT))
         .no_proxy()
         .redirect(Policy::none())
         .tls_certs_only([]);
-    // The certificate has one name for all agents; the address comes from the member.
+    // All agent certificates share one server name, so resolve that name to the member's address.
     let (scheme, host, builder) = match tls {
         None => ("http", member.address.as_str(), builder),
         Some(tls) => ("https", tls.server_name.as_str(), with_tls(builder, tls)?),
@@ -350,25 +350,27 @@ fn build_client_and_url(
 fn with_tls(builder: reqwest::ClientBuilder, files: &AgentClientTls) -> Result<reqwest::ClientBuilder> {
     let read = |path: &std::path::Path| std::fs::read(path).with_context(|| format!("read {}", path.display()));
     let authorities = Certificate::from_pem_bundle(&read(&files.ca)?)
-        .with_context(|| format!("{} holds no certificates", files.ca.display()))?;
+        .with_context(|| format!("{} contains no certificates", files.ca.display()))?;
     let mut builder = builder.tls_certs_only(authorities);
     if let (Some(certificate), Some(key)) = (&files.certificate, &files.private_key) {
         let mut identity_pem = read(certificate)?;
         identity_pem.push(b'\n');
         identity_pem.extend(read(key)?);
         builder = builder.identity(
-            Identity::from_pem(&identity_pem).with_context(|| format!("{} and its key", certificate.display()))?,
+            Identity::from_pem(&identity_pem)
+                .with_context(|| format!("load certificate {} and its key", certificate.display()))?,
         );
     }
     Ok(builder)
 }
 
-/// Whether an agent was not reached at all: it may be so in a moment. A refusal is an answer.
+/// Returns whether a request failed to reach the agent, so that a retry may succeed. A refusal returns `false`.
 pub fn is_unreachable(error: &anyhow::Error) -> bool {
     error.is::<reqwest::Error>() || error.is::<ResolveError>()
 }
 
-/// What TLS complains about. An I/O error hides what it holds from those who walk along its sources.
+/// Finds the TLS error in an error chain. `io::Error::source` skips the wrapped error, so I/O errors are unwrapped
+/// explicitly.
 fn find_tls_error(error: &anyhow::Error) -> Option<&rustls::Error> {
     fn downcast_nested<'a>(e: &'a (dyn std::error::Error + 'static)) -> Option<&'a rustls::Error> {
         let inner = || downcast_nested(e.downcast_ref::<std::io::Error>()?.get_ref()?);
@@ -377,12 +379,12 @@ fn find_tls_error(error: &anyhow::Error) -> Option<&rustls::Error> {
     error.chain().find_map(downcast_nested)
 }
 
-/// Whether an agent that was asked by HTTPS answers something else than TLS.
+/// Returns whether an HTTPS request failed because the agent responded with something other than TLS.
 fn is_plaintext_response(error: &anyhow::Error) -> bool {
     matches!(find_tls_error(error), Some(rustls::Error::InvalidMessage(_)))
 }
 
-/// Whether an agent that was asked by HTTPS took part in the handshake, if only to end it.
+/// Returns whether the agent took part in the TLS handshake, even if only by closing the connection.
 fn reached_tls_handshake(error: &anyhow::Error) -> bool {
     use std::io::ErrorKind::BrokenPipe;
     use std::io::ErrorKind::ConnectionReset;
@@ -391,7 +393,7 @@ fn reached_tls_handshake(error: &anyhow::Error) -> bool {
     find_tls_error(error).is_some() || matches!(error_kind, Some(BrokenPipe | ConnectionReset | UnexpectedEof))
 }
 
-/// Why an agent did not do what it was told, for a person.
+/// Formats a failed agent request as a message for the operator.
 pub fn describe_error(error: &anyhow::Error) -> String {
     if is_unreachable(error) {
         AgentPollFailure::RequestFailed(&describe_root_cause(error)).to_string()
@@ -400,23 +402,22 @@ pub fn describe_error(error: &anyhow::Error) -> String {
     }
 }
 
-/// What was met, without the library's words for how it got there.
+/// Formats the root cause of a failed request, without the HTTP library's context.
 fn describe_root_cause(error: &anyhow::Error) -> String {
     let timed_out = error.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind)
         == Some(std::io::ErrorKind::TimedOut);
     if timed_out || error.downcast_ref::<reqwest::Error>().is_some_and(reqwest::Error::is_timeout) {
-        return AgentPollFailure::TimedOut.to_string();
+        return "timed out".into();
     }
     if is_plaintext_response(error) {
-        return AgentPollFailure::AgentLacksTls.to_string();
+        return "the agent uses HTTP, but the request used HTTPS: check tls.mode of job galera-agent".into();
     }
     if error.chain().any(|e| e.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse)) {
-        return AgentPollFailure::NotHttp.to_string();
+        return "the response is not HTTP, and may be HTTPS: check tls.mode of job galera-agent".into();
     }
     error.root_cause().to_string()
 }
 
-/// An IPv6 address in a URL stands in brackets.
 fn bracket_ipv6(address: &str) -> String {
     if address.contains(':') { format!("[{address}]") } else { address.to_owned() }
 }
@@ -427,25 +428,26 @@ async fn parse_response<A: DeserializeOwned>(mut response: Response) -> Result<A
     while let Some(chunk) = response.chunk().await? {
         body.extend_from_slice(&chunk);
         if body.len() > MAX_RESPONSE_BYTES {
-            bail!("the answer is larger than {MAX_RESPONSE_BYTES} bytes");
+            bail!("the response is larger than {MAX_RESPONSE_BYTES} bytes");
         }
     }
     if status.is_success() {
-        return serde_json::from_slice(&body).context("the answer is not what this version understands");
+        return serde_json::from_slice(&body).context("this version cannot parse the response");
     }
     let message = serde_json::from_slice::<ErrorResponse>(&body).map(|p| p.error);
     let message = message.unwrap_or_else(|_| String::from_utf8_lossy(&body).chars().take(200).collect());
     Err(match status {
-        StatusCode::UNAUTHORIZED => anyhow!("it refuses our user name or password (401)"),
+        StatusCode::UNAUTHORIZED => anyhow!("the agent rejected the user name or password (401)"),
         _ => anyhow!("{message} ({})", status.as_u16()),
     })
 }
 
-/// Runs to the end on this thread.
+/// Runs a future to completion on the current thread, in a temporary Tokio runtime.
 pub fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("make a runtime")?;
+    let runtime =
+        tokio::runtime::Builder::new_current_thread().enable_all().build().context("create the async runtime")?;
     let output = runtime.block_on(future);
-    // A thread of the runtime that still does something for nobody is not waited for.
+    // Do not wait for blocking tasks whose results are no longer needed.
     runtime.shutdown_background();
     Ok(output)
 }

@@ -1,4 +1,4 @@
-//! The messages of a leader to members that it holds.
+//! Sends the coordinator's commands (stop, record intent, bootstrap, join) to fenced members.
 
 use std::time::{Duration, Instant};
 
@@ -16,10 +16,9 @@ use super::routes::{self, BootstrapIntentBody, StartBody, StopBody};
 use crate::log;
 use crate::random::random_uuid;
 
-/// Pause between two looks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Tells this member, which the order holds.
+/// Sends a command to a member that is fenced by `operation_id`.
 pub fn send_member_command(
     client: &AgentClient,
     operation_id: Uuid,
@@ -49,8 +48,10 @@ pub fn send_member_command(
     }
 }
 
-/// Has the member begin that the proof names. `held` are the members that the order holds, by their places in the
-/// configuration, as they were seen when that was proven.
+/// Bootstraps the cluster from the member that `proof` names.
+///
+/// `fenced` holds the indexes into `cluster.members` of the members fenced by this operation. `peers` is
+/// the poll on which the proof was evaluated.
 pub fn run_bootstrap_sequence(
     client: &AgentClient,
     cluster: &ClusterTopology,
@@ -62,7 +63,7 @@ pub fn run_bootstrap_sequence(
     let (started_at, stamp) = (Instant::now(), EpochStamp { epoch_id: random_uuid()?, created_at: log::now_rfc3339() });
     let member_at = |i: usize| cluster.members.get(i).context("no such member");
     let mut sequence = BootstrapSequence::from_proof(proof, fenced, peers, cluster, stamp, None)
-        .context("the proof names no member that is held")?;
+        .context("the bootstrap proof does not name a fenced member")?;
     loop {
         sequence = match sequence.next_action() {
             BootstrapAction::Send(i, command) => {
@@ -78,7 +79,10 @@ pub fn run_bootstrap_sequence(
                 match sequence.on_poll(cluster, &peers, started_at.elapsed()) {
                     Ok(sequence) => sequence,
                     Err(other) => {
-                        bail!("{} has not written down what is to begin, so that nothing does", member_at(other)?.name)
+                        bail!(
+                            "{} has not recorded the bootstrap intent, so no bootstrap was started",
+                            member_at(other)?.name
+                        )
                     }
                 }
             }

@@ -1,8 +1,8 @@
-//! Connections to an agent: whoever has not shown the password gets little of it, and keeps nobody else away.
+//! The agent's accept loop, with limits that keep unauthenticated clients from locking others out.
 //!
-//! One request, few seconds, and few places for each address; where there are no more places, the oldest of those who
-//! hold most of them makes room. Health is asked for without a password, and from many addresses, so nobody is turned
-//! away for where it comes from.
+//! An unauthenticated connection gets one request and a few seconds, and each source address gets a few slots. When all
+//! slots are taken, the oldest unauthenticated connection of the busiest source is evicted. Health checks are
+//! unauthenticated and come from many addresses, so no client is rejected because of its address.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -30,18 +30,16 @@ use super::tls::{AcceptedStream, HttpsAcceptor};
 use super::write_timeout::WriteTimeoutStream;
 use crate::log;
 
-/// So many connections at the same time.
 const MAX_CONNECTIONS: usize = 128;
-/// So many of them, of one address, without a password.
 const MAX_ANONYMOUS_PER_SOURCE: usize = 16;
-/// So many that have shown it: the others need a place too.
+/// Maximum number of authenticated connections. Below `MAX_CONNECTIONS`, to leave slots for health checks.
 const MAX_AUTHENTICATED: usize = 96;
-/// How long a client may take for its TLS handshake, and for the head of a request.
+/// Timeout for a client's TLS handshake, and for reading its request headers.
 const HEADER_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long a connection may last that has not shown the password.
+/// Maximum lifetime of a connection that has not authenticated.
 const ANONYMOUS_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Whether a connection has shown the password.
+/// Authentication state of one connection to the agent.
 #[derive(Debug, Clone)]
 pub(crate) struct ConnectionAuth {
     authenticated: watch::Sender<bool>,
@@ -56,7 +54,6 @@ impl ConnectionAuth {
         }
     }
 
-    /// It has.
     pub(crate) fn mark_authenticated(&self) {
         if !self.is_authenticated() && self.authenticated_count.fetch_add(1, Ordering::Relaxed) < MAX_AUTHENTICATED {
             self.authenticated.send_replace(true);
@@ -76,7 +73,7 @@ impl ConnectionAuth {
     }
 }
 
-/// Who has a place, the oldest first.
+/// The agent's open connections, ordered from oldest to newest.
 #[derive(Debug, Default)]
 struct ConnectionTable {
     last_id: u64,
@@ -87,12 +84,13 @@ struct ConnectionTable {
 struct ConnectionSlot {
     source: IpAddr,
     auth: ConnectionAuth,
-    /// None for the moment between its being taken and its task.
+    /// `None` between reserving the slot and spawning the connection's task.
     task: Option<AbortHandle>,
 }
 
 impl ConnectionTable {
-    /// A place for this address. Whoever has to make room for it is gone; false where nobody can.
+    /// Frees a slot for a connection from `source` if a limit is reached. Returns `false` if no connection can be
+    /// evicted.
     fn evict_if_full(&mut self, source: IpAddr) -> bool {
         let anonymous_from = |source: Option<IpAddr>| {
             let anonymous = move |(_, p): &(&u64, &ConnectionSlot)| {
@@ -124,7 +122,7 @@ impl ConnectionTable {
     }
 }
 
-/// Its place is free again once the connection has ended, however that came.
+/// Releases a connection's slot on drop, including when its task is aborted.
 struct SlotGuard {
     table: Arc<Mutex<ConnectionTable>>,
     id: u64,
@@ -140,7 +138,7 @@ impl Drop for SlotGuard {
     }
 }
 
-/// Takes connections until the process ends.
+/// Accepts and serves HTTP(S) connections until the process exits.
 pub async fn accept_connections(listener: TcpListener, acceptor: Option<HttpsAcceptor>, routes: Router) -> Result<()> {
     let table = Arc::new(Mutex::new(ConnectionTable::default()));
     let authenticated_count = Arc::default();
@@ -148,8 +146,8 @@ pub async fn accept_connections(listener: TcpListener, acceptor: Option<HttpsAcc
         let (stream, from) = match listener.accept().await {
             Ok(accepted) => accepted,
             Err(e) => {
-                // Out of file descriptors, or a connection that is gone already: not the end of the agent.
-                log::warn("agent.accept_failed", &[("why", &e)]);
+                // Running out of file descriptors, or an aborted connection, must not stop the agent.
+                log::warn("agent.accept_failed", &[("reason", &e)]);
                 tokio::time::sleep(Duration::from_millis(100)).await;
                 continue;
             }
@@ -173,7 +171,7 @@ pub async fn accept_connections(listener: TcpListener, acceptor: Option<HttpsAcc
     }
 }
 
-/// Whoever has one IPv6 address mostly has all of its network.
+/// Maps an IPv6 address to its /64 network, because one client usually controls the whole prefix.
 fn source_network(address: IpAddr) -> IpAddr {
     match address.to_canonical() {
         IpAddr::V6(v6) => IpAddr::V6((u128::from(v6) >> 64 << 64).into()),
@@ -181,7 +179,7 @@ fn source_network(address: IpAddr) -> IpAddr {
     }
 }
 
-/// Ends once time is over for who has not shown the password by then.
+/// Completes after `limit` if the connection has not authenticated by then. Otherwise never completes.
 async fn wait_for_anonymous_timeout(limit: Duration, auth: &ConnectionAuth) {
     let mut authenticated = auth.authenticated.subscribe();
     if timeout(limit, authenticated.wait_for(|authenticated| *authenticated)).await.is_ok() {
@@ -189,7 +187,7 @@ async fn wait_for_anonymous_timeout(limit: Duration, auth: &ConnectionAuth) {
     }
 }
 
-/// A client that misbehaves loses its connection, and nothing else happens.
+/// Serves one connection. TLS and HTTP errors close the connection and are otherwise ignored.
 async fn serve_connection(stream: TcpStream, acceptor: Option<HttpsAcceptor>, routes: Router, auth: ConnectionAuth) {
     let _ = stream.set_nodelay(true);
     let mut http = hyper::server::conn::http1::Builder::new();
@@ -313,14 +311,14 @@ mod tests {
             }
             table.evict_if_full(address(source)).then(|| table.insert(address(source), auth))
         };
-        // One that has shown the password never makes room.
+        // An authenticated connection is never evicted.
         let authenticated = connect(1, true).unwrap();
         let own: Vec<u64> = (0..=MAX_ANONYMOUS_PER_SOURCE).filter_map(|_| connect(1, false)).collect();
         for source in 2..8 {
             (0..MAX_ANONYMOUS_PER_SOURCE).for_each(|_| assert!(connect(source, false).is_some()));
         }
         (0..MAX_CONNECTIONS - 7 * MAX_ANONYMOUS_PER_SOURCE - 1).for_each(|_| assert!(connect(8, false).is_some()));
-        assert!(connect(9, false).is_some(), "all places are taken");
+        assert!(connect(9, false).is_some(), "accepted although all slots are taken");
         let is_open = |id: &u64| table.slots.contains_key(id);
         assert!(is_open(&authenticated) && table.slots.len() == MAX_CONNECTIONS);
         assert_eq!(own.iter().map(is_open).collect::<Vec<_>>()[..3], [false, false, true]);

@@ -1,4 +1,4 @@
-//! Who may see and act: one user, known by a password.
+//! Verifies Basic auth credentials and proxy keys for the agent API, which has a single user.
 
 use axum::http::HeaderMap;
 use axum::http::header::AUTHORIZATION;
@@ -8,18 +8,18 @@ use subtle::ConstantTimeEq;
 
 use crate::config::Secret;
 
-/// What Basic auth must show: one of these.
+/// The `user:password` strings that the agent accepts for Basic auth.
 #[derive(Debug)]
 pub struct BasicAuthCredentials(Vec<String>);
 
 impl BasicAuthCredentials {
-    /// This user with this password, or with the one before, while a deployment changes it.
+    /// Accepts `username` with `password`, and also with `previous` during a password rotation.
     pub fn new(username: &str, password: &Secret, previous: Option<&Secret>) -> BasicAuthCredentials {
         let accepted = [Some(password), previous].into_iter().flatten();
         BasicAuthCredentials(accepted.map(|password| format!("{username}:{}", password.reveal())).collect())
     }
 
-    /// Whether a request shows them, compared in constant time.
+    /// Returns whether the `Authorization` header has valid credentials. Compares in constant time.
     pub fn matches_headers(&self, headers: &HeaderMap) -> bool {
         let given = headers
             .get(AUTHORIZATION)
@@ -30,8 +30,10 @@ impl BasicAuthCredentials {
         given.is_some_and(|given| self.0.iter().any(|known| given.ct_eq(known.as_bytes()).into()))
     }
 
-    /// Whether one of these keys, with commas between, is that of a proxy. `haproxy.cfg` makes it from the password,
-    /// which a proxy must not have: that stops members.
+    /// Returns whether any of the comma-separated `keys` is a valid proxy key.
+    ///
+    /// The `haproxy.cfg` template derives the key from the agent password. Proxies must not have the password itself,
+    /// because it allows stopping members.
     pub fn matches_proxy_key(&self, keys: &str) -> bool {
         let mut known = self.0.iter().map(|known| format!("{:x}", Sha256::digest(format!("proxy:{known}"))));
         known.any(|known| keys.split(',').any(|key| key.as_bytes().ct_eq(known.as_bytes()).into()))

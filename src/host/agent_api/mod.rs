@@ -1,4 +1,8 @@
-//! What VMs say to each other: the words of the agents' API, who asks, and what answers have in common.
+//! The agent's HTTP(S) API: code shared by its clients and servers.
+//!
+//! - Wire format: [`routes`], [`responses`], [`error_messages`].
+//! - Client side: [`client`], [`commands`] (coordinator commands), [`proxy_drain`] (moving clients off a member).
+//! - Server side: [`connection_limits`], [`credentials`], [`tls`], [`observer`] (collects the member's status).
 
 pub mod client;
 pub mod commands;

@@ -1,5 +1,5 @@
-//! Takes whole observations, one after the other: of this VM's member, and of what is reached from here. Fetches only;
-//! every part is bounded.
+//! Collects the agent's full observation of the local member, including which peers it can reach. Makes no decisions,
+//! and every probe has a timeout.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -29,20 +29,19 @@ use crate::supervisor_poller::SupervisorPoller;
 use crate::write_stalls::{WriteStallContext, WriteStallDetector};
 use crate::{backup_status, clock, memory_pressure, ports};
 
-/// Galera's ports for state transfers.
+/// Galera's default port for incremental state transfers.
 const IST_PORT: u16 = 4568;
 const SST_PORT: u16 = 4444;
-/// How long an arbitrator's agent may take.
 const ARBITRATOR_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What the end of the error log says.
+/// Findings from the tail of the MariaDB error log.
 #[derive(Debug, Clone, Default)]
 struct ErrorLogScan {
     findings: Vec<LogMarker>,
     missing_tables: Vec<String>,
 }
 
-/// What was last found of writes that do not get through.
+/// Result and time of the last write stall check.
 #[derive(Debug, Default)]
 struct WriteStallCache {
     checked_at: Option<Instant>,
@@ -50,8 +49,8 @@ struct WriteStallCache {
     last: Option<WriteStall>,
 }
 
-/// Takes whole observations, one after the other. Keeps what must outlive one of them: a probe of the
-/// disk that still hangs, and what the error log said when it was last longer than before.
+/// Collects observations of the local member for the agent. Holds the state that spans observations, such as a disk
+/// probe that is still hanging and the cached error log scan.
 #[derive(Debug)]
 pub struct MemberObserver {
     config: MemberConfig,
@@ -62,18 +61,18 @@ pub struct MemberObserver {
     store_probe: Arc<DiskWriteProbe>,
     tmp_probe: Arc<DiskWriteProbe>,
     log_probe: Arc<DiskWriteProbe>,
+    /// Size of the error log in bytes at the last scan, and that scan's result.
     log_scan: Mutex<(u64, ErrorLogScan)>,
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
     write_stalls: Mutex<WriteStallCache>,
     capacity_monitor: Mutex<CapacityMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
     schema_monitor: Arc<SchemaMonitor>,
-    /// The last death that was counted, and how many were.
+    /// Time of the last counted `mariadbd` crash, and the number of crashes since the observer was created.
     crash_counter: Mutex<(Timestamp, u64)>,
 }
 
 impl MemberObserver {
-    /// The observer of the member of this configuration.
     pub fn from_config(config: MemberConfig) -> Result<MemberObserver, ConfigError> {
         let (me, others) = config.self_and_peers()?;
         let (me, others) = (me.clone(), others.into_iter().cloned().collect());
@@ -97,7 +96,7 @@ impl MemberObserver {
         })
     }
 
-    /// Looks at everything, in parallel where it may take long.
+    /// Collects a full observation of the local member. Probes that can be slow run in parallel.
     pub fn observe(&self) -> Observation {
         let started_at = Instant::now();
         std::thread::scope(|scope| {
@@ -136,8 +135,10 @@ impl MemberObserver {
         })
     }
 
-    /// The kernel walks its whole table of connections for this, which was most of what an observation cost. While
-    /// SQL answers, no conclusion rests on ports, so they are looked at from time to time only.
+    /// Returns which of the server's ports have a listener.
+    ///
+    /// The kernel walks its whole connection table for this, which would dominate the cost of an observation. No
+    /// decision depends on the ports while SQL responds, so the result is cached during that time.
     fn listening_ports(&self, sql_responds: bool) -> ListeningPorts {
         const PORT_SCAN_INTERVAL: Duration = Duration::from_secs(5);
         let Ok(mut cached) = self.ports.lock() else { return ListeningPorts::default() };
@@ -158,7 +159,7 @@ impl MemberObserver {
         found
     }
 
-    /// What the end of the error log proves; read again only where it has changed.
+    /// Scans the tail of the error log for known markers. The result is cached until the log's size changes.
     fn scan_error_log(&self) -> ErrorLogScan {
         const MAX_SCAN_BYTES: u64 = 128 * 1024;
         let length = error_log_size_bytes(&self.config);
@@ -173,12 +174,12 @@ impl MemberObserver {
         cached.1.clone()
     }
 
-    /// Asked from time to time only, and only of a member that clients may be at.
+    /// Checks for stalled writes, at most every 5 s and only in a primary component, where the member may have clients.
     fn detect_write_stall(&self, observation: &Observation) -> Option<WriteStall> {
         const STALL_CHECK_INTERVAL: Duration = Duration::from_secs(5);
         let mut cached = self.write_stalls.lock().ok()?;
-        // Where a member that is slow has all of them wait (flow control), clients are no better off at another one,
-        // and worse at that.
+        // If another, slow member has paused the cluster with flow control, moving clients gains nothing, and they
+        // could end up on the slow member.
         let waits_for_others = |w: &WsrepStatus| w.flow_control_active && !w.flow_control_requested;
         if !observation.wsrep.as_ref().is_some_and(|w| w.is_primary() && !waits_for_others(w)) {
             *cached = WriteStallCache::default();
@@ -187,7 +188,7 @@ impl MemberObserver {
         if cached.checked_at.is_none_or(|at| at.elapsed() >= STALL_CHECK_INTERVAL) {
             cached.checked_at = Some(Instant::now());
             let server = &self.config.mariadb;
-            // Without an answer nothing is known; what was known stays until there is one.
+            // If the query fails, keep the previous result.
             if let Ok(sessions) = self.sql.list_sessions(&server.socket, &server.admin_user) {
                 let flow_control_requested =
                     observation.wsrep.as_ref().is_some_and(|w| w.is_synced() && w.flow_control_requested);
@@ -203,7 +204,8 @@ impl MemberObserver {
         cached.last.clone()
     }
 
-    /// The end of the journal is all that is read each time; what is counted goes on growing.
+    /// Returns `mariadbd` crash statistics. Only the journal's tail is read, so the total is accumulated here to keep
+    /// it monotonic.
     fn crash_stats(&self) -> CrashStats {
         let (stats, crash_times) = Journal::in_dir(&self.config.paths.state_dir).crash_history(clock::now());
         let Ok(mut counted) = self.crash_counter.lock() else { return stats };
@@ -252,12 +254,11 @@ impl MemberObserver {
         }
     }
 
-    /// What the server last told of its work. No other member needs that, so it is no part of an observation.
+    /// Returns the last `SHOW GLOBAL STATUS` sample. Observations omit it because other members do not need it.
     pub fn global_status(&self) -> Arc<GlobalStatus> {
         self.capacity_monitor.lock().map(|monitor| monitor.last_global_status()).unwrap_or_default()
     }
 
-    /// The password-free part of the configuration that others need.
     pub fn config(&self) -> &MemberConfig {
         &self.config
     }

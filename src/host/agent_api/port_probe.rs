@@ -1,4 +1,4 @@
-//! Which ports of the peers this VM reaches.
+//! Probes whether this VM can reach the agent and Galera ports of the other members.
 
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
@@ -8,15 +8,13 @@ use protocol::types::observation::PeerPortProbes;
 
 use crate::ports::probe_port;
 
-/// How long a connect to a peer may take.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Pause between two rounds.
 const PROBE_INTERVAL: Duration = Duration::from_secs(1);
-/// What was met so long ago says nothing any more: the round since then hangs, on a name server mostly.
+/// Probe results older than this are discarded, because the next round must be hanging, usually on DNS.
 const MAX_RESULT_AGE: Duration = Duration::from_secs(15);
 
-/// Knocks at the peers' ports, round by round, beside the observations: a peer whose VM is off takes seconds to
-/// find out, a name server that is gone even more, and what is said of the own member must not be late by that.
+/// Probes the peers' ports on a background thread. A powered-off VM takes seconds to detect and a dead DNS server
+/// longer, which must not delay the observation of the local member.
 #[derive(Debug)]
 pub struct PeerPortProber {
     peers: Vec<Member>,
@@ -32,19 +30,20 @@ struct PortProberState {
 }
 
 impl PeerPortProber {
-    /// At these ports of these members.
     pub fn new(peers: Vec<Member>, agent_port: u16, galera_port: u16) -> Arc<PeerPortProber> {
         Arc::new(PeerPortProber { peers, agent_port, galera_port, state: Mutex::default() })
     }
 
-    /// What the last round met; the first one is waited for. Where it is old, the next one begins.
+    /// Returns the results of the last probe round, and starts another round if one is due. Blocks only for the first
+    /// round.
     pub fn latest_results(self: &Arc<PeerPortProber>) -> Vec<PeerPortProbes> {
         {
             let Ok(mut state) = self.state.lock() else { return Vec::new() };
             if let Some((at, results)) = state.last.clone() {
                 if !state.running && at.elapsed() >= PROBE_INTERVAL {
                     let prober = Arc::clone(self);
-                    let spawned = std::thread::Builder::new().name("knocks".into()).spawn(move || prober.probe_all());
+                    let spawned =
+                        std::thread::Builder::new().name("port-probe".into()).spawn(move || prober.probe_all());
                     state.running = spawned.is_ok();
                 }
                 return if at.elapsed() < MAX_RESULT_AGE { results } else { Vec::new() };
@@ -84,19 +83,19 @@ mod tests {
 
     use super::*;
 
-    #[test]
-    // G11: what an observer reaches is told, and a peer that takes long makes nobody wait.
+    // Peer reachability is reported, and a slow peer does not delay the caller.
     // Covers: G11
+    #[test]
     fn only_the_first_probe_round_blocks() {
         let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
-        let open = listener.local_addr().expect("its address").port();
+        let open = listener.local_addr().expect("the listener address").port();
         let peer = Member { address: "127.0.0.1".into(), ..member(1) };
         let prober = PeerPortProber::new(vec![peer], open, open);
         assert_eq!(
             prober.latest_results().first().map(|p| (p.agent, p.galera)),
             Some((PortProbe::Open, PortProbe::Open))
         );
-        prober.state.lock().expect("the state").running = true;
-        assert_eq!(prober.latest_results().len(), 1, "a round that hangs is not waited for");
+        prober.state.lock().expect("the state lock").running = true;
+        assert_eq!(prober.latest_results().len(), 1, "a hanging round must not block the caller");
     }
 }

@@ -1,4 +1,4 @@
-//! Moves the proxies' clients away from a member; `docs/proxy.md` says what they meet.
+//! Drains proxy clients from a member. `docs/proxy.md` describes what the clients experience.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::sleep;
@@ -10,27 +10,27 @@ use protocol::types::member::Member;
 
 use super::client::AgentClient;
 use super::routes::{self, CloseSessionsBody, DrainClientsBody};
-use super::switchover_message::SwitchoverMessage;
 use crate::config::MemberConfig;
 use crate::random::random_uuid;
 
-/// More than the 100 ms for which InnoDB's list of transactions must rest.
+/// Must exceed 100 ms: InnoDB refreshes `INNODB_TRX` only after it has not been read for that long.
 const POLL_INTERVAL: Duration = Duration::from_millis(150);
 const LEASE_RENEWAL_INTERVAL: Duration = Duration::from_secs(2);
-/// How long the proxies may take.
+/// Timeout for the proxies to react to a change in a member's drain state.
 const PROXY_WAIT_TIMEOUT: Duration = Duration::from_secs(15);
-/// An agent that has just begun has heard of no proxy yet.
+/// Time to wait for the first proxy health check, which a freshly started agent has not yet received.
 const FIRST_PROXY_CHECK_TIMEOUT: Duration = Duration::from_secs(3);
-/// A client that connects for one piece of work has so long to go by itself.
+/// Time given to short-lived client sessions to disconnect before idle sessions are closed.
 const SHORT_SESSION_GRACE: Duration = Duration::from_secs(1);
 
-/// What the proxies last told this member.
+/// Fetches the status that each proxy sent in its last health check of `member`.
 pub fn fetch_proxy_statuses(client: &AgentClient, member: &Member) -> Result<Vec<ProxyStatus>> {
-    let response = client.get_from_all(&[member], routes::PROXIES).pop().context("no answer")?;
-    response.with_context(|| format!("ask the agent of {} about the proxies", member.name))
+    let response = client.get_from_all(&[member], routes::PROXIES).pop().context("no response")?;
+    response.with_context(|| format!("fetch the proxy status from the agent of {}", member.name))
 }
 
-/// The same for whoever refuses without a proxy: one is waited for a little.
+/// Like [`fetch_proxy_statuses`], but waits briefly for at least one proxy. For commands that refuse to run without
+/// one.
 pub fn wait_for_proxy_statuses(client: &AgentClient, member: &Member) -> Result<Vec<ProxyStatus>> {
     let started_at = Instant::now();
     loop {
@@ -42,14 +42,14 @@ pub fn wait_for_proxy_statuses(client: &AgentClient, member: &Member) -> Result<
     }
 }
 
-/// Whether a proxy is known to send its clients to this member.
+/// Returns whether any proxy is known to use the local member as its writer.
 pub fn is_proxy_writer(config: &MemberConfig) -> bool {
     let Ok((me, _)) = config.self_and_peers() else { return false };
     fetch_proxy_statuses(&AgentClient::from_config(config), me)
         .is_ok_and(|statuses| statuses.iter().any(|proxy| proxy.writer_index == Some(me.index)))
 }
 
-/// Waits until what the proxies tell this member is `so`.
+/// Waits until the proxy statuses reported to `member` satisfy `condition`. Fails after 15 s.
 pub fn wait_for_proxies_until(
     client: &AgentClient,
     member: &Member,
@@ -59,15 +59,15 @@ pub fn wait_for_proxies_until(
     while !condition(&fetch_proxy_statuses(client, member)?) {
         ensure!(
             started_at.elapsed() < PROXY_WAIT_TIMEOUT,
-            "{}",
-            SwitchoverMessage::ProxiesTimedOut(PROXY_WAIT_TIMEOUT)
+            "the proxies did not apply the change within {} s. Check haproxy.log on each proxy",
+            PROXY_WAIT_TIMEOUT.as_secs()
         );
         sleep(POLL_INTERVAL);
     }
     Ok(())
 }
 
-/// Renews a lease for as long as the work takes.
+/// Runs `work` while a background thread calls `renew` periodically to keep a lease alive.
 pub fn with_lease_renewal<T>(renew: impl Fn() + Send, work: impl FnOnce() -> T) -> T {
     std::thread::scope(|scope| {
         let (_working, ended) = channel::<()>();
@@ -80,7 +80,7 @@ pub fn with_lease_renewal<T>(renew: impl Fn() + Send, work: impl FnOnce() -> T) 
     })
 }
 
-/// These members get no new clients of the proxies for as long as the work takes.
+/// Runs `work` while the proxies send no new clients to `members`.
 pub fn with_members_draining<T>(
     client: &AgentClient,
     members: &[&Member],
@@ -92,7 +92,7 @@ pub fn with_members_draining<T>(
             .post::<_, Vec<ProxyStatus>>(member, routes::DRAIN_CLIENTS, &DrainClientsBody { draining, operation_id })
             .map(drop)
     };
-    // Whoever is not reached takes clients again by itself.
+    // Errors are ignored: an unreachable member accepts clients again when its lease expires.
     let set_all_draining = |draining| members.iter().for_each(|member| drop(set_draining(member, draining)));
     let started = members.iter().try_for_each(|member| set_draining(member, true));
     let result = started.and_then(|()| with_lease_renewal(|| set_all_draining(true), work));
@@ -100,14 +100,14 @@ pub fn with_members_draining<T>(
     result
 }
 
-/// Of a member that stands aside: waits for the proxies, and closes each session between two of its transactions.
-/// Returns how many were still at work after `grace`.
+/// Waits for the proxies to stop using a draining member, then closes each client session between transactions. Returns
+/// the number of sessions still active after `grace`.
 pub fn drain_sessions(client: &AgentClient, member: &Member, grace: Duration) -> Result<usize> {
     wait_for_proxies_until(client, member, |statuses| all_proxies_drained(member, statuses))?;
     let close = |max_session_id| {
         client.post::<_, Vec<u64>>(member, routes::CLOSE_SESSIONS, &CloseSessionsBody { max_session_id })
     };
-    // Whoever comes later is a reader, or uses no proxy.
+    // Sessions that connect later are readers, or bypass the proxies.
     let Some(last) = close(0)?.into_iter().max() else { return Ok(0) };
     let started_at = Instant::now();
     sleep(SHORT_SESSION_GRACE.min(grace));
@@ -116,7 +116,7 @@ pub fn drain_sessions(client: &AgentClient, member: &Member, grace: Duration) ->
     while close_and_count(last)? > 0 {
         sleep(POLL_INTERVAL);
         if started_at.elapsed() >= grace {
-            // Those that were closed a moment ago have gone by now, or are at work.
+            // Count once more without closing any: sessions that were just killed have either ended or are busy.
             return close_and_count(0);
         }
     }

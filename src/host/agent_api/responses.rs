@@ -1,4 +1,4 @@
-//! What every HTTP server of this release answers with, and to whom.
+//! Authentication middleware and response helpers shared by all HTTP servers in this release.
 
 use axum::Json;
 use axum::body::Body;
@@ -11,17 +11,16 @@ use serde::Serialize;
 
 use super::connection_limits::ConnectionAuth;
 use super::credentials::BasicAuthCredentials;
-use super::error_messages::AgentErrorMessage;
 use super::routes::ErrorResponse;
 
-/// Lets a request pass that shows the password.
+/// Middleware that requires Basic auth and rejects browser requests that have an `Origin` header.
 pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, next: Next) -> Response {
     if !credentials.matches_headers(request.headers()) {
         return unauthorized_response();
     }
-    // A browser that has shown the page knows the password, and sends it with the form of any other site too.
+    // CSRF protection: a browser that has opened the status page also sends the password with other sites' forms.
     if request.headers().contains_key(ORIGIN) {
-        return error_response(StatusCode::FORBIDDEN, AgentErrorMessage::FromBrowser);
+        return error_response(StatusCode::FORBIDDEN, "requests from web pages are refused (Origin header)");
     }
     if let Some(auth) = request.extensions().get::<ConnectionAuth>() {
         auth.mark_authenticated();
@@ -29,21 +28,19 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
     next.run(request).await
 }
 
-/// The answer to whoever shows no password, or a wrong one.
 fn unauthorized_response() -> Response {
-    let mut response = error_response(StatusCode::UNAUTHORIZED, AgentErrorMessage::Unauthorized);
+    let mut response = error_response(StatusCode::UNAUTHORIZED, "a valid user name and password are required");
     response
         .headers_mut()
         .insert(WWW_AUTHENTICATE, axum::http::HeaderValue::from_static("Basic realm=\"galera-agent\""));
     response
 }
 
-/// An error as every route tells it.
+/// Builds the JSON error response that all routes use.
 pub fn error_response(status: StatusCode, error: impl ToString) -> Response {
     (status, Json(ErrorResponse { error: error.to_string() })).into_response()
 }
 
-/// A value as JSON.
 pub fn json_response(value: &impl Serialize) -> Response {
     match serde_json::to_vec(value) {
         Ok(bytes) => ([(CONTENT_TYPE, "application/json")], Body::from(bytes)).into_response(),

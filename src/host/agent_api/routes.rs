@@ -1,4 +1,4 @@
-//! What travels over the API of the agent, for server and client alike.
+//! Routes, request bodies and response bodies of the agent API, shared by the server and its clients.
 
 use std::time::Duration;
 
@@ -9,131 +9,125 @@ use protocol::types::fence::{BootstrapRequest, OperationOutcome, RequestedStartM
 use protocol::types::maintenance::MaintenanceRecords;
 use serde::{Deserialize, Serialize};
 
-/// What an arbitrator says of itself; no agent of a member has this route.
+/// Returns an arbitrator's status. Member agents do not serve this route.
 pub const ARBITRATOR: &str = "/v1/arbitrator";
 
-/// Whether clients may be sent to this member: 200 or 503, and a word, or a sentence for whoever shows the password.
+/// Load balancer health check: 200 or 503. The body is a short health code, or a full message for authenticated
+/// callers.
 pub const HEALTH: &str = "/";
-/// Everything this agent can see of its member.
+/// Returns the agent's full observation of its member.
 pub const OBSERVATION: &str = "/v1/observation";
-/// The query of [`OBSERVATION`] for the last one, without waiting for a fresh one; at most a few seconds old.
+/// Query flag for [`OBSERVATION`]: return the cached observation, at most a few seconds old, instead of waiting for a
+/// new one.
 pub const QUERY_LATEST: &str = "latest";
-/// The query of [`OBSERVATION`] for one that is taken once all that the member's group had delivered is applied there.
+/// Query flag for [`OBSERVATION`]: observe only after the server has applied every write set delivered so far.
 pub const QUERY_APPLIED: &str = "applied";
-/// What another member's agent says, asked from here: for an observer whose own network is at fault.
+/// Fetches another member's observation through this agent, for callers that cannot reach that member directly.
 pub const RELAY: &str = "/v1/relay";
-/// Hold the member.
-pub const FENCE: &str = "/v1/hold";
-/// End a hold.
-pub const UNFENCE: &str = "/v1/release";
-/// Start by order.
+/// Fences the member, so that its supervisor starts `mariadbd` only on the fence owner's command.
+pub const FENCE: &str = "/v1/fence";
+/// Releases a member's fence.
+pub const UNFENCE: &str = "/v1/unfence";
+/// Starts `mariadbd` on a fenced member.
 pub const START: &str = "/v1/start";
-/// Tell a member that is held what another one is about to begin by the same order.
-pub const BOOTSTRAP_INTENT: &str = "/v1/announce";
-/// Stop by order.
+/// Makes a fenced member record that another member is about to bootstrap in the same operation.
+pub const BOOTSTRAP_INTENT: &str = "/v1/bootstrap-intent";
+/// Stops `mariadbd` on a fenced member.
 pub const STOP: &str = "/v1/stop";
-/// Tell that a member has left in order.
+/// Notifies the member that a peer has left the cluster gracefully.
 pub const DEPARTED: &str = "/v1/departed";
-/// Write or look for a token, to see that writes reach every member.
-pub const WRITE_CHECK: &str = "/v1/check";
-/// What this member knows of maintenance, and a newer notice for it.
+/// Writes or reads a token, to verify that writes replicate to every member.
+pub const WRITE_CHECK: &str = "/v1/write-check";
+/// Reads or updates the member's maintenance mode records.
 pub const MAINTENANCE: &str = "/v1/maintenance";
-/// Let the member start, or obey, although maintenance is on.
-pub const MAINTENANCE_OVERRIDE: &str = "/v1/permit";
-/// What the proxies said when they last checked this member.
+/// Allows the member to start, or to accept coordinator commands, despite maintenance mode.
+pub const MAINTENANCE_OVERRIDE: &str = "/v1/maintenance/override";
+/// Returns the status that each proxy sent in its last health check of this member.
 pub const PROXIES: &str = "/v1/proxies";
-/// Have the proxies send no new clients to this member, or end that.
-pub const DRAIN_CLIENTS: &str = "/v1/aside";
-/// It ends by itself so long after it was last asked for.
+/// Starts or ends draining, during which the proxies send no new clients to this member.
+pub const DRAIN_CLIENTS: &str = "/v1/drain-clients";
+/// Time after the last [`DRAIN_CLIENTS`] request at which draining ends automatically.
 pub const DRAIN_CLIENTS_LEASE: Duration = Duration::from_secs(10);
-/// Close sessions that are between two transactions.
-pub const CLOSE_SESSIONS: &str = "/v1/close";
+/// Closes client sessions that are idle and have no open transaction.
+pub const CLOSE_SESSIONS: &str = "/v1/close-sessions";
 
-/// The query of [`RELAY`] for the member of this instance id.
+/// Builds the [`RELAY`] query string that selects the member with BOSH instance ID `id`.
 pub fn relay_query(id: &str) -> String {
     let is_unreserved = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~".contains(&byte);
     let encoded = id.bytes().map(|b| if is_unreserved(b) { char::from(b).to_string() } else { format!("%{b:02X}") });
     format!("member={}", encoded.collect::<String>())
 }
 
-/// This member's part of an incident report.
+/// Returns this member's part of an incident report.
 pub const REPORT: &str = "/v1/report";
-/// The query of [`HEALTH`] for clients that read: a member that is behind is not fit for those.
+/// Query flag for [`HEALTH`], for read traffic: a member that lags behind the cluster is reported as unhealthy.
 pub const QUERY_CURRENT: &str = "current";
-/// For a browser.
+/// Serves the HTML status page.
 pub const STATUS_PAGE: &str = "/page";
-/// For Prometheus.
+/// Serves Prometheus metrics.
 pub const METRICS: &str = "/metrics";
 
-/// Body of [`FENCE`].
+/// Request to fence a member, or to renew its fence ([`FENCE`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct FenceBody {
-    /// The order that holds.
     pub operation_id: Uuid,
-    /// Who, in words.
+    /// Human-readable name of the fence's owner.
     pub owner: String,
-    /// Whether that one brings the cluster back.
+    /// Whether the fence's owner is a coordinator that is recovering the cluster.
     #[serde(default)]
     pub is_coordinator: bool,
-    /// Why, in words.
     pub reason: String,
-    /// For how many seconds at most.
+    /// Seconds until the fence expires unless it is renewed.
     pub lease_secs: u64,
-    /// Whether it only renews the hold that the order has: one that has ended is not granted anew.
+    /// If set, the request only renews this operation's existing fence. An expired fence is not granted again.
     #[serde(default)]
     pub is_renewal: bool,
 }
 
-/// Body of [`UNFENCE`].
+/// Request to release a member's fence ([`UNFENCE`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnfenceBody {
-    /// The order.
     pub operation_id: Uuid,
-    /// How it ended, for those who follow it.
+    /// Result of the operation, stored for other callers that are waiting for it.
     #[serde(default)]
     pub outcome: Option<OutcomeBody>,
 }
 
-/// How an order ended.
+/// Final result of a fenced operation, such as a run of the bootstrap errand.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OutcomeBody {
-    /// The exit code of its errand.
     pub exit_code: u8,
-    /// Its last sentence.
+    /// The final message that the operation printed.
     pub message: String,
 }
 
 impl UnfenceBody {
-    /// The outcome as it is kept.
     pub fn to_stored_outcome(&self) -> Option<OperationOutcome> {
         let operation_id = self.operation_id;
         self.outcome.clone().map(|o| OperationOutcome { operation_id, exit_code: o.exit_code, message: o.message })
     }
 }
 
-/// Body of [`START`].
+/// Request to start `mariadbd` on a fenced member ([`START`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StartBody {
-    /// The order.
     pub operation_id: Uuid,
-    /// How.
     pub mode: RequestedStartMode,
-    /// For a new incarnation: from where, and why that is allowed.
+    /// Starting position and proof for the new epoch. `None` for a join.
     #[serde(default)]
     pub bootstrap: Option<BootstrapRequest>,
 }
 
 impl StartBody {
-    /// To join.
     pub fn join(operation_id: Uuid) -> StartBody {
         StartBody { operation_id, mode: RequestedStartMode::Join, bootstrap: None }
     }
 
-    /// To begin a new incarnation; only a proof makes such an order.
+    /// Builds a request to bootstrap a new epoch. Such a request is only ever built from a bootstrap proof.
     pub fn bootstrap(operation_id: Uuid, method: BootstrapMethod, request: BootstrapRequest) -> StartBody {
         let mode = match method {
             BootstrapMethod::Bootstrap => RequestedStartMode::Bootstrap,
@@ -143,28 +137,25 @@ impl StartBody {
     }
 }
 
-/// Body of [`BOOTSTRAP_INTENT`].
+/// Request to record that another member is about to bootstrap ([`BOOTSTRAP_INTENT`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapIntentBody {
-    /// The order.
     pub operation_id: Uuid,
-    /// What is about to begin.
     pub intent: BootstrapIntent,
 }
 
-/// Body of [`STOP`].
+/// Request to stop `mariadbd` on a fenced member ([`STOP`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StopBody {
-    /// The order.
     pub operation_id: Uuid,
-    /// Not where it has found those with which it was to begin.
+    /// If set, the stop is skipped if the member's joint bootstrap has reached a primary component.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub only_if_non_primary: bool,
 }
 
-/// Body of [`DEPARTED`].
+/// Notification that a peer has left the cluster gracefully ([`DEPARTED`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DepartedBody {
@@ -172,74 +163,69 @@ pub struct DepartedBody {
     pub member: String,
 }
 
-/// Body of [`DRAIN_CLIENTS`].
+/// Request to start or end draining proxy clients from a member ([`DRAIN_CLIENTS`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DrainClientsBody {
-    /// Whether the member stands aside.
     pub draining: bool,
-    /// Who asks. Nobody ends what another one has asked for.
+    /// Identifies the caller, so that one operation cannot end a drain that another requested.
     pub operation_id: Option<Uuid>,
 }
 
-/// Body of [`CLOSE_SESSIONS`].
+/// Request to close idle client sessions ([`CLOSE_SESSIONS`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CloseSessionsBody {
-    /// The number of the last session that may be closed.
+    /// Highest connection ID that may be closed. 0 only lists the sessions.
     pub max_session_id: u64,
 }
 
-/// Body of [`WRITE_CHECK`].
+/// Request to write or read a replication check token ([`WRITE_CHECK`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct WriteCheckBody {
-    /// The token.
     pub token: Uuid,
-    /// Write it, or only look for it.
+    /// `true` writes the token; `false` only checks whether it has arrived.
     pub write: bool,
 }
 
-/// Answer of [`WRITE_CHECK`].
+/// Result of a replication check ([`WRITE_CHECK`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct WriteCheckResponse {
-    /// Whether the token is there now.
+    /// Whether the token is present in this member's database.
     pub found: bool,
 }
 
-/// Body of [`MAINTENANCE`].
+/// Request to update a member's maintenance mode records ([`MAINTENANCE`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaintenanceBody {
-    /// The notices, each newer than what the member has.
+    /// The maintenance records to store. Each must be newer than the member's own.
     pub records: MaintenanceRecords,
-    /// Whether what the member cannot read is set aside for them.
+    /// Whether to quarantine the member's maintenance file and replace it if it is unreadable.
     #[serde(default)]
     pub replace_unreadable: bool,
 }
 
-/// Body of [`MAINTENANCE_OVERRIDE`].
+/// Request to let a member start despite maintenance mode ([`MAINTENANCE_OVERRIDE`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MaintenanceOverrideBody {
-    /// Who, in words.
+    /// Human-readable name of the operator or program that requests the override.
     pub owner: String,
-    /// Why, in words.
     pub reason: String,
-    /// For how many seconds at most; it is good for one start.
+    /// Seconds until the maintenance override expires. An override is valid for one start.
     pub lease_secs: u64,
 }
 
-/// Answer of the acting routes: what is so, or what is under way.
+/// Response to a command that the agent accepted. The command may be complete or still in progress.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct AcceptedResponse {
-    /// In words.
     pub message: String,
 }
 
-/// Answer of every refusal and error.
+/// JSON body of every refusal and error from the agent.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct ErrorResponse {
-    /// One sentence.
     pub error: String,
 }

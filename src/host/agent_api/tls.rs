@@ -1,4 +1,4 @@
-//! HTTPS of the agent.
+//! Server-side TLS for the agent, with certificate reloading.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -18,28 +18,27 @@ use super::write_timeout::WriteTimeoutStream;
 use crate::cert_reload::CertificateWatcher;
 use crate::config::ListenTls;
 
-/// Makes ring the process's cryptography, once.
+/// Installs `ring` as the process-wide rustls crypto provider. Safe to call repeatedly.
 pub fn install_crypto_provider() {
-    // Fails only where it was done before.
+    // Fails only if a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
 }
 
-/// What accepts HTTPS connections, and plain ones where that is configured.
+/// Accepts HTTPS connections, and also plain HTTP on the same port if `allow_plaintext` is set.
 #[derive(Clone)]
 pub struct HttpsAcceptor {
     tls: watch::Receiver<TlsAcceptor>,
     also_plain: bool,
 }
 
-/// A connection that was accepted.
 pub(crate) enum AcceptedStream<S> {
     Plain(S),
     Tls(Box<TlsStream<S>>),
 }
 
 impl HttpsAcceptor {
-    /// With `client_ca`, only from clients that show a certificate, unless plain connections are accepted too. Files
-    /// that change are read anew.
+    /// Builds the acceptor and starts a thread that reloads changed certificates. `client_ca` makes client certificates
+    /// mandatory, unless `allow_plaintext` is set.
     pub fn from_config(files: &ListenTls) -> Result<HttpsAcceptor> {
         let (reloader, files_to_reload) = (CertificateWatcher::new(files.files(), false), files.clone());
         let (sender, tls) = watch::channel(build_tls_acceptor(files)?);
@@ -51,7 +50,8 @@ impl HttpsAcceptor {
         Ok(HttpsAcceptor { tls, also_plain: files.allow_plaintext })
     }
 
-    /// By its first byte: no HTTP request begins as a TLS handshake does.
+    /// Accepts a connection as TLS or plaintext, depending on its first byte. No HTTP request starts like a TLS
+    /// handshake.
     pub(crate) async fn accept(
         &self,
         stream: TcpStream,
@@ -66,8 +66,10 @@ impl HttpsAcceptor {
     }
 }
 
-/// Whether these may take the place of what works. Fails where one of them cannot be read, the key is not that of the
-/// certificate, or that is not valid now by the authority beside it: the others would refuse it.
+/// Checks that new TLS files can safely replace the ones in use.
+///
+/// Fails if a file is unreadable, the key does not match the certificate, or the certificate does not currently verify
+/// against `client_ca`, in which case peers would reject it.
 pub fn validate_tls_files(files: &ListenTls) -> Result<()> {
     build_tls_acceptor(files)?;
     let chain = load_certificates(&files.certificate)?;
@@ -78,13 +80,13 @@ pub fn validate_tls_files(files: &ListenTls) -> Result<()> {
         .and_then(|leaf| {
             verify_server_cert_signed_by_trust_anchor(&leaf, &roots, intermediates, UnixTime::now(), algorithms.all)
         })
-        .with_context(|| format!("verify {} by {}", files.certificate.display(), ca.display()))
+        .with_context(|| format!("verify {} against {}", files.certificate.display(), ca.display()))
 }
 
 fn load_root_store(path: &Path) -> Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
     for certificate in load_certificates(path)? {
-        roots.add(certificate).with_context(|| format!("use the authority in {}", path.display()))?;
+        roots.add(certificate).with_context(|| format!("load the CA certificate in {}", path.display()))?;
     }
     Ok(roots)
 }
@@ -96,7 +98,8 @@ fn build_tls_acceptor(files: &ListenTls) -> Result<TlsAcceptor> {
         Some(path) => {
             let verifier = WebPkiClientVerifier::builder(Arc::new(load_root_store(path)?));
             let verifier = if files.allow_plaintext { verifier.allow_unauthenticated() } else { verifier };
-            let verifier = verifier.build().with_context(|| format!("use the authorities in {}", path.display()))?;
+            let verifier =
+                verifier.build().with_context(|| format!("load the CA certificates in {}", path.display()))?;
             ServerConfig::builder().with_client_cert_verifier(verifier)
         }
     };
@@ -111,6 +114,6 @@ fn build_tls_acceptor(files: &ListenTls) -> Result<TlsAcceptor> {
 fn load_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let certificates = read.with_context(|| format!("read certificates {}", path.display()))?;
-    anyhow::ensure!(!certificates.is_empty(), "{} holds no certificate", path.display());
+    anyhow::ensure!(!certificates.is_empty(), "{} contains no certificate", path.display());
     Ok(certificates)
 }

@@ -1,4 +1,4 @@
-//! HTTP and HTTPS beside each other, as they are while a deployment switches from one to the other.
+//! Tests for the mix of HTTP and HTTPS agents that exists while a deployment migrates between the two.
 
 use std::io::{Read, Write};
 use std::net::TcpListener;
@@ -18,7 +18,7 @@ use super::routes;
 use super::tls::HttpsAcceptor;
 use crate::config::{AgentClientConfig, AgentClientTls, ListenTls};
 
-/// Authorities and certificates, made for one test.
+/// Temporary CAs and certificates for one test.
 struct TestCertificates(tempfile::TempDir);
 
 impl TestCertificates {
@@ -73,7 +73,7 @@ impl TestCertificates {
     }
 }
 
-/// An agent of mysql/1. => its port
+/// Starts an agent for mysql/1 and returns its port.
 fn spawn_agent(acceptor: Option<HttpsAcceptor>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -103,13 +103,13 @@ fn agents_stay_reachable_while_switching_to_https_and_back() {
     let both = || spawn_agent(files.acceptor(true, true));
     let only = || spawn_agent(files.acceptor(false, true));
     for (step, port, tls) in [
-        ("plain, and offered: a member that is updated", plain(), files.client_tls(true)),
-        ("plain, and offered: one that is not", both(), None),
-        ("offered", both(), files.client_tls(true)),
-        ("offered, and used", both(), files.client_tls(false)),
-        ("used, and required", both(), files.mutual_client_tls()),
-        ("required", only(), files.mutual_client_tls()),
-        ("a proxy that is not updated yet", both(), None),
+        ("HTTP agent, updated client with fallback", plain(), files.client_tls(true)),
+        ("agent offers HTTPS, client not yet updated", both(), None),
+        ("agent offers HTTPS, client with fallback", both(), files.client_tls(true)),
+        ("agent offers HTTPS, HTTPS-only client", both(), files.client_tls(false)),
+        ("agent offers HTTPS, client with certificate", both(), files.mutual_client_tls()),
+        ("agent requires HTTPS, client with certificate", only(), files.mutual_client_tls()),
+        ("agent offers HTTPS, proxy not yet updated", both(), None),
     ] {
         let peer = poll_agent(port, tls);
         assert!(peer.observation().is_some(), "{step}: {:?}", peer.poll_result);
@@ -122,10 +122,10 @@ fn protocol_mismatch_is_not_treated_as_no_response() {
     let files = TestCertificates::new();
     let other = || files.client_tls(false).map(|tls| AgentClientTls { ca: files.path("other.pem"), ..tls });
     for (case, port, tls, expected) in [
-        ("HTTP, asked by HTTPS", spawn_agent(None), files.client_tls(false), "it speaks HTTP"),
-        ("HTTPS, asked by HTTP", spawn_agent(files.acceptor(false, false)), None, "it may be HTTPS"),
-        ("another authority", spawn_agent(files.acceptor(false, false)), other(), ""),
-        ("no client's certificate", spawn_agent(files.acceptor(false, true)), files.client_tls(false), ""),
+        ("HTTP agent, HTTPS client", spawn_agent(None), files.client_tls(false), "the agent uses HTTP"),
+        ("HTTPS agent, HTTP client", spawn_agent(files.acceptor(false, false)), None, "may be HTTPS"),
+        ("untrusted CA", spawn_agent(files.acceptor(false, false)), other(), ""),
+        ("no client certificate", spawn_agent(files.acceptor(false, true)), files.client_tls(false), ""),
     ] {
         let peer = poll_agent(port, tls);
         let PollResult::InvalidResponse(reason) = &peer.poll_result else { panic!("{case}: {:?}", peer.poll_result) };
@@ -134,7 +134,8 @@ fn protocol_mismatch_is_not_treated_as_no_response() {
     }
 }
 
-/// Takes one connection, answers as a server of HTTP would, and tells what it was sent.
+/// Starts a server that answers `times` connections with HTTP 400. Returns its port and a thread that yields the
+/// received bytes.
 fn spawn_recording_server(times: usize) -> (u16, std::thread::JoinHandle<Vec<u8>>) {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
@@ -161,7 +162,7 @@ fn password_is_never_sent_in_plaintext_when_https_is_required() {
     let (port, received) = spawn_recording_server(1);
     assert!(matches!(poll_agent(port, files.client_tls(false)).poll_result, PollResult::InvalidResponse(_)));
     assert!(!has_password(&received.join().unwrap()));
-    // The same look sees it where it is allowed.
+    // Control case: the same check finds the password if plaintext is allowed.
     let (port, received) = spawn_recording_server(2);
     let _ = poll_agent(port, files.client_tls(true));
     assert!(has_password(&received.join().unwrap()));

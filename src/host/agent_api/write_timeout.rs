@@ -1,5 +1,5 @@
-//! A stream whose writes end in time: a client that does not read what it asked for would keep its connection without
-//! end.
+//! A stream wrapper with a write timeout. Without it, a client that never reads its response would hold its connection
+//! forever.
 
 use std::io;
 use std::pin::Pin;
@@ -9,10 +9,10 @@ use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::time::{Sleep, sleep};
 
-/// For so long a client may take nothing of what it is sent.
+/// Maximum time that a write may block because the client is not reading.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// A stream with a limit for each write.
+/// Wraps a stream so that a write fails with `TimedOut` if it makes no progress.
 pub(crate) struct WriteTimeoutStream<S> {
     stream: S,
     timeout: Duration,

@@ -1,4 +1,5 @@
-//! Configuration files: YAML, unknown keys rejected, no defaults. An error names the key's path.
+//! Loads and validates the YAML configuration files. Unknown keys are rejected, errors name the key's path, and
+//! defaults come from the BOSH job specs. [`standalone`] covers `galera-ctl.yml`.
 
 pub mod standalone;
 
@@ -16,17 +17,17 @@ use serde::{Deserialize, Deserializer};
 
 use crate::safe_path;
 
-/// A configuration that cannot be used. Exit code 2; nothing was changed.
+/// Invalid configuration or operator input. The program exits with code 2 and changes nothing.
 #[derive(Debug)]
 pub struct ConfigError(String);
 
 impl ConfigError {
-    /// With what is wrong, and the key's path.
+    /// Creates an error about a configuration key. `message` should start with the key's path.
     pub fn in_config_file(message: String) -> ConfigError {
         ConfigError(format!("configuration: {message}"))
     }
 
-    /// Something else that a person gave and that cannot be used.
+    /// Creates an error about other invalid operator input, such as a command-line argument.
     pub fn new(message: impl Into<String>) -> ConfigError {
         ConfigError(message.into())
     }
@@ -40,20 +41,21 @@ impl std::fmt::Display for ConfigError {
 
 impl std::error::Error for ConfigError {}
 
-/// A configuration file's content.
+/// The parsed content of a configuration file.
 pub trait Config: DeserializeOwned {
-    /// What is wrong with it although every key has the right form: a sentence with the key's path.
+    /// Checks the constraints that deserialization cannot. Returns a message that names the offending key, or `None` if
+    /// the configuration is valid.
     fn validation_error(&self) -> Option<String>;
 }
 
-/// Reads and checks a configuration file.
+/// Reads, parses and validates a configuration file.
 pub fn load<C: Config>(path: &Path) -> Result<C, ConfigError> {
     let to_error = |message: String| ConfigError(format!("configuration {}: {message}", path.display()));
     let text = read_trusted_file(path).map_err(to_error)?;
     parse(&text).map_err(to_error)
 }
 
-/// Whether a configuration file has this key at its top.
+/// Returns whether the YAML file at `path` has `key` at its top level.
 pub fn has_top_level_key(path: &Path, key: &str) -> Result<bool, ConfigError> {
     let to_error = |message: String| ConfigError(format!("configuration {}: {message}", path.display()));
     let text = read_trusted_file(path).map_err(to_error)?;
@@ -61,22 +63,23 @@ pub fn has_top_level_key(path: &Path, key: &str) -> Result<bool, ConfigError> {
     Ok(tree.get(key).is_some())
 }
 
-/// Passwords are in it, so whoever came by `bosh ssh` may not read it before `sudo`. And it says what root does, so
-/// root believes it only where nobody else can have written it.
+/// Reads a configuration file. The file controls what root does, so root reads it only if no other user can modify it.
+/// It contains passwords, so a `bosh ssh` user needs `sudo` to read it.
 fn read_trusted_file(path: &Path) -> Result<String, String> {
     let trusted_path = match Uid::effective().is_root() && path.exists() {
-        // What was judged is read, and not what a link leads to by now.
-        true => safe_path::resolve_trusted_path(path).map_err(|e| format!("root does not believe it: {e:#}"))?,
+        // Read the resolved path that was checked, because a symlink could be changed in the meantime.
+        true => safe_path::resolve_trusted_path(path).map_err(|e| format!("unsafe to use as root: {e:#}"))?,
         false => path.to_path_buf(),
     };
     fs::read_to_string(trusted_path).map_err(|e| match e.kind() {
-        std::io::ErrorKind::PermissionDenied => "only root may read it; run this with sudo".into(),
+        std::io::ErrorKind::PermissionDenied => "only root can read this file; run this with sudo".into(),
         std::io::ErrorKind::NotFound => "there is no such file on this VM".into(),
         _ => format!("cannot be read: {e}"),
     })
 }
 
-/// Only the place: the reader's own words show what stands there and around it, and that may be a password.
+/// Parses YAML. Errors give only the line and column, because the parser's message quotes the input, which may contain
+/// a password.
 fn parse_yaml(text: &str) -> Result<serde_json::Value, String> {
     serde_yaml::from_str(text).map_err(|e| match e.location() {
         Some(at) => format!("is not YAML: line {}, column {}", at.line(), at.column()),
@@ -85,11 +88,11 @@ fn parse_yaml(text: &str) -> Result<serde_json::Value, String> {
 }
 
 fn parse<C: Config>(text: &str) -> Result<C, String> {
-    // In two steps, because the YAML reader alone does not tell the path of a wrong key.
+    // Parse in two steps, because the YAML parser alone does not report the path of an invalid key.
     let tree = parse_yaml(text)?;
-    // The reader's own words would repeat all of such a file.
+    // Serde's error for a non-mapping would quote the whole file.
     if !tree.is_object() {
-        return Err("expected keys and their values, and there are none".into());
+        return Err("expected keys and values (a YAML mapping), found none".into());
     }
     let config: C = serde_path_to_error::deserialize(tree).map_err(|e| {
         let (path, message) = (e.path().to_string(), e.inner().to_string());
@@ -101,9 +104,9 @@ fn parse<C: Config>(text: &str) -> Result<C, String> {
     }
 }
 
-/// A duration as configuration writes it.
+/// Deserializes a duration with a unit, such as `60s` or `10m`, of at most one year.
 pub fn deserialize_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Duration, D::Error> {
-    /// Whatever is added to it is still a moment.
+    /// Upper limit that keeps deadline arithmetic from overflowing.
     const MAX_DURATION: Duration = Duration::from_secs(366 * 24 * 3600);
     let text = String::deserialize(deserializer)?;
     let found = humantime::parse_duration(&text).map_err(|e| e.to_string());
@@ -112,44 +115,38 @@ pub fn deserialize_duration<'de, D: Deserializer<'de>>(deserializer: D) -> Resul
         .map_err(|e| serde::de::Error::custom(format!("expected a duration such as 60s or 10m, found {text:?}: {e}")))
 }
 
-/// `member.yml`: this member, and everything that the executables on its VM need.
+/// Contents of `member.yml`, the configuration shared by all executables on a member's VM.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberConfig {
-    /// The name of this member.
+    /// Name of the local member in `cluster.members`.
     pub instance: String,
-    /// The expected members.
     pub cluster: ClusterTopology,
-    /// How agents are asked.
     pub agents: AgentClientConfig,
-    /// The server.
     pub mariadb: MariaDbConfig,
-    /// Our own directories and files.
     pub paths: MemberPaths,
-    /// Whether members bring the cluster back by themselves where that is proven.
+    /// Whether the members bootstrap the cluster automatically when a proof exists.
     pub auto_recovery: AutoRecovery,
     /// `RLIMIT_NOFILE` of `mariadbd`.
     pub max_open_files: u64,
-    /// Bounds.
     pub timeouts: MemberTimeouts,
-    /// When certificates end, in seconds since the epoch, by the properties that they are given with.
+    /// Certificate expiry times in Unix seconds, keyed by the BOSH property that supplies the certificate.
     #[serde(default)]
     pub certificate_expiries: BTreeMap<String, u64>,
-    /// Programs that full copies need, besides those that this release brings.
+    /// External programs that SST requires and that this release does not ship.
     #[serde(default)]
     pub sst_programs: Vec<String>,
-    /// What is told of what happens.
     #[serde(default)]
     pub hooks: Option<OperatorHooksConfig>,
 }
 
-/// The operator's executables that are told of what happens.
+/// Location and timeout of the operator's hook executables, which run on cluster events.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct OperatorHooksConfig {
-    /// Where their folders are; a `*` stands for every folder there.
+    /// Absolute path that contains one subdirectory per hook type. A `*` component matches any directory.
     pub directory: String,
-    /// How long one of them may take.
+    /// Timeout for each hook executable.
     #[serde(deserialize_with = "deserialize_duration")]
     pub timeout: Duration,
 }
@@ -161,59 +158,56 @@ impl OperatorHooksConfig {
     }
 }
 
-/// How members' agents are asked.
+/// Port, Basic auth credentials and TLS settings for connecting to the members' agents.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AgentClientConfig {
-    /// TCP port, the same on all members.
+    /// The agent's TCP port, which is the same on all members.
     pub port: u16,
-    /// Basic auth.
     pub username: String,
-    /// Basic auth.
     pub password: Secret,
-    /// Shown to agents that do not know the new password yet.
+    /// Fallback during a password rotation, for agents that do not have the new password yet.
     #[serde(default)]
     pub previous_password: Option<Secret>,
-    /// HTTPS instead of HTTP.
+    /// TLS settings for agent requests; `None` means plain HTTP.
     #[serde(default)]
     pub tls: Option<AgentClientTls>,
 }
 
-/// HTTPS to the agents.
+/// Client-side TLS settings for connecting to the agents.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AgentClientTls {
-    /// Who signed the agents' certificates.
+    /// CA certificate that signed the agents' certificates.
     pub ca: PathBuf,
-    /// Our client certificate, where agents want one.
+    /// Client certificate, for agents that require mutual TLS.
     #[serde(default)]
     pub certificate: Option<PathBuf>,
-    /// Its key.
     #[serde(default)]
     pub private_key: Option<PathBuf>,
-    /// The name in the agents' certificates.
+    /// Server name expected in the agents' certificates.
     pub server_name: String,
-    /// Whether an agent that answers by HTTP is asked by HTTP, while a deployment switches to HTTPS.
+    /// Whether to fall back to HTTP for an agent without TLS, while a deployment migrates to HTTPS.
     #[serde(default)]
     pub allow_plaintext: bool,
 }
 
-/// A text that no log and no error message shows.
+/// A password that is redacted in logs and error messages.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl<'de> Deserialize<'de> for Secret {
-    /// Not by the derived code, whose error shows what it found: a password of digits without quotes is a number.
+    /// Deserializes without quoting the value in errors. The derived implementation would leak an unquoted numeric
+    /// password in its type error.
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Secret, D::Error> {
         match serde_json::Value::deserialize(deserializer)? {
             serde_json::Value::String(text) => Ok(Secret(text)),
-            _ => Err(serde::de::Error::custom("expected a text; write it in quotes")),
+            _ => Err(serde::de::Error::custom("expected a string; put the value in quotes")),
         }
     }
 }
 
 impl Secret {
-    /// The secret itself.
     pub fn reveal(&self) -> &str {
         &self.0
     }
@@ -225,112 +219,106 @@ impl std::fmt::Debug for Secret {
     }
 }
 
-/// The server and its files.
+/// Programs, paths and ports of the local MariaDB server.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MariaDbConfig {
-    /// The user that supervisor, server and agent run as.
+    /// Unix user that runs the supervisor, `mariadbd` and the agent.
     pub user: String,
-    /// The series of `program`.
+    /// MariaDB release series of the installed server, such as 10.11.
     #[serde(default)]
     pub series: Option<ReleaseSeries>,
-    /// `mariadbd`.
+    /// Path of `mariadbd`.
     pub program: PathBuf,
-    /// `mariadb-install-db`.
+    /// Path of `mariadb-install-db`.
     pub install_program: PathBuf,
-    /// `mariadb-upgrade`.
+    /// Path of `mariadb-upgrade`.
     pub upgrade_program: PathBuf,
-    /// `my.cnf`.
+    /// Path of `my.cnf`.
     pub defaults_file: PathBuf,
-    /// The data directory.
     pub data_dir: PathBuf,
-    /// What an empty data directory grows to before anything is written, in bytes: redo log and gcache.
+    /// Disk space that a new data directory needs for the redo log and gcache, in bytes.
     #[serde(default)]
     pub initial_bytes: u64,
-    /// InnoDB's buffer pool, where it goes by the VM's memory and not by `my.cnf`.
+    /// InnoDB buffer pool size as a share of the VM's memory; `None` uses the size in `my.cnf`.
     #[serde(default)]
     pub buffer_pool: Option<BufferPoolShare>,
-    /// The server's Unix socket.
     pub socket: PathBuf,
-    /// The server's error log.
     pub error_log: PathBuf,
-    /// SQL port.
     pub port: u16,
-    /// Group communication port.
+    /// Galera group communication port.
     pub galera_port: u16,
-    /// The local administrator, authenticated by the socket.
+    /// MariaDB administrator account, authenticated through the Unix socket.
     pub admin_user: String,
-    /// What `my.cnf` names for clients and for replication.
+    /// TLS files that `my.cnf` configures for client connections and for replication.
     #[serde(default)]
     pub tls: Vec<ListenTls>,
 }
 
-/// A part of the VM's memory.
+/// InnoDB buffer pool size as a percentage of the VM's memory, with a lower limit.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BufferPoolShare {
-    /// So many hundredths.
     pub percent: u8,
-    /// Never less than this.
     pub min_bytes: u64,
 }
 
-/// Our own directories and files.
+/// Directories and files that this release manages on a member's VM.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberPaths {
-    /// What must survive: lineage, hold, journal. On the persistent disk, outside the data directory.
+    /// Directory for the member state, fence and journal. Must be on the persistent disk, outside the data directory.
     pub state_dir: PathBuf,
-    /// Pid file, lock, sockets.
+    /// Directory for pid files, locks and sockets.
     pub run_dir: PathBuf,
-    /// Logs.
     pub log_dir: PathBuf,
-    /// Temporary files of the server.
+    /// Directory for `mariadbd`'s temporary files.
     pub tmp_dir: PathBuf,
-    /// `seed.yml`.
+    /// Path of `seed.yml`.
     pub seed_file: PathBuf,
-    /// Files that nobody else may read.
+    /// Files with secrets, which are made unreadable to other users at startup.
     pub private_files: Vec<PathBuf>,
-    /// Where a persistent disk must be mounted before anything is done; none if the deployment has none.
+    /// Mount point of the persistent disk, which must be mounted before anything is written. `None` if the deployment
+    /// has no persistent disk.
     #[serde(default)]
     pub persistent_disk: Option<PathBuf>,
 }
 
-/// Bounds of what `galera-start` and `galera-drain` wait for.
+/// Timeouts used by the supervisor and the BOSH lifecycle hooks.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct MemberTimeouts {
-    /// One question to a peer's agent.
+    /// Timeout for one request to a peer's agent.
     #[serde(deserialize_with = "deserialize_duration")]
     pub agent: Duration,
-    /// `--wsrep-recover` without progress.
+    /// Maximum time that `mariadbd --wsrep-recover` may run without I/O progress.
     #[serde(deserialize_with = "deserialize_duration")]
     pub wsrep_recover_stall: Duration,
-    /// A restored view that does not become primary.
+    /// Maximum time to wait for PC recovery to form a primary component.
     #[serde(deserialize_with = "deserialize_duration")]
     pub pc_recovery: Duration,
-    /// In a recovery: the member that begins, without progress.
+    /// Maximum time that the coordinator waits for the bootstrapping member to make progress.
     #[serde(deserialize_with = "deserialize_duration")]
     pub bootstrap_stall: Duration,
-    /// In a recovery: a joiner without progress. At any time: a full copy of which nothing arrives.
+    /// Maximum time without progress for a joiner during cluster recovery, and for any SST that receives no data.
     #[serde(deserialize_with = "deserialize_duration")]
     pub join_stall: Duration,
-    /// SIGTERM to `mariadbd` before SIGKILL.
+    /// Time between sending SIGTERM and SIGKILL to `mariadbd`.
     #[serde(deserialize_with = "deserialize_duration")]
     pub stop: Duration,
-    /// Of a drain: until the member may leave, and then until it has left.
+    /// Timeout for each of the two phases of BOSH drain: waiting until the member may leave, and until it has left.
     #[serde(deserialize_with = "deserialize_duration")]
     pub drain: Duration,
-    /// Before a leaving member's `mariadbd` is stopped: for its clients to go elsewhere.
+    /// Time that clients get to move to another member before a leaving member stops `mariadbd`.
     #[serde(deserialize_with = "deserialize_duration")]
     pub drain_grace: Duration,
-    /// Another member that is not well, or not seen, before this one is refused to leave.
+    /// Time that drain waits for an unhealthy or unreachable peer to recover before it refuses to leave.
     #[serde(deserialize_with = "deserialize_duration")]
     pub drain_unhealthy_peer: Duration,
-    /// The whole of `post-start`.
+    /// Total timeout for the `post-start` hook.
     #[serde(deserialize_with = "deserialize_duration")]
     pub post_start: Duration,
-    /// The whole of `post-deploy`.
+    /// Total timeout for the `post-deploy` hook.
     #[serde(deserialize_with = "deserialize_duration")]
     pub post_deploy: Duration,
 }
@@ -344,19 +332,19 @@ impl Config for MemberConfig {
             return Some(format!("instance: expected the name of one of cluster.members, found {:?}", self.instance));
         }
         if self.paths.state_dir.starts_with(&self.mariadb.data_dir) {
-            return Some("paths.state_dir: must not lie in mariadb.data_dir, a state transfer wipes that".into());
+            return Some("paths.state_dir: must not be inside mariadb.data_dir, which an SST wipes".into());
         }
         self.agents.validation_error().or_else(|| self.hooks.as_ref()?.validation_error())
     }
 }
 
 impl AgentClientConfig {
-    /// All that are accepted: the password, and the one before.
+    /// Returns the current agent password and, during a rotation, the previous one.
     pub fn passwords(&self) -> impl Iterator<Item = &str> {
         [Some(&self.password), self.previous_password.as_ref()].into_iter().flatten().map(Secret::reveal)
     }
 
-    /// Where nobody is to be asked.
+    /// Returns an empty client configuration, for commands that never contact an agent.
     pub(crate) fn placeholder() -> AgentClientConfig {
         AgentClientConfig {
             port: 0,
@@ -370,148 +358,138 @@ impl AgentClientConfig {
     pub fn validation_error(&self) -> Option<String> {
         let tls = self.tls.as_ref()?;
         (tls.certificate.is_some() != tls.private_key.is_some())
-            .then(|| "agents.tls: certificate and private_key are given together or not at all".into())
+            .then(|| "agents.tls: certificate and private_key must be set together".into())
     }
 }
 
 impl MemberConfig {
-    /// This member and the others.
+    /// Returns the local member and all other members. Fails if `instance` is not in `cluster.members`.
     pub fn self_and_peers(&self) -> Result<(&Member, Vec<&Member>), ConfigError> {
         let me = self
             .cluster
             .member(&self.instance)
-            .ok_or_else(|| ConfigError(format!("instance: {:?} is none of cluster.members", self.instance)))?;
+            .ok_or_else(|| ConfigError(format!("instance: {:?} is not in cluster.members", self.instance)))?;
         Ok((me, self.cluster.members.iter().filter(|m| m.name != me.name).collect()))
     }
 }
 
-/// `seed.yml`: what is made in a new cluster, and kept so.
+/// Contents of `seed.yml`: the databases and users to create in a new cluster and keep up to date.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SeedConfig {
-    /// Databases that must exist.
     pub databases: Vec<String>,
-    /// Users that must exist, with these passwords.
+    /// Users to create, or to update with the configured passwords.
     pub users: Vec<SeedUser>,
-    /// Users that must not exist any more, from wherever they came.
+    /// User names whose accounts are dropped, for all hosts.
     #[serde(default)]
     pub removed_users: Vec<String>,
 }
 
-/// A user to be seeded.
+/// A MariaDB account that is created from `seed.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct SeedUser {
-    /// Its name.
     pub name: String,
-    /// From where it connects; `%` for anywhere.
+    /// Host part of the account; `%` matches any host.
     pub host: String,
-    /// Its password.
     pub password: Secret,
-    /// What it may do.
     pub role: SeedUserRole,
-    /// The databases of role `schema`.
+    /// Databases that a user with role `schema` can access.
     #[serde(default)]
     pub databases: Vec<String>,
-    /// Its connections at most, on each member; 0 for no bound of its own.
+    /// `MAX_USER_CONNECTIONS` on each member; 0 means no per-user limit.
     #[serde(default)]
     pub max_connections: u32,
 }
 
-/// What a seeded user may do.
+/// The set of privileges granted to a seeded user.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SeedUserRole {
-    /// Everything, with the right to grant it.
+    /// All privileges on all databases, with `GRANT OPTION`.
     Admin,
-    /// Everything on its databases.
+    /// All privileges on the databases listed for the user.
     Schema,
-    /// Read everything, and the server's figures.
+    /// Read access to all databases and to the server's status.
     Reader,
-    /// What a backup needs.
+    /// The privileges needed to take a backup.
     Backup,
-    /// Log in only.
+    /// No privileges other than logging in.
     Minimal,
 }
 
 impl Config for SeedConfig {
     fn validation_error(&self) -> Option<String> {
         let is_protected = |name: &&String| {
-            // The administrator of the VM is `vcap`, and what MariaDB itself needs goes by the other names.
+            // `vcap` is the local administrator. MariaDB itself needs the other accounts.
             ["", "vcap", "root", "mysql", "mariadb.sys"].contains(&name.as_str())
                 || self.users.iter().any(|user| user.name == **name)
         };
         if let Some(name) = self.removed_users.iter().find(is_protected) {
-            return Some(format!("removed_users: {name:?} is needed, or seeded, and must not be removed"));
+            return Some(format!(
+                "removed_users: {name:?} is a system account or a seeded user, and must not be removed"
+            ));
         }
         self.users.iter().enumerate().find_map(|(index, user)| {
             let schema = user.role == SeedUserRole::Schema;
             (schema == user.databases.is_empty())
-                .then(|| format!("users[{index}].databases: expected for role schema, and for no other role"))
+                .then(|| format!("users[{index}].databases: required for role schema, and not allowed for other roles"))
         })
     }
 }
 
-/// `galera-agent.yml`.
+/// Contents of `galera-agent.yml`, the agent's configuration.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct AgentConfig {
-    /// The member's `member.yml`.
+    /// Path of the local member's `member.yml`.
     pub member: PathBuf,
-    /// Where to listen.
     pub listen: ListenAddress,
-    /// Basic auth.
     pub username: String,
-    /// Basic auth.
     pub password: Secret,
-    /// Accepted as well, while those who ask are told the new one.
+    /// Old password that the agent still accepts during a password rotation.
     #[serde(default)]
     pub previous_password: Option<Secret>,
-    /// Whether a donor counts as fit for clients.
+    /// Whether the health check reports a donor as healthy.
     pub available_when_donor: bool,
-    /// Whether a read-only server counts as fit for clients.
+    /// Whether the health check reports a read-only server as healthy.
     pub available_when_read_only: bool,
-    /// HTTPS instead of HTTP.
+    /// TLS settings for the agent's port; `None` means plain HTTP.
     #[serde(default)]
     pub tls: Option<ListenTls>,
-    /// Pid file and lock.
+    /// Directory for the agent's pid file and lock.
     pub run_dir: PathBuf,
-    /// Log.
     pub log_dir: PathBuf,
-    /// Files that nobody else may read.
+    /// Files with secrets, which are made unreadable to other users at startup.
     pub private_files: Vec<PathBuf>,
-    /// The user that the agent runs as.
+    /// Unix user that the agent runs as.
     pub user: String,
 }
 
-/// Where the agent listens.
+/// IP address and TCP port on which the agent listens.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListenAddress {
-    /// IP address.
     pub address: std::net::IpAddr,
-    /// TCP port.
     pub port: u16,
 }
 
-/// TLS of a port that is listened on.
+/// Server-side TLS settings for a listening port.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ListenTls {
-    /// The certificate chain.
     pub certificate: PathBuf,
-    /// Its key.
     pub private_key: PathBuf,
-    /// Where given, clients must show a certificate signed by it.
+    /// If set, clients must present a certificate signed by this CA.
     #[serde(default)]
     pub client_ca: Option<PathBuf>,
-    /// HTTP too, and HTTPS without a client's certificate, while a deployment switches to HTTPS.
+    /// Whether to also accept HTTP, and HTTPS without a client certificate, while a deployment migrates to HTTPS.
     #[serde(default)]
     pub allow_plaintext: bool,
 }
 
 impl ListenTls {
-    /// All that is read.
+    /// Returns the paths of the certificate, the key and the client CA.
     pub fn files(&self) -> Vec<PathBuf> {
         [&self.certificate, &self.private_key].into_iter().chain(&self.client_ca).cloned().collect()
     }
@@ -519,14 +497,14 @@ impl ListenTls {
 
 impl Config for AgentConfig {
     fn validation_error(&self) -> Option<String> {
-        self.password.reveal().is_empty().then(|| "password: expected a password, found an empty text".into())
+        self.password.reveal().is_empty().then(|| "password: expected a password, found an empty string".into())
     }
 }
 
 impl MemberTimeouts {
-    /// The bounds of a recovery that this member leads.
+    /// Returns the timeouts for a cluster recovery that this member coordinates.
     pub fn for_bootstrap(&self) -> BootstrapTimeouts {
-        // All members are stopped within the same time; then a position may have to be recovered.
+        // Members stop in parallel, and each may then need a position recovery.
         let stop = self.stop + self.wsrep_recover_stall;
         BootstrapTimeouts {
             agent: self.agent,
@@ -537,48 +515,43 @@ impl MemberTimeouts {
     }
 }
 
-/// `galera-bootstrap.yml`.
+/// Contents of `galera-bootstrap.yml`, the bootstrap errand's configuration.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapConfig {
-    /// The instance that runs this errand.
+    /// Name of the BOSH instance that runs the errand.
     pub runs_on: String,
-    /// The user that it runs as, where root runs it.
+    /// Unix user that the errand switches to if it is started as root.
     pub user: String,
-    /// The expected members.
     pub cluster: ClusterTopology,
-    /// How agents are asked.
     pub agents: AgentClientConfig,
-    /// The members' port of group communication: who listens there lives, whatever its agent does.
+    /// Galera group communication port. A member with this port open is alive even if its agent does not respond.
     pub galera_port: u16,
-    /// Log.
     pub log_dir: PathBuf,
-    /// Files that nobody else may read.
+    /// Files with secrets, which are made unreadable to other users at startup.
     pub private_files: Vec<PathBuf>,
-    /// Bounds.
     pub timeouts: BootstrapTimeouts,
-    /// Where evidence is kept before anything is done; not kept where there is none.
+    /// Directory for the incident report that is saved before the errand changes anything. `None` disables the report.
     #[serde(default)]
     pub incidents: Option<PathBuf>,
-    /// What is told of what happens.
     #[serde(default)]
     pub hooks: Option<OperatorHooksConfig>,
 }
 
-/// Bounds of the errand's steps.
+/// Timeouts for the steps of a cluster bootstrap.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapTimeouts {
-    /// One question to an agent.
+    /// Timeout for one request to an agent.
     #[serde(deserialize_with = "deserialize_duration")]
     pub agent: Duration,
-    /// All members stopped, and their positions known.
+    /// Timeout for all members to stop and recover their positions.
     #[serde(deserialize_with = "deserialize_duration")]
     pub stop: Duration,
-    /// The member that begins, without progress.
+    /// Maximum time that the bootstrapping member may make no progress.
     #[serde(deserialize_with = "deserialize_duration")]
     pub bootstrap_stall: Duration,
-    /// A joiner without progress.
+    /// Maximum time that a joining member may make no progress.
     #[serde(deserialize_with = "deserialize_duration")]
     pub join_stall: Duration,
 }

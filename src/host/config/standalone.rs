@@ -1,6 +1,8 @@
-//! `galera-ctl.yml`: all that is needed to look. For the errand `diagnose`, which runs on a VM that may be no
-//! member, and for people who run Galera by systemd or Puppet (G3): there only the names and addresses of the
-//! members must be given, and the rest is as distributions have it.
+//! `galera-ctl.yml`, a minimal configuration for inspecting a cluster.
+//!
+//! It serves the `diagnose` errand, which may run on a VM that is not a member, and Galera clusters managed by systemd
+//! or Puppet. Only the members' names and addresses are required. Other settings default to those of the distribution
+//! packages.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -13,95 +15,86 @@ use serde::Deserialize;
 use super::{AgentClientConfig, Config, ConfigError, MariaDbConfig, MemberConfig, MemberPaths, MemberTimeouts};
 use crate::config;
 
-/// Either form of configuration that `galera-ctl` and the agent read.
+/// A configuration in either of the two formats that `galera-ctl` and the agent accept.
 #[derive(Debug, Clone)]
 pub enum CtlConfig {
-    /// `member.yml`.
+    /// The full `member.yml` of a BOSH-deployed member.
     Member(Box<MemberConfig>),
-    /// `galera-ctl.yml`.
+    /// The minimal `galera-ctl.yml`.
     Standalone(Box<StandaloneConfig>),
 }
 
-/// `galera-ctl.yml`.
+/// Contents of `galera-ctl.yml`, the minimal configuration for inspecting a cluster.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StandaloneConfig {
-    /// Which of the members this machine is; not given where it is none.
+    /// Name of the local member; `None` if this machine is not a member.
     #[serde(default)]
     pub instance: Option<String>,
-    /// What this machine is called where it is no member.
+    /// Display name of this machine if it is not a member.
     #[serde(default)]
     pub runs_on: Option<String>,
-    /// The user that `galera-ctl` runs as, where root runs it; the server's, if not given and this machine is a member.
+    /// Unix user that `galera-ctl` switches to if started as root. On a member, defaults to the server's user.
     #[serde(default)]
     pub runs_as: Option<String>,
-    /// The expected members.
     pub cluster: StandaloneCluster,
-    /// How the members' agents are asked; needed for `status` and `diagnose`.
+    /// Connection settings for the members' agents. Required by `status` and `diagnose`.
     #[serde(default)]
     pub agents: Option<AgentClientConfig>,
-    /// One question to an agent.
+    /// Timeout for one request to an agent.
     #[serde(default = "default_agent_timeout", deserialize_with = "config::deserialize_duration")]
     pub agent_timeout: Duration,
-    /// Port of group communication.
     #[serde(default = "default_galera_port")]
     pub galera_port: u16,
-    /// The server on this machine.
     #[serde(default)]
     pub mariadb: StandaloneServer,
-    /// Where the agent may keep a small file to time the disk; on the data directory's file system.
+    /// Directory where the agent writes a small file to measure disk latency. Should be on the data directory's file
+    /// system.
     #[serde(default = "default_state_dir")]
     pub state_dir: PathBuf,
-    /// Files that nobody else may read.
+    /// Files with secrets, which are made unreadable to other users at startup.
     #[serde(default)]
     pub private_files: Vec<PathBuf>,
 }
 
-/// The members.
+/// Cluster name and member list in `galera-ctl.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StandaloneCluster {
-    /// `wsrep_cluster_name`.
+    /// The value of `wsrep_cluster_name`.
     pub name: String,
-    /// Every expected member.
     pub members: Vec<StandaloneMember>,
 }
 
-/// A member.
+/// One cluster member in `galera-ctl.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct StandaloneMember {
-    /// What people call it.
     pub name: String,
     /// IP address or DNS name.
     pub address: String,
-    /// What it is; its name where there is nothing better.
+    /// Unique ID of the member; defaults to its name.
     #[serde(default)]
     pub id: Option<String>,
-    /// Availability zone.
     #[serde(default)]
     pub az: Option<String>,
 }
 
-/// The server, as Debian and its relatives run it where nothing else is said.
+/// Local MariaDB server settings in `galera-ctl.yml`. The defaults match Debian's packages.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct StandaloneServer {
-    /// The user that it runs as.
+    /// Unix user that `mariadbd` runs as.
     pub user: String,
-    /// `mariadbd`, for `--wsrep-recover`.
+    /// Path of `mariadbd`, used for `--wsrep-recover`.
     pub program: PathBuf,
-    /// `my.cnf`.
+    /// Path of `my.cnf`.
     pub defaults_file: PathBuf,
-    /// The data directory.
     pub data_dir: PathBuf,
-    /// The server's Unix socket.
     pub socket: PathBuf,
-    /// The server's error log.
     pub error_log: PathBuf,
-    /// SQL port.
     pub port: u16,
-    /// A local user of the server, authenticated by the socket.
+    /// MariaDB account that authenticates through the Unix socket; defaults to `user`.
     pub admin_user: Option<String>,
 }
 
@@ -120,7 +113,7 @@ impl Default for StandaloneServer {
     }
 }
 
-/// The defaults of job `mariadb`.
+/// Default timeouts, identical to those in the spec of the `mariadb` job.
 const DEFAULT_TIMEOUTS: MemberTimeouts = MemberTimeouts {
     agent: Duration::from_secs(3),
     wsrep_recover_stall: Duration::from_secs(600),
@@ -177,7 +170,7 @@ impl Config for StandaloneConfig {
     }
 }
 
-/// Reads either form. Only `member.yml` has `paths`.
+/// Loads `member.yml` or `galera-ctl.yml`. The formats are distinguished by `paths`, which only `member.yml` has.
 pub fn load_ctl_config(path: &Path) -> Result<CtlConfig, ConfigError> {
     if config::has_top_level_key(path, "paths")? {
         config::load(path).map(|config| CtlConfig::Member(Box::new(config)))
@@ -187,7 +180,7 @@ pub fn load_ctl_config(path: &Path) -> Result<CtlConfig, ConfigError> {
 }
 
 impl CtlConfig {
-    /// The cluster, how its agents are asked, and from where.
+    /// Returns the settings for polling the cluster's agents. Fails if `galera-ctl.yml` has no `agents` section.
     pub fn client_config(&self) -> Result<ClusterClientConfig, ConfigError> {
         match self {
             CtlConfig::Member(config) => Ok(ClusterClientConfig {
@@ -201,7 +194,7 @@ impl CtlConfig {
                 cluster: config.cluster.to_cluster(),
                 agents: config.agents.clone().ok_or_else(|| {
                     ConfigError::in_config_file(
-                        "agents: port, username and password are needed to ask the members".into(),
+                        "agents: port, username and password are required to poll the members".into(),
                     )
                 })?,
                 agent_timeout: config.agent_timeout,
@@ -211,7 +204,7 @@ impl CtlConfig {
         }
     }
 
-    /// The user to run as, where root runs it; none where it needs no other and nothing is said.
+    /// Returns the Unix user to switch to if started as root. `None` on a non-member with no `runs_as` setting.
     pub fn run_as_user(&self) -> Option<&str> {
         match self {
             CtlConfig::Member(config) => Some(&config.mariadb.user),
@@ -222,16 +215,17 @@ impl CtlConfig {
         }
     }
 
-    /// Files that nobody else may read.
+    /// Returns the files with secrets whose permissions this program must restrict.
     pub fn private_files(&self) -> &[PathBuf] {
         match self {
-            // The supervisor and the agent see to them.
+            // The supervisor and the agent restrict these files.
             CtlConfig::Member(_) => &[],
             CtlConfig::Standalone(config) => &config.private_files,
         }
     }
 
-    /// This machine's member. What `galera-ctl.yml` does not say is as distributions and the job have it.
+    /// Converts to the local member's full configuration. Settings that `galera-ctl.yml` lacks take the distribution's
+    /// and the job's defaults.
     pub fn into_member_config(self) -> Result<MemberConfig, ConfigError> {
         match self {
             CtlConfig::Member(config) => Ok(*config),
@@ -242,12 +236,12 @@ impl CtlConfig {
 
 impl StandaloneConfig {
     fn into_member_config(self) -> Result<MemberConfig, ConfigError> {
-        let instance = self
-            .instance
-            .ok_or_else(|| ConfigError::in_config_file("instance: which of cluster.members is this machine?".into()))?;
+        let instance = self.instance.ok_or_else(|| {
+            ConfigError::in_config_file("instance: must be set to this machine's name in cluster.members".into())
+        })?;
         let agents = self.agents.unwrap_or_else(AgentClientConfig::placeholder);
         let server = self.mariadb;
-        // No supervisor is to be found there.
+        // A standalone server has no supervisor, so its paths point to a directory that does not exist.
         let unused_dir = self.state_dir.join("no-galera-start");
         Ok(MemberConfig {
             instance,
@@ -289,18 +283,14 @@ impl StandaloneConfig {
     }
 }
 
-/// Whom to ask, and how.
+/// The member list and connection settings needed to poll a cluster's agents.
 #[derive(Debug, Clone)]
 pub struct ClusterClientConfig {
-    /// The expected members.
     pub cluster: ClusterTopology,
-    /// How their agents are asked.
     pub agents: AgentClientConfig,
-    /// One question.
     pub agent_timeout: Duration,
-    /// Port of group communication.
     pub galera_port: u16,
-    /// From where it is asked.
+    /// Display name of the machine that does the polling.
     pub local_name: String,
 }
 

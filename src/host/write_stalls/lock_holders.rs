@@ -1,42 +1,44 @@
-//! Who holds the lock that a statement waits for? The plugin `metadata_lock_info` lists the locks that are held, not
-//! those that are asked for. So it is sure only where no other answer is left.
+//! Identifies the sessions that hold the metadata lock for which a statement is waiting.
+//!
+//! The `metadata_lock_info` plugin lists held locks but not requested ones, so a holder is certain only if no other
+//! explanation remains.
 
 use protocol::rules::lock_holder_kill::IDLE_LOCK_TIMEOUT;
 
 use super::{METADATA_LOCK_WAIT_STATE, ProcesslistSession};
 
-/// What `LOCK TABLES` takes, to read and to write.
+/// Metadata lock modes taken by `LOCK TABLES ... READ` and `LOCK TABLES ... WRITE`.
 const LOCK_TABLES_MODES: [&str; 2] = ["MDL_SHARED_READ_ONLY", "MDL_SHARED_NO_READ_WRITE"];
-/// What else keeps rows from being written: `FLUSH TABLES ... FOR EXPORT` while files are copied, or a DDL.
+/// Other metadata lock modes that block row writes, taken by `FLUSH TABLES ... FOR EXPORT` or by a DDL.
 const WRITE_BLOCKING_MODES: [&str; 2] = ["MDL_SHARED_NO_WRITE", "MDL_EXCLUSIVE"];
-/// What an `ALTER TABLE` holds while it waits to have the table alone.
+/// Metadata lock mode that `ALTER TABLE` holds while it waits for exclusive access to the table.
 const ALTER_TABLE_MODE: &str = "MDL_SHARED_UPGRADABLE";
 
-/// The statements that ask for no lock which keeps others from writing.
+/// Statements that never request a metadata lock that blocks other writers.
 const DML_KEYWORDS: [&str; 5] = ["SELECT", "INSERT", "UPDATE", "DELETE", "REPLACE"];
 
-/// A lock that a session holds on a table.
+/// A metadata lock that a session holds on a table.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MetadataLock {
-    /// The session's number.
     pub session_id: u64,
-    /// The server's word for its kind.
+    /// MariaDB's name for the lock mode, such as `MDL_EXCLUSIVE`.
     pub mode: String,
-    /// Schema and table.
+    /// Schema name and table name.
     pub table: (String, String),
 }
 
-/// The sessions whose locks may be in the way.
+/// The sessions whose metadata locks may be blocking a waiting statement.
 #[derive(Debug, Default)]
 pub(super) struct LockHolders<'a> {
     pub(super) sessions: Vec<&'a ProcesslistSession>,
-    /// Each of them is.
+    /// Whether every listed session is known to block the statement.
     pub(super) is_certain: bool,
-    /// One of them that has locked tables, and left it at that.
+    /// ID of a blocking session that ran `LOCK TABLES` and then stayed idle.
     pub(super) idle_holder_id: Option<u64>,
 }
 
-/// Those in the way of `waiter`. Sessions of `admin` are ours or an operator's, and never count as forgotten.
+/// Finds the sessions that block `waiter`. Sessions of `admin_user` belong to this release or an operator, and are
+/// never reported as idle holders.
 pub(super) fn find_lock_holders<'a>(
     waiter: &ProcesslistSession,
     all_sessions: &'a [ProcesslistSession],
@@ -58,7 +60,7 @@ pub(super) fn find_lock_holders<'a>(
         let found = holding(&|lock| {
             waiter.is_ddl() || is_lock_tables(lock) || WRITE_BLOCKING_MODES.contains(&lock.mode.as_str())
         });
-        // A strong lock that is only asked for holds writes up too. Any statement may be that, which is not known.
+        // A pending request for a strong lock also blocks writes, and any waiting non-DML statement could be one.
         let may_request_strong_lock =
             |s: &ProcesslistSession| !DML_KEYWORDS.iter().any(|word| s.leading_keywords(2).starts_with(word));
         let is_certain = found.len() == 1 && !clients().any(|s| s.is_waiting_for_lock() && may_request_strong_lock(s));
@@ -69,7 +71,7 @@ pub(super) fn find_lock_holders<'a>(
     let idle = |s: &ProcesslistSession| {
         s.command == "Sleep" && u64::try_from(s.elapsed_secs).is_ok_and(|s| s >= IDLE_LOCK_TIMEOUT.as_secs())
     };
-    // A dump may lock in one session, and read in others.
+    // A dump can lock in one session and read in others, so all of the user's sessions must be idle or waiting.
     let user_is_idle =
         |user: &str| user != admin_user && clients().all(|s| s.user != user || idle(s) || s.is_waiting());
     let idle_holder = sessions
@@ -101,28 +103,46 @@ mod tests {
         let report = || vec![read(7, "t"), lock(8, "MDL_SHARED_READ", "u")];
         let altered = [two_locks(), vec![lock(2, ALTER_TABLE_MODE, "u")]].concat();
         let rows = [
-            ("INSERT", vec![app()], one_lock(), (vec![7], true, Some(7)), "the only one"),
+            ("INSERT", vec![app()], one_lock(), (vec![7], true, Some(7)), "a single lock holder"),
             ("INSERT", vec![app()], vec![], (vec![], false, None), "no plugin"),
-            ("INSERT", vec![app(), idle(8, "app")], two_locks(), (vec![7, 8], false, None), "which table is not known"),
-            ("ALTER", vec![app(), idle(8, "app")], altered, (vec![8], true, Some(8)), "it is known"),
-            ("INSERT", vec![app(), reads(8, "bi")], report(), (vec![7], true, Some(7)), "a report stops no row"),
-            ("DROP", vec![app(), reads(8, "bi")], report(), (vec![7, 8], false, None), "it may stop a DDL"),
+            (
+                "INSERT",
+                vec![app(), idle(8, "app")],
+                two_locks(),
+                (vec![7, 8], false, None),
+                "the awaited table is unknown",
+            ),
+            ("ALTER", vec![app(), idle(8, "app")], altered, (vec![8], true, Some(8)), "the awaited table is known"),
+            (
+                "INSERT",
+                vec![app(), reads(8, "bi")],
+                report(),
+                (vec![7], true, Some(7)),
+                "a SELECT does not block row writes",
+            ),
+            ("DROP", vec![app(), reads(8, "bi")], report(), (vec![7, 8], false, None), "a SELECT can block a DDL"),
             (
                 "INSERT",
                 vec![app(), waits("LOCK TABLES")],
                 one_lock(),
                 (vec![7], false, None),
-                "another lock is asked for",
+                "another strong lock is pending",
             ),
-            ("INSERT", vec![app(), waits("-- x\nLOCK TABLES")], one_lock(), (vec![7], false, None), "or may be"),
-            ("INSERT", vec![app(), waits("UPDATE t")], one_lock(), (vec![7], true, Some(7)), "another victim"),
+            (
+                "INSERT",
+                vec![app(), waits("-- x\nLOCK TABLES")],
+                one_lock(),
+                (vec![7], false, None),
+                "an unrecognized statement may be requesting a lock",
+            ),
+            ("INSERT", vec![app(), waits("UPDATE t")], one_lock(), (vec![7], true, Some(7)), "another blocked writer"),
             ("INSERT", vec![reads(7, "app")], one_lock(), (vec![7], true, None), "a dump"),
             (
                 "INSERT",
                 vec![ProcesslistSession { elapsed_secs: 59, ..app() }],
                 one_lock(),
                 (vec![7], true, None),
-                "a pause",
+                "idle for less than the timeout",
             ),
             ("INSERT", vec![app(), reads(8, "app")], one_lock(), (vec![7], true, None), "a dump in several sessions"),
             ("INSERT", vec![app()], vec![lock(7, "MDL_SHARED_NO_WRITE", "t")], (vec![7], true, None), "an export"),

@@ -1,6 +1,7 @@
-//! Writes that do not get through: Galera calls a member well in which every write waits behind a DDL that waits for a
-//! lock. What sessions are at tells, and needs no write of ours. That could not be bounded: once it is replicated,
-//! neither a time limit nor `KILL` ends it (docs/measured.md).
+//! Detects stalled writes from the process list.
+//!
+//! Galera reports a member as healthy even if every write is queued behind a DDL that waits for a lock. A test write
+//! cannot be used to detect this: once it is replicated, neither a timeout nor `KILL` ends it (docs/measured.md).
 
 mod lock_holders;
 
@@ -10,21 +11,21 @@ use std::time::{Duration, Instant};
 pub use self::lock_holders::MetadataLock;
 use protocol::types::observation::WriteStall;
 
-/// So long at one statement in one of these states, and it is told. A commit takes milliseconds there; what Galera does
-/// in order takes as long as what is before it.
+/// Time that a statement must be blocked before a write stall is reported. A commit normally waits for milliseconds,
+/// but a statement in total order waits for everything ahead of it.
 const STALL_THRESHOLD: Duration = Duration::from_secs(30);
 
-/// Where a statement waits for its turn in the group's order.
+/// Process list states of a statement that waits for its turn in Galera's total order.
 const TOTAL_ORDER_WAIT_STATES: [&str; 3] =
     ["Waiting for certification", "Waiting to execute in isolation", "Waiting for TOI DDL"];
 
-/// Where it waits for a session with `LOCK TABLES`.
+/// Process list state of a statement that waits for a metadata lock, such as one held by `LOCK TABLES`.
 const METADATA_LOCK_WAIT_STATE: &str = "Waiting for table metadata lock";
 
-/// So many sessions are named.
+/// Maximum number of lock holders named in a write stall report.
 const MAX_REPORTED_SESSIONS: usize = 3;
 
-/// The first words of what all members do at the same place of the order.
+/// Leading keywords of statements that Galera replicates with total order isolation (TOI).
 const TOI_STATEMENT_PREFIXES: [&str; 11] = [
     "ALTER",
     "CREATE",
@@ -39,33 +40,33 @@ const TOI_STATEMENT_PREFIXES: [&str; 11] = [
     "SET PASSWORD",
 ];
 
-/// These begin like that, and are not in the order.
+/// Leading keywords of DDL on temporary tables, which looks like TOI DDL but is not replicated.
 const TEMPORARY_DDL_PREFIXES: [&str; 3] = ["CREATE TEMPORARY", "CREATE OR REPLACE TEMPORARY", "DROP TEMPORARY"];
 
-/// The user of the server's own threads.
+/// User name of the server's own threads, including Galera appliers, in the process list.
 const SYSTEM_USER: &str = "system user";
 
-/// What one session is at.
+/// One row of `information_schema.PROCESSLIST`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ProcesslistSession {
-    /// Its number, which grows with each connection.
+    /// Connection ID. Later connections have higher IDs.
     pub id: u64,
-    /// The number of its statement.
+    /// ID of the session's current statement.
     pub query_id: u64,
-    /// Its user.
     pub user: String,
-    /// `Query`, `Sleep` and others.
+    /// The `COMMAND` column, such as `Query` or `Sleep`.
     pub command: String,
-    /// For how many seconds.
+    /// Seconds that the session has spent in its current command.
     pub elapsed_secs: i64,
-    /// The server's word for what it is at.
+    /// The `STATE` column, such as `Waiting for table metadata lock`.
     pub state: String,
-    /// The beginning of its statement.
+    /// The first 64 characters of the current statement.
     pub statement_prefix: String,
 }
 
 impl ProcesslistSession {
-    /// So many first words of its statement; what follows may be data.
+    /// Returns up to `max_words` leading keywords of the statement in upper case. The rest is omitted because it may
+    /// contain user data.
     fn leading_keywords(&self, max_words: usize) -> String {
         let mut text = self.statement_prefix.trim_start();
         while let Some((_, after)) = text.strip_prefix("/*").and_then(|inside| inside.split_once("*/")) {
@@ -85,22 +86,24 @@ impl ProcesslistSession {
         self.state.starts_with("Waiting")
     }
 
-    /// Whether it waits in the group's order, or holds its place there and waits for a lock. A DDL that takes part in
-    /// the order has Galera zero the position in grastate.dat, until it is done. Rows that wait for a lock count only
-    /// once all members wait: a dump that holds up a few of them is left alone.
+    /// Returns whether the session is waiting for its turn in total order, or has its turn and is waiting for a lock.
+    ///
+    /// A TOI DDL is recognized because Galera zeroes the position in `grastate.dat` while it runs. An applier's row
+    /// changes that wait for a lock count only under flow control, so a dump that delays a few rows is ignored.
     fn is_blocked_in_total_order(&self, context: WriteStallContext) -> bool {
         TOTAL_ORDER_WAIT_STATES.contains(&self.state.as_str())
             || (context.ddl_in_progress && self.is_waiting() && self.is_ddl())
             || (context.flow_control_requested && self.is_applier() && self.state == METADATA_LOCK_WAIT_STATE)
     }
 
-    /// Whether it is at something that the group's order waits for, and that ends by itself.
+    /// Returns whether the session is actively executing a write set or DDL, which delays later writes but will finish
+    /// without intervention.
     fn is_executing_replicated_work(&self) -> bool {
         let writes_rows = self.is_applier() && self.state.contains("rows_log_event");
         writes_rows || (self.command != "Sleep" && self.is_ddl() && !self.is_waiting())
     }
 
-    /// Whether it is one of the threads that apply what the group delivers.
+    /// Returns whether the session is a Galera applier thread.
     fn is_applier(&self) -> bool {
         self.user == SYSTEM_USER
     }
@@ -120,25 +123,27 @@ impl ProcesslistSession {
     }
 }
 
-/// What is known of the server besides its sessions.
+/// Server state, other than the process list, that write stall detection needs.
 #[derive(Debug, Clone, Copy)]
 pub struct WriteStallContext<'a> {
-    /// Whether a DDL has its turn.
+    /// Whether a TOI DDL is currently executing.
     pub ddl_in_progress: bool,
-    /// Whether it asks for flow control.
+    /// Whether this member is requesting flow control.
     pub flow_control_requested: bool,
-    /// Its local administrator.
+    /// Name of the local MariaDB administrator account.
     pub admin_user: &'a str,
 }
 
-/// Since when which statement has waited.
+/// Detects write stalls by tracking how long each statement has been blocked across polls.
 #[derive(Debug, Default)]
 pub struct WriteStallDetector {
+    /// Time at which each statement was first seen blocked, keyed by connection ID and query ID.
     blocked_since: HashMap<(u64, u64), Instant>,
 }
 
 impl WriteStallDetector {
-    /// After another look at all sessions. Locks are asked for only where writes hang.
+    /// Processes a new process list sample, and returns a stall if a statement has been blocked for at least 30 s.
+    /// `locks` is called only during a stall.
     pub fn detect_stall(
         &mut self,
         sessions: &[ProcesslistSession],
@@ -161,8 +166,8 @@ impl WriteStallDetector {
             now.saturating_duration_since(since)
         };
         let longest = blocked.iter().map(|s| waited(s)).max().filter(|long| *long >= STALL_THRESHOLD)?;
-        // All others wait for the one that holds its place. An applier's is sure to be in the order; a DDL of a client
-        // may be outside of it, with `wsrep_on=OFF`.
+        // Find the statement that all others are queued behind. Prefer an applier's, which is certainly in total order.
+        // A client's DDL may run outside it, with `wsrep_on=OFF`.
         let applier_ddl = blocked.iter().find(|s| s.is_applier() && s.is_ddl());
         let blocked_applier = sessions.iter().find(|s| s.is_applier() && s.is_waiting_for_lock());
         let head = blocked_applier
@@ -171,7 +176,7 @@ impl WriteStallDetector {
             .or_else(|| blocked.iter().find(|s| s.is_ddl() && s.is_waiting_for_lock()))
             .or_else(|| blocked.iter().find(|s| s.is_ddl()))
             .or_else(|| blocked.iter().max_by_key(|s| waited(s)))?;
-        // One DDL has its turn. Where that is an applier's, what clients work at is outside the order.
+        // Only one TOI DDL runs at a time. If it is an applier's, any client DDL must be outside the total order.
         let client_ddl_is_running = context.ddl_in_progress && !blocked_applier.is_some_and(ProcesslistSession::is_ddl);
         let behind =
             sessions.iter().find(|s| s.is_executing_replicated_work() && (s.is_applier() || client_ddl_is_running));
@@ -196,7 +201,7 @@ impl WriteStallDetector {
     }
 }
 
-/// An applier's statement that waits for a lock in both of these looks.
+/// Describes a Galera applier whose statement was waiting for a lock in both process list samples, if there is one.
 pub fn find_blocked_applier(previous: &[ProcesslistSession], current: &[ProcesslistSession]) -> Option<String> {
     let waited = |s: &&ProcesslistSession| {
         previous.iter().any(|b| (b.id, b.query_id) == (s.id, s.query_id) && b.is_waiting_for_lock())
@@ -205,8 +210,8 @@ pub fn find_blocked_applier(previous: &[ProcesslistSession], current: &[Processl
     Some(format!("{} is \"{}\"", blocked_applier.describe_statement(), blocked_applier.state))
 }
 
-/// Whether a client of this user that stays for longer than a look is at work: at another statement than it was before,
-/// or still at one that waits for nobody.
+/// Returns whether a session of `user` made progress between two process list samples: it moved to another statement,
+/// or is executing one without waiting. Sessions that appear in only one sample are ignored.
 pub fn is_client_progressing(previous: &[ProcesslistSession], current: &[ProcesslistSession], user: &str) -> bool {
     current.iter().filter(|s| s.user == user).any(|s| {
         let earlier = previous.iter().find(|b| b.id == s.id);
@@ -214,8 +219,9 @@ pub fn is_client_progressing(previous: &[ProcesslistSession], current: &[Process
     })
 }
 
-/// Who may hold the lock: a DDL that waits for one itself comes first, then whoever is at something. Whoever connected
-/// after a client's session cannot be in its way; an applier has been there from the beginning.
+/// Guesses which sessions hold the lock that `waiter` needs: first DDLs that are themselves waiting for a lock, then
+/// active sessions. Sessions that connected after a client `waiter` cannot block it. Appliers predate all clients, so
+/// that filter does not apply to them.
 fn likely_lock_holders(sessions: &[ProcesslistSession], waiter: &ProcesslistSession) -> Vec<String> {
     let earlier = |s: &ProcesslistSession| waiter.is_applier() || s.id < waiter.id;
     let client =
@@ -244,7 +250,7 @@ mod tests {
         }
     }
 
-    /// As seen on a member whose ALTER waits for a session with LOCK TABLES.
+    /// Process list captured on a member whose ALTER waits for a session that holds LOCK TABLES.
     fn sessions_blocked_by_lock_tables() -> Vec<ProcesslistSession> {
         vec![
             session(126, "vcap", "Query", "Filling schema table", "SELECT ID FROM information_schema.PROCESSLIST"),
@@ -257,7 +263,8 @@ mod tests {
         ]
     }
 
-    /// The last of looks that lie so many seconds after the first one.
+    /// Feeds the samples to a detector and returns its last result. Each sample has its time in seconds since the
+    /// first.
     fn stall_after_polls(polls: &[(u64, Vec<ProcesslistSession>)], ddl_in_progress: bool) -> Option<WriteStall> {
         let (started_at, mut detector) = (Instant::now(), WriteStallDetector::default());
         let context = WriteStallContext { ddl_in_progress, flow_control_requested: false, admin_user: "vcap" };
@@ -282,7 +289,7 @@ mod tests {
         assert_eq!(found.blocked_statement, "session 118 (ALTER TABLE) is \"Waiting for table metadata lock\"");
         assert_eq!(found.lock_holders, ["115 of app, Query for 40 s", "90 of app, Sleep for 40 s"]);
         assert_eq!((found.stalled_secs, found.running_statement), (31, None));
-        // No write of anybody is needed for that.
+        // The stall is detected even if no write is queued behind the DDL.
         let alone: Vec<ProcesslistSession> = sessions_blocked_by_lock_tables()
             .into_iter()
             .filter(|s| !TOTAL_ORDER_WAIT_STATES.contains(&s.state.as_str()))
@@ -298,7 +305,12 @@ mod tests {
             let (started_at, mut detector) = (Instant::now(), WriteStallDetector::default());
             let context = WriteStallContext { ddl_in_progress: false, flow_control_requested, admin_user: "vcap" };
             assert_eq!(
-                detector.detect_stall(&sessions, context, || unreachable!("nothing hangs yet"), started_at),
+                detector.detect_stall(
+                    &sessions,
+                    context,
+                    || unreachable!("locks must not be queried before a stall"),
+                    started_at
+                ),
                 None
             );
             assert_eq!(
@@ -341,7 +353,7 @@ mod tests {
         });
     }
 
-    /// As seen where `mariadb-upgrade` and another member's DROP DATABASE wait for each other.
+    /// Process list captured during a deadlock between `mariadb-upgrade` and a replicated DROP DATABASE.
     fn sessions_deadlocked_with_upgrade() -> Vec<ProcesslistSession> {
         let altering = "ALTER TABLE proc MODIFY comment text collate utf8mb3_bin NOT NULL";
         vec![
@@ -371,18 +383,23 @@ mod tests {
         };
         let (table, definition) = ("Waiting for table level lock", "Waiting for table metadata lock");
         let rows = [
-            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, table), true, "the same"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, table), true, "same lock"),
             (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, definition), true, "another lock"),
-            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 8, table), false, "another statement by now"),
-            (with(SYSTEM_USER, 7, "creating table"), with(SYSTEM_USER, 7, table), false, "it worked a look before"),
-            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, "creating table"), false, "it works"),
+            (
+                with(SYSTEM_USER, 7, table),
+                with(SYSTEM_USER, 8, table),
+                false,
+                "a different statement in the second poll",
+            ),
+            (with(SYSTEM_USER, 7, "creating table"), with(SYSTEM_USER, 7, table), false, "running in the first poll"),
+            (with(SYSTEM_USER, 7, table), with(SYSTEM_USER, 7, "creating table"), false, "running in the second poll"),
             (
                 with(SYSTEM_USER, 7, "Waiting for certification"),
                 with(SYSTEM_USER, 7, "Waiting for certification"),
                 false,
-                "its turn",
+                "waiting for certification, not a lock",
             ),
-            (with("vcap", 7, table), with("vcap", 7, table), false, "no applier"),
+            (with("vcap", 7, table), with("vcap", 7, table), false, "not an applier"),
         ];
         check_all_rows(rows, |(before, now, expected, case)| {
             assert_eq!(find_blocked_applier(&[before], &[now]).is_some(), expected, "{case}");
@@ -405,11 +422,21 @@ mod tests {
             (alters(1, copies), alters(2, copies), true, "another statement"),
             (alters(1, locked), alters(2, locked), true, "another statement, which waits too"),
             (alters(1, copies), alters(1, copies), true, "a long statement"),
-            (alters(1, locked), alters(1, locked), false, "it waits for a lock"),
+            (alters(1, locked), alters(1, locked), false, "waiting for a lock"),
             (sleeps(1), sleeps(2), true, "between two statements"),
-            (sleeps(1), sleeps(1), false, "its client does nothing"),
-            (session(6, "vcap", "Query", copies, ""), alters(1, copies), false, "one that was not there may be a look"),
-            (session(7, "app", "Query", copies, ""), session(7, "app", "Query", copies, ""), false, "somebody else"),
+            (sleeps(1), sleeps(1), false, "idle client"),
+            (
+                session(6, "vcap", "Query", copies, ""),
+                alters(1, copies),
+                false,
+                "a new session may be a monitoring query",
+            ),
+            (
+                session(7, "app", "Query", copies, ""),
+                session(7, "app", "Query", copies, ""),
+                false,
+                "another user's session",
+            ),
         ];
         check_all_rows(rows, |(before, now, expected, case)| {
             assert_eq!(is_client_progressing(&[before], &[now], "vcap"), expected, "{case}");
@@ -434,15 +461,15 @@ mod tests {
             (
                 vec![(0, sessions_blocked_by_lock_tables()), (31, another(sessions_blocked_by_lock_tables()))],
                 true,
-                "other statements by now",
+                "different statements in the second poll",
             ),
-            (vec![(0, quiet.clone()), (60, quiet)], true, "it waits for a lock, and is not in the order"),
+            (vec![(0, quiet.clone()), (60, quiet)], true, "lock wait outside the total order"),
             (
                 vec![(0, waits("Waiting for table metadata lock")), (60, waits("Waiting for table metadata lock"))],
                 false,
-                "the same, and its turn has not come",
+                "DDL lock wait while no TOI DDL is in progress",
             ),
-            (vec![(0, waits("copy to tmp table")), (600, waits("copy to tmp table"))], true, "it is being done"),
+            (vec![(0, waits("copy to tmp table")), (600, waits("copy to tmp table"))], true, "the DDL is running"),
         ];
         check_all_rows(rows, |(polls, ddl_in_progress, case)| {
             assert_eq!(stall_after_polls(&polls, ddl_in_progress), None, "{case}");
@@ -462,6 +489,6 @@ mod tests {
             true,
         )
         .unwrap();
-        assert_eq!(found.running_statement.as_deref(), Some("session 2 (ALTER TABLE)"), "it ends by itself");
+        assert_eq!(found.running_statement.as_deref(), Some("session 2 (ALTER TABLE)"), "the running DDL is reported");
     }
 }

@@ -1,4 +1,5 @@
-//! `drain`: asks whether this member may leave, and stops `mariadbd` through `galera-start`, bounded.
+//! BOSH's drain script: checks that this member may leave the cluster, then stops `mariadbd` through the supervisor
+//! within `timeouts.drain`.
 
 use std::fmt::Display;
 use std::fs::OpenOptions;
@@ -23,30 +24,29 @@ use protocol::exit::ProgramExit;
 use protocol::rules::leave::{LeaveAllowed, LeaveRefused};
 use protocol::rules::switchover::has_failover_target;
 
-use super::drain_log::{DrainLogMessage, GrastateAfterStop};
 use super::leave_gate::LeaveGate;
-use super::output::{HookProgressMessage, leave_refusal_message};
-use crate::operation_error::OperationError;
+use super::output::leave_refusal_message;
 
-/// In the log directory; BOSH keeps nothing of what a drain says.
+/// Name of drain's own log file in the log directory. Needed because BOSH does not show a drain script's output.
 const DRAIN_LOG_FILE: &str = "drain.log";
-/// What is kept back of the bound for making sure that everything is gone.
+/// Part of the drain timeout that is reserved for SIGKILL and for confirming that the processes have exited.
 const KILL_MARGIN: Duration = Duration::from_secs(10);
 
-/// Leaves, if the others can do without this member. `hook` is what BOSH's agent passes, for the log.
+/// Stops this member if the cluster can spare it, and refuses otherwise. `hook_args` are the BOSH agent's arguments,
+/// which are only logged.
 pub fn run_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramExit> {
     let started_at = Instant::now();
     let environment: Vec<String> = std::env::vars()
         .filter(|(name, _)| name.starts_with("BOSH_"))
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    write_drain_log(config, DrainLogMessage::Started(hook_args, &environment));
+    write_drain_log(config, format!("started: {} {}", hook_args.join(" "), environment.join(" ")));
     let result = check_and_leave(config);
     let seconds = started_at.elapsed().as_secs_f64();
     match &result {
-        Ok(DrainOutcome::Left(summary)) => write_drain_log(config, DrainLogMessage::Done(seconds, summary)),
-        Ok(DrainOutcome::Refused(reason)) => write_drain_log(config, DrainLogMessage::Refused(seconds, reason)),
-        Err(e) => write_drain_log(config, DrainLogMessage::Failed(seconds, e)),
+        Ok(DrainOutcome::Left(summary)) => write_drain_log(config, format!("done after {seconds:.1} s: {summary}")),
+        Ok(DrainOutcome::Refused(reason)) => write_drain_log(config, format!("refused after {seconds:.1} s: {reason}")),
+        Err(e) => write_drain_log(config, format!("failed after {seconds:.1} s: {e:#}")),
     }
     result.map(|outcome| match outcome {
         DrainOutcome::Left(_) => ProgramExit::Done,
@@ -54,13 +54,14 @@ pub fn run_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramE
     })
 }
 
-/// How a drain ends, where it does not fail; in words.
+/// Result of a drain that ran without an error. Each variant holds the message for `drain.log`.
 enum DrainOutcome {
     Left(String),
     Refused(String),
 }
 
-/// `pre-stop` has asked already; much may have happened since, and older agents do not run it.
+/// Runs the leave check and stops the member if it passes. `pre-stop` runs the same check, but the cluster may have
+/// changed since, and older BOSH agents do not run `pre-stop`.
 fn check_and_leave(config: &MemberConfig) -> Result<DrainOutcome> {
     let mut gate = LeaveGate::new(config, BoshNextState::load_saved(&config.paths).leave_intent());
     let outcome = match gate.wait_until_allowed(|message| write_drain_log(config, message))? {
@@ -69,7 +70,7 @@ fn check_and_leave(config: &MemberConfig) -> Result<DrainOutcome> {
         }
         decision => leave_if_allowed(config, decision),
     };
-    // Not before: until this member is seen to stop, others tell by it that it goes for good.
+    // Remove the saved state only now: until this member has stopped, its peers use it to see that it is being deleted.
     BoshNextState::remove_saved(&config.paths);
     outcome
 }
@@ -77,20 +78,21 @@ fn check_and_leave(config: &MemberConfig) -> Result<DrainOutcome> {
 fn leave_if_allowed(config: &MemberConfig, decision: Result<LeaveAllowed, LeaveRefused>) -> Result<DrainOutcome> {
     match decision {
         Ok(allowed) => {
-            write_drain_log(config, HookProgressMessage::LeaveAllowed(&allowed));
-            // However long that took, there is time to leave.
+            write_drain_log(config, format!("may leave: {allowed}"));
+            // The stop gets the full timeout, however long the leave check took.
             stop_member(config, Instant::now()).map(DrainOutcome::Left)
         }
         Err(refusal) => Ok(DrainOutcome::Refused(leave_refusal_message(&config.instance, &refusal))),
     }
 }
 
-/// Whether this member is a proxy's writer, and another one can be.
+/// Returns true if this member is a proxy's writer and another member can take over.
 fn can_switch_over(config: &MemberConfig) -> bool {
     proxy_drain::is_proxy_writer(config) && has_failover_target(&AgentClient::poll_peers(config, false))
 }
 
-/// It stands aside until it has stopped, so that no client comes back. A move that fails keeps no member from leaving.
+/// Switches the proxies to another writer, then stops this member. The member stays marked as draining until it has
+/// stopped, so that no client returns. A failed switchover does not prevent the stop.
 fn switch_over_and_leave(config: &MemberConfig, gate: &mut LeaveGate) -> Result<DrainOutcome> {
     let (client, me) = (AgentClient::from_config(config), config.self_and_peers()?.0);
     write_drain_log(config, SwitchoverMessage::DrainingClients(&me.name));
@@ -99,19 +101,20 @@ fn switch_over_and_leave(config: &MemberConfig, gate: &mut LeaveGate) -> Result<
             config,
             SwitchoverMessage::ClientsDrained(proxy_drain::drain_sessions(&client, me, config.timeouts.drain_grace)?),
         );
-        // That took seconds, in which another member may have failed.
+        // Check again: another member may have failed during the seconds that the switchover took.
         Ok(gate.check_once()?.ok().map(|allowed| leave_if_allowed(config, Ok(allowed))))
     });
     match switchover {
         Ok(Some(outcome)) => return outcome,
-        // It does not stand aside while it waits: sessions that are left would write beside the new writer so long.
+        // The check failed, so wait without draining. Otherwise any remaining sessions would keep writing here while
+        // new ones write to the new writer.
         Ok(None) => {}
         Err(e) => write_drain_log(config, SwitchoverMessage::DrainFailed(&e)),
     }
     leave_if_allowed(config, gate.wait_until_allowed(|message| write_drain_log(config, message))?)
 }
 
-/// Through the supervisor; directly where there is none.
+/// Stops `mariadbd` through the supervisor, or directly if no supervisor is running. Returns a summary for `drain.log`.
 fn stop_member(config: &MemberConfig, started_at: Instant) -> Result<String> {
     let timeout = config.timeouts.drain;
     let stop_timeout = timeout.saturating_sub(KILL_MARGIN);
@@ -122,51 +125,63 @@ fn stop_member(config: &MemberConfig, started_at: Instant) -> Result<String> {
     let request = ControlRequest::Shutdown { timeout_secs: stop_timeout.as_secs(), reason: "drain".into() };
     match send_request(&config.paths.run_dir, &request) {
         Ok(ControlReply::Done { .. } | ControlReply::InProgress { .. }) => {}
-        Ok(ControlReply::Status(_)) => bail!("{}", OperationError::UnexpectedReply(&"status")),
-        // Its socket may be gone while the process is ending, or it is busy; a signal asks for the same, and waits.
+        Ok(ControlReply::Status(_)) => bail!("unexpected reply from galera-start: status"),
+        // The supervisor may be busy, or exiting with its socket already gone. SIGTERM requests the same shutdown, and
+        // does not time out in the queue.
         Ok(ControlReply::Refused { reason }) => stop_supervisor_by_signal(config, supervisor, &reason)?,
         Err(e) => stop_supervisor_by_signal(config, supervisor, &format!("{e:#}"))?,
     }
     while supervisor.is_alive() {
         if started_at.elapsed() > timeout {
-            bail!("{}", OperationError::SupervisorStopTimedOut(supervisor.pid, timeout));
+            bail!(
+                "galera-start (process {}) did not exit within {} s; see galera-start.log",
+                supervisor.pid,
+                timeout.as_secs()
+            );
         }
         std::thread::sleep(Duration::from_millis(50));
     }
     match find_mariadbd(&config.mariadb.defaults_file) {
-        None => Ok(DrainLogMessage::Stopped(read_grastate_summary(config)).to_string()),
+        None => Ok(format!("galera-start and mariadbd have exited; {}", read_grastate_summary(config))),
         Some(_) => stop_unsupervised_mariadbd(config, stop_timeout.saturating_sub(started_at.elapsed())),
     }
 }
 
 fn stop_supervisor_by_signal(config: &MemberConfig, supervisor: ProcessHandle, reason: &str) -> Result<()> {
-    write_drain_log(config, DrainLogMessage::FallingBackToSigterm(reason));
+    write_drain_log(config, format!("sending SIGTERM to galera-start, because the request failed: {reason}"));
     supervisor.send_signal(Signal::SIGTERM)
 }
 
-/// Stops a `mariadbd` that has no supervisor: SIGTERM, and SIGKILL at the bound.
+/// Stops a `mariadbd` that has no supervisor: sends SIGTERM, and SIGKILL after `timeout`.
 fn stop_unsupervised_mariadbd(config: &MemberConfig, timeout: Duration) -> Result<String> {
     let Some((handle, _)) = find_mariadbd(&config.mariadb.defaults_file) else {
-        return Ok(DrainLogMessage::NothingRunning(read_grastate_summary(config)).to_string());
+        return Ok(format!("nothing is running; {}", read_grastate_summary(config)));
     };
     handle.send_signal(Signal::SIGTERM)?;
     if wait_for_exit(handle, timeout).is_err() {
-        write_drain_log(config, DrainLogMessage::Killed(&handle.pid));
+        write_drain_log(
+            config,
+            format!("mariadbd (process {}) did not exit after SIGTERM; sending SIGKILL", handle.pid),
+        );
         handle.send_signal_to_group(Signal::SIGKILL)?;
         wait_for_exit(handle, KILL_MARGIN)?;
     }
-    Ok(DrainLogMessage::OrphanStopped(&handle.pid, read_grastate_summary(config)).to_string())
+    Ok(format!(
+        "mariadbd (process {}) had no supervisor, and has exited; {}",
+        handle.pid,
+        read_grastate_summary(config)
+    ))
 }
 
-fn read_grastate_summary(config: &MemberConfig) -> GrastateAfterStop {
+fn read_grastate_summary(config: &MemberConfig) -> String {
     let state = DataDir::new(&config.mariadb.data_dir).inspect().grastate;
     match state.content().and_then(|g| g.clean_shutdown_position()) {
-        Some(position) => GrastateAfterStop::Clean(position),
-        None => GrastateAfterStop::Unclean,
+        Some(position) => format!("grastate.dat is clean at {position}"),
+        None => "grastate.dat has no position; it is recovered at the next start".to_owned(),
     }
 }
 
-/// One line in drain.log, and on stderr, which BOSH's agent keeps in its own log only.
+/// Writes a line to `drain.log` and to stderr, which ends up only in the BOSH agent's own log.
 fn write_drain_log(config: &MemberConfig, message: impl Display) {
     let line = format!("{} {} {message}\n", log::now_rfc3339(), config.instance);
     eprint!("{line}");

@@ -1,4 +1,4 @@
-//! The gate of `pre-stop` and of drain: waits until this member may leave, or says why it may not.
+//! The leave check of `pre-stop` and drain: waits until this member may leave the cluster, or returns why it may not.
 
 use std::time::Instant;
 
@@ -9,10 +9,9 @@ use host::observe;
 use protocol::rules::leave::{LeaveAllowed, LeaveIntent, LeaveRefused, check_leave};
 use protocol::types::observation::PeerStatus;
 
-use super::output::HookProgressMessage;
 use super::{ClusterProgress, POLL_INTERVAL};
 
-/// However often it is asked, it has one bound: `timeouts.drain`.
+/// Polls the cluster until this member may leave. All calls on one gate share a single stall timeout, `timeouts.drain`.
 pub struct LeaveGate<'a> {
     config: &'a MemberConfig,
     intent: LeaveIntent,
@@ -20,12 +19,12 @@ pub struct LeaveGate<'a> {
 }
 
 impl<'a> LeaveGate<'a> {
-    /// Its time runs from now.
+    /// Creates the gate and starts its stall timer.
     pub fn new(config: &'a MemberConfig, intent: LeaveIntent) -> LeaveGate<'a> {
         LeaveGate { config, intent, progress: ClusterProgress::new() }
     }
 
-    /// Whether this member may leave at this moment.
+    /// Polls all members once, and returns whether this member may leave now.
     pub(super) fn check_once(&mut self) -> Result<Result<LeaveAllowed, LeaveRefused>> {
         let own = observe::observe_local_member(self.config)?;
         let others = AgentClient::poll_peers(self.config, false);
@@ -33,8 +32,11 @@ impl<'a> LeaveGate<'a> {
         Ok(check_leave(&own, &others, self.intent))
     }
 
-    /// Waits until it may. A state transfer is waited for until nothing has come of it for the bound. Anything else is
-    /// looked at for `timeouts.gate`, longer than Galera takes to notice that a member is gone, and refused then.
+    /// Waits until this member may leave, and passes each new reason for waiting to `report`.
+    ///
+    /// A transient refusal, such as a running state transfer, becomes final after `timeouts.drain` without progress.
+    /// Any other refusal becomes final after `timeouts.drain_unhealthy_peer`, which is longer than Galera takes to
+    /// detect a failed member.
     pub fn wait_until_allowed(&mut self, mut report: impl FnMut(&str)) -> Result<Result<LeaveAllowed, LeaveRefused>> {
         let (timeouts, mut blocked_since, mut last_reported) = (&self.config.timeouts, None::<Instant>, None);
         loop {
@@ -50,7 +52,7 @@ impl<'a> LeaveGate<'a> {
                 return Ok(Err(refusal));
             }
             if last_reported.as_ref() != Some(&refusal) {
-                report(&HookProgressMessage::LeaveRefused(&refusal).to_string());
+                report(&format!("waiting, because {refusal}"));
                 last_reported = Some(refusal);
             }
             std::thread::sleep(POLL_INTERVAL);

@@ -1,26 +1,30 @@
-//! BOSH's lifecycle hooks of job `mariadb`: they ask the rules of [`crate::cluster`], wait within their bounds,
-//! and tell what for. BOSH itself bounds none of them.
+//! BOSH lifecycle hooks of the `mariadb` job. BOSH has no timeout for them, so each hook enforces its own and logs what
+//! it is waiting for. The decisions come from [`protocol::rules`].
+//!
+//! - [`leave_gate`]: the check, shared by `pre-stop` and drain, that the cluster can spare this member.
+//! - [`drain`]: stops the member.
+//! - [`post_stop`]: verifies that no process is left.
+//! - [`post_start`]: waits until the member serves clients.
+//! - [`output`]: the refusal message of `pre-stop` and drain.
 
 pub mod drain;
-pub mod drain_log;
 pub mod leave_gate;
 pub mod output;
 pub mod post_start;
 pub mod post_stop;
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::{Duration, Instant};
 
-use host::{log, say};
+use host::{log, print_line};
 use protocol::coordinator::JoinProgress;
 use protocol::types::observation::Observation;
 
-use self::output::HookProgressMessage;
-
-/// Pause between two looks.
+/// Delay between the polls of a BOSH hook that is waiting.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// How far members have come on their way up, by the rule of [`JoinProgress`].
+/// Tracks when any member last made progress in starting or joining, as defined by [`JoinProgress`].
 pub struct ClusterProgress {
     started_at: Instant,
     by_member: BTreeMap<String, JoinProgress>,
@@ -31,7 +35,6 @@ impl ClusterProgress {
         ClusterProgress { started_at: Instant::now(), by_member: BTreeMap::new() }
     }
 
-    /// After another look at these.
     pub fn on_poll<'a>(&mut self, observations: impl IntoIterator<Item = &'a Observation>) {
         let now = self.started_at.elapsed();
         for observation in observations {
@@ -41,24 +44,23 @@ impl ClusterProgress {
         }
     }
 
-    /// When one of them last came further, counted from the beginning.
+    /// Returns the time of the latest progress by any member, relative to the creation of this tracker.
     fn last_progress_at(&self) -> Duration {
         self.by_member.values().map(JoinProgress::last_progress_at).max().unwrap_or_default()
     }
 
-    /// For how long none of them has.
+    /// Returns the time since any member last made progress.
     pub fn stalled_for(&self) -> Duration {
         self.started_at.elapsed().saturating_sub(self.last_progress_at())
     }
 }
 
-/// Tells what is waited for: each new sentence once, and the present one again now and then.
+/// Prints what a hook is waiting for: each new message immediately, and an unchanged one at intervals.
 pub struct WaitLogger {
     last_message: String,
     logged_at: Instant,
 }
 
-/// How often an unchanged sentence is told again.
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
 impl WaitLogger {
@@ -66,10 +68,10 @@ impl WaitLogger {
         WaitLogger { last_message: String::new(), logged_at: Instant::now() }
     }
 
-    pub fn log_throttled(&mut self, instance: &str, message: HookProgressMessage) {
+    pub fn log_throttled(&mut self, instance: &str, message: impl Display) {
         let message = message.to_string();
         if self.last_message != message || self.logged_at.elapsed() >= LOG_REPEAT_INTERVAL {
-            say!("{} {instance} {message}", log::now_rfc3339());
+            print_line!("{} {instance} {message}", log::now_rfc3339());
             (self.last_message, self.logged_at) = (message, Instant::now());
         }
     }

@@ -1,23 +1,23 @@
-//! `post-start`: BOSH goes on to the next instance when it ends.
+//! BOSH's `post-start` hook: keeps a deploy from moving on to the next instance until this member serves clients.
 
 use std::time::Instant;
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use host::{log, observe, say};
+use host::{log, observe, print_line};
 use protocol::exit::ProgramExit;
 use protocol::rules::post_start::{PostStartDecision, check_post_start, progress_marker};
 use protocol::types::observation::PeerStatus;
 
-use super::output::{HookExitMessage, HookProgressMessage};
 use super::{ClusterProgress, POLL_INTERVAL, WaitLogger};
 
-/// Waits until this member serves, as long as there is progress.
+/// Waits until this member serves clients. Succeeds early if it is waiting for members that BOSH has not started yet.
+/// Fails if the start is impossible, stalls, or exceeds `timeouts.post_start`.
 pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
     let (started_at, mut logger) = (Instant::now(), WaitLogger::new());
-    // This member may wait for one that has an hour of log to recover, or for the copy that another one receives before
-    // it.
+    // Count the peers' progress too: this member may be waiting for a peer's long InnoDB recovery, or for an SST to
+    // another joiner.
     let (mut last_marker, mut changed_at, mut cluster_progress) = (None, Instant::now(), ClusterProgress::new());
     loop {
         let own = observe::observe_local_member(config)?;
@@ -30,18 +30,30 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
         let name = &config.instance;
         match check_post_start(&own, &others, changed_at.elapsed(), config.timeouts.join_stall) {
             PostStartDecision::Ready => {
-                say!("{} {}", log::now_rfc3339(), HookProgressMessage::Serving(name, started_at.elapsed()));
+                print_line!(
+                    "{} {name} is serving after {:.1} s",
+                    log::now_rfc3339(),
+                    started_at.elapsed().as_secs_f64()
+                );
                 return Ok(ProgramExit::Done);
             }
             PostStartDecision::ColdStart(absent, wait_reason) => {
-                say!("{} {}", log::now_rfc3339(), HookExitMessage::NotServingYet(name, &absent, &wait_reason));
+                print_line!(
+                    "{} {name} is NOT SERVING YET: it waits for members that BOSH has not started ({}). The deployment \
+                     continues so that BOSH can start them; post-deploy checks the cluster. Status: {wait_reason}",
+                    log::now_rfc3339(),
+                    absent.join(", ")
+                );
                 return Ok(ProgramExit::Done);
             }
-            PostStartDecision::Fail(reason) => anyhow::bail!("{}", HookExitMessage::CannotStart(name, &reason)),
+            PostStartDecision::Fail(reason) => anyhow::bail!("{name} cannot start: {reason}"),
             PostStartDecision::Wait(reason) if started_at.elapsed() >= config.timeouts.post_start => {
-                anyhow::bail!("{}", HookExitMessage::StartTimedOut(name, config.timeouts.post_start, &reason))
+                anyhow::bail!(
+                    "{name} did not start serving within {} s: {reason}",
+                    config.timeouts.post_start.as_secs()
+                )
             }
-            PostStartDecision::Wait(reason) => logger.log_throttled(name, HookProgressMessage::Waiting(&reason)),
+            PostStartDecision::Wait(reason) => logger.log_throttled(name, format!("waiting: {reason}")),
         }
         std::thread::sleep(POLL_INTERVAL);
     }

@@ -1,5 +1,5 @@
-//! `post-stop`: the last moment before the director takes the disk away. It goes on when a stop has timed out, and
-//! only a failure here keeps it from doing so under a server that lives.
+//! BOSH's `post-stop` hook: the last check before the director may detach the persistent disk. The director continues
+//! even after a stop has timed out, so only a failure here keeps it from detaching the disk under a running server.
 
 use std::time::{Duration, Instant};
 
@@ -9,13 +9,12 @@ use host::daemon::Daemon;
 use host::processes::find_mariadbd;
 use protocol::exit::ProgramExit;
 
-use super::output::{HookExitMessage, HookProgressMessage};
 use super::{POLL_INTERVAL, WaitLogger};
 
-/// How long what is ending may take.
+/// Time allowed for the supervisor and `mariadbd` to finish exiting.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Makes sure that nothing of ours runs.
+/// Waits until neither the supervisor nor `mariadbd` is running, and fails if one still is after the timeout.
 pub fn run_post_stop(config: &MemberConfig) -> Result<ProgramExit> {
     let (started_at, mut logger) = (Instant::now(), WaitLogger::new());
     let daemon = Daemon::new("galera-start", &config.paths.run_dir, &config.paths.log_dir);
@@ -28,9 +27,13 @@ pub fn run_post_stop(config: &MemberConfig) -> Result<ProgramExit> {
         }
         let alive = alive.join(" and ");
         if started_at.elapsed() >= EXIT_TIMEOUT {
-            bail!("{}", HookExitMessage::StillRunning(&alive, &config.instance));
+            bail!(
+                "still running on {}: {alive}. The disk must not be detached yet. See galera-start.log, and stop the \
+                 processes",
+                config.instance
+            );
         }
-        logger.log_throttled(&config.instance, HookProgressMessage::WaitingForExit(&alive));
+        logger.log_throttled(&config.instance, format!("waiting for {alive} to exit"));
         std::thread::sleep(POLL_INTERVAL);
     }
 }

@@ -1,4 +1,5 @@
-//! Carries out what a leader does ([`crate::cluster::leading`]), deed by deed.
+//! Runs one bootstrap attempt: executes the commands of the [`protocol::coordinator`] state machine against the
+//! members' agents, and feeds the results back.
 
 use std::time::{Duration, Instant};
 
@@ -13,22 +14,22 @@ use protocol::coordinator::{
     CommandResult, Coordinator, CoordinatorCommand, CoordinatorContext, CoordinatorTimeouts, MemberCommand, PollTargets,
 };
 use protocol::member_table;
+use protocol::rules::bootstrap::BootstrapMethod;
 use protocol::supervisor::transitions::EpochStamp;
 use protocol::types::member::Member;
 
 use super::fence::FenceClient;
-use super::output::{BootstrapProgressMessage, describe_member_activity};
-use super::{AttemptOutcome, CoordinatorRuntime};
-use crate::operation_error::OperationError;
+use super::output::{describe_member_activity, waiting_for_members_message};
+use super::{AttemptOutcome, CoordinatorRuntime, FENCING_MESSAGE};
 
-/// Pause between two looks.
+/// Delay between polls while the coordinator waits for members.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// How long one write or read on all members may take.
+/// Timeout for each request of the write check.
 const WRITE_CHECK_TIMEOUT: Duration = Duration::from_secs(10);
 
 impl CoordinatorRuntime {
-    /// Leads, given the members that answer. Whatever happens, the members are released and told how it ended. `again`:
-    /// an attempt before this one did not come about.
+    /// Coordinates one bootstrap attempt among the `reachable` members, and unfences them afterwards whatever the
+    /// outcome. If `is_retry` is set, an earlier attempt failed and no joint bootstrap is tried.
     pub(super) fn coordinate(&mut self, reachable: &[Member], is_retry: bool) -> Result<AttemptOutcome> {
         let is_reachable = |i: &usize| self.cluster.members.get(*i).is_some_and(|m| reachable.contains(m));
         let indexes: Vec<usize> = (0..self.cluster.members.len()).filter(is_reachable).collect();
@@ -60,18 +61,17 @@ impl CoordinatorRuntime {
             let polled = matches!(command, CoordinatorCommand::Poll(_));
             let result = self.execute(&coordinator, &command);
             self.update_latest_peers(&result);
-            // Some of that is got over, and then no verdict tells it.
+            // Report refusals now: if the coordinator recovers from one, the final message does not mention it.
             if let (CoordinatorCommand::RenewFences | CoordinatorCommand::Send(..), CommandResult::Refused(reason)) =
                 (&command, &result)
             {
                 self.progress.report(reason);
             }
             let joint_was_intact = coordinator.joint_failure().is_none();
-            coordinator.result(result, &context());
+            coordinator.on_result(result, &context());
             if let Some(reason) = coordinator.joint_failure().filter(|_| joint_was_intact) {
-                self.progress.report(BootstrapProgressMessage::JointBootstrapFailed(
-                    &self.member_formatter().joint_failure_message(reason),
-                ));
+                let reason = self.member_formatter().joint_failure_message(reason);
+                self.progress.report(format!("{reason}; stopping the members and bootstrapping only one"));
             }
             let awaited = coordinator.awaited_members();
             if polled && !awaited.is_empty() {
@@ -114,7 +114,7 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// The members at these places of the configuration.
+    /// Returns the members at the given indexes of the configured member list.
     pub(super) fn members_at(&self, indexes: &[usize]) -> Vec<&Member> {
         indexes.iter().filter_map(|i| self.cluster.members.get(*i)).collect()
     }
@@ -128,7 +128,7 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// The latest that was seen of each member, for whoever is told of it.
+    /// Stores the most recent status of each polled member, for use in progress and result messages.
     fn update_latest_peers(&mut self, result: &CommandResult) {
         let CommandResult::Polled(peers) = result else { return };
         for peer in peers {
@@ -141,16 +141,19 @@ impl CoordinatorRuntime {
 
     fn report_step(&mut self, coordinator: &Coordinator, command: &CoordinatorCommand) {
         let (step, message) = match command {
-            CoordinatorCommand::Fence(_) => (2, BootstrapProgressMessage::Fencing),
-            CoordinatorCommand::Send(_, MemberCommand::Stop) => (3, BootstrapProgressMessage::Stopping),
+            CoordinatorCommand::Fence(_) => (2, FENCING_MESSAGE.to_owned()),
+            CoordinatorCommand::Send(_, MemberCommand::Stop) => {
+                (3, "stopping servers, recovering positions".to_owned())
+            }
             CoordinatorCommand::Send(_, MemberCommand::Bootstrap(method, request)) => {
                 self.progress.print_block(&member_table::render_member_table(&self.latest_peers));
-                (4, BootstrapProgressMessage::Bootstrapping(*method, &request.proof))
+                let action = if *method == BootstrapMethod::Promote { "promoting in place" } else { "bootstrapping" };
+                (4, format!("{action}: {}", request.proof))
             }
-            // Those that begin together wait for the one that begins.
+            // In a joint bootstrap the other members start early, and wait for the bootstrap member.
             CoordinatorCommand::Send(_, MemberCommand::Join) if coordinator.bootstrap_sequence().is_some() => return,
-            CoordinatorCommand::Send(_, MemberCommand::Join) => (5, BootstrapProgressMessage::Joining),
-            CoordinatorCommand::CheckWrite(_) => (6, BootstrapProgressMessage::Verifying),
+            CoordinatorCommand::Send(_, MemberCommand::Join) => (5, "joining the others".to_owned()),
+            CoordinatorCommand::CheckWrite(_) => (6, "verifying".to_owned()),
             CoordinatorCommand::RunPreBootstrap(_)
             | CoordinatorCommand::RenewFences
             | CoordinatorCommand::Poll(_)
@@ -165,7 +168,7 @@ impl CoordinatorRuntime {
         let names = self.members_at(members);
         let activities =
             self.latest_peers.iter().filter(|peer| names.contains(&&peer.member)).map(describe_member_activity);
-        self.progress.report(BootstrapProgressMessage::WaitingForMembers(&activities.collect::<Vec<_>>()));
+        self.progress.report(waiting_for_members_message(activities));
     }
 }
 
@@ -173,8 +176,10 @@ fn error_to_refusal(e: anyhow::Error) -> CommandResult {
     CommandResult::Refused(format!("{e:#}"))
 }
 
-/// Writes on the first of these members, and reads it on each. Not once only: while members become Synced, hooks on
-/// two instances may each take another one for the first, and write to the one row at the same time.
+/// Verifies replication by writing a token on the first of `members` and reading it on each.
+///
+/// A failed check is retried. While members are becoming Synced, BOSH hooks on two instances can pick different writers
+/// and overwrite each other's token, because all checks share one row.
 pub fn check_write_replicates(client: &AgentClient, members: &[&Member]) -> Result<()> {
     const MAX_ATTEMPTS: u32 = 5;
     let mut attempt = 1;
@@ -198,7 +203,7 @@ fn write_and_read_token(client: &AgentClient, members: &[&Member]) -> Result<()>
             WRITE_CHECK_TIMEOUT,
         )?;
         if !response.found {
-            bail!("{}", OperationError::WriteNotReplicated(&writer.name, &member.name));
+            bail!("a write on {} is not visible on {}", writer.name, member.name);
         }
     }
     Ok(())

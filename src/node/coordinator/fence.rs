@@ -1,4 +1,4 @@
-//! Holding members: the fence of a recovery, and what elects a leader among several.
+//! Acquires, renews and releases fences on members. Fencing also elects one coordinator among concurrent runs.
 
 use anyhow::{Result, bail};
 use galera::uuid::Uuid;
@@ -10,42 +10,41 @@ use protocol::types::member::Member;
 use protocol::types::observation::{PeerStatus, SupervisorStatus};
 
 use super::BootstrapExitReport;
-use super::output::{AttemptAbortReason, FenceLabel};
-use crate::operation_error::OperationError;
 
-/// The run of the errand that holds this member.
+/// Returns the coordinator that has fenced `peer`, if any.
 pub(super) fn fencing_coordinator(peer: &PeerStatus) -> Option<CoordinatorIdentity> {
     let fence = supervisor_status(peer)?.fence.as_ref().filter(|fence| fence.is_coordinator)?;
     Some(CoordinatorIdentity { operation_id: fence.operation_id, owner: fence.owner.clone() })
 }
 
-/// What the supervisor of this member says.
 pub(super) fn supervisor_status(peer: &PeerStatus) -> Option<&SupervisorStatus> {
     peer.observation()?.supervisor.status()
 }
 
-/// Who holds members.
+/// Sends fence requests to the members' agents on behalf of one operation.
 pub(super) struct FenceClient<'a> {
     pub(super) client: &'a AgentClient,
     pub(super) operation_id: Uuid,
     pub(super) owner: &'a str,
-    /// A person's errand need not wait for a client of Cloud Foundry's API, which may have ended half-way.
+    /// Whether an operator started the operation. If so, it takes over a fence left by a client of the Cloud Foundry
+    /// bootstrap API, which may have died halfway.
     pub(super) run_by_operator: bool,
 }
 
 impl FenceClient<'_> {
-    /// Takes this member in hand.
+    /// Fences `member`. If that is refused, polls the member to report which coordinator holds its fence, if any.
     pub(super) fn fence_member(&self, member: &Member) -> CommandResult {
         let Err(refused) = self.request_fence(member, false) else { return CommandResult::Done };
         let peers = self.client.poll_members(&[member]);
         let fence_of = |operation_id| {
             peers.first().and_then(supervisor_status)?.fence.as_ref().filter(|fence| fence.operation_id == operation_id)
         };
-        // Only the answer was lost.
+        // The fence was granted, and only the reply was lost.
         if fence_of(self.operation_id).is_some() {
             return CommandResult::Done;
         }
-        // What that client began is seen by the look that follows, and nothing more can be begun under its order.
+        // Taking over is safe: the next poll shows whatever that client started, and its operation ID can start nothing
+        // more.
         if self.run_by_operator && fence_of(CF_COMPAT_OPERATION_ID).is_some() {
             let body = UnfenceBody { operation_id: CF_COMPAT_OPERATION_ID, outcome: None };
             if self.client.send_command(member, routes::UNFENCE, &body).is_ok()
@@ -65,11 +64,12 @@ impl FenceClient<'_> {
             operation_id: self.operation_id,
             owner: self.owner.to_owned(),
             is_coordinator: true,
-            reason: FenceLabel::BootstrapReason.to_string(),
+            reason: "cluster bootstrap".to_owned(),
             lease_secs: FENCE_LEASE.as_secs(),
             is_renewal,
         };
-        // A hold that is renewed is on disk already, and the others must not end meanwhile.
+        // A renewal uses the short timeout: the fence is already on disk, and a long wait could let the other members'
+        // fences expire.
         if is_renewal {
             self.client.send_command(member, routes::FENCE, &body)
         } else {
@@ -77,9 +77,11 @@ impl FenceClient<'_> {
         }
     }
 
-    /// Renews all holds. Whoever is gone keeps nobody else from it. An answer may be lost, or late: what counts is
-    /// whether the member is still held, and one that cannot be seen either is asked once more, for a hold lasts longer
-    /// than that.
+    /// Renews the fences on all `members`, and fails if any fence is lost. One failure does not stop the other
+    /// renewals.
+    ///
+    /// A reply can be lost or late, so a failed renewal is verified by polling the member. If the poll fails too, the
+    /// renewal is tried once more, which still fits within the lease.
     pub(super) fn renew_fences(&self, members: &[&Member]) -> Result<()> {
         let refused = |member: &&&Member| self.request_fence(member, true).is_err();
         let unanswered: Vec<&Member> = members.iter().filter(refused).copied().collect();
@@ -92,10 +94,10 @@ impl FenceClient<'_> {
                 .map(|s| s.fence.as_ref().is_some_and(|fence| fence.operation_id == self.operation_id));
             let error = match is_fenced {
                 Some(true) => return None,
-                Some(false) => anyhow::anyhow!("{}", OperationError::FenceExpired),
+                Some(false) => anyhow::anyhow!("it has expired"),
                 None => self.request_fence(&peer.member, true).err()?,
             };
-            Some(AttemptAbortReason::FenceRenewalFailed(&peer.member.name, &error).to_string())
+            Some(format!("the fence on {} could not be renewed: {error:#}", peer.member.name))
         });
         match lost.collect::<Vec<String>>() {
             lost if lost.is_empty() => Ok(()),
@@ -103,12 +105,14 @@ impl FenceClient<'_> {
         }
     }
 
-    /// Releases all, and leaves word how it ended, if it did. Returns the members that could not be released.
+    /// Unfences all `members`, and stores `report`, if any, on each for the runs that follow this coordinator. Returns
+    /// the names of the members that could not be unfenced.
     pub(super) fn unfence_all(&self, members: &[&Member], report: Option<&BootstrapExitReport>) -> Vec<String> {
         let outcome =
             report.map(|report| OutcomeBody { exit_code: report.exit.code(), message: report.message.clone() });
         let body = UnfenceBody { operation_id: self.operation_id, outcome };
-        // Followers look for the outcome once no hold is left; the first member is the last to go.
+        // Followers read the outcome once no fence is left. Unfence the first member last, because its fence elects the
+        // coordinator.
         let still_fenced =
             members.iter().rev().filter(|m| self.client.send_command(m, routes::UNFENCE, &body).is_err());
         still_fenced.map(|m| m.name.clone()).collect()

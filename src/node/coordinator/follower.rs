@@ -1,4 +1,4 @@
-//! Following another run of the errand, which leads.
+//! Waits for the result of another coordinator, when several runs of the bootstrap errand compete.
 
 use std::time::Duration;
 
@@ -8,29 +8,30 @@ use protocol::exit::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
 use super::fence::{fencing_coordinator, supervisor_status};
-use super::output::{AttemptAbortReason, BootstrapProgressMessage, BootstrapResultMessage};
+use super::output::following_coordinator_message;
 use super::{BootstrapExitReport, CoordinatorRuntime};
 
-/// Pause between two looks. BOSH reports the errand as done once the last of its runs has ended.
+/// Delay between a follower's polls. Short, because BOSH finishes the errand only when its last run has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// What came of following.
+/// Result of waiting for another coordinator.
 pub(super) enum FollowOutcome {
-    /// It ended, and told how.
+    /// The coordinator finished and left this result on the members.
     Finished(BootstrapExitReport),
-    /// Its holds ended and nobody knows how it ended: it died, or changed nothing. In words.
+    /// The coordinator's fences are gone and it left no result: it died, or changed nothing. Holds a message for the
+    /// operator.
     CoordinatorGone(String),
 }
 
-/// The run of the errand that leads, by the first member that one holds.
+/// Returns the active coordinator: the one that has fenced the earliest member in `peers`.
 pub(super) fn find_coordinator(peers: &[PeerStatus]) -> Option<CoordinatorIdentity> {
     peers.iter().find_map(fencing_coordinator)
 }
 
 impl CoordinatorRuntime {
-    /// Waits for the end of the leader's run. Bounded by the leader's holds, which end by themselves.
+    /// Waits until `coordinator` has no fences left. Needs no timeout, because fences expire unless they are renewed.
     pub(super) fn follow_coordinator(&mut self, coordinator: &CoordinatorIdentity) -> Result<FollowOutcome> {
-        self.progress.report(BootstrapProgressMessage::FollowingCoordinator(coordinator));
+        self.progress.report(following_coordinator_message(coordinator));
         loop {
             let peers = self.poll_members();
             let outcome = peers
@@ -48,14 +49,14 @@ impl CoordinatorRuntime {
                     return Ok(FollowOutcome::Finished(BootstrapExitReport {
                         exit,
                         vetoed: false,
-                        message: BootstrapResultMessage::OtherCoordinatorFinished(coordinator, &outcome.message)
-                            .to_string(),
+                        message: format!("{} finished: {}", coordinator.owner, outcome.message),
                     }));
                 }
                 (None, false) => {
-                    return Ok(FollowOutcome::CoordinatorGone(
-                        AttemptAbortReason::CoordinatorGone(&coordinator.owner).to_string(),
-                    ));
+                    return Ok(FollowOutcome::CoordinatorGone(format!(
+                        "{} is gone and left no result",
+                        coordinator.owner
+                    )));
                 }
                 (_, true) => std::thread::sleep(POLL_INTERVAL),
             }

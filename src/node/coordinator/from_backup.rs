@@ -1,13 +1,16 @@
-//! Has the cluster go on from restored data, which lies ready beside this member's.
+//! Bootstraps the cluster from a restored backup that is staged next to this member's data directory.
 //!
-//! All members are held and stopped. This one takes the restored data, with an incarnation that names the positions
-//! which a person gave up. A forced recovery begins from it, and by the join rule the others set their data aside.
-//! Interrupted before that data is taken, the holds end and the cluster comes back as it was. After that, the members
-//! have two histories, and wait for a person; those that do not reach this one may go on with the old data.
+//! 1. All members are fenced and stopped.
+//! 2. This member installs the restored data, with a new epoch that records the positions the operator abandoned.
+//! 3. This member is bootstrapped by force. The join rule makes the other members quarantine their data.
+//!
+//! If the restore is interrupted before step 2, the fences expire and the cluster comes back unchanged. After step 2
+//! the members have two state UUIDs and wait for an operator, except that members which cannot reach this one may
+//! continue with the old data.
 
-use std::fmt::{self, Display};
+use std::fmt::Display;
 use std::path::Path;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use super::IncidentRecorder;
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -16,7 +19,7 @@ use host::agent_api::commands::send_member_command;
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::random::random_uuid;
-use host::{log, say};
+use host::{log, print_line};
 use protocol::backup::restore_rules::{
     RestoreConsent, check_restore, check_stop_consent, cluster_state_uuid, current_state_uuids,
     forced_bootstrap_for_restore, plan_restore_epoch, primary_members, supervised_observation,
@@ -32,25 +35,26 @@ use protocol::types::observation::peer_status::total_position_recovery_progress;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 use super::fence::FenceClient;
-use super::output::{BootstrapProgressMessage, describe_member_activity};
+use super::output::{describe_member_activity, following_coordinator_message};
 use super::progress::ProgressReporter;
 use super::{BootstrapExitReport, CoordinatorRuntime, MAX_ATTEMPTS, POLL_INTERVAL, follower};
-use crate::operation_error::OperationError;
 
-/// The data that lies ready.
+/// Error context for a restore that fails after it has started fencing members.
+const RESTORE_ABORTED: &str =
+    "the restore was aborted, and no data was deleted (see docs/backups.md for how to continue or undo it)";
+
+/// A backup that has been restored into a staging directory and is ready to replace the data directory.
 #[derive(Debug)]
 pub struct StagedRestore<'a> {
-    /// The backup's name.
     pub backup_name: &'a str,
-    /// The same with the moment, for the lineage.
+    /// The backup's name and the point in time it was restored to. Recorded as the proof of the new epoch.
     pub description: String,
-    /// Where it stands, in a history of its own.
+    /// Position of the restored data, under a new state UUID.
     pub position: Position,
-    /// Its size.
     pub size_bytes: u64,
 }
 
-/// Does it, and tells a person how it goes.
+/// Replaces the cluster's data with the `staged` backup and bootstraps from it, printing progress for the operator.
 pub fn bootstrap_from_backup(
     config: &MemberConfig,
     log_dir: &Path,
@@ -61,18 +65,18 @@ pub fn bootstrap_from_backup(
     let me = &config.instance;
     let mut runtime = CoordinatorRuntime {
         progress: ProgressReporter::for_errand(log_dir, me),
-        owner: RestoreMessage::FenceOwner(me).to_string(),
+        owner: format!("the restore on {me}"),
         journal: None,
         ..CoordinatorRuntime::recording_incidents(config, recorder)
     };
-    // Hours of work would be gone for an agent that misses one look.
+    // Retry a refusal for a while: one missed poll must not waste hours of restore work.
     let since = Instant::now();
     let peers = loop {
         let peers = runtime.poll_members();
         match check_restore(&peers, me, consent, staged.size_bytes) {
             Ok(()) => break peers,
             Err(reason) if since.elapsed() < runtime.timeouts.stop => {
-                runtime.progress.report(RestoreMessage::Waiting(&reason, runtime.timeouts.stop.as_secs()))
+                runtime.progress.report(waiting_message(&reason, runtime.timeouts.stop))
             }
             Err(reason) => {
                 runtime.progress.finish(&format::refusal_message(&reason));
@@ -81,7 +85,7 @@ pub fn bootstrap_from_backup(
         }
         std::thread::sleep(4 * POLL_INTERVAL);
     };
-    say!("{}", RestoreMessage::StoppingMembers);
+    print_line!("Stopping all members.");
     let members: Vec<&Member> =
         peers.iter().filter(|peer| supervised_observation(peer).is_some()).map(|peer| &peer.member).collect();
     let fencer = FenceClient {
@@ -92,25 +96,25 @@ pub fn bootstrap_from_backup(
     };
     let installed = runtime.fence_and_stop_all(&fencer, &members, me, consent).and_then(|stopped| {
         install_restored_data(config, &fencer, &stopped, staged)?;
-        // What follows is forced, from whatever this member has.
+        // Verify the position: the forced bootstrap that follows would accept whatever data this member has.
         let has_restored_data =
             |o: &Observation| o.member.name == *me && o.position_status.position() == Some(staged.position);
         let stopped = runtime.fence_and_stop_all(&fencer, &members, me, consent)?;
         ensure!(
             stopped.iter().filter_map(PeerStatus::observation).any(has_restored_data),
-            "{}",
-            OperationError::NotAtRestoredPosition(me, staged.position)
+            "{me} is not at the restored position {}",
+            staged.position
         );
         Ok(forced_bootstrap_for_restore(&config.cluster, &stopped, me, consent))
     });
     fencer.unfence_all(&members, None);
-    runtime.force = Some(installed.context(RestoreMessage::Aborted.to_string())?);
+    runtime.force = Some(installed.context(RESTORE_ABORTED)?);
 
-    say!("{}", RestoreMessage::Bootstrapping(me));
+    print_line!("Bootstrapping the cluster from the restored data on {me}.");
     let bootstrapped = runtime.bootstrap_restored_data(staged.position);
     runtime.wait_for_incident_report();
-    let not_joined = bootstrapped.context(RestoreMessage::Aborted.to_string())?;
-    runtime.progress.finish(&RestoreMessage::Restored(&staged.description, &not_joined).to_string());
+    let not_joined = bootstrapped.context(RESTORE_ABORTED)?;
+    runtime.progress.finish(&restored_message(&staged.description, &not_joined));
     Ok(if not_joined.iter().all(|name| consent.accept_missing.contains(name)) {
         ProgramExit::Done
     } else {
@@ -119,8 +123,8 @@ pub fn bootstrap_from_backup(
 }
 
 impl CoordinatorRuntime {
-    /// Holds and stops these, and returns how they stand then. `me` goes first: so another member has all that was
-    /// committed, and a person can undo the restore from there.
+    /// Fences and stops `members`, and returns their status once all are stopped. The local member `me` is stopped
+    /// first, so that another member has every commit and the operator can undo the restore from there.
     fn fence_and_stop_all(
         &self,
         fencer: &FenceClient,
@@ -131,7 +135,7 @@ impl CoordinatorRuntime {
         for member in members {
             match fencer.fence_member(member) {
                 CommandResult::FencedByOther(coordinator) => {
-                    bail!("{}", OperationError::FencedByOther(&member.name, &coordinator.owner))
+                    bail!("{} is fenced by {}", member.name, coordinator.owner)
                 }
                 CommandResult::Refused(reason) => bail!(reason),
                 _ => {}
@@ -145,7 +149,7 @@ impl CoordinatorRuntime {
             fencer.renew_fences(members)?;
             let peers = self.client.poll_members(members);
             check_stop_consent(&peers, consent).map_err(|reason| anyhow!("{reason}"))?;
-            // One after the other, from the last one: proxies write on the first.
+            // Stop the rest one at a time, in reverse order, because the proxies write to the first member.
             let running = peers.iter().filter(|peer| !peer.observation().is_some_and(is_stopped));
             let Some(next) = running.max_by_key(|peer| peer.member.name == me) else { return Ok(peers) };
             let stop_result =
@@ -158,14 +162,14 @@ impl CoordinatorRuntime {
                 (since, progress) = (Instant::now(), now);
             } else if since.elapsed() > self.timeouts.stop {
                 stop_result?;
-                bail!("{}", OperationError::NoProgress(self.timeouts.stop, &describe_member_activity(next)));
+                bail!("no progress for {} s: {}", self.timeouts.stop.as_secs(), describe_member_activity(next));
             }
             std::thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// The data is taken, and the cluster is down: an agent that misses some looks is waited for. So is a member that
-    /// has begun a recovery by itself, as the only one of a cluster does.
+    /// Waits, after the restored data is installed, for agents that are briefly unreachable and for an automatic
+    /// bootstrap in progress (which a single-member cluster starts). Fails if the cluster came back with the old data.
     fn wait_until_ready_to_bootstrap(&mut self, position: Position) -> Result<()> {
         let since = Instant::now();
         loop {
@@ -174,7 +178,11 @@ impl CoordinatorRuntime {
             let serving = primary_members(&peers);
             if !serving.is_empty() {
                 let serves_restored_data = current_state_uuids(reachable.iter().copied()) == [position.state_uuid()];
-                ensure!(serves_restored_data, "{}", OperationError::OldDataStillServed(&serving));
+                ensure!(
+                    serves_restored_data,
+                    "the cluster came back with the old data ({}) and is serving it",
+                    serving.join(", ")
+                );
                 return Ok(());
             }
             let timed_out = since.elapsed() > self.timeouts.stop;
@@ -183,11 +191,9 @@ impl CoordinatorRuntime {
                 follower::find_coordinator(&peers),
             ) {
                 (Some(reason), _) if timed_out => bail!("{reason}"),
-                (Some(reason), _) => {
-                    self.progress.report(RestoreMessage::Waiting(&reason, self.timeouts.stop.as_secs()))
-                }
+                (Some(reason), _) => self.progress.report(waiting_message(&reason, self.timeouts.stop)),
                 (None, Some(coordinator)) if !timed_out => {
-                    self.progress.report(BootstrapProgressMessage::FollowingCoordinator(&coordinator))
+                    self.progress.report(following_coordinator_message(&coordinator))
                 }
                 (None, _) => return Ok(()),
             }
@@ -195,7 +201,8 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// Recovers until the restored history serves, and waits for those that join. Returns who does not.
+    /// Bootstraps until a primary component with the restored state UUID exists, then waits for the joiners. Returns
+    /// the names of the members that did not join.
     fn bootstrap_restored_data(&mut self, position: Position) -> Result<Vec<String>> {
         let mut report = BootstrapExitReport::failed("");
         for _ in 0..MAX_ATTEMPTS {
@@ -213,7 +220,7 @@ impl CoordinatorRuntime {
             }
             std::thread::sleep(4 * POLL_INTERVAL);
         }
-        bail!("{}", OperationError::RestoredDataNotServed(&report.message))
+        bail!("the cluster is not serving the restored data. Result of the bootstrap: {}", report.message)
     }
 }
 
@@ -231,80 +238,31 @@ fn install_restored_data(
         &config.paths.run_dir,
         &ControlRequest::InstallBackup { operation_id: fencer.operation_id, epochs: epoch_history },
     )? {
-        // With a slow disk it is still at it.
+        // `InProgress` means that a slow disk delays the installation.
         ControlReply::Done { message } | ControlReply::InProgress { message } => {
-            say!("{}", RestoreMessage::DataReplaced(&config.instance, &message))
+            print_line!("{}", wrap_indented("", &format!("Previous data of {}: {message}", config.instance)))
         }
         ControlReply::Refused { reason } => bail!(reason),
-        other => bail!("{}", OperationError::UnexpectedReply(&other)),
+        other => bail!("unexpected reply from galera-start: {other:?}"),
     }
     Ok(())
 }
 
-/// What a restore says on its way.
-pub enum RestoreMessage<'a> {
-    /// The cluster's name, and the one that was given.
-    ClusterNameMismatch(&'a str, &'a str),
-    /// Who holds the members.
-    FenceOwner(&'a str),
-    /// The data is made ready.
-    PreparingData,
-    /// This has come up meanwhile, and is given so many seconds.
-    Waiting(&'a dyn Display, u64),
-    /// These events of the restored data run nowhere.
-    EventsDisabled(&'a [String]),
-    /// The members are stopped.
-    StoppingMembers,
-    /// This member has taken the data, and says so.
-    DataReplaced(&'a str, &'a str),
-    /// The cluster begins with this member.
-    Bootstrapping(&'a str),
-    /// It failed after members were held.
-    Aborted,
-    /// The proof, and who has not joined.
-    Restored(&'a str, &'a [String]),
+fn waiting_message(reason: &dyn Display, timeout: Duration) -> String {
+    format!("waiting for up to {} s: {reason}", timeout.as_secs())
 }
 
-impl Display for RestoreMessage<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::ClusterNameMismatch(cluster, given) => write!(f, "this is cluster {cluster}, and not {given}"),
-            Self::FenceOwner(local_name) => write!(f, "the restore on {local_name}"),
-            Self::PreparingData => {
-                f.write_str("Restoring beside this member's data. Until that is done, nothing is changed.")
-            }
-            Self::Waiting(reason, seconds) => write!(f, "waiting for {seconds} s at most: {reason}"),
-            Self::EventsDisabled(events) => f.write_str(&wrap_indented(
-                "",
-                &format!(
-                    "These events are switched off in the restored data: {}. Have the owner of each that is to run say \
-                     `ALTER EVENT name ENABLE` on one member.",
-                    events.join(", ")
-                ),
-            )),
-            Self::StoppingMembers => f.write_str("Stopping all members."),
-            Self::DataReplaced(local_name, detail) => {
-                f.write_str(&wrap_indented("", &format!("The data that {local_name} had: {detail}")))
-            }
-            Self::Bootstrapping(local_name) => {
-                write!(f, "Beginning the cluster with the restored data of {local_name}.")
-            }
-            Self::Aborted => f.write_str(
-                "the restore broke off, and no data was deleted (docs/backups.md tells how to go on, and how to undo \
-                 it)",
-            ),
-            Self::Restored(proof, []) => write!(
-                f,
-                "{proof}. All members serve it. Their old data is kept aside until you delete it. No backup has what \
-                 is committed from now on, until the next one is taken."
-            ),
-            Self::Restored(proof, not_joined) => {
-                write!(
-                    f,
-                    "{proof}. The cluster serves it. Not joined: {}. To see whether they need you, on each: `{REJOIN_COMMAND}`",
-                    format_names(not_joined)
-                )
-            }
-        }
+/// Formats the final message of a restore. `description` identifies the backup and the point in time.
+fn restored_message(description: &str, not_joined: &[String]) -> String {
+    if not_joined.is_empty() {
+        return format!(
+            "{description}. All members serve it. Their old data stays quarantined until you delete it. New commits \
+             are not in any backup until the next one is taken."
+        );
     }
+    format!(
+        "{description}. The cluster serves it. Not joined: {}. To see whether they need your help, run on each: \
+         `{REJOIN_COMMAND}`",
+        format_names(not_joined)
+    )
 }

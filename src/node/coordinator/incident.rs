@@ -1,6 +1,7 @@
-//! Step 0 of a recovery: evidence of how it was before anything is done, and the hooks that may prevent it.
-//! A recovery wipes what tells why it was needed. Evidence is not worth an outage, though: it has a short
-//! time-out, and failing to keep it stops nothing.
+//! Saves an incident report before a bootstrap, and runs the operator's hooks, which can veto it.
+//!
+//! A bootstrap destroys the evidence of why it was needed. That evidence is not worth a longer outage, though, so the
+//! collection has a short timeout and its failure does not stop the bootstrap.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -19,13 +20,13 @@ use protocol::types::observation::{PeerStatus, PollResult, SupervisorPhase, Supe
 use serde_json::json;
 
 use super::CoordinatorRuntime;
-use super::output::{BootstrapResultMessage, IncidentReportMessage};
+use super::output::hook_veto_message;
 
-/// How long the recovery waits, whatever happens.
+/// Longest time that a bootstrap waits for the incident report to be collected.
 const COLLECT_TIMEOUT: Duration = Duration::from_millis(2500);
-/// How long an errand waits at its end for the bundle to be packed.
+/// Longest time that the errand waits, before it exits, for the incident report to be packed.
 const PACK_TIMEOUT: Duration = Duration::from_secs(15);
-/// A member that tries again and again keeps no evidence of each try.
+/// Minimum time between incident reports of automatic bootstraps, so that a retry loop does not save one per attempt.
 const MIN_REPORT_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Saves incident reports for the coordinator.
@@ -58,17 +59,18 @@ pub(super) struct IncidentSink {
     pub(super) recorder: &'static dyn IncidentRecorder,
 }
 
-/// Evidence that is being packed.
+/// An incident report that a background thread is still packing. The channel yields its directory.
 pub(super) struct PendingIncidentReport(Receiver<Result<PathBuf>>);
 
 impl CoordinatorRuntime {
-    /// Step 0, once it is known that something is to be done.
+    /// Saves an incident report, then runs the `pre-bootstrap` hooks, which can veto the bootstrap.
     pub(super) fn run_pre_bootstrap(&mut self, coordinator: &Coordinator, proof: &BootstrapProof) -> CommandResult {
         self.collect_incident_report(coordinator.operation_id());
         self.run_pre_bootstrap_hooks(coordinator, proof)
     }
 
-    /// Keeps evidence, and tells where; or why not.
+    /// Starts an incident report in the background, waits briefly for its collection, and reports its location or the
+    /// error.
     fn collect_incident_report(&mut self, operation_id: Uuid) {
         let Some(IncidentSink { dir, recorder }) = self.incident_sink.clone() else { return };
         if self.journal.is_some() && recorder.has_report_newer_than(&dir, MIN_REPORT_INTERVAL) {
@@ -84,10 +86,10 @@ impl CoordinatorRuntime {
         let started_at = Instant::now();
         let (collected_tx, collected_rx) = channel();
         let (packed_tx, packed_rx) = channel();
-        let spawned = std::thread::Builder::new().name("evidence".into()).spawn(move || {
+        let spawned = std::thread::Builder::new().name("incident-report".into()).spawn(move || {
             let result = recorder.save_report(request, &|dir| _ = collected_tx.send(dir.to_owned()));
             if let Err(e) = &result {
-                log::warn("incident.not_kept", &[("why", &format!("{e:#}"))]);
+                log::warn("incident.save_failed", &[("reason", &format!("{e:#}"))]);
             }
             let _ = packed_tx.send(result);
         });
@@ -95,37 +97,39 @@ impl CoordinatorRuntime {
             match (spawned.map(|_| collected_rx.recv_timeout(COLLECT_TIMEOUT)), started_at.elapsed().as_millis()) {
                 (Ok(Ok(dir)), elapsed_millis) => {
                     if let Some(journal) = &self.journal {
-                        journal
-                            .record_event("incident.kept", json!({ "directory": dir, "milliseconds": elapsed_millis }));
+                        journal.record_event(
+                            "incident.saved",
+                            json!({ "directory": dir, "milliseconds": elapsed_millis }),
+                        );
                     }
-                    IncidentReportMessage::Collected(&dir, elapsed_millis).to_string()
+                    format!("incident report collected in {} ({elapsed_millis} ms)", dir.display())
                 }
                 (Ok(Err(RecvTimeoutError::Timeout)), elapsed_millis) => {
-                    IncidentReportMessage::CollectionTimedOut(elapsed_millis).to_string()
+                    format!("incident report is incomplete after {elapsed_millis} ms; continuing without waiting")
                 }
                 (Ok(Err(RecvTimeoutError::Disconnected)), _) => match packed_rx.recv() {
                     Ok(Err(e)) => {
-                        return self.progress.report(IncidentReportMessage::CollectionFailed(&e));
+                        return self.progress.report(format!("could not save an incident report, continuing: {e:#}"));
                     }
-                    _ => IncidentReportMessage::CollectorDied.to_string(),
+                    _ => "could not save an incident report, continuing".to_owned(),
                 },
-                (Err(e), _) => IncidentReportMessage::CollectionFailed(&e).to_string(),
+                (Err(e), _) => format!("could not save an incident report, continuing: {e:#}"),
             };
         self.progress.report(&message);
         self.pending_report = Some(PendingIncidentReport(packed_rx));
     }
 
-    /// An errand ends with its process, so it waits a moment for its bundle.
+    /// Waits for the pending incident report to be packed, because exiting the process would kill the packing thread.
     pub(super) fn wait_for_incident_report(&mut self) {
         let Some(PendingIncidentReport(packed_rx)) = self.pending_report.take() else { return };
         match packed_rx.recv_timeout(PACK_TIMEOUT) {
-            Ok(Ok(dir)) => self.progress.print_block(&IncidentReportMessage::Packed(&dir).to_string()),
-            Ok(Err(e)) => self.progress.print_block(&IncidentReportMessage::PackingFailed(&e).to_string()),
-            Err(_) => self.progress.print_block(&IncidentReportMessage::PackingTimedOut.to_string()),
+            Ok(Ok(dir)) => self.progress.print_block(&format!("Incident report:\n  {}/bundle.tar.gz", dir.display())),
+            Ok(Err(e)) => self.progress.print_block(&format!("The incident report is incomplete: {e:#}")),
+            Err(_) => self.progress.print_block("The incident report is incomplete: packing timed out."),
         }
     }
 
-    /// Asks the operator's hooks whether this may be done. The holds are renewed meanwhile.
+    /// Runs the operator's `pre-bootstrap` hooks, and keeps renewing the fences while they run.
     fn run_pre_bootstrap_hooks(&mut self, coordinator: &Coordinator, proof: &BootstrapProof) -> CommandResult {
         let (fencer, fenced) = (self.fence_client(coordinator), self.members_at(coordinator.fenced_members()));
         let (mut renewed_at, mut lost) = (Instant::now(), None);
@@ -142,19 +146,17 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// What the first hook says that is against it. `meanwhile` is called while they run.
+    /// Runs the `pre-bootstrap` hooks, and returns the refusal message for the first one that failed. `while_waiting`
+    /// is called periodically while they run.
     pub(super) fn find_hook_veto(&self, proof: &BootstrapProof, while_waiting: &mut dyn FnMut()) -> Option<String> {
         let payload = self.hook_payload(Some(proof), None);
         let hook_run =
             operator_hooks::run_hooks(self.hooks.as_ref()?, OperatorHookKind::PreBootstrap, &payload, while_waiting);
-        hook_run
-            .iter()
-            .find(|hook_run| !hook_run.succeeded())
-            .map(|hook_run| BootstrapResultMessage::VetoedByHook(&hook_run.describe()).to_string())
+        hook_run.iter().find(|hook_run| !hook_run.succeeded()).map(|hook_run| hook_veto_message(&hook_run.describe()))
     }
 
-    /// Tells the operator's hooks how it ended; what they make of it changes nothing. A member waits for none: it
-    /// may have to bring the cluster back again at any moment.
+    /// Runs the operator's hooks that report a bootstrap's result. Their failure has no effect. A supervisor runs them
+    /// in the background, because it may have to bootstrap again at any time.
     pub(super) fn notify_hooks(
         &mut self,
         kind: OperatorHookKind,
@@ -177,18 +179,18 @@ impl CoordinatorRuntime {
     fn hook_payload(&self, proof: Option<&BootstrapProof>, result: Option<&str>) -> serde_json::Value {
         json!({
             "cluster": self.cluster.name,
-            "by": self.owner,
+            "initiator": self.owner,
             "member": proof.map(BootstrapProof::member),
             "proof": proof.map(ToString::to_string),
             "position": proof.and_then(BootstrapProof::position).map(|p| p.to_string()),
-            "way": proof.map(|p| if p.method() == BootstrapMethod::Promote { "promote" } else { "bootstrap" }),
-            "left_out": proof.map(BootstrapProof::excluded_members),
+            "method": proof.map(|p| if p.method() == BootstrapMethod::Promote { "promote" } else { "bootstrap" }),
+            "excluded": proof.map(BootstrapProof::excluded_members),
             "result": result,
         })
     }
 }
 
-/// How a member would be if this recovery had not held it: that is what needs an explanation.
+/// Returns `peer` without this operation's fence, so that the incident report diagnoses the outage and not the fence.
 fn without_own_fence(peer: &PeerStatus, operation_id: Uuid) -> PeerStatus {
     let mut peer = peer.clone();
     if let PollResult::Ok(observation) = &mut peer.poll_result

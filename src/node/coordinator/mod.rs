@@ -1,10 +1,16 @@
-//! Carries out a recovery of the cluster: looks at all members, and does what [`crate::cluster::recovery`]
-//! says. The bootstrap errand runs it, and so does a member that finds itself to be the one to begin.
+//! Runs a cluster bootstrap, for the bootstrap errand or for a supervisor that bootstraps automatically. The decisions
+//! come from [`protocol::coordinator`] and [`protocol::rules::bootstrap`].
 //!
-//! BOSH runs the errand on all instances at once, and members may recover by themselves meanwhile. The
-//! members are held in the order of the configuration, so whoever holds the first one leads; the others
-//! follow it and end with its result. A leader that dies leaves holds that end by themselves, and the first
-//! follower to notice takes over.
+//! BOSH runs the errand on all instances at once, and a supervisor may start an automatic bootstrap at the same time.
+//! All runs fence the members in configuration order, so the run that fences the first member becomes the coordinator.
+//! The other runs follow it and exit with its result. If the coordinator dies, its fences expire and the first follower
+//! to notice takes over.
+//!
+//! - `executor` runs one attempt, and `outcome` cleans up after it.
+//! - `fence` manages the fences, and `follower` waits for another coordinator.
+//! - `incident` saves the incident report and runs the operator's hooks.
+//! - [`from_backup`] bootstraps from a restored backup.
+//! - `progress` and [`output`] produce what the operator sees.
 
 mod executor;
 mod fence;
@@ -42,10 +48,10 @@ pub use self::executor::check_write_replicates;
 use self::follower::FollowOutcome;
 pub use self::incident::{IncidentRecorder, IncidentRequest};
 use self::incident::{IncidentSink, PendingIncidentReport};
-use self::output::{BootstrapProgressMessage, BootstrapResultMessage, FenceLabel, describe_member_activity};
+use self::output::describe_member_activity;
 use self::progress::ProgressReporter;
 
-/// A recovery under way.
+/// State of one bootstrap run (errand, automatic bootstrap or restore), across all of its attempts.
 pub struct CoordinatorRuntime {
     cluster: ClusterTopology,
     client: AgentClient,
@@ -54,26 +60,24 @@ pub struct CoordinatorRuntime {
     owner: String,
     force: Option<ForcedBootstrap>,
     force_expiry: ForceExpiry,
-    /// A person knows of the maintenance that is on, and goes on all the same.
+    /// Whether the operator passed `--during-maintenance` to bootstrap despite maintenance mode.
     during_maintenance: bool,
-    /// Where evidence is kept before anything is done.
+    /// Destination of the incident report that is saved before a bootstrap. `None` disables the report.
     incident_sink: Option<IncidentSink>,
     pending_report: Option<PendingIncidentReport>,
     hooks: Option<OperatorHooksConfig>,
-    /// The latest that was seen of each member while it led.
+    /// Most recent status of each member that was polled while this run was the coordinator.
     latest_peers: Vec<PeerStatus>,
-    /// The member's own, where a member recovers the cluster by itself.
+    /// The local member's journal. `Some` for a run on behalf of a member, `None` for an operator's errand or restore.
     journal: Option<Journal>,
 }
 
-/// How it ended: the code, and the last sentence.
+/// Result of a bootstrap run: the exit code and the final message for the operator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BootstrapExitReport {
-    /// The code.
     pub exit: ProgramExit,
-    /// The sentence.
     pub message: String,
-    /// Whether a hook of the operator prevented it.
+    /// Whether a `pre-bootstrap` hook vetoed the bootstrap.
     pub vetoed: bool,
 }
 
@@ -86,14 +90,15 @@ impl BootstrapExitReport {
         BootstrapExitReport { exit: ProgramExit::Refused, message: text.to_string(), vetoed: false }
     }
 
-    /// It did not come about.
     pub fn failed(text: impl ToString) -> BootstrapExitReport {
         BootstrapExitReport { exit: ProgramExit::Failed, message: text.to_string(), vetoed: false }
     }
 }
 
-/// Runs the errand; with `dry_run`, only tells what it would do; with `force`, as a person decided, and with
-/// `during_maintenance` also where maintenance is on.
+/// Runs the bootstrap errand.
+///
+/// `dry_run` only prints what would be done. `force` is the operator's choice of member, used instead of a proof.
+/// `during_maintenance` allows that forced bootstrap in maintenance mode.
 pub fn run_bootstrap_errand(
     config: BootstrapConfig,
     dry_run: bool,
@@ -104,7 +109,7 @@ pub fn run_bootstrap_errand(
     let mut runtime = CoordinatorRuntime {
         client: AgentClient::new(&config.agents, config.timeouts.agent, config.galera_port),
         progress: ProgressReporter::for_errand(&config.log_dir, &config.runs_on),
-        owner: FenceLabel::ErrandOwner(&config.runs_on).to_string(),
+        owner: format!("bootstrap errand on {}", config.runs_on),
         cluster: config.cluster,
         timeouts: config.timeouts,
         force,
@@ -125,9 +130,10 @@ pub fn run_bootstrap_errand(
     Ok(report.exit)
 }
 
-/// A member brings the cluster back by itself, because it is the one that the proof names. One attempt: if
-/// another one leads, or the proof does not hold once all that were `seen` are held, nothing has changed. `again`: the
-/// last one did not come about.
+/// Makes one attempt to bootstrap the cluster from the local member, which the proof has selected.
+///
+/// Nothing is changed if another coordinator is active, or if the proof no longer holds once all `reachable` members
+/// are fenced. `is_retry` is true if the previous attempt failed.
 pub fn run_auto_bootstrap(
     config: &MemberConfig,
     reachable: &[Member],
@@ -137,24 +143,31 @@ pub fn run_auto_bootstrap(
     let mut runtime = CoordinatorRuntime::recording_incidents(config, recorder);
     Ok(match runtime.coordinate(reachable, is_retry)? {
         AttemptOutcome::Finished(report) => report,
-        // Whoever is to begin now finds out with its next look.
-        AttemptOutcome::Retry(reason) => BootstrapExitReport::failed(BootstrapResultMessage::Failed(&reason, false)),
+        // Do not retry here: the next poll determines which member should bootstrap now.
+        AttemptOutcome::Retry(reason) => BootstrapExitReport::failed(output::failure_message(&reason, false)),
         AttemptOutcome::AlreadyPrimary(reason) => {
-            BootstrapExitReport::done(BootstrapResultMessage::PrimaryFormedMeanwhile(&reason))
+            BootstrapExitReport::done(format!("No action: {reason}; the others join it."))
         }
         AttemptOutcome::OtherCoordinator(coordinator) => {
-            BootstrapExitReport::refused(BootstrapResultMessage::DeferredToCoordinator(&coordinator))
+            BootstrapExitReport::refused(format!("{} is coordinating the bootstrap", coordinator.owner))
         }
     })
 }
 
-/// What the operator's hooks have against this bootstrap, which somebody else leads and holds the members for.
+/// Returns the owner name for the fences of an automatic bootstrap by `member`.
+pub(crate) fn auto_bootstrap_fence_owner(member: &str) -> String {
+    format!("automatic recovery by {member}")
+}
+
+/// Runs the `pre-bootstrap` hooks for a bootstrap that an external client coordinates. Returns the refusal message if a
+/// hook vetoes it.
 pub fn pre_bootstrap_hook_veto(config: &MemberConfig, owner: &str, proof: &BootstrapProof) -> Option<String> {
     CoordinatorRuntime { owner: owner.to_owned(), ..CoordinatorRuntime::for_member(config) }
         .find_hook_veto(proof, &mut || ())
 }
 
-/// Tells them how that ended, and waits for none.
+/// Runs the `post-bootstrap` or `on-failed` hooks in the background, for a bootstrap that an external client
+/// coordinated.
 pub fn notify_hooks_of_result(
     config: &MemberConfig,
     owner: &str,
@@ -168,37 +181,39 @@ pub fn notify_hooks_of_result(
     }
 }
 
-/// On the persistent disk of a member; beside the log where this VM has none.
+/// Returns `preferred`, which is on the member's persistent disk, or a directory under `log_dir` if the VM has no such
+/// disk.
 fn choose_incidents_dir(preferred: PathBuf, log_dir: &std::path::Path) -> PathBuf {
     let parent_exists = preferred.parent().is_some_and(std::path::Path::exists);
     if parent_exists { preferred } else { log_dir.join("incidents") }
 }
 
-/// How long a supervisor may take from its start to its first answer.
+/// Time allowed for a newly started supervisor or agent to begin answering.
 const SUPERVISOR_STARTUP_GRACE: Duration = Duration::from_secs(10);
-/// So often a recovery is begun anew because what it made fell, or whoever led it is gone.
+/// Maximum number of bootstrap attempts. An attempt is repeated if, for example, the new primary component is lost or
+/// the coordinator dies.
 const MAX_ATTEMPTS: u32 = 3;
-/// Pause between two looks at what is under way.
+/// Delay between polls while waiting for an operation in progress on a member.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
+const FENCING_MESSAGE: &str = "fencing all reachable members";
 
-/// A recovery that is tried again.
+/// Retry state of the bootstrap errand.
 #[derive(Default)]
 struct ErrandRetries {
-    /// How many broke off.
     failed_count: u32,
-    /// What it ends with, unless the last look shows that something came of the last one all the same.
+    /// Set once all attempts have failed. Returned unless a final poll shows that the last attempt succeeded after all.
     final_failure: Option<BootstrapExitReport>,
 }
 
-/// What became of members that were on their way into a primary component.
+/// Result of waiting for members that are joining an existing primary component.
 enum JoinerWaitOutcome {
-    /// There are none, or they do not come.
+    /// No member is joining, or a joiner failed.
     NoJoiners,
-    /// All came: it is time to look again.
+    /// All joiners are Synced, so the caller should poll again.
     AllJoined,
-    /// They are in it, and give their state to others, or are kept back by somebody who takes a backup.
+    /// The awaited members are in the primary component, but are donating or are desynced for a backup.
     Donating,
-    /// The component does not stand any more.
+    /// The primary component was lost during the wait. Holds a message for the operator.
     PrimaryLost(String),
 }
 
@@ -215,7 +230,7 @@ impl CoordinatorRuntime {
         CoordinatorRuntime {
             client: AgentClient::from_config(config),
             progress: ProgressReporter::log_only(),
-            owner: FenceLabel::MemberOwner(&config.instance).to_string(),
+            owner: auto_bootstrap_fence_owner(&config.instance),
             cluster: config.cluster.clone(),
             timeouts: config.timeouts.for_bootstrap(),
             force: None,
@@ -240,17 +255,17 @@ impl CoordinatorRuntime {
     fn bootstrap_cluster(&mut self, dry_run: bool) -> Result<BootstrapExitReport> {
         let mut attempts = ErrandRetries::default();
         let report = self.run_attempts(dry_run, &mut attempts)?;
-        // What the last look shows is why nothing more is done; what broke off is why nothing came of it.
+        // Prefer the failure of the last attempt: the final poll only explains why nothing more was tried.
         Ok(attempts.final_failure.filter(|_| report.exit != ProgramExit::Done).unwrap_or(report))
     }
 
     fn run_attempts(&mut self, dry_run: bool, attempts: &mut ErrandRetries) -> Result<BootstrapExitReport> {
         let (mut started_at, mut recovery_progress) = (Instant::now(), 0);
         loop {
-            self.progress.set_step(1, BootstrapProgressMessage::Polling);
+            self.progress.set_step(1, "polling all members");
             let peers = self.poll_members();
             self.update_force_expiry(&peers);
-            // A storage engine may have an hour of log to recover.
+            // Restart the timeout on progress: InnoDB crash recovery can take an hour.
             if total_position_recovery_progress(&peers) > recovery_progress {
                 (recovery_progress, started_at) = (total_position_recovery_progress(&peers), Instant::now());
             }
@@ -286,15 +301,15 @@ impl CoordinatorRuntime {
             let participants = self.participating_peers(&peers);
             match plan_bootstrap(&self.cluster, &participants) {
                 BootstrapPlan::Wait(activity) if !dry_run && started_at.elapsed() < self.timeouts.stop => {
-                    self.progress.report(BootstrapProgressMessage::Waiting(&activity));
+                    self.progress.report(format!("waiting: {activity}"));
                     std::thread::sleep(POLL_INTERVAL);
                     continue;
                 }
-                // One that was just started has its socket in a moment.
+                // A supervisor that has just started needs a moment to open its socket.
                 BootstrapPlan::Refuse(refusal @ BootstrapRefused::NoSupervisor(_))
                     if !dry_run && started_at.elapsed() < SUPERVISOR_STARTUP_GRACE =>
                 {
-                    self.progress.report(BootstrapProgressMessage::Waiting(&refusal));
+                    self.progress.report(format!("waiting: {refusal}"));
                     std::thread::sleep(POLL_INTERVAL);
                     continue;
                 }
@@ -302,7 +317,7 @@ impl CoordinatorRuntime {
                     && started_at.elapsed() < SUPERVISOR_STARTUP_GRACE
                     && self.is_chosen_member_unreachable(&peers) =>
                 {
-                    self.progress.report(BootstrapProgressMessage::ChosenMemberUnreachable);
+                    self.progress.report("waiting: the chosen member's agent is not answering yet");
                     std::thread::sleep(POLL_INTERVAL);
                     continue;
                 }
@@ -317,11 +332,11 @@ impl CoordinatorRuntime {
             }
             let to_fence = self.members_to_fence(&peers);
             self.grant_maintenance_overrides(&peers, &to_fence)?;
-            self.progress.set_step(2, BootstrapProgressMessage::Fencing);
+            self.progress.set_step(2, FENCING_MESSAGE);
             let finished = match self.coordinate(&to_fence, attempts.failed_count > 0)? {
                 AttemptOutcome::Finished(report) => Some(report),
                 AttemptOutcome::Retry(reason) | AttemptOutcome::AlreadyPrimary(reason) => {
-                    // The next look may not reach whoever this attempt saw primary.
+                    // Use this attempt's polls: the next poll may not reach a member that was seen as primary.
                     self.update_force_expiry(&self.latest_peers.clone());
                     self.record_failed_attempt(&reason, attempts)
                 }
@@ -337,26 +352,32 @@ impl CoordinatorRuntime {
     fn update_force_expiry(&mut self, peers: &[PeerStatus]) {
         let remaining = self.force.clone().and_then(|force| self.force_expiry.remaining_force(force, peers));
         if std::mem::replace(&mut self.force, remaining) != self.force {
-            self.progress.print_block(&BootstrapProgressMessage::ForceExpired.to_string());
+            self.progress.print_block(
+                "The cluster may have served clients since your choice, so members may have\n\
+                             new commits. This run no longer excludes any member.",
+            );
         }
     }
 
-    /// Whether the member that a person chose may have been started a moment ago.
+    /// Returns true if the member that the operator chose for a forced bootstrap is unreachable. It may still be
+    /// starting.
     fn is_chosen_member_unreachable(&self, peers: &[PeerStatus]) -> bool {
         let chosen = |force: &ForcedBootstrap| peers.iter().find(|v| v.member.name == force.node);
         self.force.as_ref().and_then(chosen).is_some_and(|peer| peer.observation().is_none())
     }
 
-    /// Another one leads: how that ended, or nothing where this run is to look anew.
+    /// Follows another coordinator and returns its result, or `None` if this run should poll and try again.
     fn defer_to_coordinator(
         &mut self,
         coordinator: &CoordinatorIdentity,
         attempts: &mut ErrandRetries,
     ) -> Result<Option<BootstrapExitReport>> {
-        // A person who wants something else than the leader is told who that is, and when to come back.
+        // A forced bootstrap may differ from what the other coordinator does, so refuse instead of following it.
         if self.force.is_some() {
-            let reason = BootstrapResultMessage::OtherCoordinatorActive(coordinator);
-            return Ok(Some(BootstrapExitReport::refused(reason)));
+            return Ok(Some(BootstrapExitReport::refused(format!(
+                "Refused: {} is coordinating a bootstrap (operation {}). Nothing was changed.",
+                coordinator.owner, coordinator.operation_id
+            ))));
         }
         Ok(match self.follow_coordinator(coordinator)? {
             FollowOutcome::Finished(report) => Some(report),
@@ -364,21 +385,23 @@ impl CoordinatorRuntime {
         })
     }
 
-    /// Refuses where maintenance is on, unless a person named the member and knows of it.
+    /// Returns a refusal if maintenance mode is on and the cluster is not healthy, unless the operator chose a member
+    /// and passed `--during-maintenance`.
     fn maintenance_refusal(&self, peers: &[PeerStatus]) -> Option<BootstrapExitReport> {
         let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
         let reason = check_action_allowed(GatedAction::Bootstrap, self.initiator(), "", &maintenance).err()?;
         if matches!(plan_bootstrap(&self.cluster, peers), BootstrapPlan::Healthy(_)) {
             return None;
         }
-        Some(BootstrapExitReport::refused(BootstrapResultMessage::BlockedByMaintenance(
+        Some(BootstrapExitReport::refused(output::blocked_by_maintenance_message(
             &reason,
             &maintenance,
             self.force.as_ref(),
         )))
     }
 
-    /// On whose word it begins.
+    /// Returns who initiates the bootstrap for the maintenance check. Only a forced bootstrap with
+    /// `--during-maintenance` counts as the operator's.
     fn initiator(&self) -> ActionInitiator {
         if self.during_maintenance && self.force.is_some() {
             ActionInitiator::Operator
@@ -387,8 +410,9 @@ impl CoordinatorRuntime {
         }
     }
 
-    /// Where a person begins in spite of maintenance, the members that are to be held are let obey: once it is known
-    /// that it begins. That lasts as long as the hold, and no longer where none comes.
+    /// Grants a maintenance override to the members about to be fenced, so that they accept commands in maintenance
+    /// mode. Called only once the bootstrap is decided. An override lasts as long as the fence, or one lease if no
+    /// fence follows.
     fn grant_maintenance_overrides(&self, peers: &[PeerStatus], to_fence: &[Member]) -> Result<()> {
         let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
         let Err(reason) = check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
@@ -411,13 +435,14 @@ impl CoordinatorRuntime {
         Ok(())
     }
 
-    /// The members that this run holds and waits for: not those whom a person left out and who cannot be held, or do
-    /// not say where they stand.
+    /// Returns the members that this run fences and waits for. Skips those that the operator excluded and that either
+    /// cannot be fenced or report no position.
     fn participating_peers(&self, peers: &[PeerStatus]) -> Vec<PeerStatus> {
         peers.iter().filter(|v| !self.is_skipped(v)).cloned().collect()
     }
 
-    /// Those, and whoever is left out and is about to come up: it may become primary with others, so it is stopped.
+    /// Returns the reachable participants, plus any excluded member whose server is starting. Such a member could form
+    /// a primary component with others, so it must be stopped.
     fn members_to_fence(&self, peers: &[PeerStatus]) -> Vec<Member> {
         let needs_fence =
             |v: &&PeerStatus| v.observation().is_some_and(|o| !self.is_skipped(v) || o.is_server_starting());
@@ -428,24 +453,27 @@ impl CoordinatorRuntime {
         self.force.as_ref().is_some_and(|force| force.skips_member(peer))
     }
 
-    /// Another attempt, or what it ends with, where there were enough of them. After the last one it looks once more:
-    /// what was ordered may have come about, and only the answer was lost.
+    /// Counts a failed attempt. Returns the final failure, or `None` if the caller should poll again.
+    ///
+    /// The last attempt is followed by one more poll, because its command may have succeeded with only the reply lost.
     fn record_failed_attempt(&mut self, reason: &str, attempts: &mut ErrandRetries) -> Option<BootstrapExitReport> {
         if attempts.final_failure.is_some() {
             return attempts.final_failure.take();
         }
         attempts.failed_count += 1;
         if attempts.failed_count >= MAX_ATTEMPTS {
-            attempts.final_failure =
-                Some(BootstrapExitReport::failed(BootstrapResultMessage::AttemptsExhausted(reason, MAX_ATTEMPTS)));
-            self.progress.report(BootstrapProgressMessage::FinalPoll(reason));
+            attempts.final_failure = Some(BootstrapExitReport::failed(format!(
+                "Failed: {reason}. That was attempt {MAX_ATTEMPTS} of {MAX_ATTEMPTS}. See mariadb.err.log and \
+                             galera-start.log on the members for the cause. It is safe to run the errand again."
+            )));
+            self.progress.report(format!("{reason}; polling once more"));
         } else {
-            self.progress.report(BootstrapProgressMessage::Retrying(reason));
+            self.progress.report(format!("{reason}; starting over"));
         }
         None
     }
 
-    /// Where a primary component exists, members that are on their way into it are waited for.
+    /// If a primary component exists, waits for the members that are joining it.
     fn wait_for_joiners(&mut self, peers: &[PeerStatus]) -> JoinerWaitOutcome {
         let joining = expected_joiners(&self.cluster, peers);
         if joining.is_empty() {
@@ -456,10 +484,10 @@ impl CoordinatorRuntime {
             return JoinerWaitOutcome::NoJoiners;
         };
         if peers.iter().filter(|peer| joining.contains(&peer.member.name)).all(is_synced_or_donor) {
-            self.progress.report(BootstrapProgressMessage::WaitingForDonors(&joining));
+            self.progress.report(format!("waiting for donors in the primary component: {}", joining.join(", ")));
             return JoinerWaitOutcome::Donating;
         }
-        self.progress.report(BootstrapProgressMessage::WaitingForJoiners(&joining));
+        self.progress.report(format!("a primary component exists; {} will join it automatically", joining.join(", ")));
         let index_of = |name: &String| self.cluster.members.iter().position(|m| m.name == *name);
         let joining: Vec<usize> = joining.iter().filter_map(index_of).collect();
         let joined: Vec<usize> = primary.members.iter().filter_map(index_of).filter(|i| !joining.contains(i)).collect();
@@ -477,12 +505,12 @@ impl CoordinatorRuntime {
             }
             let awaited = self.members_at(&tracker.pending_members().collect::<Vec<usize>>());
             let activities = peers.iter().filter(|peer| awaited.contains(&&peer.member)).map(describe_member_activity);
-            self.progress.report(BootstrapProgressMessage::WaitingForMembers(&activities.collect::<Vec<_>>()));
+            self.progress.report(output::waiting_for_members_message(activities));
             std::thread::sleep(executor::POLL_INTERVAL);
         }
     }
 
-    /// Whether this may be done, by proof or by what a person decided.
+    /// Checks whether a bootstrap is allowed, either by a proof or because the operator forced it.
     fn evaluate_proof(
         &self,
         peers: &[PeerStatus],
@@ -491,7 +519,8 @@ impl CoordinatorRuntime {
         check_bootstrap(&BootstrapEvidence::new(&self.cluster, peers, fence_check), self.force.as_ref())
     }
 
-    /// The cases in which nothing is touched.
+    /// Returns the final report if no bootstrap should run: the cluster is healthy, has a primary component or is busy,
+    /// there is no proof, or this is a dry run.
     fn report_if_no_action(
         &self,
         plan: BootstrapPlan,
@@ -500,26 +529,27 @@ impl CoordinatorRuntime {
     ) -> Option<BootstrapExitReport> {
         match plan {
             BootstrapPlan::Healthy(primary) => {
-                return Some(BootstrapExitReport::done(BootstrapResultMessage::AlreadyHealthy(
-                    primary.data_member_count,
+                return Some(BootstrapExitReport::done(format!(
+                    "No action: all {} members are Synced in one primary component.",
+                    primary.data_member_count
                 )));
             }
             BootstrapPlan::PrimaryExists { primary, unsynced_members } => {
                 self.progress.print_block(&member_table::render_member_table(peers));
-                let is_out = |peer: &&PeerStatus| unsynced_members.contains(&peer.member.name);
-                let out: Vec<&PeerStatus> = peers.iter().filter(is_out).collect();
-                return Some(BootstrapExitReport::refused(BootstrapResultMessage::PrimaryExists(
-                    &primary.members,
-                    &out,
-                )));
+                let is_unsynced = |peer: &&PeerStatus| unsynced_members.contains(&peer.member.name);
+                let unsynced: Vec<&PeerStatus> = peers.iter().filter(is_unsynced).collect();
+                return Some(BootstrapExitReport::refused(output::primary_exists_message(&primary.members, &unsynced)));
             }
             BootstrapPlan::Wait(activity) if dry_run => {
                 self.progress.print_block(&member_table::render_member_table(peers));
-                return Some(BootstrapExitReport::done(BootstrapResultMessage::WouldWait(&activity)));
+                return Some(BootstrapExitReport::done(format!(
+                    "Would wait for an operation in progress: {activity}."
+                )));
             }
             BootstrapPlan::Wait(activity) => {
                 let timeout_secs = self.timeouts.stop.as_secs();
-                let text = BootstrapResultMessage::WaitTimedOut(timeout_secs, &activity);
+                let text =
+                    format!("Failed: no progress for {timeout_secs} s while waiting: {activity}. Nothing was changed.");
                 return Some(BootstrapExitReport::failed(text));
             }
             BootstrapPlan::Bootstrap(_) | BootstrapPlan::Refuse(_) => {}
@@ -527,24 +557,24 @@ impl CoordinatorRuntime {
         self.progress.print_block(&member_table::render_member_table(peers));
         match self.evaluate_proof(peers, FenceCheck::AssumeFenced) {
             Err(refusal) => {
-                let last = advise_forced_bootstrap(&self.cluster, peers, &refusal).filter(|_| self.force.is_none());
+                let advice = advise_forced_bootstrap(&self.cluster, peers, &refusal).filter(|_| self.force.is_none());
                 let stopped =
                     self.force.is_none() && peers.iter().any(|peer| peer.poll_result == PollResult::ConnectionRefused);
-                Some(BootstrapExitReport::refused(BootstrapResultMessage::NoProof(&refusal, last.as_ref(), stopped)))
+                Some(BootstrapExitReport::refused(output::no_proof_message(&refusal, advice.as_ref(), stopped)))
             }
-            Ok(proof) => dry_run.then(|| BootstrapExitReport::done(BootstrapResultMessage::WouldBootstrap(&proof))),
+            Ok(proof) => dry_run.then(|| BootstrapExitReport::done(output::dry_run_message(&proof))),
         }
     }
 }
 
-/// What came of leading.
+/// Result of one bootstrap attempt.
 enum AttemptOutcome {
-    /// It ended.
+    /// The attempt succeeded, was refused or failed, and should not be repeated.
     Finished(BootstrapExitReport),
-    /// The primary component that it made fell before all was done; why.
+    /// The attempt failed for this reason, and may succeed if repeated.
     Retry(String),
-    /// Members became primary before anything was begun; who.
+    /// Members became primary before the bootstrap started. Holds a message that names them.
     AlreadyPrimary(String),
-    /// Another one was first.
+    /// Another coordinator fenced the members first.
     OtherCoordinator(CoordinatorIdentity),
 }

@@ -1,4 +1,4 @@
-//! Telling what is going on: a bar on a terminal, plain lines otherwise, and everything in the log.
+//! Reports the progress of a bootstrap: as a progress bar on a terminal, as plain lines otherwise, and always to a log.
 
 use std::fmt::Display;
 use std::fs::{File, OpenOptions};
@@ -6,26 +6,23 @@ use std::io::{IsTerminal, Write, stdout};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
-use host::{log, say};
+use host::{log, print_line};
 use protocol::text::wrap_indented;
 
-use super::output::BootstrapProgressMessage;
-
-/// How many steps a recovery has.
+/// Number of steps in the bootstrap's progress display.
 pub(super) const STEP_COUNT: usize = 7;
 
-/// How it is told.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ProgressOutput {
-    /// A bar that is written over.
+    /// A single-line progress bar that is redrawn in place.
     Terminal,
-    /// A line each.
+    /// One line on stdout per message.
     PlainLines,
-    /// A line each in the program's own log.
+    /// One event in the process's own log per message.
     Log,
 }
 
-/// Tells a person and the log.
+/// Prints bootstrap progress for the operator, and appends it to `galera-bootstrap.log`.
 pub(super) struct ProgressReporter {
     log_file: Option<File>,
     instance: String,
@@ -35,7 +32,7 @@ pub(super) struct ProgressReporter {
 }
 
 impl ProgressReporter {
-    /// Tells the program's own log only, for a recovery that no person watches.
+    /// Creates a reporter that writes only to the process's own log, for an automatic bootstrap.
     pub(super) fn log_only() -> ProgressReporter {
         ProgressReporter {
             log_file: None,
@@ -46,7 +43,8 @@ impl ProgressReporter {
         }
     }
 
-    /// Begins to tell. A log that cannot be written is told, and stops nothing.
+    /// Creates a reporter for stdout and `galera-bootstrap.log`. If the log cannot be opened, warns and continues
+    /// without it.
     pub(super) fn for_errand(log_dir: &Path, instance: &str) -> ProgressReporter {
         let path = log_dir.join("galera-bootstrap.log");
         let log = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
@@ -58,27 +56,27 @@ impl ProgressReporter {
             last_message: String::new(),
         };
         if progress.log_file.is_none() {
-            eprintln!("{}", BootstrapProgressMessage::LogNotWritable(&path));
+            eprintln!("galera-bootstrap: cannot write {}; continuing without it", path.display());
         }
         progress
     }
 
-    /// Begins a step, where it is not under way.
-    pub(super) fn set_step(&mut self, step: usize, message: BootstrapProgressMessage) {
+    /// Switches to `step` and reports `message`, unless that is already the current step.
+    pub(super) fn set_step(&mut self, step: usize, message: impl Display) {
         if step != self.step {
             self.step = step;
             self.report(message);
         }
     }
 
-    /// Begins a step, where it is not under way, nor over.
-    pub(super) fn advance_to_step(&mut self, step: usize, message: BootstrapProgressMessage) {
+    /// Like [`Self::set_step`], but never goes back to an earlier step.
+    pub(super) fn advance_to_step(&mut self, step: usize, message: impl Display) {
         if step > self.step {
             self.set_step(step, message);
         }
     }
 
-    /// Tells what is going on within a step; the same again is not told again.
+    /// Reports progress within the current step. A message that repeats the previous one is dropped.
     pub(super) fn report(&mut self, message: impl Display) {
         let message = message.to_string();
         if self.last_message == message {
@@ -89,36 +87,38 @@ impl ProgressReporter {
             ProgressOutput::Terminal => {
                 let done = "#".repeat(self.step);
                 let rest = ".".repeat(STEP_COUNT.saturating_sub(self.step));
-                // One line that is written over; cut so that an 80-column terminal does not wrap it.
+                // Truncate the message: a line that wraps on an 80-column terminal cannot be redrawn.
                 let shown: String = message.chars().take(60).collect();
                 let _ = write!(stdout(), "\r\x1b[K[{done}{rest}] {shown}");
                 let _ = stdout().flush();
             }
             ProgressOutput::PlainLines => {
-                say!("{}", wrap_indented("", &format!("[{}/{STEP_COUNT}] {message}", self.step)))
+                print_line!("{}", wrap_indented("", &format!("[{}/{STEP_COUNT}] {message}", self.step)))
             }
-            ProgressOutput::Log => log::info("recovery.step", &[("step", &self.step), ("what", &message)]),
+            ProgressOutput::Log => log::info("coordinator.step", &[("step", &self.step), ("message", &message)]),
         }
         self.append_to_log(&message);
     }
 
-    /// Shows a table, above the bar.
+    /// Prints multi-line text, such as the member table, above the progress bar.
     pub(super) fn print_block(&self, table: &str) {
         match self.output {
             ProgressOutput::Terminal => print_over_bar(table),
-            ProgressOutput::PlainLines => say!("{table}"),
-            ProgressOutput::Log => table.lines().for_each(|row| log::info("recovery.seen", &[("row", &row)])),
+            ProgressOutput::PlainLines => print_line!("{table}"),
+            ProgressOutput::Log => {
+                table.lines().for_each(|row| log::info("coordinator.member_status", &[("row", &row)]))
+            }
         }
         self.append_to_log(table);
     }
 
-    /// Tells the end; in the log it is one line.
+    /// Prints the final message, wrapped for the screen and unwrapped in the log.
     pub(super) fn finish(&self, message: &str) {
         let shown = wrap_indented("", message);
         match self.output {
             ProgressOutput::Terminal => print_over_bar(&shown),
-            ProgressOutput::PlainLines => say!("{shown}"),
-            ProgressOutput::Log => log::info("recovery.seen", &[("row", &message)]),
+            ProgressOutput::PlainLines => print_line!("{shown}"),
+            ProgressOutput::Log => log::info("coordinator.member_status", &[("row", &message)]),
         }
         self.append_to_log(message);
     }
@@ -134,5 +134,5 @@ impl ProgressReporter {
 
 fn print_over_bar(text: &str) {
     let _ = write!(stdout(), "\r\x1b[K");
-    say!("{text}");
+    print_line!("{text}");
 }

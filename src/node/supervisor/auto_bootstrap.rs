@@ -1,5 +1,5 @@
-//! Bringing the cluster back from here, where nobody is primary and this member is the one: the errand's
-//! steps, on a thread of their own.
+//! Automatic bootstrap. If there is no primary component and the proof names this member, the supervisor runs the same
+//! coordinator as the bootstrap errand, on a background thread.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -13,19 +13,19 @@ use protocol::types::member::Member;
 use serde_json::json;
 
 use super::{SupervisorEvent, SupervisorRuntime};
-use crate::coordinator::output::FenceLabel;
 use crate::coordinator::{self, BootstrapExitReport};
 
 impl SupervisorRuntime {
-    /// Holds the others, looks again, and begins if the proof still holds then.
+    /// Starts a coordinator thread that fences the reachable members, polls them again, and bootstraps this member if
+    /// the proof still holds.
     pub(super) fn start_auto_bootstrap(&mut self, proof: &BootstrapProof, reachable: &[String]) {
         if !self.auto_bootstrap_attempts.try_start(Instant::now()) {
             return;
         }
-        log::info("recovery.begun", &[("proof", proof)]);
-        self.journal.record_event("recovery.begun", json!({ "proof": proof.to_string() }));
+        log::info("auto_bootstrap.started", &[("proof", proof)]);
+        self.journal.record_event("auto_bootstrap.started", json!({ "proof": proof.to_string() }));
         let (config, events) = (Arc::clone(&self.config), self.events.clone());
-        // In the order of the configuration, which is the order of holding for all.
+        // Keep the configuration order: every coordinator must fence the members in the same order.
         let is_reachable = |m: &&Member| m.name == self.local_member.name || reachable.contains(&m.name);
         let reachable: Vec<Member> = config.cluster.members.iter().filter(is_reachable).cloned().collect();
         let is_retry = self.auto_bootstrap_attempts.last_attempt_failed();
@@ -44,19 +44,23 @@ impl SupervisorRuntime {
             return;
         }
         match failure {
-            None => log::info("recovery.done", &[("result", &report.message)]),
-            Some(reason) => log::warn("recovery.not_done", &[("why", &reason)]),
+            None => log::info("auto_bootstrap.succeeded", &[("result", &report.message)]),
+            Some(reason) => log::warn("auto_bootstrap.failed", &[("reason", &reason)]),
         }
         if report.exit == ProgramExit::Failed {
             self.run_failure_hooks(&report.message);
         }
-        self.journal.record_event("recovery.ended", json!({ "exit": report.exit.code(), "text": report.message }));
+        self.journal.record_event(
+            "auto_bootstrap.finished",
+            json!({ "exit_code": report.exit.code(), "message": report.message }),
+        );
     }
 
-    /// The operator's hooks learn that it failed; nothing waits for them.
+    /// Runs the operator's hooks for a failed bootstrap in the background.
     fn run_failure_hooks(&self, reason: &str) {
         let Some(hooks) = self.config.hooks.clone() else { return };
-        let payload = json!({ "cluster": self.config.cluster.name, "by": FenceLabel::MemberOwner(&self.local_member.name).to_string(), "result": reason });
+        let initiator = coordinator::auto_bootstrap_fence_owner(&self.local_member.name);
+        let payload = json!({ "cluster": self.config.cluster.name, "initiator": initiator, "result": reason });
         std::thread::spawn(move || operator_hooks::run_hooks(&hooks, OperatorHookKind::OnFailed, &payload, &mut || ()));
     }
 }

@@ -1,5 +1,5 @@
-//! Has `mariadbd` read its certificates anew. `FLUSH SSL` does that for clients and for Galera (`socket.ssl_reload`);
-//! connections that stand keep what they have.
+//! Makes `mariadbd` reload its TLS certificates when the files change. `FLUSH SSL` covers both client connections and
+//! Galera (`socket.ssl_reload`). Established connections keep the old certificates.
 
 use std::sync::Arc;
 
@@ -10,11 +10,13 @@ use host::config::{ListenTls, MemberConfig};
 use host::sql;
 use mysql::prelude::Queryable;
 
-/// For as long as this supervisor runs; `adopted` where `mariadbd` ran before it.
+/// Spawns a thread that watches the certificate files for the supervisor's lifetime. `adopted` is true if `mariadbd`
+/// was already running when the supervisor started.
 pub(super) fn spawn_certificate_reloader(config: Arc<MemberConfig>, adopted: bool) -> Result<()> {
     CertificateWatcher::new(config.mariadb.tls.iter().flat_map(ListenTls::files).collect(), adopted).spawn(move || {
         let server = &config.mariadb;
-        // Galera loads them one by one into what it uses: a key that does not fit would leave it without any.
+        // Validate first: Galera loads the files one by one into its live TLS context, so a key that does not match the
+        // certificate would leave it without a usable one.
         server.tls.iter().try_for_each(tls::validate_tls_files)?;
         let connected = sql::connect(&server.socket, &server.admin_user);
         connected

@@ -1,4 +1,4 @@
-//! The `mariadbd` that a supervisor owns: its own child, or one that it adopted.
+//! Handle to the supervised `mariadbd` process, which is either the supervisor's child or an adopted process.
 
 use std::process::Child;
 use std::sync::mpsc::Sender;
@@ -11,23 +11,21 @@ use nix::sys::signal::Signal;
 
 use super::SupervisorEvent;
 
-/// How a `mariadbd` ended.
+/// Exit status of a `mariadbd` process.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct ChildExit {
-    /// The exit code to pass on; 1 where the status is not ours to read.
+    /// Exit code for the supervisor to pass on to monit; 1 if the real status is unavailable.
     pub(super) code: u8,
-    /// The same in words.
+    /// Human-readable exit status, for the log.
     pub(super) description: String,
 }
 
 impl ChildExit {
-    /// Whether it was by SIGKILL.
     pub(super) fn was_killed(&self) -> bool {
         self.code == 128 + Signal::SIGKILL as u8
     }
 }
 
-/// A running `mariadbd`.
 #[derive(Debug, Clone)]
 pub(super) struct ChildHandle {
     process: ProcessHandle,
@@ -35,10 +33,10 @@ pub(super) struct ChildHandle {
 }
 
 impl ChildHandle {
-    /// Watches a child of ours; its end comes as an event, exactly once.
+    /// Watches a child process, and sends exactly one `ServerExited` event when it exits.
     pub(super) fn from_child(mut child: Child, events: Sender<SupervisorEvent>) -> Result<ChildHandle> {
-        let pid = i32::try_from(child.id()).context("process number")?;
-        // A child that ended already is a zombie, and has no handle; waiting for it tells how it ended.
+        let pid = i32::try_from(child.id()).context("convert process ID")?;
+        // A child that has already exited is a zombie and has no handle, but `wait` still returns its status.
         let process = ProcessHandle::from_pid(pid);
         std::thread::Builder::new().name("child".into()).spawn(move || {
             let exit = match child.wait() {
@@ -47,11 +45,11 @@ impl ChildHandle {
             };
             let _ = events.send(SupervisorEvent::ServerExited(exit));
         })?;
-        let process = process.with_context(|| format!("mariadbd (process {pid}) ended at once"))?;
+        let process = process.with_context(|| format!("mariadbd (process {pid}) exited immediately"))?;
         Ok(ChildHandle { process, supervised_since: Instant::now() })
     }
 
-    /// Watches a process that is not our child.
+    /// Watches a `mariadbd` that is not the supervisor's child by polling it, and sends `ServerExited` when it is gone.
     pub(super) fn from_adopted_process(process: ProcessHandle, events: Sender<SupervisorEvent>) -> Result<ChildHandle> {
         std::thread::Builder::new().name("adopted".into()).spawn(move || {
             while process.is_alive() {
@@ -59,7 +57,7 @@ impl ChildHandle {
             }
             let _ = events.send(SupervisorEvent::ServerExited(ChildExit {
                 code: 1,
-                description: "it was adopted, so its status is not known".into(),
+                description: "exit status unknown (adopted process)".into(),
             }));
         })?;
         Ok(ChildHandle { process, supervised_since: Instant::now() })

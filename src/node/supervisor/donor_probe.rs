@@ -1,4 +1,5 @@
-//! Looks at a state transfer out of this member; when that is given up is judged in [`crate::cluster::life::giving`].
+//! Monitors an SST that this member donates. [`protocol::supervisor::running::donor_watchdog`] decides when the
+//! transfer has stalled.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -12,7 +13,8 @@ use serde_json::json;
 use super::{SupervisorRuntime, SupervisorStage};
 
 impl SupervisorRuntime {
-    /// Looks after a transfer out of this member.
+    /// Samples the progress of an outgoing SST, and kills the donor scripts if it has stalled, unless maintenance mode
+    /// forbids that.
     pub(super) fn check_donor_progress(&mut self) {
         let (timeout, now) = (self.server_timeouts().donor_stall_timeout(), Instant::now());
         let SupervisorStage::Running(running) = &mut self.stage else { return };
@@ -26,7 +28,7 @@ impl SupervisorRuntime {
             running.donated_sst_bytes = Arc::default();
         }
         if running.state.donor_watchdog.record_sample(sample, now) {
-            // There may be very many files.
+            // Measure the SST size in the background: the data directory can have very many files.
             let (size, datadir) = (Arc::clone(&running.donated_sst_bytes), self.datadir.clone());
             std::thread::spawn(move || datadir.sst_size_bytes().map(|bytes| size.set(bytes)));
         }
@@ -37,8 +39,8 @@ impl SupervisorRuntime {
         }
         let (scripts, reason) =
             (processes::kill_donor_scripts(pid), SupervisorActivity::AbortingStalledDonation(timeout).to_string());
-        log::warn("transfer.given_up", &[("scripts", &scripts), ("why", &reason)]);
-        self.journal.record_event("transfer.given_up", json!({ "why": reason }));
+        log::warn("sst.aborted", &[("scripts", &scripts), ("reason", &reason)]);
+        self.journal.record_event("sst.aborted", json!({ "reason": reason }));
         if let SupervisorStage::Running(running) = &mut self.stage {
             (running.state.donor_watchdog, running.donated_sst_bytes) = Default::default();
         }

@@ -1,10 +1,9 @@
-//! Carries out on this VM what [`crate::cluster::machine`] says.
+//! Executes the effects returned by [`protocol::supervisor::transitions`]: file writes, server starts and log events.
 
 use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use galera::wsrep::WsrepStatus;
-use host::log_reason::LogReason;
 use host::processes::find_mariadbd;
 use host::random::random_uuid;
 use host::{log, mariadbd};
@@ -23,15 +22,14 @@ use serde_json::json;
 use super::child::ChildHandle;
 use super::running::RunningServer;
 use super::{SupervisorRuntime, SupervisorStage};
-use crate::operation_error::OperationError;
 
-/// What no past tells.
+/// Generates the ID and creation time for a new epoch. They are passed in so that transitions stay deterministic.
 pub(super) fn new_epoch_stamp() -> Result<EpochStamp> {
     Ok(EpochStamp { epoch_id: random_uuid()?, created_at: log::now_rfc3339() })
 }
 
 impl SupervisorRuntime {
-    /// This member, what it remembers, and who holds it.
+    /// Returns the pure transition functions, bound to this member's current state and fence.
     pub(super) fn transitions(&self) -> Transitions<'_> {
         Transitions {
             member_name: &self.local_member.name,
@@ -42,13 +40,13 @@ impl SupervisorRuntime {
         }
     }
 
-    /// The hold that there is, with the seconds that it has left. One whose time is over, and that the next tick drops,
-    /// is none.
+    /// Returns the active fence with its remaining lifetime. An expired fence counts as `None` even before the next
+    /// tick removes it.
     pub(super) fn current_fence(&self) -> Option<Fence> {
         self.fence.as_ref()?.remaining_at(Instant::now())
     }
 
-    /// What it has, `mariadbd` being down.
+    /// Collects the local facts that the transitions need to start a stopped `mariadbd`.
     pub(super) fn start_inputs<'a>(&self, disk: &'a DatadirState) -> StartInputs<'a> {
         StartInputs {
             position: self.position_status.position(),
@@ -59,7 +57,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// What it shows, `mariadbd` being up.
+    /// Collects the wsrep state and saved view of the running `mariadbd`, as input for the transitions.
     pub(super) fn server_snapshot<'a>(
         &self,
         wsrep: &WsrepStatus,
@@ -75,7 +73,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// One after the other, and none after one that failed.
+    /// Executes the effects in order, and stops at the first error.
     pub(super) fn execute_effects(&mut self, effects: Vec<Effect>) -> Result<()> {
         effects.into_iter().try_for_each(|effect| match effect {
             Effect::SaveFence(fence) => self.save_fence(fence),
@@ -114,23 +112,24 @@ impl SupervisorRuntime {
         })
     }
 
-    /// The same where that may end in a start: nothing is touched under a `mariadbd` that somebody else started.
+    /// Like [`Self::execute_effects`], but fails without executing anything if an effect requires a stopped server and
+    /// a `mariadbd` was started outside the supervisor.
     pub(super) fn execute_effects_guarding_datadir(&mut self, effects: Vec<Effect>) -> Result<()> {
         if effects.iter().any(Effect::requires_stopped_server)
             && let Some((process, _)) = find_mariadbd(&self.config.mariadb.defaults_file)
         {
-            bail!("{}", OperationError::ServerAlreadyRunning(process.pid));
+            bail!("mariadbd is already running (process {}), started outside galera-start", process.pid);
         }
         self.execute_effects(effects)
     }
 
-    /// Remembers what has happened, on disk before it goes on.
+    /// Applies `update` to the member state, and persists the result before returning.
     pub(super) fn update_state(&mut self, update: impl FnOnce(&mut MemberState)) -> Result<()> {
         self.execute_effects(self.transitions().update_state(update))
     }
 
     fn save_state(&mut self, member_state: MemberState) -> Result<()> {
-        self.store.save_member_state(&member_state).context("keep what this member remembers")?;
+        self.store.save_member_state(&member_state).context("save the member state")?;
         self.member_state = member_state;
         Ok(())
     }
@@ -145,7 +144,7 @@ impl SupervisorRuntime {
         let (pid, mode) = (child.id(), format!("{:?}", options.mode));
         log::info("mariadbd.started", &[("pid", &pid), ("mode", &mode)]);
         self.journal.record_event("mariadbd.started", json!({ "mode": options.mode, "position": options.position }));
-        // Watched from the first moment, whatever fails from here on.
+        // Watch the child right away, so that it stays supervised even if a later step fails.
         let child =
             ChildHandle::from_child(child, self.events.clone()).inspect_err(|_| mariadbd::kill_process_group(pid))?;
         let process_id = child.process().process_id();
@@ -163,30 +162,43 @@ impl SupervisorRuntime {
     fn log_transition_event(&self, event: &TransitionLogEvent) {
         match event {
             TransitionLogEvent::FirstBootstrap(proof) => {
-                self.journal.record_event("bootstrap.begun", json!({ "proof": proof.to_string() }));
+                self.journal.record_event("bootstrap.started", json!({ "proof": proof.to_string() }));
             }
-            TransitionLogEvent::QuarantineRequired(allowed) => log::warn("data.to_be_kept", &[("why", allowed)]),
+            TransitionLogEvent::QuarantineRequired(allowed) => {
+                log::warn("data.quarantine_planned", &[("reason", allowed)])
+            }
             TransitionLogEvent::DonorsRestricted(donors) => self.log_donor_choice(donors),
             TransitionLogEvent::StateRebuilt { read_error, from_previous_copy } => {
-                log::warn("memory.mended", &[("damage", read_error), ("from_earlier", from_previous_copy)]);
-                self.journal
-                    .record_event("memory.mended", json!({ "damage": read_error, "from_earlier": from_previous_copy }));
+                log::warn("state.rebuilt", &[("read_error", read_error), ("from_previous_copy", from_previous_copy)]);
+                self.journal.record_event(
+                    "state.rebuilt",
+                    json!({ "read_error": read_error, "from_previous_copy": from_previous_copy }),
+                );
             }
             TransitionLogEvent::BootstrapIntentReceived(operation_id, intent) => {
-                self.journal.record_event("bootstrap.announced", json!({ "order": operation_id, "beginning": intent }));
+                self.journal.record_event(
+                    "bootstrap.intent_recorded",
+                    json!({ "operation_id": operation_id, "intent": intent }),
+                );
             }
             TransitionLogEvent::EpochPending(epoch) => {
-                self.journal.record_event("bootstrap.begun", json!({ "incarnation": epoch }))
+                self.journal.record_event("bootstrap.started", json!({ "epoch": epoch }))
             }
             TransitionLogEvent::ManualBootstrapRecorded(epoch) => {
                 let fields: [(&str, &dyn std::fmt::Display); 2] =
-                    [("began_at", &epoch.start_seqno), ("how", &epoch.proof)];
-                log::warn("bootstrap.by_hand", &fields);
-                self.journal.record_event("bootstrap.by_hand", json!({ "incarnation": epoch }));
+                    [("start_seqno", &epoch.start_seqno), ("proof", &epoch.proof)];
+                log::warn("bootstrap.manual", &fields);
+                self.journal.record_event("bootstrap.manual", json!({ "epoch": epoch }));
             }
             TransitionLogEvent::EpochHistoryReplaced { own, adopted } => {
-                log::warn("lineage.given_up", &[("why", &LogReason::ForeignEpochHistory)]);
-                self.journal.record_event("lineage.given_up", json!({ "own": own, "theirs": adopted }));
+                log::warn(
+                    "epoch_history.replaced",
+                    &[(
+                        "reason",
+                        &"this member was started manually and joined members with a different epoch history",
+                    )],
+                );
+                self.journal.record_event("epoch_history.replaced", json!({ "own": own, "adopted": adopted }));
             }
         }
     }
@@ -199,16 +211,16 @@ impl SupervisorRuntime {
             DonorSelection::Only(names) => log::warn("donor.chosen", &[("from", &name_list(names))]),
             DonorSelection::AllMissingTables(lacking) => {
                 let describe =
-                    |(member, tables): &(String, Vec<String>)| format!("{member} misses {}", tables.join(", "));
+                    |(member, tables): &(String, Vec<String>)| format!("{member} is missing {}", tables.join(", "));
                 let reason = lacking.iter().map(describe).collect::<Vec<_>>().join("; ");
-                log::warn("donor.not_whole", &[("why", &reason)]);
-                self.journal.record_event("donor.not_whole", json!({ "why": reason }));
+                log::warn("donor.incomplete", &[("reason", &reason)]);
+                self.journal.record_event("donor.incomplete", json!({ "reason": reason }));
             }
         }
     }
 }
 
-/// What cannot be written down is concluded at the next start; nothing waits for it.
+/// Logs a failure to persist state, for callers that must not block on it. The next start infers what was not saved.
 pub(super) fn log_persist_failure(e: anyhow::Error) {
-    log::error("memory.not_kept", &[("why", &format!("{e:#}"))]);
+    log::error("state.save_failed", &[("reason", &format!("{e:#}"))]);
 }

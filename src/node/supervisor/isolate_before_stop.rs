@@ -1,10 +1,11 @@
-//! Whoever alone has the state of its component leaves the others first, and ends then.
+//! Final probe before a stop. If this member is the only one in its component with complete state, it isolates itself
+//! from the joiners before it shuts down.
 //!
-//! Galera lets those that were still to receive their state go on as a primary component without any ("No node with
-//! complete state"). The first older member that reaches them lends them its own, and serves clients behind all that
-//! was committed here ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`). So this member outweighs them before it cuts
-//! itself off: it stays primary, alone, and they do not. An arbitrator's state does not count: it has no data, and may
-//! leave at the same moment.
+//! Otherwise Galera lets the joiners continue as a primary component without any data ("No node with complete state").
+//! The first outdated member that reaches them then donates its state, and serves clients without the transactions that
+//! were committed here ("Partial re-merge", `gcs/src/gcs_state_msg.cpp`). To prevent that, this member raises its
+//! `pc.weight` above theirs and then sets `gmcast.isolate`: it stays primary on its own, and the joiners become
+//! non-primary. An arbitrator does not count as having state: it has no data, and may be leaving at the same time.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -17,37 +18,34 @@ use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::files::{remove_durably, write_atomically};
-use host::log_reason::LogReason;
 use host::sql::SqlProber;
 use host::{log, mariadbd};
 use protocol::rules::leave::should_isolate_before_stop;
 use protocol::types::observation::SqlProbe;
 use protocol::types::process::ProcessId;
 
-/// How long the others may take to notice: Galera suspects a silent member after 5 s, and gives it up after 15 s.
+/// Time allowed for the isolation to take effect. Galera suspects a silent member after 5 s and evicts it after 15 s.
 const ISOLATION_TIMEOUT: Duration = Duration::from_secs(20);
-/// Pause between two looks at that.
 const ISOLATION_POLL_INTERVAL: Duration = Duration::from_millis(200);
-/// More than all others together: the most that one member can count in a quorum.
+/// Galera's maximum quorum weight, which outweighs all other members together.
 const MAX_PC_WEIGHT: &str = "pc.weight=255";
-/// What each member counts otherwise; no property sets it.
+/// Galera's default quorum weight. No job property overrides it.
 const DEFAULT_PC_WEIGHT: &str = "pc.weight=1";
 
-/// How far the last look before a stop has come, for whoever waits for it.
+/// Flags shared between the thread that runs the final probe before a stop and the event loop that waits for it.
 #[derive(Debug, Default)]
 pub(super) struct FinalProbeProgress {
-    /// It asks the other members.
     polling_peers: AtomicBool,
-    /// The log says that it has to leave them first.
+    /// The error log indicates that this member will have to isolate itself.
     isolation_expected: AtomicBool,
-    /// It leaves them first.
     isolating: AtomicBool,
-    /// Nobody waits for it any more.
+    /// The event loop has stopped waiting for the probe.
     cancelled: AtomicBool,
 }
 
 impl FinalProbeProgress {
-    /// How long it may take more than a look at the own server, where a member is asked for `ask` at most.
+    /// Returns the time to add to the final probe's timeout for the peer polling and isolation it has started or
+    /// expects. `agent_timeout` is the timeout of one request to a peer's agent.
     pub(super) fn extra_timeout(&self, agent_timeout: Duration) -> Duration {
         let poll_time = if self.polling_peers.load(Ordering::Relaxed) { 2 * agent_timeout } else { Duration::ZERO };
         let isolation_waits =
@@ -55,33 +53,34 @@ impl FinalProbeProgress {
         poll_time + isolation_waits * ISOLATION_TIMEOUT
     }
 
-    /// Whether it has left the others, or is about to.
+    /// Returns true if this member has isolated itself from its peers, or is about to.
     pub(super) fn is_isolating(&self) -> bool {
         self.isolating.load(Ordering::Relaxed)
     }
 
-    /// It is waited for no longer: SIGTERM is sent.
+    /// Tells the probe thread not to start an isolation, because the stop signal is being sent.
     pub(super) fn cancel(&self) {
         self.cancelled.store(true, Ordering::Relaxed);
     }
 }
 
-/// The last look before a stop.
+/// The last wsrep probe before `mariadbd` is stopped, including the isolation from joiners if that is needed.
 pub(super) struct FinalProbe {
     pub(super) config: Arc<MemberConfig>,
     pub(super) sql_prober: Arc<SqlProber>,
     pub(super) process: ProcessId,
-    /// Where the error log's lines of this life begin.
+    /// Byte offset in the error log at which this `mariadbd` run starts.
     pub(super) log_offset: u64,
-    /// What it said at the look before: for a log whose last shift is rotated away, and a server that is slow now.
+    /// Result of the previous wsrep probe. Used if the last state shift was rotated out of the error log, or if the
+    /// server is now too slow to answer.
     pub(super) previous_wsrep: Option<WsrepStatus>,
     pub(super) progress: Arc<FinalProbeProgress>,
 }
 
 impl FinalProbe {
-    /// What is met, once the others are left that have to be left first.
+    /// Probes `mariadbd`, isolates it if only joiners would remain in its component, and returns the last probe result.
     pub(super) fn run(&self) -> (SqlProbe, Option<WsrepStatus>) {
-        // Where the log tells so, a server that is slow to answer is no reason to leave the joiners behind.
+        // Consult the error log too, so that the isolation is not skipped just because SQL is slow to answer.
         let log = mariadbd::read_error_log_from(&self.config, self.log_offset);
         let had_state = self.previous_wsrep.as_ref().is_some_and(|w| w.local_state.has_complete_state());
         let only_copy = last_shift_has_complete_state(&log).unwrap_or(had_state)
@@ -97,7 +96,8 @@ impl FinalProbe {
             return (probe, wsrep);
         }
         self.progress.isolating.store(true, Ordering::Relaxed);
-        log::info("leave.alone", &[("why", &LogReason::OnlyJoinersRemain)]);
+        let reason = "no other member of the component has the data yet, and they would stay primary without it";
+        log::info("leave.isolated", &[("reason", &reason)]);
         let deadline = Instant::now() + ISOLATION_TIMEOUT;
         let isolated = self.isolate_with_retries(deadline, arbitrators);
         loop {
@@ -110,8 +110,8 @@ impl FinalProbe {
         }
     }
 
-    /// Tries until the others are left: Galera refuses it while its view changes, and answers late while a member is
-    /// silent.
+    /// Retries the isolation until `deadline`, and returns whether the member was isolated. Galera refuses the settings
+    /// during a view change, and answers slowly while a member is unresponsive.
     fn isolate_with_retries(&self, deadline: Instant, arbitrators: u32) -> bool {
         let mut last_logged = String::new();
         loop {
@@ -120,30 +120,32 @@ impl FinalProbe {
                 Err(e) => e.to_string(),
             };
             if Instant::now() >= deadline {
-                log::error("leave.not_alone", &[("why", &reason)]);
+                log::error("leave.isolate_failed", &[("reason", &reason)]);
                 return false;
             }
             if last_logged != reason {
-                log::warn("leave.tried_again", &[("why", &reason)]);
+                log::warn("leave.retried", &[("reason", &reason)]);
                 last_logged = reason;
             }
             std::thread::sleep(ISOLATION_POLL_INTERVAL);
         }
     }
 
-    /// Whether the others are left; not where one of them has got its state meanwhile.
+    /// Raises `pc.weight` and sets `gmcast.isolate`. Returns false, with the weight restored, if another member has
+    /// received its state in the meantime.
     fn try_isolate(&self, arbitrators: u32) -> mysql::Result<bool> {
         let marker = isolation_marker_path(&self.config.paths.run_dir);
-        // Only a supervisor that comes after this one needs it.
-        let warn_on_error =
-            |result: Result<()>| result.unwrap_or_else(|e| log::warn("leave.not_kept", &[("why", &format!("{e:#}"))]));
+        // A failure is not fatal: the marker only matters to a later supervisor that adopts this process.
+        let warn_on_error = |result: Result<()>| {
+            result.unwrap_or_else(|e| log::warn("leave.marker_write_failed", &[("reason", &format!("{e:#}"))]))
+        };
         warn_on_error(
             serde_json::to_vec(&self.process)
                 .map_err(Into::into)
                 .and_then(|json| write_atomically(&marker, &json, 0o640)),
         );
         self.set_provider_option(MAX_PC_WEIGHT)?;
-        // One of them may have got its state meanwhile.
+        // Check again: a joiner may have completed its state transfer in the meantime.
         let only_copy = self.log_shows_only_complete_state(arbitrators);
         if only_copy.unwrap_or_else(|| self.should_isolate(only_copy)) {
             self.set_provider_option("gmcast.isolate=1")?;
@@ -174,17 +176,17 @@ impl FinalProbe {
     }
 }
 
-/// How many arbitrators are known to be in its view.
+/// Returns the number of arbitrators in the current view, or 0 if that is unknown.
 fn arbitrator_count(wsrep: Option<&WsrepStatus>) -> u32 {
     wsrep.filter(|w| w.is_address_list_current()).map_or(0, WsrepStatus::arbitrator_count)
 }
 
-/// Whether this process has left the others in order to end, and its supervisor died before it did.
+/// Returns true if a previous supervisor isolated this `mariadbd` for a shutdown and died before stopping it.
 pub(super) fn was_isolated_for_shutdown(run_dir: &Path, process: ProcessId) -> bool {
     let contents = std::fs::read(isolation_marker_path(run_dir)).ok();
     contents.and_then(|marker| serde_json::from_slice::<ProcessId>(&marker).ok()) == Some(process)
 }
 
 fn isolation_marker_path(run_dir: &Path) -> PathBuf {
-    run_dir.join("leaves-alone")
+    run_dir.join("isolate-before-stop")
 }

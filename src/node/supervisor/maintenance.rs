@@ -1,4 +1,5 @@
-//! What this supervisor hears of maintenance. What is allowed then is answered in [`crate::cluster::maintenance`].
+//! Tracks maintenance mode and maintenance overrides for the supervisor. [`protocol::maintenance`] decides which
+//! actions are allowed during maintenance.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -17,24 +18,26 @@ use protocol::types::observation::PeerStatus;
 use serde_json::json;
 
 use super::SupervisorRuntime;
-use super::reply_message::SupervisorReplyMessage;
 
-/// BOSH's pre-start leaves word here that BOSH starts this member. monit runs no pre-start, nor does a reboot.
+/// Path of the marker file with which `pre-start` signals that BOSH is starting this member. A monit restart or a
+/// reboot does not run `pre-start`.
 fn bosh_start_marker_path(run_dir: &Path) -> PathBuf {
     run_dir.join("started-by-bosh")
 }
 
-/// BOSH is about to start this member, on behalf of a person who named it.
+/// Records that BOSH is about to start this member. That counts as an operator's request, so the next supervisor may
+/// start `mariadbd` in maintenance mode.
 pub fn write_bosh_start_marker(run_dir: &Path) -> Result<()> {
     write_atomically(&bosh_start_marker_path(run_dir), b"", 0o640)
 }
 
-/// For a supervisor that begins; the word that BOSH left is good for one.
+/// Creates the maintenance gate for a new supervisor. Consumes the marker left by `pre-start`, if any, and grants a
+/// maintenance override for it.
 pub(super) fn initial_maintenance_gate(run_dir: &Path) -> MaintenanceGate {
     let (marker, mut gate) = (bosh_start_marker_path(run_dir), MaintenanceGate::default());
-    // A mark that cannot be removed would be good for more than one start.
+    // Ignore a marker that cannot be removed: it would be valid for more than one start.
     if marker.exists() && remove_durably(&marker).is_ok() {
-        gate.grant_override("BOSH's start", Instant::now() + MAX_OVERRIDE_DURATION);
+        gate.grant_override("BOSH start", Instant::now() + MAX_OVERRIDE_DURATION);
     }
     gate
 }
@@ -44,7 +47,8 @@ impl SupervisorRuntime {
         self.store.load_maintenance(unix_time_secs(), &self.config.cluster)
     }
 
-    /// Another look at the others, or at itself where nobody is asked: is this member in maintenance?
+    /// Re-evaluates whether this member is in maintenance mode, from its local record and the peers' `statuses` (empty
+    /// if the peers were not polled).
     pub(super) fn update_maintenance_gate(&mut self, statuses: &[PeerStatus]) {
         let mut maintenance =
             ClusterMaintenance::from_observations(statuses.iter().filter_map(PeerStatus::observation));
@@ -52,7 +56,8 @@ impl SupervisorRuntime {
         self.maintenance_gate.on_poll(maintenance.active_for_member(&self.local_member.name).is_some());
     }
 
-    /// The maintenance for which no order is obeyed now, if so.
+    /// Returns the active maintenance that makes the supervisor refuse a coordinator's commands, or `None` if there is
+    /// none or an override applies.
     pub(super) fn maintenance_blocking_requests(&self) -> Option<ActiveMaintenance> {
         let initiator = if self.maintenance_gate.status(Instant::now()).override_owner.is_some() {
             ActionInitiator::Operator
@@ -68,10 +73,10 @@ impl SupervisorRuntime {
         .err()
     }
 
-    /// A person lets this member start, or obey, although maintenance is on.
+    /// Handles an operator's request to let this member start, or accept commands, despite maintenance mode.
     pub(super) fn grant_maintenance_override(&mut self, operator: &str, reason: &str, seconds: u64) -> ControlReply {
         if operator.trim().is_empty() || reason.trim().is_empty() {
-            return ControlReply::refused("by and reason: expected some words, found none");
+            return ControlReply::refused("the owner and the reason must not be empty");
         }
         let duration = Duration::from_secs(seconds);
         if duration.is_zero() || duration > MAX_OVERRIDE_DURATION {
@@ -80,14 +85,14 @@ impl SupervisorRuntime {
                 MAX_OVERRIDE_DURATION.as_secs()
             ));
         }
-        log::warn("maintenance.permit", &[("by", &operator), ("reason", &reason), ("seconds", &seconds)]);
+        log::warn("maintenance.override", &[("owner", &operator), ("reason", &reason), ("seconds", &seconds)]);
         self.journal
-            .record_event("maintenance.permit", json!({ "by": operator, "reason": reason, "seconds": seconds }));
+            .record_event("maintenance.override", json!({ "owner": operator, "reason": reason, "seconds": seconds }));
         self.maintenance_gate.grant_override(operator, Instant::now() + duration);
-        ControlReply::done(SupervisorReplyMessage::OverrideGranted(&self.local_member.name))
+        ControlReply::done(format!("{} may start once, even in maintenance mode", self.local_member.name))
     }
 
-    /// The same where a person acts on this very member.
+    /// Grants a maintenance override of maximum duration, for an operator command that acts directly on this member.
     pub(super) fn grant_local_maintenance_override(&mut self, operator: &str) {
         self.maintenance_gate.grant_override(operator, Instant::now() + MAX_OVERRIDE_DURATION);
     }
@@ -102,8 +107,8 @@ mod tests {
     fn bosh_start_marker_is_valid_for_one_start() {
         let dir = tempfile::tempdir().unwrap();
         let has_override = || initial_maintenance_gate(dir.path()).status(Instant::now()).override_owner.is_some();
-        assert!(!has_override(), "monit starts it");
+        assert!(!has_override(), "started by monit");
         write_bosh_start_marker(dir.path()).unwrap();
-        assert_eq!([has_override(), has_override()], [true, false], "BOSH does, then monit again");
+        assert_eq!([has_override(), has_override()], [true, false], "started by BOSH, then by monit");
     }
 }

@@ -1,18 +1,34 @@
-//! The supervisor: what `galera-start` is. One thread owns everything and takes events in turn; slow
-//! things run on threads of their own and come back as events.
+//! The supervisor (`galera-start`), which starts, watches and stops this member's `mariadbd`.
+//!
+//! A single thread owns all state and handles one event at a time. Slow work runs on background threads, which report
+//! back with an event. The supervisor publishes its progress as a [`SupervisorPhase`]:
 //!
 //! ```text
-//!            +--------------------------- hold -------------------------+
-//!            v                                                          |
-//! Preparing -> Recovering -> Waiting --decide--> Starting -> Serving    |
-//!                  ^            |  ^               |   |        |       |
-//!                  |            |  +----- given up ----+--------+       |
-//!                  |            v                  |            |       |
-//!                  +---------- Held <- Stopping <--+------------+-- stop by order
-//!                                          |
-//!                                          +-> end: SIGTERM, drain
-//! mariadbd dies by itself in Starting or Serving -> end with its status: monit decides
+//! Preparing <--------------------------------------+
+//!     |                                            | data directory quarantined,
+//!     v                                            | abandoned or replaced
+//! RecoveringPosition ---> Waiting <---> Fenced ----+ (from either phase)
+//!     ^                      |            |
+//!     |       start decision |            | coordinator's start command
+//!     |                      v            |
+//!     |                   Starting <------+
+//!     |                      |   \
+//!     |                      |    +--- SQL opens ---> Serving
+//!     |                      v                           |
+//!     +------------------ Stopping <---------------------+
+//!       start aborted, or    |
+//!       stop command         +--- SIGTERM or drain ---> supervisor exits
 //! ```
+//!
+//! A `mariadbd` that is already running is adopted, and enters the diagram at `Starting`. If `mariadbd` exits
+//! unexpectedly, the supervisor exits with the same status, and monit decides whether to restart it.
+//!
+//! - Lifecycle: `stopped`, `running`, `post_sync` and `shutdown` drive the phases, `child` watches the process, and
+//!   `executor` applies the effects of the pure transitions.
+//! - Probes: `startup_probe`, `donor_probe`, `isolate_before_stop`.
+//! - Control socket: `request` queues requests, and `rpc` handles them.
+//! - Data directory: `quarantine`, `replace_data`, `sst_fsync`.
+//! - Other duties: `auto_bootstrap`, `maintenance`, `cert_reload`.
 
 mod auto_bootstrap;
 mod cert_reload;
@@ -24,7 +40,6 @@ mod maintenance;
 mod post_sync;
 mod quarantine;
 mod replace_data;
-pub mod reply_message;
 mod request;
 mod rpc;
 mod running;
@@ -47,7 +62,6 @@ use host::config::MemberConfig;
 use host::control_socket::{self, ControlReply, ControlRequest};
 use host::datadir::DataDir;
 use host::journal::Journal;
-use host::log_reason::LogReason;
 use host::mariadbd::ProgressCounter;
 use host::processes::find_mariadbd;
 use host::state_store::StateStore;
@@ -74,60 +88,59 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, Un
 use self::child::{ChildExit, ChildHandle};
 pub use self::maintenance::write_bosh_start_marker;
 use self::post_sync::OriginFindings;
-use self::reply_message::SupervisorReplyMessage;
 use self::request::QueuedRequest;
 use self::running::RunningServer;
 use self::sst_fsync::SstFsyncTracker;
 use crate::coordinator::{BootstrapExitReport, IncidentRecorder};
 
-/// How often the loop looks at what it has begun and only waits for: a stop, a look at the data.
+/// Event loop wakeup interval in stages that have no timer of their own, such as a stop or a position recovery.
 const TICK_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a request may wait for its answer; whoever asked waits a little longer.
+/// Time that a control socket request may wait for its reply. The client's own timeout is slightly longer.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(4);
-/// A leave that is asked for may take a day at most: whatever is added to a moment is still one.
+/// Upper limit for the timeout in a shutdown request, so that adding it to an `Instant` cannot overflow.
 const MAX_LEAVE_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
 
-/// What the loop is told.
+/// Input to the supervisor's event loop.
 enum SupervisorEvent {
     /// SIGTERM or SIGINT.
     Terminate,
-    /// A request over the socket.
     Request(QueuedRequest),
-    /// The data directory is there.
     DatadirPrepared(Result<()>),
-    /// Where the member stands.
     PositionRecovered(DatadirInspection),
-    /// Data that may be nowhere else was set aside, or could not be.
+    /// The data directory was quarantined at the returned path, or the quarantine failed.
     QuarantineFinished(Result<PathBuf>),
-    /// What the peers' agents say.
     PeersPolled(Vec<PeerStatus>),
-    /// What a fresh connection met.
+    /// Result of probing `mariadbd` over a new SQL connection.
     SqlProbed(SqlProbe, Option<Box<WsrepStatus>>),
-    /// The work that follows the first Synced of this life ended.
+    /// The task that determines how the primary component was formed has finished. It runs once the member is Synced.
     OriginResolved(Box<OriginFindings>),
-    /// What came of work for this process of `mariadbd`.
+    /// Result of a background task for the `mariadbd` with this PID. Dropped if that process is no longer running.
     ForServerPid(i32, Box<SupervisorEvent>),
-    /// What its life is told as it is.
+    /// An event to forward unchanged to the state machine of the running server.
     Running(RunningEvent),
-    /// The last look before a stop: quorum may have been lost since the one before.
+    /// Result of the last probe before a stop. Quorum may have been lost since the previous probe.
     FinalProbeFinished(SqlProbe, Option<Box<WsrepStatus>>),
-    /// The clients of a leaving member are gone, or so many are left at the end of their time.
-    ClientsDrained { remaining: Option<u64> },
-    /// What this copy brought is on disk, after so long.
-    SstFsyncFinished { generation: u64, result: Result<Duration> },
-    /// `mariadbd` is gone.
+    /// The client drain before a shutdown has ended. `remaining` is the number of connections still open, or `None` if
+    /// they could not be counted.
+    ClientsDrained {
+        remaining: Option<u64>,
+    },
+    /// The fsync of the data received by SST number `generation` has finished. `result` holds the time it took.
+    SstFsyncFinished {
+        generation: u64,
+        result: Result<Duration>,
+    },
     ServerExited(ChildExit),
-    /// A recovery of the cluster that this member led is over.
     AutoBootstrapFinished(Result<BootstrapExitReport>),
 }
 
-/// What the supervisor is doing, with what belongs to it.
+/// The supervisor's current stage, with the data that exists only in that stage. Published as a [`SupervisorPhase`].
 enum SupervisorStage {
     PreparingDatadir,
     RecoveringPosition,
-    /// Asks the peers and decides.
+    /// `mariadbd` is stopped, and the supervisor polls the peers to decide how to start it.
     Waiting {
-        /// The data as it was after the last round, where that took long to find.
+        /// Data directory fingerprint from the previous poll, kept if it was slow to compute.
         cached_fingerprint: Option<DatadirFingerprint>,
         detail: String,
         join_refusal: Option<String>,
@@ -139,51 +152,50 @@ enum SupervisorStage {
 struct StoppingServer {
     child: ChildHandle,
     start_mode: StartMode,
-    /// Where the error log's lines of this life begin.
+    /// Byte offset in the error log at which this `mariadbd` run starts.
     log_offset: u64,
     reason: StopReason,
     watchdog: ShutdownWatchdog,
-    /// A saved view that Galera removes on its way out, and that is put back.
+    /// Contents of `gvwstate.dat`, which Galera deletes during a graceful shutdown and the supervisor then writes back.
     preserved_gvwstate: Option<String>,
     remaining_component: RemainingComponent,
 }
 
-/// The supervisor of one member.
+/// All state of a member's supervisor. Owned by the event loop thread.
 pub struct SupervisorRuntime {
     config: Arc<MemberConfig>,
     incident_recorder: &'static dyn IncidentRecorder,
     local_member: Member,
     store: StateStore,
-    /// What is on disk of it; this is its only writer.
+    /// In-memory copy of the persisted member state. The supervisor is the file's only writer.
     member_state: MemberState,
-    /// What was there before the last change, where that one cannot be read.
+    /// The previous version of the member state file. Loaded only if the current version is unreadable.
     previous_member_state: Option<MemberState>,
     journal: Journal,
     datadir: DataDir,
     stage: SupervisorStage,
     phase_started_at: Instant,
-    /// What is due while `mariadbd` is down.
+    /// State machine that schedules polls and retries while `mariadbd` is stopped.
     stopped_state: StoppedState,
     position_status: PositionStatus,
-    /// What its disk lost of what this member had, when the position was found.
+    /// Set if position recovery found the data behind a position that this member had reached earlier.
     position_regression: Option<PositionRegression>,
-    /// Tables without a file of their own, when the position was found.
+    /// Tables whose data file was missing at the last position recovery.
     missing_tables: Vec<String>,
-    /// `grastate.dat` as it was when the position was found.
+    /// Contents of `grastate.dat` at the last position recovery, used to detect external changes.
     grastate_at_recovery: FileState<Grastate>,
     fence: Option<ActiveFence>,
-    /// Whether the others are asked for what they have applied, since this member may only wait for that.
+    /// Whether the next poll asks the peers for a causal read. Set when this member appears to be ahead of the cluster,
+    /// which may just be lagging in applying transactions.
     poll_with_causal_read: bool,
-    /// What full copies brought, and whether it is on disk.
     sst_fsync: SstFsyncTracker,
-    /// The recoveries of the cluster that this member leads.
     auto_bootstrap_attempts: AutoBootstrapAttempts,
     maintenance_gate: MaintenanceGate,
     progress: Arc<ProgressCounter>,
     events: Sender<SupervisorEvent>,
 }
 
-/// Runs until `mariadbd` ends or somebody asks it to stop.
+/// Runs the supervisor until `mariadbd` exits unexpectedly or a shutdown is requested.
 pub fn run(config: MemberConfig, incident_recorder: &'static dyn IncidentRecorder) -> Result<ProgramExit> {
     let (events, inbox) = channel();
     let signal_events = events.clone();
@@ -204,8 +216,8 @@ impl SupervisorRuntime {
         let local_member = config.self_and_peers()?.0.clone();
         let store = StateStore::in_dir(&config.paths.state_dir);
         let fence = store.load_active_fence(&BootInstant::now()).unwrap_or_else(|e| {
-            // A fence that cannot be read is taken for closed, for some time.
-            log::error("hold.unreadable", &[("why", &format!("{e:#}"))]);
+            // Fail safe: treat an unreadable fence file as an active fence, for a limited time.
+            log::error("fence.unreadable", &[("reason", &format!("{e:#}"))]);
             Some(rpc::fence_for_unreadable_file())
         });
         let member_state = store.load_member_state();
@@ -246,7 +258,7 @@ impl SupervisorRuntime {
         let events = self.events.clone();
         control_socket::spawn_server(&self.config.paths.run_dir, move |request| {
             let (queued, waiter) = request::request_channel(request);
-            // One that is not taken is dropped, and whoever waits for it is told so.
+            // If the event loop has exited, the request is dropped and the waiter reports the shutdown.
             let _ = events.send(SupervisorEvent::Request(queued));
             waiter.wait_for_reply(REPLY_TIMEOUT)
         })
@@ -274,7 +286,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// When the loop has something to do, if nothing happens before.
+    /// Returns the next deadline of the event loop: the current stage's next timer, or the fence's expiry if earlier.
     fn next_wakeup(&self) -> Instant {
         let stage_wakeup = match &self.stage {
             SupervisorStage::Waiting { .. } => self.stopped_state.next_wakeup(self.stopped_context()),
@@ -284,12 +296,14 @@ impl SupervisorRuntime {
         self.fence.iter().map(ActiveFence::expires_at).fold(stage_wakeup, Instant::min)
     }
 
-    /// Something could not be done: a disk that is full or takes no write, a program that cannot be started. A
-    /// supervisor that ended for that would be begun again by monit without end, and nobody could hold it or ask it
-    /// why. What runs goes on; where nothing runs, it is told and tried again.
+    /// Handles a local error, such as a full or read-only disk or a program that cannot be started.
+    ///
+    /// The supervisor does not exit unless it was asked to stop: monit would restart it endlessly, and it could be
+    /// neither fenced nor queried. A running `mariadbd` keeps running. Otherwise the error is published in the status
+    /// and the step is retried.
     fn handle_error(&mut self, error: &anyhow::Error) -> Option<ProgramExit> {
         let reason = format!("{error:#}");
-        log::error("failed", &[("phase", &format!("{:?}", self.phase())), ("why", &reason)]);
+        log::error("failed", &[("phase", &format!("{:?}", self.phase())), ("reason", &reason)]);
         match &self.stage {
             SupervisorStage::Running(_) | SupervisorStage::Stopping(_) => None,
             SupervisorStage::PreparingDatadir
@@ -302,7 +316,7 @@ impl SupervisorRuntime {
             SupervisorStage::PreparingDatadir
             | SupervisorStage::RecoveringPosition
             | SupervisorStage::Waiting { .. } => {
-                // Where it stands is as true as before, if it was known already.
+                // In the waiting stage the position has already been recovered, and stays valid.
                 if !matches!(self.stage, SupervisorStage::Waiting { .. }) {
                     self.set_position_status(PositionStatus::unknown(UnknownPositionReason::RecoveryFailed, &reason));
                 }
@@ -320,7 +334,7 @@ impl SupervisorRuntime {
             }
             SupervisorEvent::Request(queued) => self.on_request(queued),
             SupervisorEvent::DatadirPrepared(result) => {
-                result.context("initialise the data directory")?;
+                result.context("initialize the data directory")?;
                 if self.is_stop_requested() {
                     return Ok(Some(ProgramExit::Done));
                 }
@@ -359,7 +373,7 @@ impl SupervisorRuntime {
 
     fn on_request(&mut self, queued: QueuedRequest) -> Result<Option<ProgramExit>> {
         let Some((request, reply)) = queued.claim() else {
-            log::warn("request.withdrawn", &[("why", &LogReason::RequestExpired)]);
+            log::warn("request.canceled", &[("reason", &"timed out in the queue; the client was notified")]);
             return Ok(None);
         };
         let (answer, exit) = match request {
@@ -367,15 +381,15 @@ impl SupervisorRuntime {
                 let already_stopped =
                     self.begin_leave(Duration::from_secs(timeout_secs).min(MAX_LEAVE_TIMEOUT), &reason)?;
                 let answer = if already_stopped {
-                    ControlReply::done(SupervisorReplyMessage::ServerDown)
+                    ControlReply::done("mariadbd is not running")
                 } else {
-                    ControlReply::in_progress(SupervisorReplyMessage::StoppingServer)
+                    ControlReply::in_progress("stopping mariadbd")
                 };
                 (answer, already_stopped.then_some(ProgramExit::Done))
             }
             request => (self.handle_request(request), None),
         };
-        // Whoever asked may have gone away meanwhile.
+        // The client may have disconnected in the meantime.
         let _ = reply.send(answer);
         Ok(exit)
     }
@@ -397,14 +411,14 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// Whether this member is held, and not let go by its order.
+    /// Returns true if this member is fenced and the fence's owner has not allowed it to start.
     fn is_start_fenced(&self) -> bool {
         self.fence.as_ref().is_some_and(|active| !active.fence.start_allowed)
     }
 
     fn set_stage(&mut self, stage: SupervisorStage) {
         if matches!(stage, SupervisorStage::Running(_)) {
-            // What was found before is not true of what this life leaves behind.
+            // The recovered position is out of date as soon as `mariadbd` runs.
             self.position_status = PositionStatus::unknown(
                 UnknownPositionReason::NotRecoveredYet,
                 UnknownPositionDetail::ServerRanSinceRecovery,
@@ -435,7 +449,7 @@ impl SupervisorRuntime {
             SupervisorStage::RecoveringPosition => SupervisorActivity::RecoveringPosition,
             SupervisorStage::Waiting { detail, .. } => match self.current_fence().filter(|_| self.is_start_fenced()) {
                 Some(Fence { owner, ttl_secs: remaining_secs, reason, .. }) => {
-                    SupervisorActivity::Fenced { owner: owner, remaining_secs, reason }
+                    SupervisorActivity::Fenced { owner, remaining_secs, reason }
                 }
                 None => return detail.clone(),
             },
@@ -445,7 +459,7 @@ impl SupervisorRuntime {
         activity.to_string()
     }
 
-    /// What the supervisor publishes.
+    /// Builds the status that the supervisor publishes over its control socket.
     fn status(&self) -> SupervisorStatus {
         let child = match &self.stage {
             SupervisorStage::Running(running) => Some((&running.child, running.state.start_mode)),
@@ -494,7 +508,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// How often the running start came further.
+    /// Returns a counter that increases whenever the server's startup or system table upgrade makes progress.
     fn startup_progress_count(&self) -> u64 {
         match &self.stage {
             SupervisorStage::Running(running) => {
@@ -504,7 +518,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// What this member's agent would report of a stopped member.
+    /// Builds the observation that this member's agent would report with `mariadbd` stopped.
     fn observe_stopped_self(&self) -> Observation {
         self.observe_self_with((SqlProbe::Closed { reason: "mariadbd is down".into() }, None))
     }
@@ -516,7 +530,7 @@ impl SupervisorRuntime {
             SupervisorPoll::Present(Box::new(self.status())),
             sql,
         );
-        // As its agent tells it to the others, so that all choose alike.
+        // Include the crash history as the agent does, so that all members choose from the same facts.
         Observation { crashes: self.journal.crash_history(clock::now()).0, ..observation }
     }
 

@@ -1,4 +1,5 @@
-//! What follows Synced: databases and users, the lineage, and what is remembered of the view.
+//! Work that follows reaching Synced: recording the epoch history and the current view, upgrading the system tables,
+//! and seeding databases and users.
 
 use std::sync::Arc;
 
@@ -23,22 +24,23 @@ use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use super::executor::new_epoch_stamp;
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
-/// What was found out once Synced.
+/// Facts about the primary component, collected in the background once this member is Synced.
 pub(super) struct OriginFindings {
     conf_id: Option<u64>,
-    /// The view on disk that all of this is about.
+    /// ID of the view in `gvwstate.dat` when the collection started. The findings are discarded if it has changed
+    /// since.
     view: Option<ViewId>,
-    /// How this component came about.
     origin: PrimaryOrigin,
-    /// Who is in the component now.
+    /// Current members of the primary component.
     members: Vec<MemberId>,
-    /// The view of which all that came before it is applied here, and where this member stood then, if that could be
-    /// seen.
+    /// A view whose preceding transactions are all applied on this member, with the position at that time. `None` if
+    /// that could not be confirmed.
     apply_checkpoint: Option<ApplyCheckpoint>,
 }
 
 impl SupervisorRuntime {
-    /// What follows Synced: the lineage of the others.
+    /// Polls all members in the background to determine how the primary component was formed and which epoch history
+    /// applies.
     pub(super) fn start_origin_resolution(&self) {
         let Some(wsrep) = self.running_server().and_then(|running| running.state.last_wsrep()) else { return };
         let datadir = self.datadir.clone();
@@ -48,8 +50,8 @@ impl SupervisorRuntime {
         );
         let (conf_id, view) = (wsrep.cluster_conf_id, own.disk.saved_view.content().map(SavedView::id));
         self.spawn_server_task(move |config, _| {
-            // Its own agent too, which looks anew for that: so proxies hear that it is Synced before a deployment goes
-            // on.
+            // Poll this member's own agent too. That refreshes its status, so the proxies see the member as Synced
+            // before a deploy moves on.
             let polled =
                 AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
             let peers = polled.into_iter().filter(|view| view.member.name != local_member.name);
@@ -86,8 +88,9 @@ impl SupervisorRuntime {
         if view.as_ref().map(SavedView::id) != findings.view {
             return Ok(PostSyncResult::ViewOutdated);
         }
-        // A joiner changes no view when it is Synced, and by then may have acknowledged what nobody else knows it
-        // could. Nor is it known what is applied while a DDL is under way.
+        // The findings are incomplete, and must be collected again, in two cases. A joiner becomes Synced without a
+        // view change, and may then acknowledge commits without the others knowing that it can. And the applied
+        // position is unknown while a DDL statement is running.
         let complete = findings.apply_checkpoint.is_some()
             && usize::try_from(wsrep.data_member_count()).is_ok_and(|size| findings.members.len() >= size);
         let snapshot = SyncedSnapshot {
@@ -111,12 +114,11 @@ impl SupervisorRuntime {
         Ok(PostSyncResult::OriginRecorded { conf_id: findings.conf_id, complete })
     }
 
-    /// Has databases and users made.
+    /// Creates the configured databases and users in the background.
     pub(super) fn start_seeding(&self) {
         self.spawn_server_task(|config, _| post_sync_event(PostSyncResult::Seeded, seed_databases(config)));
     }
 
-    /// Has the system tables upgraded.
     pub(super) fn start_system_table_upgrade(&self) {
         let Some(progress_count) = self.running_server().map(|running| Arc::clone(&running.upgrade_progress_count))
         else {
@@ -127,7 +129,7 @@ impl SupervisorRuntime {
         });
     }
 
-    /// What tells where this component began, if somebody began it by hand.
+    /// Collects evidence of the position at which the component was bootstrapped manually. Empty for any other origin.
     fn manual_bootstrap_evidence(
         &self,
         origin: &PrimaryOrigin,
@@ -144,7 +146,8 @@ impl SupervisorRuntime {
         }
     }
 
-    /// A person may have put it back meanwhile, and the others see what lies on the disk.
+    /// Reloads the member state if it was unreadable. An operator may have restored the file, and the peers see what is
+    /// on disk.
     pub(super) fn reload_state_if_unreadable(&mut self) {
         if self.member_state.read_error.is_some() {
             self.member_state = self.store.load_member_state();
@@ -154,10 +157,12 @@ impl SupervisorRuntime {
     }
 }
 
-/// Whether all that came before the view on disk is applied here. Galera writes the file the moment that the group
-/// changes, and SQL may still tell of a view before; a causal read ends once all that was delivered is applied.
+/// Waits until every transaction that precedes the view in `gvwstate.dat` is applied, and returns that view with the
+/// resulting position. Returns `None` on any error.
 ///
-/// Where it stood before that was asked is no witness: with so much on its disk it has not caught up.
+/// Galera writes the file as soon as the membership changes, while SQL may still report an earlier view. A causal read
+/// returns only once everything delivered has been applied. The position must be read after it, because an earlier
+/// position does not prove that the member has caught up.
 fn take_apply_checkpoint(config: &MemberConfig, datadir: &DataDir) -> Option<ApplyCheckpoint> {
     let view: SavedView = datadir.inspect().saved_view.content().cloned()?;
     sql::wait_until_applied(&config.mariadb.socket, &config.mariadb.admin_user).ok()?;
@@ -172,7 +177,7 @@ fn post_sync_event<T>(variant: fn(Result<T, String>) -> PostSyncResult, result: 
 fn seed_databases(config: &MemberConfig) -> Result<Vec<String>> {
     let wanted: SeedConfig = config::load(&config.paths.seed_file)?;
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
-        .context("connect to seed")?;
+        .context("connect to mariadbd for seeding")?;
     let known = SeedMarker::load(&config.paths.state_dir, &config.paths.seed_file)?;
     let changed = seed::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
     known.mark_applied()?;

@@ -1,5 +1,4 @@
-//! Before a state transfer may overwrite data of which it is not known that the cluster has all of it, that data is set
-//! aside.
+//! Quarantines the data directory before a state transfer could overwrite commits that the cluster may not have.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,7 +17,8 @@ use serde_json::json;
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 impl SupervisorRuntime {
-    /// Sets the data aside; measuring it may take long. This member decides anew without it.
+    /// Quarantines the data directory on a background thread, because measuring its size can be slow. The supervisor
+    /// then makes a new start decision with an empty data directory.
     pub(super) fn start_quarantine(&mut self) {
         self.set_stage(SupervisorStage::PreparingDatadir);
         let (config, events) = (Arc::clone(&self.config), self.events.clone());
@@ -30,25 +30,26 @@ impl SupervisorRuntime {
         });
     }
 
-    /// The data is aside, and the member begins without any; or it stays, and why.
+    /// Continues with an empty data directory after a successful quarantine. After a failure, keeps the data and
+    /// publishes the error as the reason for refusing to join.
     pub(super) fn on_quarantine_finished(&mut self, result: Result<PathBuf>) -> Result<()> {
         match result {
             Ok(path) => {
-                log::warn("data.kept_aside", &[("position", &self.position_status), ("data", &path.display())]);
+                log::warn("data.quarantined", &[("position", &self.position_status), ("data", &path.display())]);
                 self.journal
-                    .record_event("data.kept_aside", json!({ "standing": self.position_status, "kept_as": path }));
+                    .record_event("data.quarantined", json!({ "position_status": self.position_status, "path": path }));
                 self.update_state(MemberState::forget_local_data)?;
                 self.reset_position_and_prepare();
             }
             Err(e) => {
                 let reason = format!("{e:#}");
                 self.enter_waiting_stage(&SupervisorActivity::QuarantineFailed(reason.clone()));
-                // A person makes room; nothing else changes it.
+                // Back off: this only succeeds once an operator has freed disk space.
                 self.handle_stopped_event(StoppedEvent::LocalFailure);
                 if let SupervisorStage::Waiting { join_refusal, .. } = &mut self.stage {
                     *join_refusal = Some(reason.clone());
                 }
-                log::warn("data.not_kept", &[("why", &reason)]);
+                log::warn("data.quarantine_failed", &[("reason", &reason)]);
             }
         }
         Ok(())
@@ -57,7 +58,7 @@ impl SupervisorRuntime {
 
 fn quarantine_if_space_allows(datadir: &DataDir, free_bytes: u64) -> Result<PathBuf> {
     let data_bytes = datadir.size_bytes()?;
-    // A copy of the cluster's data is about as large as this one.
+    // The SST that follows needs about as much space as the current data.
     anyhow::ensure!(
         free_bytes > data_bytes + data_bytes / 10,
         DatadirRefusal::NoSpaceToQuarantine { data_bytes, free_bytes }

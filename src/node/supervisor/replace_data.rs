@@ -1,4 +1,5 @@
-//! A person gives this member's data up, or has restored data take its place.
+//! Operator requests that replace this member's data: abandoning it in order to rejoin, or installing a restored
+//! backup.
 
 use std::path::PathBuf;
 
@@ -19,11 +20,10 @@ use serde_json::json;
 
 use super::SupervisorRuntime;
 use super::executor::log_persist_failure;
-use super::reply_message::SupervisorReplyMessage;
 
 impl SupervisorRuntime {
     pub(super) fn handle_abandon(&mut self, expected_position: Option<Position>, keep: bool) -> Result<ControlReply> {
-        // Galera's log has it before SQL is asked the next time.
+        // The error log reports an inconsistency earlier than the next SQL probe would.
         let inconsistent =
             || mariadbd::last_run_markers(&self.config).iter().any(|line| line.kind == LogMarkerKind::Inconsistent);
         if self.running_server().is_some() && inconsistent() {
@@ -44,18 +44,16 @@ impl SupervisorRuntime {
         let Some(abandon_index) = effects.iter().position(|effect| matches!(effect, Effect::AbandonDatadir(_))) else {
             return self.execute_effects(effects).map(|()| ControlReply::in_progress(self.activity_text()));
         };
-        self.journal
-            .record_event("data.abandoned", json!({ "standing": self.position_status, "kept": keep, "as": name }));
+        self.journal.record_event(
+            "data.abandoned",
+            json!({ "position_status": self.position_status, "quarantined": keep, "name": name }),
+        );
         let afterwards = effects.split_off(abandon_index + 1);
         self.execute_effects_guarding_datadir(effects)?;
-        // Where a full disk does not take that, the data is gone all the same, and is found to be.
+        // The remaining writes can fail on a full disk. The data is gone regardless, which the next check detects.
         self.execute_effects(afterwards).unwrap_or_else(log_persist_failure);
-        let message = if keep {
-            SupervisorReplyMessage::DataQuarantined(&path)
-        } else {
-            SupervisorReplyMessage::DeletingData(&path)
-        }
-        .to_string();
+        let message =
+            if keep { format!("kept in {}", path.display()) } else { format!("{} is being deleted", path.display()) };
         log::warn("data.abandoned", &[("position", &self.position_status), ("data", &message)]);
         self.grant_local_maintenance_override("galera-ctl rejoin");
         self.reload_after_data_replaced();
@@ -84,24 +82,25 @@ impl SupervisorRuntime {
             Ok(effects) => effects,
             Err(reason) => return Ok(self.refusal_reply(&reason)),
         };
-        self.journal.record_event("data.restored", json!({ "standing": self.position_status, "as": epoch }));
+        self.journal.record_event("data.restored", json!({ "position_status": self.position_status, "epoch": epoch }));
         let installed = self.execute_effects_guarding_datadir(effects);
-        // Its data is aside, also where what follows has failed.
+        // If the old data was moved away, reload even if a later effect failed.
         if let Some(epoch) = epoch.filter(|_| path.exists()) {
-            log::warn("data.restored", &[("proof", &epoch.proof), ("kept", &path.display())]);
+            log::warn("data.restored", &[("proof", &epoch.proof), ("quarantined", &path.display())]);
             self.reload_after_data_replaced();
         }
-        installed.map(|()| ControlReply::done(SupervisorReplyMessage::DataQuarantined(&path)))
+        installed.map(|()| ControlReply::done(format!("kept in {}", path.display())))
     }
 
-    /// For data that is given up now: what the name of its folder ends with, and that folder.
+    /// Returns the timestamped name suffix and the full path of the directory to which abandoned data is moved.
     fn abandoned_datadir_location(&self) -> (String, PathBuf) {
         let name = format!("{ABANDONED_PREFIX}{}", log::now_rfc3339().replace([':', '.'], "-"));
         let path = self.datadir.sibling_path(&name);
         (name, path)
     }
 
-    /// A memory that could not be read may have been set aside without a new one being written.
+    /// Starts over with the replaced data directory. Reloads the member state first, because an unreadable state file
+    /// may have been moved away without a new one being written.
     fn reload_after_data_replaced(&mut self) {
         self.reload_state_if_unreadable();
         self.reset_position_and_prepare();
@@ -110,10 +109,10 @@ impl SupervisorRuntime {
     pub(super) fn abandon_datadir(&self, options: &AbandonOptions) -> Result<()> {
         let path = self.datadir.quarantine(&options.dir_suffix)?;
         if options.delete {
-            // Large data takes its time; what is left of it after a crash is named as given up.
+            // Deleting a large directory is slow. If a crash interrupts it, the name marks the rest as abandoned.
             std::thread::spawn(move || {
                 if let Err(e) = std::fs::remove_dir_all(&path) {
-                    log::error("data.not_deleted", &[("data", &path.display()), ("why", &e)]);
+                    log::error("data.delete_failed", &[("data", &path.display()), ("reason", &e)]);
                 }
             });
         }

@@ -1,5 +1,5 @@
-//! A request that waits for the supervisor's loop. It is carried out while whoever asked waits for the answer, or not
-//! at all: somebody who was told that nothing was changed must not see it happen later.
+//! Hands control socket requests to the supervisor's event loop. A request either starts while its client is still
+//! waiting, or never runs: a client that received "nothing was changed" must not see the change happen later.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU8, Ordering};
@@ -8,33 +8,33 @@ use std::time::Duration;
 
 use host::control_socket::{ControlReply, ControlRequest};
 
-use super::reply_message::SupervisorReplyMessage;
+/// Reason for refusing a request that arrives while the supervisor is exiting.
+pub(super) const SHUTTING_DOWN_MESSAGE: &str = "galera-start is shutting down; nothing was changed";
 
 const QUEUED: u8 = 0;
 const CLAIMED: u8 = 1;
 const CANCELLED: u8 = 2;
 
-/// A request, as the loop gets it.
+/// The event loop's end of a control socket request.
 pub(super) struct QueuedRequest {
     request: ControlRequest,
     reply: Sender<ControlReply>,
     state: Arc<AtomicU8>,
 }
 
-/// The other end, of whoever asked.
+/// The socket thread's end of a control socket request, which waits for the reply.
 pub(super) struct ReplyWaiter {
     reply_receiver: Receiver<ControlReply>,
     state: Arc<AtomicU8>,
 }
 
-/// Both ends of a request.
 pub(super) fn request_channel(request: ControlRequest) -> (QueuedRequest, ReplyWaiter) {
     let ((reply, reply_receiver), state) = (channel(), Arc::new(AtomicU8::new(QUEUED)));
     (QueuedRequest { request, reply, state: Arc::clone(&state) }, ReplyWaiter { reply_receiver, state })
 }
 
 impl QueuedRequest {
-    /// The request, if it is still wanted: from now on it is carried out.
+    /// Takes the request for execution, after which it can no longer be canceled. Returns `None` if it has timed out.
     pub(super) fn claim(self) -> Option<(ControlRequest, Sender<ControlReply>)> {
         let claimed = self.state.compare_exchange(QUEUED, CLAIMED, Ordering::AcqRel, Ordering::Acquire);
         claimed.is_ok().then_some((self.request, self.reply))
@@ -42,22 +42,27 @@ impl QueuedRequest {
 }
 
 impl ReplyWaiter {
-    /// The answer. Where none comes in time, the request is withdrawn if it was not begun, and else may still happen.
+    /// Waits for the event loop's reply. On timeout, cancels the request if it has not been claimed, and otherwise
+    /// reports it as in progress.
     pub(super) fn wait_for_reply(self, timeout: Duration) -> ControlReply {
         let waited_secs = match self.reply_receiver.recv_timeout(timeout) {
             Ok(reply) => return reply,
             Err(RecvTimeoutError::Disconnected) => {
-                return ControlReply::refused(SupervisorReplyMessage::ShuttingDown);
+                return ControlReply::refused(SHUTTING_DOWN_MESSAGE);
             }
             Err(RecvTimeoutError::Timeout) => timeout.as_secs(),
         };
         match self.state.compare_exchange(QUEUED, CANCELLED, Ordering::AcqRel, Ordering::Acquire) {
-            Ok(_) => ControlReply::refused(SupervisorReplyMessage::RequestExpired(waited_secs)),
-            // It may have answered in this very moment.
-            Err(_) => self
-                .reply_receiver
-                .try_recv()
-                .unwrap_or_else(|_| ControlReply::in_progress(SupervisorReplyMessage::StillInProgress(waited_secs))),
+            Ok(_) => ControlReply::refused(format!(
+                "galera-start was busy for {waited_secs} s and the request was canceled; nothing was changed, try again"
+            )),
+            // The reply may have arrived just after the timeout.
+            Err(_) => self.reply_receiver.try_recv().unwrap_or_else(|_| {
+                ControlReply::in_progress(format!(
+                    "galera-start is still working on the request after {waited_secs} s and may yet complete it; \
+                     check the status"
+                ))
+            }),
         }
     }
 }
@@ -68,27 +73,27 @@ mod tests {
 
     const SHORT_TIMEOUT: Duration = Duration::from_millis(1);
 
-    #[test]
-    // B8: "Nothing was changed" is true.
     // Covers: B8
+    #[test]
     fn request_not_claimed_in_time_is_never_executed() {
         let (queued, waiter) = request_channel(ControlRequest::Status);
-        let ControlReply::Refused { reason } = waiter.wait_for_reply(SHORT_TIMEOUT) else { panic!("it was not done") };
+        let ControlReply::Refused { reason } = waiter.wait_for_reply(SHORT_TIMEOUT) else {
+            panic!("expected a refusal")
+        };
         assert!(reason.contains("nothing was changed"), "{reason}");
-        assert!(queued.claim().is_none(), "whoever asked was told that nothing was changed");
+        assert!(queued.claim().is_none(), "a canceled request must not be executed");
     }
 
-    #[test]
-    // B8: and what happens is said to.
     // Covers: B8
+    #[test]
     fn claimed_request_is_reported_as_in_progress() {
         let (queued, waiter) = request_channel(ControlRequest::Status);
         let (_, reply) = queued.claim().unwrap();
         let ControlReply::InProgress { message } = waiter.wait_for_reply(SHORT_TIMEOUT) else {
-            panic!("it may still happen")
+            panic!("expected an in-progress reply")
         };
-        assert!(message.contains("may still happen"), "{message}");
-        assert!(reply.send(ControlReply::done("late")).is_err(), "nobody listens any more");
+        assert!(message.contains("may yet complete"), "{message}");
+        assert!(reply.send(ControlReply::done("late")).is_err(), "the waiter is gone");
     }
 
     #[test]
@@ -96,12 +101,11 @@ mod tests {
         let (queued, waiter) = request_channel(ControlRequest::Status);
         let (request, reply) = queued.claim().unwrap();
         assert_eq!(request, ControlRequest::Status);
-        reply.send(ControlReply::done("so")).unwrap();
-        assert_eq!(waiter.wait_for_reply(SHORT_TIMEOUT), ControlReply::done("so"));
+        reply.send(ControlReply::done("ok")).unwrap();
+        assert_eq!(waiter.wait_for_reply(SHORT_TIMEOUT), ControlReply::done("ok"));
         let (queued, waiter) = request_channel(ControlRequest::Status);
         drop(queued);
-        assert!(
-            matches!(waiter.wait_for_reply(SHORT_TIMEOUT), ControlReply::Refused { reason } if reason.contains("ending"))
-        );
+        let reply = waiter.wait_for_reply(SHORT_TIMEOUT);
+        assert!(matches!(reply, ControlReply::Refused { reason } if reason.contains("shutting down")));
     }
 }

@@ -1,4 +1,4 @@
-//! Requests over the socket: holds, orders, and what is refused.
+//! Handlers for control socket requests: status, fencing, and a coordinator's start and stop commands.
 
 use std::time::{Duration, Instant};
 
@@ -6,7 +6,6 @@ use anyhow::Result;
 use galera::uuid::Uuid;
 use host::clock::BootInstant;
 use host::control_socket::{ControlReply, ControlRequest};
-use host::log_reason::LogReason;
 use host::{log, mariadbd, upgrade};
 use protocol::state::BootstrapIntent;
 use protocol::supervisor::transitions::requests::{RequestContext, RequestError};
@@ -16,18 +15,18 @@ use protocol::types::fence::{
 use protocol::types::position_status::PositionStatus;
 use serde_json::json;
 
-use super::reply_message::{SupervisorReplyMessage, UNREADABLE_FENCE_OWNER_AND_REASON};
+use super::request::SHUTTING_DOWN_MESSAGE;
 use super::running::RunningServer;
 use super::{SupervisorRuntime, SupervisorStage};
 
-/// What comes of asking for a hold, given the one there is.
+/// A rule that grants or renews a fence, given the current fence and the requested one.
 type FenceRule = fn(Option<&Fence>, Fence) -> Result<Fence, FenceRefused>;
 
 impl SupervisorRuntime {
     pub(super) fn handle_request(&mut self, request: ControlRequest) -> ControlReply {
         let result = match request {
             ControlRequest::Status => return ControlReply::Status(Box::new(self.status())),
-            ControlRequest::Shutdown { .. } => return ControlReply::refused(SupervisorReplyMessage::ShuttingDown),
+            ControlRequest::Shutdown { .. } => return ControlReply::refused(SHUTTING_DOWN_MESSAGE),
             ControlRequest::Fence(requested) => self.handle_fence_request(requested, fence::grant_fence),
             ControlRequest::RenewFence(requested) => self.handle_fence_request(requested, fence::renew_fence),
             ControlRequest::Unfence { operation_id, outcome } => self.handle_unfence(operation_id, outcome),
@@ -52,22 +51,23 @@ impl SupervisorRuntime {
             ControlRequest::PeerLeftGracefully { member } => self.handle_peer_departed(&member),
         };
         result.unwrap_or_else(|e| {
-            log::error("request.failed", &[("why", &format!("{e:#}"))]);
+            log::error("request.failed", &[("reason", &format!("{e:#}"))]);
             ControlReply::refused(format!("{e:#}"))
         })
     }
 
-    /// Another member has left in order: whoever asks whether this one may leave must not count it as lost.
+    /// Records that a peer shut down gracefully, so that this member's own leave check does not count the peer as
+    /// failed.
     fn handle_peer_departed(&mut self, member: &str) -> Result<ControlReply> {
         if member == self.local_member.name || self.config.cluster.member(member).is_none() {
-            return Ok(ControlReply::refused(SupervisorReplyMessage::UnknownMember(member)));
+            return Ok(ControlReply::refused(format!("{member} is not another member of this cluster")));
         }
         self.journal.record_event("member.departed", json!({ "member": member }));
         self.update_state(|member_state| member_state.record_peer_departure(member))?;
-        Ok(ControlReply::done("remembered"))
+        Ok(ControlReply::done("recorded"))
     }
 
-    /// What this member is at, for an order.
+    /// Collects the supervisor state that a coordinator's start or stop command is validated against.
     fn request_context<'a>(&self, operation_id: Uuid, position_status: &'a PositionStatus) -> RequestContext<'a> {
         let running = self.running_server();
         RequestContext {
@@ -81,7 +81,8 @@ impl SupervisorRuntime {
         }
     }
 
-    /// Whether nothing has come of a view that it was offered.
+    /// Returns true if this member has not yet reached a primary component with the view it was given for a joint
+    /// bootstrap.
     pub(super) fn is_awaiting_joint_view(&self) -> bool {
         let never_primary = |running: &RunningServer| {
             let has_saved_view = self.datadir.inspect().saved_view.content().is_some();
@@ -102,7 +103,7 @@ impl SupervisorRuntime {
     }
 
     fn handle_fence_request(&mut self, requested: Fence, rule: FenceRule) -> Result<ControlReply> {
-        // Whoever holds already may renew: what is half done is not made better by a fence that falls.
+        // Maintenance mode blocks only new fences. Dropping the fence of a half-finished operation would not help.
         let is_new = self.current_fence().is_none_or(|fence| fence.operation_id != requested.operation_id);
         if let Some(reason) = self.maintenance_blocking_requests().filter(|_| is_new) {
             return Ok(ControlReply::refused(RequestError::BlockedByMaintenance(Box::new(reason))));
@@ -120,23 +121,23 @@ impl SupervisorRuntime {
                 );
                 if !renewed {
                     log::info(
-                        "hold.granted",
+                        "fence.granted",
                         &[
-                            ("order", &granted.operation_id),
+                            ("operation_id", &granted.operation_id),
                             ("owner", &granted.owner),
                             ("seconds", &granted.ttl_secs),
                             ("reason", &granted.reason),
                         ],
                     );
-                    self.journal.record_event("hold.granted", json!({ "hold": granted }));
+                    self.journal.record_event("fence.granted", json!({ "fence": granted }));
                 }
-                Ok(ControlReply::done(SupervisorReplyMessage::FencedFor(granted.ttl_secs)))
+                Ok(ControlReply::done(format!("fenced for {} s", granted.ttl_secs)))
             }
         }
     }
 
     pub(super) fn save_fence(&mut self, fence: Fence) -> Result<()> {
-        // What an order has taken back stays so, also where the disk does not take that.
+        // Revoke the permission to start in memory first, so that it stays revoked even if the write fails.
         if let Some(active) = &mut self.fence {
             active.fence.start_allowed &= fence.start_allowed;
         }
@@ -145,13 +146,17 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// Whoever held this member is gone, and with it what it was let do in maintenance.
+    /// Removes an expired fence, and revokes any maintenance override that was granted to its owner.
     pub(super) fn on_fence_expired(&mut self, fence: &Fence) -> Result<()> {
         log::warn(
-            "hold.ended",
-            &[("order", &fence.operation_id), ("owner", &fence.owner), ("why", &LogReason::FenceExpired)],
+            "fence.expired",
+            &[
+                ("operation_id", &fence.operation_id),
+                ("owner", &fence.owner),
+                ("reason", &"the lease ran out before the fence was released"),
+            ],
         );
-        self.journal.record_event("hold.ended", json!({ "hold": fence }));
+        self.journal.record_event("fence.expired", json!({ "fence": fence }));
         self.maintenance_gate.revoke_override(&fence.owner);
         self.store.remove_fence()
     }
@@ -166,8 +171,8 @@ impl SupervisorRuntime {
         if let Some(ActiveFence { fence, .. }) = self.fence.take() {
             self.store.remove_fence()?;
             self.maintenance_gate.revoke_override(&fence.owner);
-            log::info("hold.released", &[("order", &operation_id)]);
-            self.journal.record_event("hold.released", json!({ "order": operation_id, "outcome": outcome }));
+            log::info("fence.released", &[("operation_id", &operation_id)]);
+            self.journal.record_event("fence.released", json!({ "operation_id": operation_id, "outcome": outcome }));
         }
         Ok(ControlReply::done("released"))
     }
@@ -183,20 +188,20 @@ impl SupervisorRuntime {
         }
         Ok(match &self.stage {
             SupervisorStage::Running(_) | SupervisorStage::Stopping(_) => {
-                ControlReply::in_progress(SupervisorReplyMessage::StoppingServer)
+                ControlReply::in_progress("stopping mariadbd")
             }
             SupervisorStage::PreparingDatadir | SupervisorStage::RecoveringPosition => {
-                ControlReply::in_progress(SupervisorReplyMessage::RecoveringPosition)
+                ControlReply::in_progress("mariadbd is stopped; recovering its position")
             }
-            SupervisorStage::Waiting { .. } => ControlReply::done(SupervisorReplyMessage::ServerDown),
+            SupervisorStage::Waiting { .. } => ControlReply::done("mariadbd is not running"),
         })
     }
 
-    /// Another member is about to begin by the order that holds this one.
+    /// Persists that the coordinator which fenced this member is about to bootstrap another member.
     fn handle_bootstrap_intent(&mut self, operation_id: Uuid, intent: &BootstrapIntent) -> Result<ControlReply> {
         self.reload_state_if_unreadable();
         match self.transitions().on_bootstrap_intent(operation_id, intent) {
-            Ok(effects) => self.execute_effects(effects).map(|()| ControlReply::done("remembered")),
+            Ok(effects) => self.execute_effects(effects).map(|()| ControlReply::done("recorded")),
             Err(reason) => Ok(self.refusal_reply(&reason)),
         }
     }
@@ -212,17 +217,21 @@ impl SupervisorRuntime {
         let (context, inputs) = (self.request_context(operation_id, &position_status), self.start_inputs(&disk));
         let effects = match self.transitions().on_start_request(&context, mode, request, &inputs, log::now_rfc3339()) {
             Ok(effects) if effects.is_empty() => {
-                return Ok(ControlReply::in_progress(SupervisorReplyMessage::AlreadyRunning));
+                return Ok(ControlReply::in_progress("mariadbd is already running"));
             }
             Ok(effects) => effects,
             Err(reason) => return Ok(self.refusal_reply(&reason)),
         };
-        // A person may go on from data of which nothing is known, but not with a server that would damage it.
+        // An operator may force a bootstrap from an unknown position, but not with an older MariaDB that would damage
+        // the data.
         if request.is_some_and(|request| request.expected_position.is_none()) {
             upgrade::ensure_no_downgrade(&self.config)?;
         }
         let owner = self.current_fence().map(|fence| fence.owner).unwrap_or_default();
-        log::info("order.start", &[("order", &operation_id), ("mode", &format!("{mode:?}")), ("owner", &owner)]);
+        log::info(
+            "operation.start",
+            &[("operation_id", &operation_id), ("mode", &format!("{mode:?}")), ("owner", &owner)],
+        );
         self.execute_effects_guarding_datadir(effects)?;
         Ok(ControlReply::in_progress(match mode {
             RequestedStartMode::Join => "joining",
@@ -232,14 +241,13 @@ impl SupervisorRuntime {
     }
 }
 
-/// The hold that stands in for one that cannot be read: longer than a recovery holds anybody without renewing it.
+/// Returns the placeholder fence used when `fence.json` is unreadable. It outlasts any coordinator's fence lease.
 pub(super) fn fence_for_unreadable_file() -> Fence {
-    let (owner, reason) = UNREADABLE_FENCE_OWNER_AND_REASON;
     Fence {
         operation_id: Uuid::NIL,
-        owner: owner.into(),
+        owner: "an unknown owner".into(),
         is_coordinator: false,
-        reason: reason.into(),
+        reason: "fence.json is unreadable; the member waits for 15 minutes".into(),
         ttl_secs: 15 * 60,
         bootstrap_consumed: false,
         start_allowed: false,

@@ -1,4 +1,5 @@
-//! A running `mariadbd`: does what [`crate::cluster::life`] says, and tells that what came of it.
+//! Drives the [`protocol::supervisor::running`] state machine while `mariadbd` runs: executes its commands, and feeds
+//! the results back as events.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
@@ -7,7 +8,6 @@ use std::time::Instant;
 use anyhow::Result;
 use galera::wsrep::WsrepStatus;
 use host::config::MemberConfig;
-use host::log_reason::LogReason;
 use host::sql::{self, SqlProber};
 use host::{log, mariadbd};
 use protocol::maintenance::{GatedAction, maintenance_blocks};
@@ -27,28 +27,29 @@ use super::executor::log_persist_failure;
 use super::shutdown::{PendingLeave, PendingStop};
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
-/// A `mariadbd` under watch.
+/// The supervisor's state for one run of `mariadbd`.
 pub(super) struct RunningServer {
     pub(super) state: RunningState,
     pub(super) child: ChildHandle,
-    /// Where the error log's lines of this life begin.
+    /// Byte offset in the error log at which this `mariadbd` run starts.
     pub(super) log_offset: u64,
     pub(super) sql_prober: Arc<SqlProber>,
-    /// Whether nobody listened on its socket at the last look.
+    /// Whether the last SQL probe found no listener on the server's Unix socket.
     pub(super) socket_closed: bool,
-    /// How its data was, where it restores its view and has not asked for its state.
+    /// Position and fingerprint of the data before a start with PC recovery. Cleared once the server requests a state
+    /// transfer or is Synced.
     pub(super) pc_recovery_baseline: Option<PcRecoveryBaseline>,
-    /// How often the upgrade step was seen to have come further.
+    /// Counter that increases whenever the system table upgrade makes progress.
     pub(super) upgrade_progress_count: Arc<AtomicU64>,
-    /// How many bytes the full copy has that it gives, once they are counted.
+    /// Total size of the SST that this member is donating. Unset until a background thread has measured it.
     pub(super) donated_sst_bytes: Arc<OnceLock<u64>>,
-    /// It is to be stopped once its clients are gone.
+    /// Set while a shutdown waits for clients to disconnect.
     pub(super) pending_leave: Option<PendingLeave>,
-    /// It is to be stopped once it was looked at for the last time.
+    /// Set while a stop waits for the final wsrep probe.
     pub(super) pending_stop: Option<PendingStop>,
-    /// Why nothing is done about a lost quorum yet.
+    /// Explains why the supervisor is not yet acting on a loss of quorum. Shown in the status.
     non_primary_wait_reason: Option<String>,
-    /// Why it is kept although it leads nowhere.
+    /// Explains why a server that should be aborted is left running (maintenance mode). Shown in the status.
     abort_blocked_reason: Option<String>,
 }
 
@@ -103,7 +104,8 @@ impl SupervisorRuntime {
         }
     }
 
-    /// Tells the life that there is what has happened, and does all that follows; the first failure is returned.
+    /// Passes `event` to the running server's state machine and executes every resulting command, even if one fails.
+    /// Returns the first error.
     pub(super) fn handle_running_event(&mut self, event: RunningEvent) -> Result<()> {
         let RunContext { operation_id, timeouts, .. } = self.run_context();
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
@@ -150,7 +152,8 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// Work that may block. What comes of it is about this life, and says nothing of the next one.
+    /// Runs a blocking task on a background thread. Its result is tagged with the current `mariadbd` PID, so that it is
+    /// never applied to a later run.
     pub(super) fn spawn_server_task(
         &self,
         task: impl FnOnce(&MemberConfig, &SqlProber) -> SupervisorEvent + Send + 'static,
@@ -173,17 +176,17 @@ impl SupervisorRuntime {
         self.handle_running_event(RunningEvent::SqlProbed(probe.accepts_connections(), wsrep))
     }
 
-    /// Ends a life that leads nowhere, unless maintenance keeps it.
+    /// Samples startup and donor progress, and stops a `mariadbd` that is stuck, unless maintenance mode forbids that.
     fn check_progress(&mut self) -> Result<()> {
         let Some(running) = self.running_server().filter(|running| running.pending_leave.is_none()) else {
             return Ok(());
         };
         let log_offset = running.log_offset;
-        // Without quorum it asks the others, and each of their answers is a look.
+        // A non-primary member polls its peers, and each poll already updates the maintenance gate.
         if running.state.non_primary_wsrep().is_none() {
             self.update_maintenance_gate(&[]);
         }
-        // A disk that takes no write is no reason to keep what leads nowhere.
+        // Return this error only at the end: a failed disk write must not prevent aborting a stuck server.
         let sampled = self.sample_startup_progress();
         self.check_donor_progress();
         let log = || mariadbd::read_error_log_from(&self.config, log_offset);
@@ -204,15 +207,15 @@ impl SupervisorRuntime {
 
     fn set_abort_blocked(&mut self, blocked: Option<String>) {
         let SupervisorStage::Running(running) = &mut self.stage else { return };
-        // Once: the seconds in it change at each look.
+        // Log only the first message: it contains a duration that changes with every check.
         if let Some(message) = blocked.as_ref().filter(|_| running.abort_blocked_reason.is_none()) {
-            log::warn("mariadbd.kept", &[("why", message)]);
-            self.journal.record_event("mariadbd.kept", json!({ "why": message }));
+            log::warn("mariadbd.left_running", &[("reason", message)]);
+            self.journal.record_event("mariadbd.left_running", json!({ "reason": message }));
         }
         running.abort_blocked_reason = blocked;
     }
 
-    /// Keeps which primary view this member is in, and what Galera itself forgets.
+    /// Persists the primary view that this member is in, along with the facts that Galera does not keep on disk.
     fn save_view(&mut self) -> Result<()> {
         let Some((wsrep, log_offset)) =
             self.running_server().and_then(|running| Some((running.state.last_wsrep()?, running.log_offset)))
@@ -229,7 +232,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// The others were asked while this member is on its way up, or lives without quorum.
+    /// Handles a peer poll while `mariadbd` is starting up or running without quorum.
     pub(super) fn on_peers_polled_while_running(&mut self, statuses: &[PeerStatus]) -> Result<()> {
         self.handle_running_event(RunningEvent::PeersPolled)?;
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
@@ -260,7 +263,7 @@ impl SupervisorRuntime {
     fn abort_if_peers_block_startup(&mut self, statuses: &[PeerStatus]) -> Result<()> {
         let (own, stop_requested) = (self.observe_stopped_self(), self.is_stop_requested());
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
-        // A stop under way keeps its own reason: by that it is known what follows.
+        // Do not replace the reason of a pending stop: it determines what happens after the stop.
         if running.pending_stop.is_some() || stop_requested {
             return Ok(());
         }
@@ -273,7 +276,7 @@ impl SupervisorRuntime {
         }
     }
 
-    /// Where this member stands at this moment.
+    /// Returns this member's position: from the last wsrep probe if `mariadbd` runs, otherwise from position recovery.
     pub(super) fn current_position_status(&self) -> PositionStatus {
         match self.running_server().map(|running| running.state.last_wsrep().and_then(WsrepStatus::position)) {
             Some(Some(position)) => PositionStatus::Known { position, source: PositionSource::LiveSql },
@@ -295,7 +298,7 @@ impl SupervisorRuntime {
             (RunningLogEvent::ViewChanged, Some(wsrep)) => {
                 let (state, primary, size) = (&wsrep.local_state_comment, wsrep.is_primary(), wsrep.cluster_size);
                 log::info("view.changed", &[("state", state), ("primary", &primary), ("size", &size)]);
-                // K15: what the cluster looked like, when, kept on disk.
+                // Journal every view, so that the membership history can be reconstructed later.
                 let (conf_id, members) = (wsrep.cluster_conf_id, &wsrep.incoming_addresses);
                 let view =
                     json!({ "state": state, "primary": primary, "size": size, "conf_id": conf_id, "members": members });
@@ -312,17 +315,20 @@ impl SupervisorRuntime {
             (RunningLogEvent::ViewChanged | RunningLogEvent::Synced(_), None) => {}
             (RunningLogEvent::Promoted, _) => log::info("promoted", &[]),
             (RunningLogEvent::PromotionRefused(reason), _) => {
-                log::warn("promotion.refused", &[("why", reason), ("then", &LogReason::PromotionRetried)]);
+                log::warn(
+                    "promotion.refused",
+                    &[("reason", reason), ("next", &"retrying until the member is primary")],
+                );
             }
             (RunningLogEvent::PromotionAborted(reason), _) => {
                 log::warn(
-                    "promotion.given_up",
-                    &[("why", &reason.clone().unwrap_or_else(|| LogReason::PromotionAborted.to_string()))],
+                    "promotion.aborted",
+                    &[("reason", &reason.clone().unwrap_or_else(|| "the promotion is no longer requested".into()))],
                 );
             }
             (RunningLogEvent::Seeded(seeded), _) => log::info("seeded", &[("seeded", &seeded.join(", "))]),
-            (RunningLogEvent::PostSyncFailed(reason), _) => log::error("settle.failed", &[("why", reason)]),
-            (RunningLogEvent::UpgradeFailed(reason), _) => log::error("upgrade.failed", &[("why", reason)]),
+            (RunningLogEvent::PostSyncFailed(reason), _) => log::error("post_sync.failed", &[("reason", reason)]),
+            (RunningLogEvent::UpgradeFailed(reason), _) => log::error("upgrade.failed", &[("reason", reason)]),
         }
     }
 }

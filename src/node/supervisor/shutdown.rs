@@ -1,4 +1,4 @@
-//! Stopping `mariadbd`, and what its end means.
+//! Stops `mariadbd` (client drain, final probe, signal, timeout), and handles its exit, requested or not.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -8,7 +8,6 @@ use galera::log_markers::{LogMarkerKind, scan_last_run};
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, DepartedBody};
-use host::log_reason::LogReason;
 use host::{log, mariadbd, processes};
 use nix::sys::signal::Signal;
 use protocol::exit::ProgramExit;
@@ -25,45 +24,43 @@ use super::executor::log_persist_failure;
 use super::isolate_before_stop::{FinalProbe, FinalProbeProgress};
 use super::{StoppingServer, SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
-/// Pause between two looks at the clients of a leaving member.
 const CLIENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// How long the last look before a stop is waited for; a server that hangs is stopped all the same.
+/// Base timeout for the final probe before a stop, so that a hung server is still stopped.
 const FINAL_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// A stop that waits for the last look.
+/// A stop of `mariadbd` that is waiting for the final wsrep probe.
 #[derive(Debug, Clone)]
 pub(super) struct PendingStop {
     pub(super) reason: StopReason,
-    /// SIGKILL so long after SIGTERM.
+    /// Time between SIGTERM and SIGKILL.
     kill_timeout: Duration,
     requested_at: Instant,
-    /// How long another member may take to answer.
+    /// Timeout for one request to a peer's agent.
     agent_timeout: Duration,
     probe_progress: Arc<FinalProbeProgress>,
 }
 
 impl PendingStop {
-    /// Whether the last look takes too long.
     fn is_final_probe_overdue(&self) -> bool {
         self.requested_at.elapsed() > FINAL_PROBE_TIMEOUT + self.probe_progress.extra_timeout(self.agent_timeout)
     }
 }
 
-/// A stop that waits for clients to go.
+/// A shutdown that is waiting for clients to disconnect.
 #[derive(Debug, Clone)]
 pub(super) struct PendingLeave {
-    /// SIGKILL so long after SIGTERM.
+    /// Time between SIGTERM and SIGKILL.
     kill_timeout: Duration,
     pub(super) reason: String,
 }
 
 impl SupervisorRuntime {
-    /// Stops `mariadbd` and ends. Returns whether there is nothing to wait for.
+    /// Starts shutting down `mariadbd` and then the supervisor. Returns true if the supervisor can exit immediately.
     pub(super) fn begin_leave(&mut self, kill_timeout: Duration, reason: &str) -> Result<bool> {
         self.progress.cancel();
-        log::info("leave", &[("why", &reason)]);
-        self.journal.record_event("leave", json!({ "why": reason, "phase": self.phase() }));
+        log::info("leave", &[("reason", &reason)]);
+        self.journal.record_event("leave", json!({ "reason": reason, "phase": self.phase() }));
         match &mut self.stage {
             SupervisorStage::Running(running)
                 if running.state.last_wsrep().is_some_and(WsrepStatus::is_primary)
@@ -75,7 +72,7 @@ impl SupervisorRuntime {
                 self.start_client_drain();
                 Ok(false)
             }
-            // Nobody is served, or whoever asks a second time means now.
+            // Skip the client drain: a non-primary member serves no clients, and a second request means "stop now".
             SupervisorStage::Running(_) => {
                 self.begin_stop(StopReason::Leave(reason.to_owned()), kill_timeout)?;
                 Ok(false)
@@ -89,12 +86,13 @@ impl SupervisorRuntime {
                 self.fsync_sst_before_exit(Instant::now() + kill_timeout);
                 Ok(true)
             }
-            // Their children end first: nothing of ours may be left on the data directory.
+            // Wait for the canceled task's child processes, so that none is left using the data directory.
             SupervisorStage::PreparingDatadir | SupervisorStage::RecoveringPosition => Ok(false),
         }
     }
 
-    /// From now on health says that this member leaves; proxies move their clients meanwhile.
+    /// Waits in the background, for at most `timeouts.drain_grace`, until all clients have disconnected. The health
+    /// check already reports the shutdown, so the proxies move their clients to another member.
     fn start_client_drain(&self) {
         self.spawn_server_task(|config, sql_prober| {
             let deadline = Instant::now() + config.timeouts.drain_grace;
@@ -102,7 +100,7 @@ impl SupervisorRuntime {
                 match sql_prober.count_client_connections(&config.mariadb.socket, &config.mariadb.admin_user) {
                     Ok(0) => break Some(0),
                     Ok(remaining) if Instant::now() >= deadline => break Some(remaining),
-                    // It cannot be asked: then nobody waits for it either.
+                    // Do not wait for a server that cannot be queried.
                     Err(_) => break None,
                     Ok(_) => std::thread::sleep(CLIENT_POLL_INTERVAL),
                 }
@@ -111,7 +109,7 @@ impl SupervisorRuntime {
         });
     }
 
-    /// The clients of a leaving member are gone, or had their time.
+    /// Continues a shutdown once the clients have disconnected or the grace period has expired.
     pub(super) fn on_clients_drained(&mut self, remaining: Option<u64>) -> Result<()> {
         let SupervisorStage::Running(running) = &self.stage else {
             return Ok(());
@@ -121,16 +119,17 @@ impl SupervisorRuntime {
         };
         if let Some(remaining) = remaining.filter(|remaining| *remaining > 0) {
             log::warn(
-                "leave.clients_cut",
-                &[("connections", &remaining), ("after_s", &self.config.timeouts.drain_grace.as_secs())],
+                "leave.clients_disconnected",
+                &[("connections", &remaining), ("after_seconds", &self.config.timeouts.drain_grace.as_secs())],
             );
         }
         self.begin_stop(StopReason::Leave(leaving.reason), leaving.kill_timeout)
     }
 
-    /// Tells the others that this member left in order, so that none of them takes it for lost when it is
-    /// asked whether it may leave too. Whoever is not reached takes it for lost: that errs on the safe side, but
-    /// then `bosh stop` of all is refused at the last of them; hence a second try.
+    /// Notifies the peers that this member shut down gracefully, so that their leave checks do not count it as failed.
+    ///
+    /// A peer that misses the notification errs on the safe side, but then a `bosh stop` of the whole cluster is
+    /// refused at the last member. Each notification is therefore retried once.
     fn notify_peers_of_departure(&self) {
         let client = AgentClient::from_config(&self.config);
         let body = DepartedBody { member: self.local_member.name.clone() };
@@ -142,14 +141,14 @@ impl SupervisorRuntime {
                         .send_command(peer, routes::DEPARTED, body)
                         .or_else(|_| client.send_command(peer, routes::DEPARTED, body));
                     if let Err(e) = sent {
-                        log::info("goodbye.not_told", &[("to", &peer.name), ("why", &format!("{e:#}"))]);
+                        log::info("leave.notify_failed", &[("to", &peer.name), ("reason", &format!("{e:#}"))]);
                     }
                 });
             }
         });
     }
 
-    /// The same, unless its clients have a moment to go elsewhere, after which it is stopped anyway.
+    /// Starts stopping `mariadbd`, unless a shutdown is already draining clients and will stop it anyway.
     pub(super) fn stop_unless_leaving(&mut self, reason: StopReason) -> Result<()> {
         match &self.stage {
             SupervisorStage::Running(running) if running.pending_leave.is_some() => Ok(()),
@@ -157,14 +156,14 @@ impl SupervisorRuntime {
         }
     }
 
-    /// Begins to stop `mariadbd`: SIGTERM where it is heard, SIGKILL where it would be ignored.
+    /// Starts stopping `mariadbd`: with SIGTERM if it accepts SQL connections, and with SIGKILL if it never has.
     ///
-    /// Before SQL is open, SIGTERM is blocked in `mariadbd`; if a primary component comes later, the node
-    /// is Synced, answers nobody, and cannot be stopped any more. Nobody was served yet, so SIGKILL loses
-    /// nothing there; the whole process group, because transfer scripts live on otherwise.
+    /// `mariadbd` blocks SIGTERM until it opens SQL. If it gets the signal earlier and then reaches a primary
+    /// component, it becomes Synced, answers no client, and can no longer be stopped. SIGKILL loses nothing at that
+    /// point, because no client has been served. It goes to the whole process group, or the SST scripts would survive.
     ///
-    /// SQL may have been opened since the last look, or quorum lost, and what is done rests on both: so it is looked at
-    /// once more, on a thread that may block.
+    /// SQL may have opened, or quorum been lost, since the last probe, and the stop depends on both. So a final probe
+    /// runs first, on a background thread.
     pub(super) fn begin_stop(&mut self, reason: StopReason, kill_timeout: Duration) -> Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
@@ -201,17 +200,18 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// What the last look before a stop met.
+    /// Handles the final probe's result: sends the stop signal, or cancels the abort of a start that has just
+    /// succeeded.
     pub(super) fn on_final_probe(&mut self, probe: &SqlProbe, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
         };
         let opened = probe.accepts_connections() && !running.state.sql_was_open;
-        // One that has left the others for it must end, wherever it got.
+        // A server that has isolated itself for this stop must be stopped in any case.
         let is_cancellable =
             |stop: &PendingStop| matches!(stop.reason, StopReason::Aborted(_)) && !stop.probe_progress.is_isolating();
         if opened && running.pending_stop.as_ref().is_some_and(is_cancellable) {
-            // It got there after all, as the next look tells.
+            // The start succeeded after all. The next regular probe records that.
             running.pending_stop = None;
             return Ok(());
         }
@@ -219,7 +219,7 @@ impl SupervisorRuntime {
         self.send_stop_signal(fresh_wsrep)
     }
 
-    /// Goes on without the last look where it takes too long.
+    /// Sends the stop signal without waiting any longer if the final probe is overdue.
     pub(super) fn enforce_final_probe_timeout(&mut self) -> Result<()> {
         match &self.stage {
             SupervisorStage::Running(running)
@@ -231,7 +231,8 @@ impl SupervisorRuntime {
         }
     }
 
-    /// Sends the signal, knowing as much as can be known.
+    /// Persists the pre-shutdown state and signals `mariadbd`. `fresh_wsrep` is `None` if the final probe got no wsrep
+    /// status or timed out.
     pub(super) fn send_stop_signal(&mut self, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
         let never_primary = self.is_awaiting_joint_view();
         let SupervisorStage::Running(running) = &mut self.stage else {
@@ -243,7 +244,7 @@ impl SupervisorRuntime {
         };
         probe_progress.cancel();
         if reason == StopReason::AbortJointBootstrap && !never_primary && !probe_progress.is_isolating() {
-            log::info("stop.taken_back", &[("why", &LogReason::JointPeersFound)]);
+            log::info("stop.canceled", &[("reason", &"the joint bootstrap reached a primary component")]);
             return Ok(());
         }
         let (child, start_mode, log_offset) = (running.child.clone(), running.state.start_mode, running.log_offset);
@@ -262,8 +263,8 @@ impl SupervisorRuntime {
         };
         let ShutdownPlan { effects_before_signal, remaining_component, preserve_gvwstate } =
             self.transitions().plan_shutdown(&before_stop);
-        // Whatever cannot be written down, on a full disk say, is concluded from a clean stop later; the stop itself
-        // must not wait for it.
+        // A failed write, on a full disk for example, must not delay the stop. The missing state is later inferred from
+        // the clean shutdown.
         self.execute_effects(effects_before_signal).unwrap_or_else(log_persist_failure);
         let preserved_gvwstate = if preserve_gvwstate { self.datadir.read_gvwstate_text() } else { Ok(None) }
             .unwrap_or_else(|e| {
@@ -271,16 +272,17 @@ impl SupervisorRuntime {
                 None
             });
         let signal = if sql_was_open { Signal::SIGTERM } else { Signal::SIGKILL };
-        log::info("mariadbd.stopping", &[("signal", &signal), ("why", &reason)]);
-        self.journal.record_event("mariadbd.stopping", json!({ "signal": signal.as_str(), "why": reason.to_string() }));
+        log::info("mariadbd.stopping", &[("signal", &signal), ("reason", &reason)]);
+        self.journal
+            .record_event("mariadbd.stopping", json!({ "signal": signal.as_str(), "reason": reason.to_string() }));
         let sent = if sql_was_open {
             child.process().send_signal(signal)
         } else {
             child.process().send_signal_to_group(signal)
         };
         if let Err(e) = sent {
-            // It is gone, and that is told next; or SIGKILL follows.
-            log::warn("signal.not_sent", &[("why", &format!("{e:#}"))]);
+            // Either the process is gone and its exit event follows, or the watchdog sends SIGKILL later.
+            log::warn("signal.send_failed", &[("reason", &format!("{e:#}"))]);
         }
         let watchdog = server.shutdown_watchdog(&reason, kill_timeout, requested_at, Instant::now());
         self.set_stage(SupervisorStage::Stopping(Box::new(StoppingServer {
@@ -295,7 +297,7 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// Looks after a stop under way.
+    /// Sends SIGKILL to a stopping `mariadbd` if the shutdown has timed out or its I/O has stalled.
     pub(super) fn kill_if_shutdown_overdue(&mut self) -> Result<()> {
         let SupervisorStage::Stopping(stopping) = &mut self.stage else {
             return Ok(());
@@ -303,13 +305,13 @@ impl SupervisorRuntime {
         if let Some(reason) =
             stopping.watchdog.check_for_kill(processes::total_io_bytes(stopping.child.pid()), Instant::now())
         {
-            log::warn("mariadbd.killed", &[("why", &reason)]);
+            log::warn("mariadbd.killed", &[("reason", &reason)]);
             stopping.child.process().send_signal_to_group(Signal::SIGKILL)?;
         }
         Ok(())
     }
 
-    /// `mariadbd` is gone: asked for, or by itself.
+    /// Handles the exit of `mariadbd`, requested or not. Returns an exit code if the supervisor should exit too.
     pub(super) fn on_server_exit(&mut self, child_exit: &ChildExit) -> Result<Option<ProgramExit>> {
         match std::mem::replace(&mut self.stage, SupervisorStage::PreparingDatadir) {
             SupervisorStage::Stopping(stopping) => self.on_requested_stop_finished(&stopping, child_exit),
@@ -317,16 +319,21 @@ impl SupervisorRuntime {
                 let errors = mariadbd::last_error_lines(&self.config, running.log_offset).join(" | ");
                 let mode = format!("{:?}", running.state.start_mode);
                 log::error(
-                    "mariadbd.died",
+                    "mariadbd.crashed",
                     &[("status", &child_exit.description), ("mode", &mode), ("errors", &errors)],
                 );
                 self.journal.record_event(
-                    "mariadbd.died",
-                    json!({ "status": child_exit.description, "killed": child_exit.was_killed(), "mode": running.state.start_mode, "errors": errors }),
+                    "mariadbd.crashed",
+                    json!({
+                        "status": child_exit.description,
+                        "killed": child_exit.was_killed(),
+                        "mode": running.state.start_mode,
+                        "errors": errors,
+                    }),
                 );
                 self.kill_orphaned_transfers();
-                // Galera zeroes grastate.dat where it was ahead, as an interrupted transfer does; the next start must
-                // not take it for one.
+                // Galera zeroes grastate.dat if the member was ahead of the cluster, just as an interrupted SST does.
+                // Record the difference for the next start.
                 let log = scan_last_run(&mariadbd::read_error_log_from(&self.config, running.log_offset));
                 let rejected_as_ahead = log.iter().any(|line| line.kind == LogMarkerKind::ReversingHistory);
                 let sst_boot_id = self.logged_sst_boot_id(running.log_offset);
@@ -339,7 +346,7 @@ impl SupervisorRuntime {
                     saved_view: None,
                 };
                 self.execute_effects(self.transitions().on_exit(&exit)).unwrap_or_else(log_persist_failure);
-                // Not started again from here: monit decides, and `monit unmonitor` keeps it down (Q19).
+                // Leave the restart to monit, so that `monit unmonitor` keeps the server down.
                 Ok(Some(ProgramExit::ChildStatus(child_exit.code)))
             }
             stage => {
@@ -381,7 +388,8 @@ impl SupervisorRuntime {
         self.execute_effects(self.transitions().on_exit(&exit)).unwrap_or_else(log_persist_failure);
         match &stopping.reason {
             StopReason::Leave(_) => {
-                // Whoever leaves without quorum may have what nobody else has, and must be missed.
+                // A member that stops without quorum may have commits that no other member has, so its peers must keep
+                // counting it as missing.
                 if clean.is_some() && stopping.remaining_component == RemainingComponent::Primary {
                     self.notify_peers_of_departure();
                 }

@@ -1,5 +1,6 @@
-//! What a full copy brought is brought to disk. Its scripts write files that nobody syncs, but the storage engine its
-//! own: a VM that goes down soon after would leave torn definitions of tables, with which a member is voted out.
+//! Flushes the data received by an SST to disk. The SST scripts do not fsync the files they write, and the storage
+//! engine syncs only its own. A VM crash soon after an SST could otherwise leave torn table definitions, and the
+//! cluster would evict the member as inconsistent.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
@@ -16,27 +17,27 @@ use protocol::state::MemberState;
 use super::executor::log_persist_failure;
 use super::{SupervisorEvent, SupervisorRuntime};
 
-/// How long a member that leaves waits for the disk, beside what is left of its own limit.
+/// Maximum wait for the fsync of SST data during a shutdown. The shutdown's own deadline can shorten it.
 const FINAL_FSYNC_TIMEOUT: Duration = Duration::from_secs(30);
-/// Pause after something that could not be written.
+/// Delay before retrying after the member state could not be saved.
 const RETRY_DELAY: Duration = Duration::from_secs(10);
 
-/// The copies that this supervisor saw, and whether the disk has them.
+/// Tracks whether the data from the most recent SST has been flushed to disk.
 #[derive(Debug, Default)]
 pub(super) struct SstFsyncTracker {
-    /// How many. What becomes of a sync that was begun before the last one says nothing of that.
+    /// Counter that increases with each join. An fsync started in an earlier generation proves nothing about the
+    /// current data.
     sst_generation: u64,
-    /// Whether a sync is under way: one at a time.
     fsync_running: bool,
-    /// Whether a sync failed since the last copy began. The kernel tells that once, and counts what it could not write
-    /// as written from then on: no later sync proves anything. Set by the thread that hears it, before anybody else can
-    /// sync.
+    /// Whether an fsync has failed since the current SST started. The kernel reports a write error only once and then
+    /// treats the pages as clean, so a later successful fsync proves nothing. Set by the fsync thread itself, before
+    /// another fsync can start.
     fsync_failed: Arc<AtomicBool>,
-    /// Nothing is tried before.
+    /// Earliest time for the next attempt.
     retry_at: Option<Instant>,
 }
 
-/// What is remembered once a sync has ended.
+/// Returns the member state update that records an fsync result. An earlier failure outweighs a later success.
 fn state_update_after_fsync(failed_before: bool, result: &Result<Duration>) -> fn(&mut MemberState) {
     if failed_before || result.is_err() {
         MemberState::record_sst_fsync_failure
@@ -46,8 +47,8 @@ fn state_update_after_fsync(failed_before: bool, result: &Result<Duration>) -> f
 }
 
 impl SupervisorRuntime {
-    /// A join begins: what it copies is another copy. A sync of the one before that still goes on may be the one that
-    /// hears of a failure of this one.
+    /// Resets the fsync tracking at the start of a join. If the previous SST's fsync is still running, its failure flag
+    /// is kept, because that fsync may receive the write error for the new SST.
     pub(super) fn start_sst_generation(&mut self) {
         let fsync_failed =
             if self.sst_fsync.fsync_running { Arc::clone(&self.sst_fsync.fsync_failed) } else { Arc::default() };
@@ -58,20 +59,22 @@ impl SupervisorRuntime {
         };
     }
 
-    /// The boot in which a copy that is seen now wrote; nil, which no boot is, where the disk failed to take it.
+    /// Returns the boot ID to record for SST data written now. Returns the nil UUID, which matches no boot, if an fsync
+    /// has failed.
     pub(super) fn sst_boot_id(&self) -> Uuid {
         let failed = self.sst_fsync.fsync_failed.load(Ordering::Relaxed);
         boot_uuid().filter(|_| !failed).unwrap_or(Uuid::NIL)
     }
 
-    /// The same of a copy that the log tells of, from here on: it may have been too quick to be seen to write.
+    /// Returns [`Self::sst_boot_id`] if a join is pending and the error log shows a received SST after `log_offset`.
+    /// This catches an SST that was too quick to be seen in progress.
     pub(super) fn logged_sst_boot_id(&self, log_offset: u64) -> Option<Uuid> {
         let is_joining = self.member_state.pending_join.is_some();
         (is_joining && has_received_sst(&mariadbd::read_error_log_from(&self.config, log_offset)))
             .then(|| self.sst_boot_id())
     }
 
-    /// Whether what a copy brought in this boot is complete, and not known to be on disk.
+    /// Returns true if an SST completed during this boot and its data has not been flushed yet.
     fn needs_sst_fsync(&self) -> bool {
         let member_state = &self.member_state;
         member_state.unsynced_sst_boot_id.is_some()
@@ -79,15 +82,15 @@ impl SupervisorRuntime {
             && !member_state.sst_data_may_be_torn(boot_uuid())
     }
 
-    /// Syncs the disk once a copy is complete, whatever goes on meanwhile. It may take as long as the disk does, so
-    /// nobody waits for it.
+    /// Starts flushing the data directory's filesystem once an SST is complete, in any supervisor stage. Runs in the
+    /// background because it can take arbitrarily long.
     pub(super) fn start_sst_fsync_if_needed(&mut self) {
         let backing_off = self.sst_fsync.retry_at.is_some_and(|at| Instant::now() < at);
         if self.sst_fsync.fsync_running || backing_off || !self.needs_sst_fsync() {
             return;
         }
         if self.sst_fsync.fsync_failed.load(Ordering::Relaxed) {
-            // It could not be written down so far.
+            // An earlier fsync failure has not been persisted yet.
             self.save_fsync_state(MemberState::record_sst_fsync_failure);
             return;
         }
@@ -102,7 +105,7 @@ impl SupervisorRuntime {
         });
     }
 
-    /// A sync has ended, whatever the member is at by now.
+    /// Records the result of a background fsync, unless another join has started since.
     pub(super) fn on_sst_fsync_finished(&mut self, generation: u64, result: &Result<Duration>) {
         if self.sst_fsync.sst_generation == generation {
             self.sst_fsync.fsync_running = false;
@@ -112,8 +115,8 @@ impl SupervisorRuntime {
 
     fn record_fsync_result(&mut self, result: &Result<Duration>) {
         match result {
-            Ok(took) => log::info("data.on_disk", &[("after_ms", &took.as_millis())]),
-            Err(e) => log::error("data.not_on_disk", &[("why", &format!("{e:#}"))]),
+            Ok(took) => log::info("data.fsynced", &[("after_ms", &took.as_millis())]),
+            Err(e) => log::error("data.fsync_failed", &[("reason", &format!("{e:#}"))]),
         }
         self.save_fsync_state(state_update_after_fsync(self.sst_fsync.fsync_failed.load(Ordering::Relaxed), result));
     }
@@ -125,7 +128,8 @@ impl SupervisorRuntime {
         }
     }
 
-    /// A member that leaves may be on a disk that is taken to another VM in a moment, and be the one to go on from.
+    /// Flushes pending SST data before the supervisor exits. BOSH may be about to move the disk to another VM, and the
+    /// cluster may later be bootstrapped from this member.
     pub(super) fn fsync_sst_before_exit(&mut self, deadline: Instant) {
         if !self.needs_sst_fsync() {
             return;
@@ -136,10 +140,10 @@ impl SupervisorRuntime {
         std::thread::spawn(move || {
             let _ = sender.send(sync_filesystem(&data_dir));
         });
-        match receiver.recv_timeout(timeout).context("it has not ended in time") {
+        match receiver.recv_timeout(timeout).context("fsync did not finish in time") {
             Ok(result) => self.record_fsync_result(&result.map(|()| started_at.elapsed())),
-            // It goes on, and nobody hears how it ends.
-            Err(e) => log::error("data.not_on_disk", &[("why", &format!("{e:#}"))]),
+            // The fsync keeps running, but its result is never recorded.
+            Err(e) => log::error("data.fsync_failed", &[("reason", &format!("{e:#}"))]),
         }
     }
 }

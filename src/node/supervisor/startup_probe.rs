@@ -1,4 +1,5 @@
-//! Looks at a start of `mariadbd`; whether that still leads anywhere is judged in [`crate::cluster::life::ascent`].
+//! Samples the progress of a starting `mariadbd`. [`protocol::supervisor::running::startup_watchdog`] decides when the
+//! start has stalled.
 
 use std::time::Instant;
 
@@ -17,7 +18,8 @@ use super::executor::log_persist_failure;
 use super::{SupervisorRuntime, SupervisorStage};
 
 impl SupervisorRuntime {
-    /// Another look at a start.
+    /// Feeds the startup watchdog with a sample of the error log, disk I/O and SST progress, and persists any state
+    /// transfer that the sample reveals.
     pub(super) fn sample_startup_progress(&mut self) -> anyhow::Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
         let server = &mut running.state;
@@ -26,12 +28,13 @@ impl SupervisorRuntime {
         }
         let pid = running.child.pid();
         let applied = server.last_wsrep().and_then(|w| w.last_committed).unwrap_or_default();
-        // What the server writes into its log is no work. The kernel counts that by the page, so little is nothing.
+        // Writes to the error log are not progress, so subtract them. The kernel counts I/O in whole pages, so also
+        // ignore small amounts.
         const PROGRESS_UNIT_BYTES: u64 = 256 * 1024;
         let written_units = processes::disk_io_bytes(pid).saturating_sub(mariadbd::error_log_size_bytes(&self.config))
             / PROGRESS_UNIT_BYTES;
         if !server.is_starting() {
-            // One statement may take hours, and write all the while.
+            // Count disk I/O too: applying one statement can take hours without advancing the seqno.
             server.startup_watchdog.record_applied_seqno(applied.wrapping_add(written_units));
             return Ok(());
         }
@@ -44,7 +47,7 @@ impl SupervisorRuntime {
             transfer_kind: detect_transfer_kind(&log, received_bytes.unwrap_or_default()),
             waiting_for_donor: is_waiting_for_donor(&log),
             sql_reports_joining: server.has_local_state(WsrepLocalState::Joining),
-            // Only of one that ran already is that asked; the kernel goes through all of its connections for it.
+            // Check this only for an adopted server: listing the ports makes the kernel walk all its connections.
             client_port_closed: server.start_mode == StartMode::Adopted
                 && running.socket_closed
                 && !ports::listening_tcp_ports().contains(&self.config.mariadb.port),
@@ -59,7 +62,8 @@ impl SupervisorRuntime {
         }
         let disk = self.datadir.inspect();
         let (sst_boot_id, is_ist) = (sst_seen.then(|| self.sst_boot_id()), sst_script_reports_ist(&log));
-        // Otherwise the last life in it may be an earlier one, which looks like one that somebody started since.
+        // Flush the error log before recording the IST. Otherwise, after a crash, the log could end with an earlier
+        // run, which would look like a start outside the supervisor.
         if is_ist
             && (transfer_after_pc_recovery.is_some()
                 || self.member_state.pending_join.as_ref().is_some_and(|join| !join.is_ist))
@@ -74,7 +78,7 @@ impl SupervisorRuntime {
             saved_view: disk.saved_view.content(),
         };
         self.execute_effects(self.transitions().on_join_sample(&join_sample))?;
-        // Only once it is on disk: where that takes no write, it is tried again.
+        // Clear the baseline only once the transfer is persisted, so that a failed write is retried.
         if let (SupervisorStage::Running(running), Some(_)) = (&mut self.stage, transfer_after_pc_recovery) {
             running.pc_recovery_baseline = None;
         }

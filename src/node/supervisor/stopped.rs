@@ -1,4 +1,5 @@
-//! From a stopped `mariadbd` to the decision how to start it.
+//! The supervisor's work while `mariadbd` is stopped: preparing the data directory, recovering the position, polling
+//! the peers and deciding how to start.
 
 use std::sync::Arc;
 use std::time::Instant;
@@ -7,7 +8,6 @@ use anyhow::Result;
 use galera::log_markers::is_state_transfer_required;
 use host::agent_api::client::AgentClient;
 use host::clock::boot_uuid;
-use host::log_reason::LogReason;
 use host::processes::{ProcessHandle, find_mariadbd, kill_orphaned_sst_processes};
 use host::{log, mariadbd, position_recovery, prepare};
 use protocol::maintenance::BlockedByMaintenance;
@@ -31,15 +31,15 @@ use super::running::RunningServer;
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 impl SupervisorRuntime {
-    /// A `mariadbd` that runs already is taken over as it is (H17): this process may be a successor. How it came to its
-    /// component is asked once it is Synced, and again until that is known.
+    /// Adopts a `mariadbd` that is already running, for example after a supervisor restart, without restarting it. The
+    /// origin of its primary component is determined once it is Synced.
     pub(super) fn adopt_running_server(&mut self, process: ProcessHandle, process_info: &ServerProcess) -> Result<()> {
         if process_info.has_new_cluster_flag {
             self.execute_effects(self.transitions().on_bootstrap_server_adopted())?;
         }
         log::info("mariadbd.adopted", &[("pid", &process.pid)]);
         self.journal.record_event("mariadbd.adopted", json!({ "process": process_info }));
-        // What an earlier life said of its own transfer is not true of this one.
+        // Skip earlier runs in the error log: their state transfer messages do not apply to this process.
         let log_offset = mariadbd::run_start_offset(&self.config, process.pid);
         let child = ChildHandle::from_adopted_process(process, self.events.clone())?;
         let mut running = RunningServer::new(child, StartMode::Adopted, log_offset);
@@ -52,8 +52,9 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// Whether somebody acted on the data behind the back of a supervisor that waits: what runs is taken over,
-    /// what has changed is looked at again. A position that is not true any more must not be told to anybody.
+    /// Detects changes made outside the supervisor while it waits, so that it never publishes a stale position. Adopts
+    /// a manually started `mariadbd`, or repeats position recovery if `grastate.dat` changed. Returns true in both
+    /// cases.
     fn handle_external_changes(&mut self) -> Result<bool> {
         if let Some((process, process_info)) =
             find_mariadbd(&self.config.mariadb.defaults_file).filter(|(_, p)| !p.is_offline_run)
@@ -63,14 +64,16 @@ impl SupervisorRuntime {
         }
         let changed = self.datadir.inspect().grastate != self.grastate_at_recovery;
         if changed {
-            log::warn("data.changed", &[("why", &LogReason::GrastateChanged)]);
+            log::warn("data.changed", &[("reason", &"grastate.dat has changed since the position was recovered")]);
             self.start_position_recovery();
         }
         Ok(changed)
     }
 
-    /// Its data was set aside: what was found of that is told no more. Where the same data is looked at again, that
-    /// stays told, or the others would wait for each look that fails like the last one.
+    /// Clears the published position after the data directory was moved away, and prepares a new one.
+    ///
+    /// A repeated position recovery on the same data keeps the previous result published instead. Otherwise the peers
+    /// would wait for every retry of a recovery that keeps failing.
     pub(super) fn reset_position_and_prepare(&mut self) {
         self.position_status =
             PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, UnknownPositionDetail::NotRecoveredYet);
@@ -78,21 +81,21 @@ impl SupervisorRuntime {
         self.start_datadir_preparation();
     }
 
-    /// Makes the data directory if there is none.
+    /// Initializes the data directory in the background if it is missing or empty.
     pub(super) fn start_datadir_preparation(&mut self) {
         self.set_stage(SupervisorStage::PreparingDatadir);
         let (config, events, progress) = (Arc::clone(&self.config), self.events.clone(), Arc::clone(&self.progress));
         std::thread::spawn(move || {
             let created = prepare::initialize_datadir_if_empty(&config, &progress).map(|created| {
                 if created {
-                    log::info("datadir.initialised", &[("path", &config.mariadb.data_dir.display())]);
+                    log::info("datadir.initialized", &[("path", &config.mariadb.data_dir.display())]);
                 }
             });
             let _ = events.send(SupervisorEvent::DatadirPrepared(created));
         });
     }
 
-    /// Finds where the member stands, `mariadbd` being down.
+    /// Determines the Galera position of the stopped server in the background.
     pub(super) fn start_position_recovery(&mut self) {
         self.set_stage(SupervisorStage::RecoveringPosition);
         self.kill_orphaned_transfers();
@@ -118,16 +121,17 @@ impl SupervisorRuntime {
         );
         self.execute_effects(effects)?;
         let position_status = inspection.position_status;
-        // What Galera's file claims this member had counts too, whatever its disk kept of that.
+        // The position in grastate.dat also counts as previously reached, even if the data on disk is behind it.
         self.position_regression =
             detect_position_regression(&position_status, &self.grastate_at_recovery, &self.member_state);
         if let Some(PositionRegression { previous, .. }) = self.position_regression {
-            log::warn("position.fell_back", &[("had", &previous), ("found", &position_status)]);
-            self.journal.record_event("position.fell_back", json!({ "had": previous, "found": position_status }));
+            log::warn("position.regressed", &[("previous", &previous), ("current", &position_status)]);
+            self.journal
+                .record_event("position.regressed", json!({ "previous": previous, "current": position_status }));
         }
         self.set_position_status(position_status);
-        log::info("position.found", &[("standing", &self.position_status)]);
-        self.journal.record_event("position.found", json!({ "standing": self.position_status }));
+        log::info("position.found", &[("position_status", &self.position_status)]);
+        self.journal.record_event("position.found", json!({ "position_status": self.position_status }));
         self.enter_waiting_stage(&SupervisorActivity::PollingPeers);
         Ok(())
     }
@@ -149,7 +153,7 @@ impl SupervisorRuntime {
         self.stopped_state.on_event(event, self.stopped_context(), Instant::now())
     }
 
-    /// Does what is due for a member that waits.
+    /// Runs the poll or retry that is due, if any, while `mariadbd` is stopped.
     pub(super) fn on_tick_while_stopped(&mut self) -> Result<()> {
         match self.handle_stopped_event(StoppedEvent::Tick) {
             Some(StoppedCommand::PrepareDatadir) => self.start_datadir_preparation(),
@@ -160,7 +164,7 @@ impl SupervisorRuntime {
         Ok(())
     }
 
-    /// Asks the agents of all others; what they say comes as an event.
+    /// Polls the agents of all peers in the background. The result arrives as a `PeersPolled` event.
     pub(super) fn start_peer_poll(&self) {
         let (config, events, causal_read) = (Arc::clone(&self.config), self.events.clone(), self.poll_with_causal_read);
         std::thread::spawn(move || {
@@ -173,7 +177,7 @@ impl SupervisorRuntime {
             return self.on_peers_polled_while_running(statuses);
         }
         let SupervisorStage::Waiting { cached_fingerprint, .. } = &mut self.stage else {
-            // The answer came late; whatever goes on now was decided without it.
+            // Ignore a late poll result: the supervisor has already left the waiting stage.
             return Ok(());
         };
         let cached_fingerprint = cached_fingerprint.take();
@@ -185,14 +189,14 @@ impl SupervisorRuntime {
         let auto = self.config.auto_recovery;
         let own = self.observe_stopped_self();
         let decision = decide_start(&self.config.cluster, auto, &self.local_member, &own, statuses);
-        // Whether the cluster lacks what this member has, or only lags, is asked of it in the next round.
+        // The next poll uses a causal read to tell whether the cluster lacks this member's commits or is only lagging.
         self.poll_with_causal_read = matches!(&decision, StartDecision::RetryJoin(JoinRefused::NotAppliedYet { .. }));
         if let Some(backoff) = self.stopped_state.active_backoff(&decision, self.fence.is_some(), Instant::now()) {
             let message = backoff.describe_wait(&decision, &self.config.mariadb.error_log);
             self.log_decision_if_changed(&message, &message);
             return Ok(());
         }
-        // Whoever is shown that this member waits need not read it twice.
+        // Omit the "wait:" prefix from the status text, because the phase already says so.
         let wait_reason = match &decision {
             StartDecision::Wait(wait) => Some(self.describe_wait(wait, own, statuses)),
             StartDecision::RetryJoin(reason) => Some(reason.to_string()),
@@ -211,7 +215,7 @@ impl SupervisorRuntime {
         let decided_at = Instant::now();
         let fingerprint =
             decision.starts_server().then(|| cached_fingerprint.or_else(|| self.datadir.fingerprint().ok())).flatten();
-        // With many files that takes long, and nothing is started on an old look: the others are asked once more.
+        // Fingerprinting many files is slow. Never start on a stale poll: cache the fingerprint and poll again.
         if let SupervisorStage::Waiting { cached_fingerprint, .. } = &mut self.stage
             && fingerprint.is_some()
             && decided_at.elapsed() > POLL_INTERVAL
@@ -224,19 +228,19 @@ impl SupervisorRuntime {
         self.execute_effects_guarding_datadir(self.transitions().on_start_decision(&decision, &inputs, statuses))
     }
 
-    /// For what this member waits, and what a person may decide about it, which comes last.
+    /// Describes what this member is waiting for, followed by advice on forcing a bootstrap if that is an option.
     pub(super) fn describe_wait(&self, wait: &WaitReason, own: Observation, peers: &[PeerStatus]) -> String {
         let Some(refusal) = wait.bootstrap_refusal() else { return wait.to_string() };
         let statuses: Vec<PeerStatus> =
             peers.iter().cloned().chain([PeerStatus::from_observation(&self.local_member, own)]).collect();
-        let resort = advise_forced_bootstrap(&self.config.cluster, &statuses, refusal);
+        let advice = advise_forced_bootstrap(&self.config.cluster, &statuses, refusal);
         let in_maintenance =
             matches!(wait, WaitReason::Maintenance { blocked_by: BlockedByMaintenance::Active(_), .. });
-        let resort = if in_maintenance { resort.map(ForceAdvice::with_maintenance) } else { resort };
-        format!("{wait}{}", resort.map_or(String::new(), |resort| format!(". {resort}")))
+        let advice = if in_maintenance { advice.map(ForceAdvice::with_maintenance) } else { advice };
+        format!("{wait}{}", advice.map_or(String::new(), |advice| format!(". {advice}")))
     }
 
-    /// Logs a decision when it changes; a repeated one is no event.
+    /// Updates the status text to `shown` and logs the start decision, unless the text is unchanged.
     fn log_decision_if_changed(&mut self, decision: &str, shown: &str) {
         if let SupervisorStage::Waiting { detail, .. } = &mut self.stage
             && detail != shown
@@ -247,16 +251,17 @@ impl SupervisorRuntime {
         }
     }
 
-    /// What transfers left behind is in the way of the next one, and may still write.
+    /// Kills SST processes left behind by an earlier `mariadbd`. They would block the next SST and may still be
+    /// writing.
     pub(super) fn kill_orphaned_transfers(&self) {
         let server = &self.config.mariadb;
         let Some(killed) = kill_orphaned_sst_processes(&server.defaults_file, &server.data_dir) else { return };
         if killed > 0 {
-            let reason = "their mariadbd is gone; they are killed";
-            log::warn("transfer.orphaned", &[("processes", &killed), ("why", &reason)]);
+            let reason = "killed because their mariadbd has exited";
+            log::warn("sst.orphaned", &[("processes", &killed), ("reason", &reason)]);
         }
         if let Err(e) = self.datadir.remove_sst_pid_files() {
-            log::error("transfer.not_forgotten", &[("why", &format!("{e:#}"))]);
+            log::error("sst.cleanup_failed", &[("reason", &format!("{e:#}"))]);
         }
     }
 }

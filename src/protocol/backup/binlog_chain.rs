@@ -1,8 +1,8 @@
-//! A line: the transactions that follow a backup, without a gap, in segments.
+//! Binlog chains. A chain is the gapless sequence of transactions that follows a backup, archived in segments.
 //!
-//! Each segment names the commit that it follows and the one that it ends with. A member adds to a line only what
-//! follows the line's end in its own binary log. So no lock is needed: two members that ship at once store some
-//! transactions twice, and a restore takes one way through them.
+//! Each segment's name identifies the commit that precedes the segment and the commit that ends it. A member extends a
+//! chain only with transactions that follow the chain's end in its own binlog. No lock is therefore needed: if two
+//! members archive concurrently, some transactions are stored twice, and a restore picks one path through the segments.
 
 use std::collections::BTreeMap;
 
@@ -12,41 +12,39 @@ use serde::{Deserialize, Serialize};
 
 use super::manifest::StoredBackup;
 
-/// Where a backup stands in a line.
+/// The position of a full backup within a chain of archived binlogs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ChainPosition {
-    /// The line, which has the name of the backup that began it.
+    /// Name of the binlog chain, which is the name of the backup that started it.
     pub chain: String,
-    /// The last commit in the backup that has a mark.
+    /// Last commit in the backup for which the binlog records a seqno.
     pub last_commit: CommitId,
-    /// How many transactions without one it has after that.
+    /// Number of transactions without a seqno (such as DDL) that the backup contains after `last_commit`.
     pub transactions_after_commit: u64,
-    /// Its last transaction.
+    /// GTID of the last transaction in the backup.
     pub last_gtid: Gtid,
-    /// The latest time of its last transactions.
+    /// Latest timestamp among the transactions logged while the backup was taken.
     pub time: Timestamp,
 }
 
-/// A stored piece of a line.
+/// One archived binlog file, which holds a contiguous range of a chain's transactions.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BinlogSegment {
-    /// The line.
     pub chain: String,
-    /// The commit before its first transaction.
+    /// The commit that precedes the segment's first transaction.
     pub after: CommitId,
-    /// Its last one.
+    /// The last commit in the segment.
     pub last: CommitId,
-    /// Whether it is encrypted.
     pub encrypted: bool,
 }
 
-/// The first commit of a line that a backup needs.
+/// Returns the last commit of the oldest backup in `chain`. No restore needs binlogs from before that commit.
 fn oldest_needed_commit(chain: &str, backups: &[StoredBackup]) -> Option<CommitId> {
     let points = backups.iter().filter_map(|stored| stored.manifest.chain_position.as_ref());
     points.filter(|point| point.chain == chain).map(|point| point.last_commit).min()
 }
 
-/// From where a line is to be continued.
+/// Returns the commit after which archiving of `chain` continues; `None` if the chain has no segment and no backup.
 pub fn chain_end(chain: &str, backups: &[StoredBackup], segments: &[BinlogSegment]) -> Option<CommitId> {
     segments
         .iter()
@@ -56,13 +54,14 @@ pub fn chain_end(chain: &str, backups: &[StoredBackup], segments: &[BinlogSegmen
         .max()
 }
 
-/// The segments that lead furthest from this point, in their order.
+/// Returns the gapless sequence of binlog segments that reaches furthest from the backup position `from`, in replay
+/// order.
 pub fn segments_to_replay<'a>(from: &ChainPosition, segments: &'a [BinlogSegment]) -> Vec<&'a BinlogSegment> {
     let mut later: Vec<&BinlogSegment> = segments
         .iter()
         .filter(|segment| segment.chain == from.chain && segment.last.seqno > from.last_commit.seqno)
         .collect();
-    // In this order nothing goes on from a segment whose name leads back.
+    // Sorting by start commit ensures that a malformed segment, which ends before it starts, is never extended.
     later.sort_by_key(|segment| segment.after);
     let mut reached: BTreeMap<CommitId, &BinlogSegment> = BTreeMap::new();
     for segment in later {
@@ -78,21 +77,21 @@ pub fn segments_to_replay<'a>(from: &ChainPosition, segments: &'a [BinlogSegment
     path
 }
 
-/// Whether none of these backups needs this segment.
+/// Returns whether a binlog segment can be deleted because none of `backups` needs it.
 pub fn is_segment_expired(backups: &[StoredBackup], segment: &BinlogSegment) -> bool {
     oldest_needed_commit(&segment.chain, backups).is_none_or(|first| segment.last.seqno <= first.seqno)
 }
 
-/// Why a line cannot go on from a member's binary log.
+/// The reason why archiving cannot continue a binlog chain from a member's local binlog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ChainBreak {
-    /// That lacks something, has something twice, or cannot be read. Another member's may do.
+    /// The local binlog lacks or repeats a transaction, or is unreadable. Another member's binlog may still be usable.
     Gap,
-    /// The member changed a definition alone. Only a new backup has that.
+    /// The member made a schema change that was not replicated (for example with RSU). Only a new backup captures it.
     LocalSchemaChange,
 }
 
-/// Goes through one member's binary log, and finds where that lacks something or has something twice.
+/// Detects missing or repeated transactions while a member's binlog is read in order.
 #[derive(Debug, Default)]
 pub struct ContinuityChecker {
     last_gtid: Option<Gtid>,
@@ -100,8 +99,10 @@ pub struct ContinuityChecker {
 }
 
 impl ContinuityChecker {
-    /// What lies between this and the one before. Within a file a GTID may be missing: a DDL failed. Between files the
-    /// server may have been down, and have got what is missing by an SST.
+    /// Checks that `next` directly follows the previous transaction, and returns the break if it does not.
+    ///
+    /// A GTID may be skipped within a binlog file, because a failed DDL statement consumes one. A skip between files is
+    /// a gap: the server may have been down and received the missing transactions by SST.
     pub fn check_next(&mut self, next: &BinlogTransaction, first_of_file: bool) -> Option<ChainBreak> {
         if next.gtid.domain_id == LOCAL_GTID_DOMAIN_ID {
             return Some(ChainBreak::LocalSchemaChange);

@@ -1,4 +1,4 @@
-//! What is known of a backup, and which may be removed.
+//! Backup metadata, verification records and the retention rule.
 
 use std::time::Duration;
 
@@ -9,116 +9,106 @@ use serde::{Deserialize, Serialize};
 
 use super::binlog_chain::ChainPosition;
 
-/// What was known of a backup when it was taken: `backup.json`.
+/// Metadata recorded when a backup is taken, stored next to its data as `backup.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupManifest {
-    /// Its name, which is that of its folder.
+    /// Name of the backup and of its directory in the repository.
     pub name: String,
-    /// One more than any before it had. Clocks do not say which is the newest.
+    /// One more than the highest number among existing backups. Orders backups without relying on clocks.
     pub sequence_number: u64,
-    /// The cluster's name.
     pub cluster: String,
-    /// The member that it was taken from.
+    /// Name of the member from which the backup was taken.
     pub taken_from: String,
-    /// When that ended.
     pub finished_at: Timestamp,
-    /// The last transaction that it has.
+    /// Galera position of the last transaction in the backup.
     pub position: Position,
-    /// The lowest seqno that InnoDB may tell of its data: at most that of a commit which it has.
-    /// 0 where none is stated.
+    /// Lowest seqno that InnoDB may report for the restored data. Never above the seqno of the backup's last InnoDB
+    /// commit; 0 if the manifest has no value.
     #[serde(default)]
     pub min_innodb_seqno: u64,
-    /// The incarnation of the cluster that this was committed in, where the member remembers one.
+    /// The source member's epoch when the backup was taken; `None` if the member had not recorded one.
     pub epoch_id: Option<Uuid>,
-    /// Where it stands in the binary log, if one was written.
+    /// Position of the backup in its binlog chain; `None` if binary logging was off or the position was not found.
     pub chain_position: Option<ChainPosition>,
-    /// The version of the server, and of its `mariadb-backup`.
+    /// Version of the MariaDB server, and therefore of `mariadb-backup`.
     pub server_version: String,
-    /// The version of this program.
+    /// Version of the `galera-backup` executable that took the backup.
     pub tool_version: String,
-    /// The server's setting, without which tables are not found by their names.
+    /// The source server's `lower_case_table_names`. A server needs the same value to find the restored tables.
     pub lower_case_table_names: u8,
-    /// Its databases, without MariaDB's own.
+    /// Names of the databases in the backup, excluding system databases.
     pub databases: Vec<String>,
-    /// Tables that nobody changed while it was taken.
+    /// Checksums of a sample of tables that did not change while the backup was taken.
     pub table_checksums: Vec<TableChecksum>,
-    /// The public keys that it is encrypted to.
+    /// The age public keys to which the backup is encrypted; empty if it is not encrypted.
     pub recipients: Vec<String>,
-    /// The size of the data, in bytes.
+    /// Size of the uncompressed `mariadb-backup` stream.
     pub data_bytes: u64,
-    /// The size of what is stored, in bytes.
+    /// Size of the backup in the repository, after compression and encryption.
     pub stored_bytes: u64,
-    /// Its SHA-256.
+    /// SHA-256 of the stored (compressed and encrypted) data file, in hex.
     pub sha256: String,
 }
 
 impl BackupManifest {
-    /// Whether a server of this version can restore it: the redo log differs between series.
+    /// Returns whether a MariaDB server of `version` can restore this backup. The release series (such as 10.11) must
+    /// match, because the redo log format differs between series.
     pub fn matches_server_series(&self, version: &str) -> bool {
         self.server_version.split('.').take(2).eq(version.split('.').take(2))
     }
 
-    /// Whether its data is whole by the position that InnoDB tells of it. That may be an earlier one than Galera's:
-    /// what draws from a sequence takes a seqno, and InnoDB notes only those of transactions with an undo log.
+    /// Returns whether the position that InnoDB reports for the restored data matches this backup.
+    ///
+    /// InnoDB's seqno may be lower than Galera's: fetching a value from a `SEQUENCE` consumes a seqno, but InnoDB
+    /// records only the seqnos of transactions that have an undo log.
     pub fn accepts_recovered_position(&self, recovered: Position) -> bool {
         recovered.state_uuid() == self.position.state_uuid()
             && (self.min_innodb_seqno..=self.position.seqno()).contains(&recovered.seqno())
     }
 }
 
-/// What a table has.
+/// Row count and checksum of one table, used to compare a restored backup with its source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableChecksum {
-    /// Its database.
     pub database: String,
-    /// Its name.
     pub table: String,
-    /// How many rows.
     pub rows: u64,
-    /// By `CHECKSUM TABLE`.
+    /// Result of `CHECKSUM TABLE`.
     pub checksum: u64,
 }
 
-/// That a backup was restored for a test.
+/// Record of a test restore of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct VerificationRecord {
-    /// When.
     pub verified_at: Timestamp,
-    /// On which instance.
+    /// Name of the member that ran the verification.
     pub member: String,
-    /// What was found.
     pub result: VerificationResult,
 }
 
-/// What came of restoring a backup.
+/// Outcome of a test restore of a backup.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum VerificationResult {
-    /// All is whole.
     Passed {
-        /// How many tables were checked.
+        /// Number of tables checked.
         tables: usize,
-        /// How many seconds it took until a server ran on it.
+        /// Seconds from the start of the restore until a server was running on the data.
         restore_secs: u64,
     },
-    /// The backup itself is at fault.
-    Corrupt {
-        /// How.
-        reason: String,
-    },
+    /// The backup itself is damaged. Failures of the repository, the keys or the VM are not recorded as corruption.
+    Corrupt { reason: String },
 }
 
-/// A backup that is kept.
+/// A backup in the repository, with the result of its most recent verification.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StoredBackup {
-    /// What is known of it.
     pub manifest: BackupManifest,
-    /// What its last test found.
     pub verification: Option<VerificationRecord>,
 }
 
 impl StoredBackup {
-    /// How many seconds its restore took, if it is proven.
+    /// Returns the duration of the test restore in seconds; `None` unless the last verification passed.
     pub fn verified_restore_secs(&self) -> Option<u64> {
         match self.verification.as_ref()?.result {
             VerificationResult::Passed { restore_secs, .. } => Some(restore_secs),
@@ -126,16 +116,17 @@ impl StoredBackup {
         }
     }
 
-    /// Whether it is known to be of no use.
+    /// Returns whether the last verification found the backup to be corrupt.
     pub fn is_corrupt(&self) -> bool {
         self.verification.is_some() && self.verified_restore_secs().is_none()
     }
 }
 
-/// Those of `all`, oldest first, that may go: older than `keep_for`, with `keep` newer ones that are not damaged.
+/// Returns the backups that retention may delete: those older than `keep_for` that have at least `keep` newer backups
+/// not known to be corrupt. `backups` must be sorted oldest first.
 ///
-/// Each history keeps its newest backup and its newest proven one. Where all disks are lost, the members begin an
-/// empty cluster, and its backups must not push out the last ones of the real data.
+/// The newest backup and the newest verified backup of each state UUID are always kept. After the loss of all disks the
+/// members bootstrap an empty cluster, whose backups must not displace the last backups of the real data.
 pub fn expired_backups(
     backups: &[StoredBackup],
     keep: usize,

@@ -1,13 +1,14 @@
-//! Backups, and the binary logs that go on from them.
+//! Types and pure rules for backups and archived binlogs.
 //!
-//! | question | answered in |
+//! | Module | Contents |
 //! |---|---|
-//! | what is a backup, and which may be removed? | [`kept`] |
-//! | which logs follow a backup without a gap? | [`line`] |
-//! | which transactions of these does a restore apply? | [`replay`] |
-//! | may the cluster go back, and what does that discard? | [`going_back`] |
-//! | who takes, verifies, ships, and when? | [`duty`] |
-//! | how well is the cluster protected? | [`protection`] |
+//! | [`manifest`] | Backup metadata, verification records, retention |
+//! | [`binlog_chain`] | Gapless sequences of archived binlog segments |
+//! | [`restore_rules`] | Preconditions of a cluster restore, and the data that it discards |
+//! | [`status`] | Status that the `backup` job reports on each member |
+//! | [`protection`] | Backup status of the whole cluster |
+//!
+//! Task assignment and recovery targets are in the `rules` module of the `galera-backup` crate.
 
 pub mod binlog_chain;
 pub mod manifest;

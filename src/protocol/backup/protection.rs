@@ -1,3 +1,5 @@
+//! Combines the members' backup status to determine how well the cluster's data is protected.
+
 use galera::position::Position;
 use galera::uuid::Uuid;
 
@@ -6,21 +8,21 @@ use super::status::{BackupSummary, BinlogArchiveState, MemberBackupStatus};
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::Observation;
 
-/// The same of all members together.
+/// Backup status of the whole cluster, combined from the reports of all reachable members.
 #[derive(Debug, Clone)]
 pub struct ClusterBackupStatus<'a> {
-    /// What each says, by its name.
+    /// Name and backup status of each member that runs the `backup` job.
     pub members: Vec<(&'a str, &'a MemberBackupStatus)>,
-    /// Where a member stands that serves.
+    /// Position of a member of the primary component; `None` if no such member reports one.
     pub primary_position: Option<Position>,
-    /// Where the furthest one stands that is Synced.
+    /// Highest seqno among the Synced members.
     max_synced_seqno: Option<u64>,
-    /// Those that may be the cluster's.
+    /// Candidates for the cluster's current state UUID; see [`current_state_uuids`].
     state_uuids: Vec<Uuid>,
 }
 
 impl<'a> ClusterBackupStatus<'a> {
-    /// None where job `backup` runs on none of these.
+    /// Combines the members' backup status. Returns `None` if none of them runs the `backup` job.
     pub fn from_observations(
         observations: impl Iterator<Item = &'a Observation> + Clone,
     ) -> Option<ClusterBackupStatus<'a>> {
@@ -45,7 +47,7 @@ impl<'a> ClusterBackupStatus<'a> {
         })
     }
 
-    /// The newest backup of this kind, and a member that sees it.
+    /// Returns the newest backup that satisfies `predicate`, with the name of a member that reports it.
     pub fn newest_matching(&self, predicate: impl Fn(&BackupSummary) -> bool) -> Option<(&'a str, &'a BackupSummary)> {
         let newest_of_member = |(name, entry): &(&'a str, &'a MemberBackupStatus)| {
             Some((*name, entry.backups.iter().rfind(|entry| predicate(entry))?))
@@ -53,7 +55,8 @@ impl<'a> ClusterBackupStatus<'a> {
         self.members.iter().filter_map(newest_of_member).min_by_key(|(_, entry)| entry.age_secs)
     }
 
-    /// The one to restore: of the cluster's history before any other, proven before not proven, and the newest.
+    /// Returns the best backup to restore, with the name of a member that reports it. Prefers the cluster's state UUID,
+    /// then verified backups, then the newest.
     pub fn best_restore_candidate(&self) -> Option<(&'a str, &'a BackupSummary)> {
         let kinds = [(false, true), (false, false), (true, true), (true, false)];
         kinds.into_iter().find_map(|kind| {
@@ -61,13 +64,14 @@ impl<'a> ClusterBackupStatus<'a> {
         })
     }
 
-    /// Whether this is of other data than the cluster has.
+    /// Returns whether the backup's state UUID differs from the cluster's. Returns `false` if the cluster's is unknown.
     pub fn has_foreign_state_uuid(&self, backup: &BackupSummary) -> bool {
         !self.state_uuids.is_empty() && !self.state_uuids.contains(&backup.position.state_uuid())
     }
 
-    /// The newest backup of data that a cluster of this past never had, until a person has restored any. Where all
-    /// disks were lost the members begin empty, and only the store knows that there was more.
+    /// Returns the newest backup whose state UUID appears nowhere in `epoch_history`, unless an operator has restored a
+    /// backup. After the loss of all disks the members bootstrap an empty cluster, and such a backup is the only
+    /// evidence of the lost data.
     pub fn backup_of_unknown_cluster(&self, epoch_history: &EpochHistory) -> Option<&'a BackupSummary> {
         let epochs = epoch_history.epochs();
         let unknown = |backup: &BackupSummary| {
@@ -78,11 +82,13 @@ impl<'a> ClusterBackupStatus<'a> {
         self.newest_matching(|backup| self.has_foreign_state_uuid(backup) && unknown(backup)).map(|(_, backup)| backup)
     }
 
-    /// The newest backup of this history that is further than all Synced members. Where all disks went back to
-    /// snapshots, the members agree, and only the store knows that there was more. The lineage does not tell: where a
-    /// cluster was begun by hand, it has only a seqno before which that was not.
+    /// Returns the newest backup that has the cluster's state UUID but a higher seqno than every Synced member.
+    ///
+    /// If all disks were rolled back to snapshots, the members agree with each other, and such a backup is the only
+    /// evidence of the lost commits. The epoch history cannot be used for this check, because it records only a lower
+    /// bound for the seqno of a manual bootstrap.
     pub fn backup_ahead_of_cluster(&self) -> Option<&'a BackupSummary> {
-        /// So old it is, in seconds, when each look at the members is later than it.
+        /// Minimum backup age, which guarantees that every member's position was polled after the backup finished.
         const MIN_AGE_SECS: u64 = 15;
         let synced_at = self.max_synced_seqno?;
         self.newest_matching(|backup| {
@@ -93,24 +99,25 @@ impl<'a> ClusterBackupStatus<'a> {
         .map(|(_, backup)| backup)
     }
 
-    /// How many seconds old the newest proven backup is, if that is of the cluster's data.
+    /// Returns the age of the newest verified backup that has the cluster's state UUID.
     pub fn verified_backup_age_secs(&self) -> Option<u64> {
         self.newest_matching(|backup| backup.verified && !self.has_foreign_state_uuid(backup))
             .map(|(_, backup)| backup.age_secs)
     }
 
-    /// Whether that is young enough.
+    /// Returns whether the cluster's newest verified backup is within the `verified_within` limit.
     pub fn has_recent_verified_backup(&self) -> bool {
         self.verified_backup_age_secs()
             .is_some_and(|seconds| self.members.iter().any(|(_, status)| seconds <= status.verified_within_secs))
     }
 
-    /// How many seconds ago all that was committed had been shipped.
+    /// Returns the seconds since the binlog archive was last up to date; `None` if no member reports that it ever was.
     pub fn archive_age_secs(&self) -> Option<u64> {
         self.members.iter().filter_map(|(_, status)| status.archive_age_secs).min()
     }
 
-    /// For how many seconds at least no logs were shipped, if that is too long. While nobody serves there are none.
+    /// Returns a lower bound for the seconds since binlogs were last archived, if it exceeds `archived_within`. Returns
+    /// `None` without a primary component, because nothing is committed then.
     pub fn overdue_archive_secs(&self) -> Option<u64> {
         let archivers = || {
             self.members

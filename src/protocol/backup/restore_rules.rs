@@ -1,4 +1,5 @@
-//! May the whole cluster go back to a backup, and what does each member lose by it?
+//! Rules for restoring the whole cluster from a backup: whether the restore is allowed, which epoch it starts, and
+//! which data each member discards.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};
@@ -17,34 +18,33 @@ use crate::types::epoch::{Epoch, EpochHistory, ExtraCommits, merge_epoch_histori
 use crate::types::member::{ClusterTopology, Member};
 use crate::types::observation::{Observation, PeerStatus};
 
-/// What a person has said.
+/// The operator's confirmations for a cluster restore.
 #[derive(Debug, Clone, Default)]
 pub struct RestoreConsent {
-    /// Members that serve are to be stopped.
+    /// Allows the restore to stop members that are serving clients.
     pub stop_cluster: bool,
-    /// These cannot be reached, and are left out.
+    /// Unreachable or removed members that the restore may leave out.
     pub accept_missing: Vec<String>,
-    /// It holds only while the cluster has this history. A restore begins another one, so that a decision that stays
-    /// in a manifest is carried out once.
+    /// Allows the restore only while the cluster has this state UUID. A restore assigns a new UUID, so a request that
+    /// is left in a BOSH manifest runs only once.
     pub only_state_uuid: Option<Uuid>,
 }
 
-/// Why the cluster does not go back.
+/// The reason why a cluster restore is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RestoreRefused {
-    /// The decision is about another history than this one.
+    /// The restore was requested for a different state UUID. Holds the cluster's current one.
     StateUuidChanged(Uuid),
-    /// Maintenance is on.
     Maintenance(Box<ActiveMaintenance>),
-    /// This member cannot be stopped, and may run.
+    /// The named member may be running `mariadbd`, and its supervisor cannot be reached to stop it.
     MemberMayBeRunning(String),
-    /// These cannot be given orders.
+    /// The supervisor or agent of the listed members does not respond.
     MembersUnreachable(Vec<String>),
-    /// These were taken out of the deployment without leaving in order.
+    /// The listed members were removed from the deployment without leaving the cluster gracefully.
     MembersRemoved(Vec<String>),
-    /// These serve clients.
+    /// The listed members may be serving clients, and the operator has not allowed stopping them.
     ClusterServing(Vec<String>),
-    /// This member has so many bytes free, and needs so many.
+    /// A member lacks disk space. Holds its name, its free bytes and the required bytes.
     InsufficientSpace(String, u64, u64),
 }
 
@@ -54,32 +54,41 @@ impl Display for RestoreRefused {
             Self::StateUuidChanged(current_uuid) => {
                 write!(
                     f,
-                    "this decision is about another history, and may be carried out already. The cluster's is {current_uuid}"
+                    "the restore was requested for a different state UUID and may already have run. The cluster's \
+                     state UUID is {current_uuid}"
                 )
             }
             Self::Maintenance(reason) => reason.fmt(f),
             Self::MemberMayBeRunning(name) => {
-                write!(f, "mariadbd may run on {name}, and that member takes no orders. Start its jobs, or stop its VM")
+                write!(
+                    f,
+                    "mariadbd may be running on {name}, but that member does not accept commands. Start its jobs, or \
+                     stop its VM"
+                )
             }
             Self::MembersUnreachable(members) => write!(
                 f,
                 "galera-start or galera-agent does not answer on {}. Start the jobs there: `monit start all`. On the \
-                 command line, --accept-missing leaves out another member than this one",
+                 command line, --accept-missing can leave out any member except this one",
                 format_names(members)
             ),
             Self::MembersRemoved(members) => write!(
                 f,
-                "what was taken out of the deployment without leaving in order may have transactions: {}. On the \
-                 command line, --accept-missing gives them up",
+                "members that were removed from the deployment without leaving gracefully may have extra \
+                 transactions: {}. On the command line, --accept-missing abandons them",
                 format_names(members)
             ),
             Self::ClusterServing(members) => {
-                write!(f, "the cluster serves clients ({}). To stop it, add --stop-the-cluster", format_names(members))
+                write!(
+                    f,
+                    "the cluster is serving clients ({}). To stop it, add --stop-the-cluster",
+                    format_names(members)
+                )
             }
             Self::InsufficientSpace(name, free, needed) => {
                 write!(
                     f,
-                    "{name} has {} free, and needs {} beside the data that it keeps",
+                    "{name} has {} of free disk space, but needs {} in addition to its current data",
                     format_bytes(*free),
                     format_bytes(*needed)
                 )
@@ -88,17 +97,17 @@ impl Display for RestoreRefused {
     }
 }
 
-/// Those that can be given orders.
+/// Returns the peer's observation if its supervisor responds, which means that the member accepts commands.
 pub fn supervised_observation(peer: &PeerStatus) -> Option<&Observation> {
     peer.observation().filter(|observation| observation.supervisor.status().is_some())
 }
 
-/// Those that cannot.
+/// Returns the names of the members whose agent or supervisor does not respond.
 pub fn uncontrollable_members(peers: &[PeerStatus]) -> Vec<String> {
     peers.iter().filter(|peer| supervised_observation(peer).is_none()).map(|peer| peer.member.name.clone()).collect()
 }
 
-/// Those that are in a primary component.
+/// Returns the names of the members that are in a primary component.
 pub fn primary_members(peers: &[PeerStatus]) -> Vec<String> {
     peers
         .iter()
@@ -108,7 +117,8 @@ pub fn primary_members(peers: &[PeerStatus]) -> Vec<String> {
         .collect()
 }
 
-/// Those, and those whose server is open and does not say what it is.
+/// Returns the names of the members that may be serving clients: those in a primary component, and those whose server
+/// is running but does not report its wsrep status.
 pub fn possibly_serving_members(peers: &[PeerStatus]) -> Vec<String> {
     let observations = peers.iter().filter_map(PeerStatus::observation);
     observations
@@ -117,7 +127,8 @@ pub fn possibly_serving_members(peers: &[PeerStatus]) -> Vec<String> {
         .collect()
 }
 
-/// Whether these may be stopped as they are now: a cluster that was down may come back at any moment.
+/// Fails if any member may be serving clients and the operator has not allowed stopping the cluster. Callers repeat
+/// this check, because a cluster that was down can recover at any time.
 pub fn check_stop_consent(peers: &[PeerStatus], consent: &RestoreConsent) -> Result<(), RestoreRefused> {
     let serving = possibly_serving_members(peers);
     if consent.stop_cluster || serving.is_empty() { Ok(()) } else { Err(RestoreRefused::ClusterServing(serving)) }
@@ -127,7 +138,8 @@ fn is_primary(observation: &Observation) -> bool {
     observation.wsrep.as_ref().is_some_and(|wsrep| wsrep.is_primary())
 }
 
-/// The cluster's history: that of who serves, or else of who remembers most. Nil where nobody has one.
+/// Returns the cluster's state UUID, taken from the newest epoch and preferring members of the primary component.
+/// Returns the nil UUID if no member has an epoch.
 pub fn cluster_state_uuid(peers: &[PeerStatus]) -> Uuid {
     let newest = peers
         .iter()
@@ -136,12 +148,13 @@ pub fn cluster_state_uuid(peers: &[PeerStatus]) -> Uuid {
     newest.max_by_key(|(serves, epoch)| (*serves, epoch.number)).map_or(Uuid::NIL, |(_, epoch)| epoch.state_uuid)
 }
 
-/// The bytes that data of this size needs on a disk.
+/// Returns the disk space needed to restore `bytes` of data, including a 10% margin.
 pub fn required_disk_bytes(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 10)
 }
 
-/// Whether member `me` may take the cluster back. Each other one keeps its data, and gets `bytes` beside it.
+/// Checks whether member `local_name` may restore the cluster from a backup. Every other member needs space for `bytes`
+/// of restored data, in addition to the current data that it quarantines.
 pub fn check_restore(
     peers: &[PeerStatus],
     local_name: &str,
@@ -165,7 +178,7 @@ pub fn check_restore(
     if !unaccepted.is_empty() {
         return Err(RestoreRefused::MembersUnreachable(unaccepted));
     }
-    // The bootstrap would refuse too, once the cluster is stopped and the data is taken.
+    // The bootstrap would also refuse, but only after the cluster was stopped and the data replaced.
     let mut removed = removed_members(peers);
     removed.retain(|name| !consent.accept_missing.contains(name));
     if !removed.is_empty() {
@@ -183,8 +196,9 @@ pub fn check_restore(
     lacking_space.map_or(Ok(()), Err)
 }
 
-/// The past of these stopped members, and the incarnation that `me` begins with restored data. It gives up exactly
-/// what they have now: a member that comes later with anything else keeps it, and waits for a person.
+/// Returns the merged epoch history of the stopped members, and the epoch that `local_name` starts with the restored
+/// data. The new epoch discards exactly the members' current positions: a member that later appears at any other
+/// position keeps its data and waits for an operator.
 pub fn plan_restore_epoch(
     stopped_peers: &[PeerStatus],
     local_name: &str,
@@ -210,9 +224,11 @@ pub fn plan_restore_epoch(
     (epochs, next)
 }
 
-/// The choice by which the cluster begins with the restored data of `me`. It goes without those that were not at rest
-/// with it, whom the person named, and those that can write nothing down. Whoever was held must be held again, named or
-/// not: nobody has said that it stays down.
+/// Builds the forced bootstrap that starts the cluster from the restored data on `local_name`.
+///
+/// The bootstrap leaves out the members that the operator named and that were absent when the cluster was stopped, and
+/// those whose state file is unreadable. A member that was fenced for the restore must be fenced again even if the
+/// operator named it, because nothing guarantees that it stays down.
 pub fn forced_bootstrap_for_restore(
     cluster: &ClusterTopology,
     stopped_peers: &[PeerStatus],
@@ -232,7 +248,7 @@ pub fn forced_bootstrap_for_restore(
     ForcedBootstrap { node: local_name.to_owned(), accept_missing, replaced_by_restore, ..ForcedBootstrap::default() }
 }
 
-/// Those that are no members any more, and may have transactions that no member has.
+/// Returns the names of former members that may have transactions that no current member has.
 pub fn removed_members(peers: &[PeerStatus]) -> Vec<String> {
     let observations: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
     find_removed_members(peers.iter().map(|peer| &peer.member), &observations)
@@ -249,7 +265,8 @@ fn find_removed_members<'a>(members: impl Iterator<Item = &'a Member>, observati
     removed.into_iter().collect()
 }
 
-/// Another member than `me` that has all that any member has. Seqnos tell that only where nobody went on separately.
+/// Returns a member other than `local_name` that has every commit of every member. Returns `None` if any history has
+/// diverged, because seqnos are then not comparable.
 fn peer_with_all_commits(stopped_peers: &[PeerStatus], local_name: &str) -> Option<String> {
     let observations = || stopped_peers.iter().filter_map(PeerStatus::observation);
     let epochs =
@@ -270,7 +287,8 @@ fn peer_with_all_commits(stopped_peers: &[PeerStatus], local_name: &str) -> Opti
         .map(|(observation, _)| observation.member.name.clone())
 }
 
-/// The histories that may be the cluster's: the one that is served, or else those that were served last.
+/// Returns the candidates for the cluster's current state UUID: that of the primary component, or else the one that was
+/// served last. There are several if the members' epoch histories conflict.
 pub fn current_state_uuids<'a>(observations: impl Iterator<Item = &'a Observation> + Clone) -> Vec<Uuid> {
     if let Some(position) = observations
         .clone()
@@ -289,18 +307,17 @@ pub fn current_state_uuids<'a>(observations: impl Iterator<Item = &'a Observatio
     }
 }
 
-/// A restore that has replaced the data of one member, and has not begun the cluster.
+/// A restore that replaced one member's data but did not bootstrap the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InterruptedRestore {
-    /// That member.
+    /// Name of the member whose data was replaced.
     pub member: String,
-    /// The backup's name.
     pub backup: String,
-    /// Another member that has all that any member had before.
+    /// Another member that still has every commit from before the restore, and can therefore be used to undo it.
     pub peer_with_all_commits: Option<String>,
 }
 
-/// The restore that stands half-way. Its bootstrap would have added an incarnation.
+/// Detects an interrupted restore. Its epoch is still the newest, because the final bootstrap would have added another.
 pub fn find_interrupted_restore(observations: &[&Observation]) -> Option<InterruptedRestore> {
     let newest = observations.iter().filter_map(|observation| observation.member_state.epoch_history.latest());
     let last = newest.max_by_key(|epoch| (epoch.number, epoch.restored_backup.is_none()))?;
@@ -320,16 +337,15 @@ pub fn find_interrupted_restore(observations: &[&Observation]) -> Option<Interru
     })
 }
 
-/// What of a member's data is not in the restored cluster.
+/// The part of a member's data that the restored cluster will not contain.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DiscardedData {
-    /// It has no more than what is restored.
     Nothing,
-    /// The seqnos from the first to the second.
+    /// The transactions in this inclusive range of seqnos.
     SeqnoRange(u64, u64),
-    /// All: it stands here, in another history.
+    /// All data, because the member's state UUID differs from the backup's. Holds the member's position.
     All(Position),
-    /// It does not tell where it stands.
+    /// The member is unreachable or reports no position.
     Unknown,
 }
 
@@ -338,15 +354,15 @@ impl Display for DiscardedData {
         match self {
             Self::Nothing => f.write_str("nothing"),
             Self::SeqnoRange(first, last) => {
-                write!(f, "seqno {first} to {last}: {} transactions at most", last - first + 1)
+                write!(f, "seqno {first} to {last}: at most {} transactions", last - first + 1)
             }
-            Self::All(position) => write!(f, "ALL its data, which is of another history: {position}"),
-            Self::Unknown => f.write_str("not known: it tells no position. It stays out until an operator decides"),
+            Self::All(position) => write!(f, "ALL its data, which has a different state UUID: {position}"),
+            Self::Unknown => f.write_str("unknown: no position reported. It cannot join until an operator decides"),
         }
     }
 }
 
-/// What this member loses where the backup is restored, with logs up to seqno `replayed`.
+/// Returns the data that `peer` loses if `backup` is restored and binlogs are replayed up to seqno `replayed`.
 pub fn data_discarded_by_restore(peer: &PeerStatus, backup: &BackupManifest, replayed: Option<u64>) -> DiscardedData {
     let Some(observation) = peer.observation() else { return DiscardedData::Unknown };
     let Some(position) = observation.position_status.upper_bound() else {
@@ -355,7 +371,7 @@ pub fn data_discarded_by_restore(peer: &PeerStatus, backup: &BackupManifest, rep
     if position.state_uuid() != backup.position.state_uuid() {
         return DiscardedData::All(position);
     }
-    // The backup may be of a branch that a forced bootstrap left out.
+    // The backup may belong to a diverged branch that a forced bootstrap excluded.
     let common = match observation.member_state.epoch_history.extra_commits(
         backup.position,
         backup.epoch_id,

@@ -1,4 +1,4 @@
-//! How well the cluster is protected: what job `backup` says on each member, and what that is together.
+//! Status that the `backup` job publishes on each member: recent backups, failures and the state of binlog archiving.
 
 use std::fmt::{self, Display};
 
@@ -8,43 +8,40 @@ use serde::{Deserialize, Serialize};
 
 use super::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
 
-/// What job `backup` says of itself. Ages are by the clock of its own VM.
+/// Status of the `backup` job on one member. Ages are measured with that member's clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberBackupStatus {
-    /// What a run does on this VM.
     pub running_task: Option<BackupTask>,
-    /// What it failed at a moment ago, and leaves to others.
+    /// Tasks that recently failed on this member, which it leaves to other members for now.
     pub tasks_in_backoff: Vec<BackupTask>,
-    /// Whether a proxy sends its clients to this member.
+    /// Whether a proxy routes client connections to this member.
     #[serde(default)]
     pub is_writer: bool,
-    /// The newest backups that it sees, the oldest first.
+    /// The most recent usable backups in the repository, oldest first.
     pub backups: Vec<BackupSummary>,
-    /// What has failed here, and has not succeeded anywhere since.
+    /// Tasks that failed on this member and have not succeeded on any member since.
     pub failures: Vec<BackupTaskFailure>,
-    /// What it does about binary logs.
     pub archive_state: BinlogArchiveState,
-    /// How many seconds ago it had shipped all that was committed, if ever.
+    /// Seconds since this member last had all commits archived; `None` if it has not since the daemon started.
     pub archive_age_secs: Option<u64>,
-    /// For how many seconds it has run.
+    /// Seconds since the backup daemon started.
     pub uptime_secs: u64,
-    /// A proven backup is to be no older than so many seconds.
+    /// Configured maximum age of the newest verified backup.
     pub verified_within_secs: u64,
-    /// Logs are to be shipped within so many seconds.
+    /// Configured maximum delay of binlog archiving.
     pub archived_within_secs: u64,
 }
 
-/// What job `backup` does.
+/// An operation that the `backup` job performs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum BackupTask {
-    /// It takes a backup.
     Take,
-    /// It restores one for a test.
+    /// Restore a backup into a scratch directory to test it.
     Verify,
-    /// It restores one for a person.
+    /// Restore a backup at an operator's request. Includes the `dump` and `unpack` commands.
     Restore,
-    /// It looks which there are.
+    /// List the backups in the repository.
     List,
 }
 
@@ -59,34 +56,30 @@ impl Display for BackupTask {
     }
 }
 
-/// A backup, in short.
+/// The facts about one backup that a member includes in its status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupSummary {
-    /// Its name.
     pub name: String,
-    /// The last transaction that it has.
+    /// Galera position of the last transaction in the backup.
     pub position: Position,
-    /// How many seconds ago it was taken.
     pub age_secs: u64,
-    /// Whether it was restored for a test.
+    /// Whether the backup passed a test restore.
     pub verified: bool,
-    /// Whether logs can follow it.
+    /// Whether the backup has a binlog position, so that archived binlogs can be applied to it.
     pub has_chain_position: bool,
 }
 
-/// Something that failed.
+/// A failed attempt to take, verify or list backups.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BackupTaskFailure {
-    /// What.
     pub task: BackupTask,
-    /// When.
     pub failed_at: Timestamp,
-    /// Why; nothing where the run was killed.
+    /// Error message; empty if the process was killed before it could record one.
     pub reason: String,
 }
 
 impl BackupTaskFailure {
-    /// That the newest backup was found damaged, by this member.
+    /// Returns a verification failure if member `local_name` found the newest backup to be corrupt.
     pub fn from_corrupt_newest_backup(backups: &[StoredBackup], local_name: &str) -> Option<BackupTaskFailure> {
         let VerificationRecord { verified_at, member, result: VerificationResult::Corrupt { reason } } =
             backups.last()?.verification.as_ref()?
@@ -100,7 +93,7 @@ impl BackupTaskFailure {
         })
     }
 
-    /// Whether no member has done it since.
+    /// Returns whether the failed task has not succeeded on any member since the failure.
     pub fn is_unresolved(&self, backups: &[StoredBackup]) -> bool {
         let done = |backup: &StoredBackup| match self.task {
             BackupTask::Take => Some(backup.manifest.finished_at),
@@ -112,43 +105,41 @@ impl BackupTaskFailure {
 
 impl Display for BackupTaskFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let reason = if self.reason.is_empty() { "the run was killed" } else { &self.reason };
+        let reason = if self.reason.is_empty() { "the process was killed" } else { &self.reason };
         write!(f, "failed to {}: {reason}", self.task)
     }
 }
 
-/// What a member does about binary logs.
+/// State of binlog archiving on one member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum BinlogArchiveState {
-    /// None are to be shipped.
+    /// Binlog archiving is disabled.
     #[default]
     Off,
-    /// Another one ships, or this one is not Synced.
+    /// Another member is archiving, or this member is not Synced.
     Standby,
-    /// It has shipped all, a moment ago.
+    /// This member recently archived all committed transactions.
     Archiving,
-    /// There is no backup that logs could follow.
+    /// Archiving cannot start because the repository has no full backup.
     NoBackup,
-    /// Its binary log does not have what is to be shipped next.
+    /// This member's binlog lacks the transactions that must be archived next.
     BinlogGap {
-        /// The newest backup.
+        /// Name of the newest backup when the gap was found.
         backup: String,
     },
-    /// It has changed a definition alone, which is in no log that is shipped.
+    /// This member made a non-replicated schema change, which the archived binlogs do not contain.
     LocalSchemaChange {
-        /// The newest backup.
+        /// Name of the newest backup when the schema change was found.
         backup: String,
     },
-    /// It cannot.
     Failed {
-        /// Why.
         reason: String,
     },
 }
 
 impl BinlogArchiveState {
-    /// Whether it waits for a newer backup than this.
+    /// Returns whether the member made a local schema change after the `newest` backup, and so waits for a new backup.
     pub fn has_schema_change_since(&self, newest: &BackupManifest) -> bool {
         matches!(self, BinlogArchiveState::LocalSchemaChange { backup } if *backup == newest.name)
     }
@@ -157,13 +148,13 @@ impl BinlogArchiveState {
 impl Display for BinlogArchiveState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Off => f.write_str("ship_logs is off"),
-            Self::Standby => f.write_str("stands by, or waits for its server or the store"),
-            Self::Archiving => f.write_str("ships"),
-            Self::NoBackup => f.write_str("there is no backup yet that logs could follow"),
+            Self::Off => f.write_str("archive_binlogs is off"),
+            Self::Standby => f.write_str("on standby, or waiting for its server or the repository"),
+            Self::Archiving => f.write_str("archiving"),
+            Self::NoBackup => f.write_str("waiting for the first full backup"),
             Self::BinlogGap { backup } => write!(f, "its binary log lacks transactions after backup {backup}"),
             Self::LocalSchemaChange { backup } => {
-                write!(f, "it has changed a table alone after backup {backup}, and waits for a new one")
+                write!(f, "waiting for a new backup: a local schema change was made after backup {backup}")
             }
             Self::Failed { reason } => f.write_str(reason),
         }

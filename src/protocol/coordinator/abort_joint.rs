@@ -1,9 +1,12 @@
-//! Members that were to begin together, and of whom it is not seen that they found each other: they are stopped, and
-//! one begins alone.
+//! Aborts a joint bootstrap whose view has not formed, so that the chosen member can be bootstrapped alone.
 //!
-//! Galera makes them primary only where all of them are there. The one that begins may be stopped in that very moment,
-//! before it has written the view down. So it begins alone only where of all others so many are seen at rest, with no
-//! such view either, that the rest has no quorum.
+//! **Invariant: the fallback never creates a second primary component.** The view can still form at the very moment of
+//! the abort, before the chosen member has saved it, and the other participants could then remain primary without that
+//! member. The fallback is therefore allowed only if:
+//!
+//! - No reachable participant has saved the joint view. If one has, the abort is cancelled.
+//! - The chosen member and all other reachable participants are stopped and fenced.
+//! - The unreachable participants are at most half of the view, so they cannot have quorum.
 
 use std::time::Duration;
 
@@ -13,36 +16,34 @@ use super::stop_members::{StopMembers, is_stopped_and_fenced};
 use super::{CoordinatorContext, MemberCommand, find_peer};
 use crate::types::observation::PeerStatus;
 
-/// So long one that is gone is waited for, where one cannot begin without it.
+/// Time to wait for unreachable participants when the fallback to a single bootstrap is unsafe without them.
 const MEMBER_RETURN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// Who is stopped, and why.
+/// The state of a joint bootstrap whose members the coordinator is stopping.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct AbortJoint {
     new_cluster: Box<NewCluster>,
-    /// How far they had come: that goes on where they have found each other.
+    /// The members' startup progress, kept so that the wait can resume if the view forms after all.
     progress: Vec<JoinProgress>,
     bootstrap_started_at: Duration,
     abort_started_at: Duration,
-    /// None before the first look: they may have found each other all the same.
+    /// `None` until the first poll, which checks whether the view has formed before any member is stopped.
     stopping: Option<StopMembers>,
     reason: JointBootstrapFailure,
 }
 
-/// After another look at them.
+/// The result of a poll while a joint bootstrap is being aborted.
 pub(super) enum AbortJointProgress {
-    /// They have found each other, and are as far as this since then.
+    /// The joint view formed after all. Holds the members' progress and the bootstrap's start time, to resume waiting.
     ViewFormed(Box<NewCluster>, Vec<JoinProgress>, Duration),
-    /// One of them can begin alone.
+    /// The participants have stopped, and the chosen member can safely be bootstrapped alone.
     Aborted(Box<NewCluster>),
-    /// They do not come to rest, or too many of them are gone.
+    /// The participants did not stop in time, or too many are unreachable for a safe fallback.
     Failed(JointBootstrapFailure),
-    /// They are on their way.
     Pending(AbortJoint),
 }
 
 impl AbortJoint {
-    /// After they were started at this time, and have come so far.
     pub(super) fn new(
         new_cluster: Box<NewCluster>,
         reason: JointBootstrapFailure,
@@ -52,7 +53,6 @@ impl AbortJoint {
         AbortJoint { new_cluster, progress, bootstrap_started_at, abort_started_at: now, stopping: None, reason }
     }
 
-    /// Who is stopped.
     pub(super) fn members(&self) -> Vec<usize> {
         self.new_cluster.joined_and_joint_members()
     }
@@ -61,12 +61,11 @@ impl AbortJoint {
         &self.reason
     }
 
-    /// Who is told what next.
     pub(super) fn next_command(&self) -> Option<(usize, MemberCommand<'_>)> {
         Some((self.stopping.as_ref()?.next_recipient()?, MemberCommand::StopIfNonPrimary))
     }
 
-    /// After one was told, and what it said where it did not obey: it is told again.
+    /// Advances to the next recipient. `refusal` is the error if the last stop command failed; it is resent later.
     pub(super) fn on_command_sent(self, refusal: Option<String>) -> AbortJoint {
         AbortJoint { stopping: self.stopping.map(|stopping| stopping.on_command_sent(refusal)), ..self }
     }

@@ -1,4 +1,7 @@
-//! Who is on the way to Synced, and how far each has come. What is waited for is progress, and never a time alone.
+//! Tracks joining members until they are Synced or have failed.
+//!
+//! A state transfer can take hours, so the timeout runs from a member's last progress, not from its start. Restarts
+//! count as progress only a few times, which keeps the wait bounded in a crash loop.
 
 use std::time::Duration;
 
@@ -10,18 +13,19 @@ use crate::rules::primary_component::{PrimaryComponents, find_primary_components
 use crate::types::member::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus};
 
-/// So often a start of `mariadbd` counts as progress; what is begun again and again leads nowhere.
+/// Number of `mariadbd` starts after which a joiner's activity no longer counts as progress, so that a restart loop
+/// times out.
 const MAX_STARTS_AS_PROGRESS: u32 = 3;
-/// For so long a member is told to join that does not take the order.
+/// Time for which the coordinator keeps resending a join command that a member refuses or does not answer.
 const JOIN_COMMAND_TIMEOUT: Duration = Duration::from_secs(20);
-/// For so long nobody is seen to be primary, and the component counts as fallen: a joiner's view change hides it for
-/// less.
+/// Time without any primary member after which the primary component counts as lost. The view change caused by a joiner
+/// is shorter than this.
 const PRIMARY_LOST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// How far a member has come on its way to Synced, and since when.
+/// A member's startup progress counters, and the time at which they last advanced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct JoinProgress {
-    /// What its look at data at rest has done.
+    /// Highest value seen of the member's position recovery progress counter.
     recovery_progress: u64,
     pid: Option<i32>,
     server_progress: u64,
@@ -29,27 +33,24 @@ pub struct JoinProgress {
     last_progress_at: Duration,
 }
 
-/// A climb that has come no further.
+/// Describes a start or join that has stopped making progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct JoinStall {
-    /// For so long.
+    /// The timeout that elapsed without progress.
     pub duration: Duration,
-    /// How often `mariadbd` was started, where that was too often.
+    /// Number of `mariadbd` starts, if the member is in a restart loop.
     pub excessive_starts: Option<u32>,
 }
 
 impl JoinProgress {
-    /// Before the first look.
     pub fn new(now: Duration) -> JoinProgress {
         JoinProgress { recovery_progress: 0, pid: None, server_progress: 0, start_count: 0, last_progress_at: now }
     }
 
-    /// After another look at the member.
     pub(super) fn on_poll(self, peer: Option<&PeerStatus>, now: Duration) -> JoinProgress {
         peer.and_then(PeerStatus::observation).map_or(self, |observation| self.on_observation(observation, now))
     }
 
-    /// After a look that shows this.
     pub fn on_observation(self, observation: &Observation, now: Duration) -> JoinProgress {
         let child = observation.supervisor.status().and_then(|s| s.child.as_ref());
         self.advance(
@@ -59,12 +60,12 @@ impl JoinProgress {
         )
     }
 
-    /// When it last came further.
     pub fn last_progress_at(&self) -> Duration {
         self.last_progress_at
     }
 
-    /// After another look at what was done at rest, and at its `mariadbd` (process and work), if there is one.
+    /// Updates the counters. `child` is the PID and startup progress counter of the member's `mariadbd`, if it is
+    /// running.
     fn advance(self, recovery_progress: u64, child: Option<(i32, u64)>, now: Duration) -> JoinProgress {
         let (pid, server_progress) =
             child.map_or((self.pid, self.server_progress), |(pid, server_progress)| (Some(pid), server_progress));
@@ -72,7 +73,7 @@ impl JoinProgress {
         let start_count = self.start_count + u32::from(restarted);
         let progressed = start_count <= MAX_STARTS_AS_PROGRESS
             && (restarted || server_progress != self.server_progress || recovery_progress > self.recovery_progress);
-        // A galera-start that dies counts from 0 again, and what it did once is no progress a second time.
+        // A restarted supervisor counts from 0 again. Keep the maximum, so that repeated work is not progress.
         JoinProgress {
             recovery_progress: recovery_progress.max(self.recovery_progress),
             pid,
@@ -82,7 +83,7 @@ impl JoinProgress {
         }
     }
 
-    /// That nothing has come of it for longer than this, if so.
+    /// Returns a stall if the member has made no progress for longer than `timeout`.
     pub(super) fn detect_stall(&self, now: Duration, timeout: Duration) -> Option<JoinStall> {
         let excessive_starts = Some(self.start_count).filter(|starts| *starts > MAX_STARTS_AS_PROGRESS);
         (now.saturating_sub(self.last_progress_at) > timeout)
@@ -90,55 +91,52 @@ impl JoinProgress {
     }
 }
 
-/// Why a recovery is begun anew: what it made, or found, does not stand any more, or it is not known whether it does.
+/// The reason why a bootstrap attempt must be restarted from a fresh poll.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum BootstrapRetryReason {
-    /// A member did not do what it was told, or its answer was lost; or it is not held any more.
+    /// A member refused a command, its reply was lost, or its fence could not be renewed.
     CommandFailed(String),
-    /// For so long no member has been primary.
+    /// No member has been primary for the given time.
     PrimaryLost(Duration),
-    /// This member was to begin, and its `mariadbd` has ended.
+    /// The `mariadbd` of the bootstrapped member, given by its index, has exited.
     ServerExited(usize),
-    /// This member was not primary so long after it was promoted.
+    /// The member with this index was still non-primary the given time after `pc.bootstrap`.
     PromotionTimedOut(usize, Duration),
-    /// Members that were to begin together are stopped again; why.
     JointBootstrapFailed(JointBootstrapFailure),
 }
 
-/// Why members did not begin together.
+/// The reason why a joint bootstrap was aborted.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum JointBootstrapFailure {
-    /// One of them did not do what it was told, and said this.
+    /// A command or fence renewal failed on a member, with the given error.
     CommandFailed(String),
-    /// So long after their start they had not found each other.
+    /// The members had not formed the joint view the given time after they were started.
     ViewNotFormed(Duration),
-    /// They have, and the one that begins was stopped in that moment.
+    /// The joint view formed, but the bootstrapped member stopped before any member was Synced.
     BootstrapMemberStopped,
 }
 
-/// Why a member is not in the cluster that came back.
+/// The reason why a member did not join the bootstrapped cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum JoinFailure {
-    /// It does not answer.
     Unreachable,
-    /// A person left it out, and it could not be held: it decides by itself.
+    /// The operator excluded the member and it could not be fenced, so its supervisor decides on its own whether to
+    /// join.
     Excluded,
-    /// It refuses, and why.
     Refused(String),
-    /// Nothing comes of its join.
     Stalled(JoinStall),
-    /// Its `mariadbd` died at each of so many starts in a row, and not that of the member that began: it goes on trying
-    /// by itself, more and more rarely, and nobody is held for it.
+    /// The member's `mariadbd` crashed on this many consecutive starts. The coordinator does not wait for it; its
+    /// supervisor keeps retrying with backoff.
+    /// Not used if the bootstrapped member was crashing too.
     RepeatedCrashes(u32),
 }
 
-/// Members that are on their way into a primary component.
+/// Tracks a set of members until each has joined the primary component or failed to.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct JoinTracker {
-    /// Under which they are let join; none where they come by themselves.
+    /// The operation under which join commands are sent; `None` if the members join on their own.
     operation_id: Option<Uuid>,
     joiners: Vec<TrackedJoiner>,
-    /// Since when nobody is seen to be primary.
     no_primary_since: Option<Duration>,
 }
 
@@ -146,16 +144,15 @@ pub struct JoinTracker {
 struct TrackedJoiner {
     member: usize,
     progress: JoinProgress,
-    /// Whether it is to be told to join, and when it was.
     needs_command: bool,
     command_sent_at: Duration,
-    /// Since when it does not take the order, and why.
+    /// Time of the first of the consecutive failed join commands, and the latest error.
     failing_since: Option<(Duration, String)>,
     awaited: bool,
 }
 
 impl JoinTracker {
-    /// From now on these are waited for, who come by themselves.
+    /// Creates a tracker for members that join on their own, without join commands.
     pub fn new(members: &[usize], now: Duration) -> JoinTracker {
         let new_joiner = |member: &usize| TrackedJoiner {
             member: *member,
@@ -168,34 +165,33 @@ impl JoinTracker {
         JoinTracker { operation_id: None, joiners: members.iter().map(new_joiner).collect(), no_primary_since: None }
     }
 
-    /// The same, under the order that holds them: who is seen not to have heard it is told to join.
+    /// Creates a tracker for fenced members that were already told to start. A join command is resent only if a poll
+    /// shows that a member missed it.
     pub(super) fn for_operation(operation_id: Uuid, members: &[usize], now: Duration) -> JoinTracker {
         JoinTracker { operation_id: Some(operation_id), ..JoinTracker::new(members, now) }
     }
 
-    /// These are told to join under the order that holds them, and waited for.
+    /// Creates a tracker that first sends a join command to each of the fenced `members`.
     pub(super) fn with_join_commands(operation_id: Uuid, members: &[usize], now: Duration) -> JoinTracker {
         let mut tracker = JoinTracker::for_operation(operation_id, members, now);
         tracker.joiners.iter_mut().for_each(|joiner| joiner.needs_command = true);
         tracker
     }
 
-    /// All of them.
     pub(super) fn members(&self) -> impl Iterator<Item = usize> {
         self.joiners.iter().map(|joiner| joiner.member)
     }
 
-    /// Who is still on its way.
     pub fn pending_members(&self) -> impl Iterator<Item = usize> {
         self.joiners.iter().filter(|joiner| joiner.awaited).map(|joiner| joiner.member)
     }
 
-    /// Who is told to join next.
     pub(super) fn next_recipient(&self) -> Option<usize> {
         Some(self.joiners.iter().find(|joiner| joiner.needs_command)?.member)
     }
 
-    /// After that one was told, and why it did not take the order, where it is not known to have.
+    /// Records that a join command was sent to the next recipient. `refusal` is the error if it was refused or got no
+    /// reply.
     pub(super) fn on_command_sent(mut self, now: Duration, refusal: Option<String>) -> JoinTracker {
         if let Some(joiner) = self.joiners.iter_mut().find(|joiner| joiner.needs_command) {
             (joiner.needs_command, joiner.command_sent_at) = (false, now);
@@ -205,8 +201,8 @@ impl JoinTracker {
         self
     }
 
-    /// After another look at them, and at whom they join: who did not join, and why, once none of them is on its way
-    /// any more.
+    /// Processes a poll of the joiners and the members they join. Returns `Ok(None)` while any joiner is pending, then
+    /// the members that failed to join. Returns an error if the primary component is lost.
     pub fn on_poll(
         &mut self,
         cluster: &ClusterTopology,
@@ -236,7 +232,7 @@ impl JoinTracker {
 }
 
 impl TrackedJoiner {
-    /// After another look: why it does not join, where that is known.
+    /// Processes a poll of this joiner, and returns the failure if its join was refused or has stalled.
     fn on_poll(
         &mut self,
         peer: Option<&PeerStatus>,
@@ -249,7 +245,7 @@ impl TrackedJoiner {
             return None;
         }
         let observation = peer.and_then(PeerStatus::observation);
-        // Its answer was lost, or the order was, or the hold had ended under which it joined.
+        // The join command was lost, or the fence under which the member was joining has expired and been replaced.
         let missed_command = observation
             .is_some_and(|o| operation_id.is_some_and(|operation_id| is_awaiting_start_command(o, operation_id)));
         if observation.is_some() && !missed_command {
@@ -268,20 +264,18 @@ impl TrackedJoiner {
     }
 }
 
-/// Whether this member is held by the order, which has not let it start.
+/// Returns whether the member is stopped and fenced by `operation_id`, and has not received a start command.
 fn is_awaiting_start_command(observation: &Observation, operation_id: Uuid) -> bool {
     let fence = observation.supervisor.status().and_then(|s| s.fence.as_ref());
     observation.process.is_none()
         && fence.is_some_and(|fence| fence.operation_id == operation_id && !fence.start_allowed)
 }
 
-/// Whether this member is seen to be Synced, or to give its state to others by now.
 pub fn is_synced_or_donor(peer: &PeerStatus) -> bool {
     let wsrep = peer.observation().and_then(|o| o.wsrep.as_ref());
     is_synced(peer) || wsrep.is_some_and(|w| w.is_primary() && w.local_state == WsrepLocalState::Donor)
 }
 
-/// Whether this member is seen to be Synced.
 pub fn is_synced(peer: &PeerStatus) -> bool {
     peer.observation().and_then(|o: &Observation| o.wsrep.as_ref()).is_some_and(|w| w.is_synced())
 }
@@ -293,22 +287,22 @@ mod tests {
     use super::*;
     use crate::fixtures::{cluster_of_size, down_member, primary_member, reachable};
 
+    // Guarantee 2: every wait is bounded, even if the member looks busy.
     #[test]
-    // Promise 2: nothing is waited for without end, however busy it looks.
     fn repeated_restarts_do_not_count_as_join_progress() {
         let at = Duration::from_secs;
         let mut progress = JoinProgress::new(at(0));
         for (second, recovery_progress, child, since, case) in [
-            (0, 0, None, 0, "it waits"),
-            (5, 8, None, 5, "its storage engine recovers"),
-            (10, 8, Some((7, 0)), 10, "it was started"),
-            (20, 8, Some((7, 0)), 10, "it stands still"),
-            (30, 8, Some((7, 5)), 30, "it wrote"),
-            (40, 8, None, 30, "it is gone"),
-            (50, 9, Some((8, 0)), 50, "begun again"),
-            (60, 9, Some((9, 0)), 60, "and again"),
-            (70, 9, Some((10, 3)), 60, "once too often"),
-            (80, 10, Some((10, 9)), 60, "what it does then is not counted any more"),
+            (0, 0, None, 0, "waiting"),
+            (5, 8, None, 5, "position recovery advances"),
+            (10, 8, Some((7, 0)), 10, "first start"),
+            (20, 8, Some((7, 0)), 10, "no progress"),
+            (30, 8, Some((7, 5)), 30, "startup advances"),
+            (40, 8, None, 30, "mariadbd exited"),
+            (50, 9, Some((8, 0)), 50, "second start"),
+            (60, 9, Some((9, 0)), 60, "third start"),
+            (70, 9, Some((10, 3)), 60, "fourth start exceeds the limit"),
+            (80, 10, Some((10, 9)), 60, "later progress is ignored"),
         ] {
             progress = progress.advance(recovery_progress, child, at(second));
             assert_eq!(progress.last_progress_at(), at(since), "{case}");
@@ -321,16 +315,16 @@ mod tests {
         );
     }
 
-    #[test]
-    // R2: what a recovery made is looked at in each round, and a moment without it is not its end.
+    // Every poll checks for the primary component, and a brief gap does not count as its loss.
     // Covers: R2
+    #[test]
     fn lost_primary_component_is_detected() {
         let cluster = cluster_of_size(3);
         let rows = [
-            (vec![(0, true), (60, true)], false, "it stands"),
-            (vec![(0, true), (1, false), (9, false), (10, true), (19, false)], false, "a view changed"),
-            (vec![(0, true), (1, false), (11, false)], true, "it fell"),
-            (vec![(0, false), (10, false)], true, "it never was"),
+            (vec![(0, true), (60, true)], false, "stays primary"),
+            (vec![(0, true), (1, false), (9, false), (10, true), (19, false)], false, "brief gap during a view change"),
+            (vec![(0, true), (1, false), (11, false)], true, "primary component lost"),
+            (vec![(0, false), (10, false)], true, "never primary"),
         ];
         check_all_rows(rows, |(polls, expect_lost, case)| {
             let mut tracker = JoinTracker::new(&[1], Duration::ZERO);

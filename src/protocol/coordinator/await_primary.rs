@@ -1,4 +1,5 @@
-//! What was begun: how it comes up, who joins it after, and whether the cluster is whole then.
+//! The coordinator steps after the bootstrap command: wait for the primary component, schedule the joiners, and verify
+//! the resulting membership.
 
 use std::time::Duration;
 
@@ -15,28 +16,29 @@ use crate::rules::bootstrap::{BootstrapMethod, BootstrapProof};
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
-/// What was begun, and who is in it.
+/// The cluster that a coordinator has bootstrapped: its proof, its members so far, and those still to join.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct NewCluster {
-    /// Why that was allowed.
     pub proof: BootstrapProof,
-    /// Who did not join, and why.
+    /// The index of each member that did not join, with the reason.
     pub join_failures: Vec<(usize, JoinFailure)>,
-    /// Who is in it.
+    /// Members in the new cluster. Initially only the bootstrapped member.
     pub(super) joined: Vec<usize>,
-    /// Who is to be primary with it from the first moment, and the UUIDs that they all have then in their group.
+    /// The other participants of a joint bootstrap.
     pub(super) joint_members: Vec<usize>,
+    /// The gcomm UUIDs of the joint bootstrap's synthetic view; empty if there is no such view.
     pub(super) joint_gcomm_uuids: Vec<Uuid>,
-    /// Who is to join, the last first; those together that can do so at once.
+    /// Batches of members still to join, in reverse order. The members of one batch join concurrently.
     pub(super) join_batches: Vec<Vec<usize>>,
 }
 
-/// A promotion that Galera keeps dropping for so long is given up, and the recovery looks anew.
+/// Time after which the coordinator abandons a `pc.bootstrap` that Galera keeps dropping, and starts a new attempt.
 const PROMOTION_TIMEOUT: Duration = Duration::from_secs(60);
-/// Members that are to begin together find each other within a second or two, once they have read Galera's cache. Where
-/// nothing more comes of their start for so long, they are stopped.
+/// Time without startup progress on any member after which a joint bootstrap is aborted. The view normally forms within
+/// two seconds after the members have read their gcache.
 const JOINT_VIEW_STALL_TIMEOUT: Duration = Duration::from_secs(20);
-/// A donor is Synced again moments after its joiner, and one primary component is seen as one by all.
+/// Time allowed for the new cluster to settle after the last join: for donors to return to Synced, and for all members
+/// to report the same primary component.
 const VERIFY_TIMEOUT: Duration = Duration::from_secs(60);
 
 impl NewCluster {
@@ -52,12 +54,12 @@ impl NewCluster {
         }
     }
 
-    /// Who is in it, or is to be from the first moment.
     pub(super) fn joined_and_joint_members(&self) -> Vec<usize> {
         self.joined.iter().chain(&self.joint_members).copied().collect()
     }
 
-    /// Whether Galera has written down a view in which they found each other, or what is left of that.
+    /// Returns whether Galera has saved a primary view with one of the joint bootstrap's UUIDs on any participant.
+    /// Always `true` if the bootstrap uses no synthetic view.
     pub(super) fn has_joint_view_formed(&self, peers: &[PeerStatus], context: &CoordinatorContext) -> bool {
         let saved = |i: usize| find_peer(context.cluster, peers, i)?.observation()?.disk.saved_view.content();
         let is_joint_view = |view: &SavedView| self.joint_gcomm_uuids.iter().any(|uuid| view.contains_member(*uuid));
@@ -65,7 +67,7 @@ impl NewCluster {
             || self.joined_and_joint_members().into_iter().filter_map(saved).any(is_joint_view)
     }
 
-    /// The member that begins is on its way to Synced.
+    /// Processes a poll while waiting for a bootstrapped member to become Synced, and returns the next step.
     pub(super) fn await_primary(
         self: Box<Self>,
         progress: Vec<JoinProgress>,
@@ -83,7 +85,7 @@ impl NewCluster {
         let progress: Vec<JoinProgress> = per_member
             .map(|(member_progress, i)| member_progress.on_poll(find_peer(context.cluster, peers, i), context.now))
             .collect();
-        // One that has much to read is waited for by the others, of whom nothing comes meanwhile.
+        // Count a stall only if every member is stalled: the others sit idle while one runs a long recovery.
         let stalled = |timeout| {
             progress
                 .iter()
@@ -94,11 +96,13 @@ impl NewCluster {
             return failed_step(BootstrapFailure::StartStalled(member, stalled));
         }
         let peer = find_peer(context.cluster, peers, member);
-        // Galera promotes within moments, or drops it because the view changes; its supervisor asks again meanwhile.
+        // Galera either promotes at once or drops the request on a view change, in which case the supervisor repeats
+        // it.
         let primary = peer.and_then(|v| v.observation()?.wsrep.as_ref()).is_some_and(|w| w.is_primary());
         let elapsed = context.now.saturating_sub(started_at);
         let view_formed = self.has_joint_view_formed(peers, context);
-        // Stopped in the moment in which they did, or lost before it gave its state: it may have what they wait for.
+        // The bootstrapped member stopped as the view formed, or crashed before it donated. The others may be waiting
+        // for its state.
         let is_down = |o: &Observation| o.process.as_ref().is_none_or(|p| p.is_offline_run);
         if !self.joint_gcomm_uuids.is_empty()
             && view_formed
@@ -108,8 +112,8 @@ impl NewCluster {
                 JointBootstrapFailure::BootstrapMemberStopped,
             )));
         }
-        // An order is carried out once: its supervisor, which was held before, decides by itself now, and waits for
-        // somebody.
+        // The bootstrap command is single-use. A supervisor that is back in Waiting will not start mariadbd for it
+        // again.
         let is_waiting =
             |o: &Observation| is_down(o) && o.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Waiting);
         if self.joint_gcomm_uuids.is_empty() && peer.and_then(PeerStatus::observation).is_some_and(is_waiting) {
@@ -131,14 +135,13 @@ impl NewCluster {
         CoordinatorStep::AwaitPrimary { progress, since: started_at, new_cluster: self }
     }
 
-    /// How far each of them has come, before the first look.
     pub(super) fn initial_progress(&self, now: Duration) -> Vec<JoinProgress> {
         self.joined_and_joint_members().iter().map(|_| JoinProgress::new(now)).collect()
     }
 
     pub(super) fn start_next_join_batch(mut self: Box<Self>, operation_id: Uuid, now: Duration) -> CoordinatorStep {
         if !self.joint_members.is_empty() {
-            // Whichever of them is up first: the one that begins may have been lost since.
+            // Track all participants as joiners, including the bootstrapped member: it may have crashed since.
             let joiners = self.joined_and_joint_members();
             (self.joined, self.joint_members) = (Vec::new(), Vec::new());
             return CoordinatorStep::AwaitJoiners(JoinTracker::for_operation(operation_id, &joiners, now), self);
@@ -151,7 +154,8 @@ impl NewCluster {
         }
     }
 
-    /// Size, one history, and all Synced that are not known to be missing.
+    /// Checks for one primary component with one state UUID that contains every member not known to have failed to
+    /// join. Keeps polling for up to [`VERIFY_TIMEOUT`].
     pub(super) fn verify_membership(
         mut self: Box<Self>,
         since: Duration,
@@ -160,7 +164,7 @@ impl NewCluster {
     ) -> CoordinatorStep {
         let all = || 0..context.cluster.members.len();
         let is_synced = |member: &usize| find_peer(context.cluster, peers, *member).is_some_and(is_synced);
-        // It came by itself meanwhile.
+        // A member recorded as failed may have joined on its own since.
         self.join_failures.retain(|(member, _)| !is_synced(member));
         let is_missing = |member: &usize| self.join_failures.iter().any(|(missing, _)| missing == member);
         let failure = match find_primary_components(peers.iter().filter_map(PeerStatus::observation)) {

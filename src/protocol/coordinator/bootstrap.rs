@@ -1,8 +1,33 @@
-//! How one member is told to begin, all being held. The others are told first, and have it on their disks: it may serve
-//! alone until one of them joins, and should it be lost before, nobody else would know what it has. Who is promoted
-//! with it knows from this how that came about.
+//! The coordinator step that carries out a proven bootstrap on fenced members.
 //!
-//! Those whose data the cluster has begin together with it, from the first moment ([`crate::cluster::together`]).
+//! 1. Send the bootstrap intent to every other fenced member.
+//! 2. Poll until each of them reports the intent from its disk.
+//! 3. In a joint bootstrap, start the other participants.
+//! 4. Send the bootstrap command to the chosen member.
+//!
+//! # The intent is durable before the bootstrap
+//!
+//! The chosen member may commit alone until another member joins. If it is lost during that time, the intent is the
+//! only evidence of those commits, and stops the others from bootstrapping automatically without them. The intent also
+//! lets members that are promoted along with the chosen one distinguish this bootstrap from a manual one.
+//!
+//! # Joint bootstrap
+//!
+//! Bootstrapping one member and joining the others costs one state transfer per joiner. In a joint bootstrap, the
+//! members with data instead get the same synthetic `gvwstate.dat`, and Galera's PC recovery makes them primary in a
+//! single view. Only members that are behind need a transfer. This is as safe as a single bootstrap, because:
+//!
+//! - It does not affect the decision. The proof comes first, and a member takes part only if the join rule shows that
+//!   the new epoch contains all of its commits.
+//! - The view consists of fresh gcomm UUIDs, so it cannot match any earlier view or any other process.
+//! - Galera makes the view primary only when all of its members are present. The chosen member starts last, so no
+//!   primary component can form before the bootstrap command.
+//! - If the chosen member is lost before it has donated, members that are behind cannot continue from their older
+//!   state: Galera finds no node with complete state and forms no primary component.
+//!
+//! If the view does not form, the coordinator falls back to a single bootstrap (`abort_joint.rs`). A promotion needs no
+//! synthetic view: the participants first gather in the running member's non-primary component, and `pc.bootstrap`
+//! promotes them all. See also [`crate::rules::joint_bootstrap`].
 
 use std::time::Duration;
 
@@ -20,13 +45,14 @@ use crate::types::member::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
-/// How long a disk may take to have what was announced; less than a hold lasts.
+/// Time allowed for the other members to persist the bootstrap intent. Must be shorter than the fence lease.
 const INTENT_PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
-/// After this time a member is promoted without those that are not in its component yet; they join it then. Galera lets
-/// them wait for 30 s.
+/// Time to wait for other members to enter the component that is about to be promoted. Late members join afterwards.
+/// Galera lets a starting member wait 30 s for a primary component.
 const GATHER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What is to begin, and who knows of it.
+/// The commands that carry out a bootstrap: persist the intent on the other members, start any joint bootstrap
+/// participants, then bootstrap the chosen member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct BootstrapSequence {
     member: usize,
@@ -34,9 +60,9 @@ pub struct BootstrapSequence {
     request: BootstrapRequest,
     intent: BootstrapIntent,
     others: Vec<usize>,
-    /// Who is primary with it from the first moment.
+    /// The other members that enter the first primary view together with the chosen member.
     joint_members: Vec<usize>,
-    /// So many are in its component with them, where it lives.
+    /// For a promotion: the size of the chosen member's component once all `joint_members` have entered it.
     expected_component_size: u32,
     step: BootstrapStep,
 }
@@ -44,32 +70,33 @@ pub struct BootstrapSequence {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 enum BootstrapStep {
     SendIntent(MemberQueue),
-    /// A disk that is slow answers that it is under way; what is read from it is there.
+    /// Poll until the intent is on disk. A reply alone is not enough, because a member with a slow disk replies before
+    /// the write completes.
     AwaitIntentPersisted {
         since: Duration,
     },
-    /// These are started before it begins, and wait for it.
+    /// Start the other participants of a joint bootstrap, which then wait for the chosen member.
     StartJointMembers(MemberQueue),
-    /// Whoever is in its component when it is promoted is so in the same view.
+    /// Before a promotion, wait for the participants to enter the chosen member's component, so that all become primary
+    /// in one view.
     AwaitJointMembers {
         since: Duration,
     },
     SendBootstrap,
 }
 
-/// What is done next for a member to begin.
+/// The next action of a [`BootstrapSequence`]. Members are identified by their configuration index.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BootstrapAction<'a> {
-    /// This member is told this.
     Send(usize, MemberCommand<'a>),
-    /// These are looked at.
     Poll(&'a [usize]),
 }
 
 impl BootstrapSequence {
-    /// As the proof says, all of `held` being held by one order. None where the proof names nobody of them, or is for
-    /// the very first cluster, which no order begins. `together`: that order, and new UUIDs for all members in their
-    /// group, where members may begin together.
+    /// Plans the bootstrap that `proof` allows. All `fenced` members must be fenced by the same operation.
+    ///
+    /// To allow a joint bootstrap, pass the operation ID and one unused gcomm UUID per configured member in `joint`.
+    /// Returns `None` if the proof is `FirstDeploy` or names a member that is not fenced.
     pub fn from_proof(
         proof: &BootstrapProof,
         fenced: &[usize],
@@ -94,11 +121,11 @@ impl BootstrapSequence {
         };
         let others: Vec<usize> = fenced.iter().copied().filter(|other| *other != member).collect();
         let observation = |i: usize| find_peer(cluster, peers, i).and_then(PeerStatus::observation);
-        // Whoever has data of which nobody can tell where it stands, and begins as a person decided, has the others
-        // join: what differs shows then.
+        // If the operator forced a member whose exact position is unknown, the others join normally, so that the join
+        // detects any difference.
         let position_is_exact =
             observation(member).is_some_and(|o| matches!(o.position_status, PositionStatus::Known { .. }));
-        // One that dies once it is in the component takes the quorum of those who are few with it.
+        // Leave out crash-looping members: a crash in a small component would cost the others their quorum.
         let can_join_jointly =
             |o: &Observation| o.process.is_none() && !o.crashes.is_crash_loop() && can_join_joint_bootstrap(o, &intent);
         let is_joint_member = |other: &&usize| position_is_exact && observation(**other).is_some_and(can_join_jointly);
@@ -134,12 +161,11 @@ impl BootstrapSequence {
         })
     }
 
-    /// Who begins.
     pub fn bootstrap_member(&self) -> usize {
         self.member
     }
 
-    /// The UUIDs that they have in their group, where nobody has had them before.
+    /// Returns the gcomm UUIDs of the joint bootstrap's synthetic view; empty if there is no such view.
     pub(super) fn joint_gcomm_uuids(&self) -> Vec<Uuid> {
         self.request
             .joint_bootstrap
@@ -149,29 +175,26 @@ impl BootstrapSequence {
             .collect()
     }
 
-    /// What it begins.
     pub fn request(&self) -> &BootstrapRequest {
         &self.request
     }
 
-    /// Who is primary with it from the first moment.
     pub(super) fn joint_members(&self) -> &[usize] {
         &self.joint_members
     }
 
-    /// Whether members may have been started already that wait for each other, in a view that they were offered.
+    /// Returns whether members may already have started with the synthetic view and be waiting for each other.
     pub(super) fn joint_members_may_be_running(&self) -> bool {
         matches!(self.step, BootstrapStep::StartJointMembers(_) | BootstrapStep::SendBootstrap)
             && self.request.joint_bootstrap.is_some()
     }
 
-    /// Whether it begins also without the one that is told now. Once all were told, they are waited for: for
-    /// `GATHERED_WITHIN` at most.
+    /// Returns whether the sequence can continue if the current command fails. Only a promotion can do without a
+    /// participant, after waiting at most [`GATHER_TIMEOUT`] for it.
     pub(super) fn can_skip_recipient(&self) -> bool {
         matches!(self.step, BootstrapStep::StartJointMembers(_)) && self.method == BootstrapMethod::Promote
     }
 
-    /// What is done next.
     pub fn next_action(&self) -> BootstrapAction<'_> {
         match &self.step {
             BootstrapStep::SendIntent(queue) => {
@@ -186,7 +209,7 @@ impl BootstrapSequence {
         }
     }
 
-    /// Whose disks are waited for.
+    /// Returns the members that the current step polls until they are ready; empty while commands are being sent.
     pub fn awaited_members(&self) -> &[usize] {
         match self.step {
             BootstrapStep::AwaitIntentPersisted { .. } => &self.others,
@@ -195,7 +218,7 @@ impl BootstrapSequence {
         }
     }
 
-    /// After a message that was obeyed; none once it begins.
+    /// Advances after a command was accepted. Returns `None` once the bootstrap command itself has been sent.
     pub fn on_command_sent(self, now: Duration) -> Option<BootstrapSequence> {
         let step = match &self.step {
             BootstrapStep::SendIntent(queue) => {
@@ -213,7 +236,7 @@ impl BootstrapSequence {
         Some(BootstrapSequence { step, ..self })
     }
 
-    /// After a look at those who were told. An error is the one whose disk does not take it.
+    /// Processes a poll. Fails with the index of a member that has not persisted the bootstrap intent in time.
     pub fn on_poll(
         self,
         cluster: &ClusterTopology,
@@ -259,8 +282,8 @@ mod tests {
     use crate::fixtures::{cluster_of_size, down_member, reachable, unreachable_peer};
     use crate::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof};
 
+    // A reply to the command does not prove that the intent is on disk.
     #[test]
-    // An answer that it is under way is no proof that it is on disk.
     fn bootstrap_waits_until_all_members_persisted_the_intent() {
         let (cluster, operation_id) = (cluster_of_size(3), Uuid::from_u128(7));
         let peers: Vec<PeerStatus> =
@@ -277,8 +300,8 @@ mod tests {
         assert!(matches!(sequence.next_action(), BootstrapAction::Send(2, MemberCommand::RecordIntent(_))));
         let sequence = sequence.on_command_sent(Duration::ZERO).unwrap();
         let other = BootstrapIntent { epoch_id: Uuid::from_u128(8), ..intent.clone() };
-        let has_intent = |n, heard: &BootstrapIntent| {
-            reachable(down_member(n, 8).with(|o| o.member_state.record_bootstrap_intent(heard.clone())))
+        let has_intent = |n, recorded: &BootstrapIntent| {
+            reachable(down_member(n, 8).with(|o| o.member_state.record_bootstrap_intent(recorded.clone())))
         };
         let first = || has_intent(0, &intent);
         for (peers, expect_bootstrap) in [

@@ -1,23 +1,51 @@
-//! How one leader brings the cluster back: what it does next, one message or one look at a time, and what follows from
-//! the answer.
+//! The coordinator: a pure state machine that takes a cluster without a primary component through a bootstrap.
 //!
-//! A recovery carries the deeds out on real members. The model of the protocol carries out the same ones in its small
-//! world, where a message or its answer is lost, a hold ends, and the leader dies, between any two of them.
+//! The caller executes [`Coordinator::next_command`] and passes the outcome to [`Coordinator::on_result`], until a
+//! [`CoordinatorOutcome`] is reached. The `node` crate executes the commands on real members, for the bootstrap errand
+//! and for automatic recovery. The model checker runs the same code, and between any two commands may lose a message,
+//! expire a fence or crash the coordinator.
 //!
-//! | step | |
+//! # Sequence
+//!
+//! | Step | Action |
 //! |---|---|
-//! | hold | the members one after the other, in an order that is the same for all leaders: who gets the first gets them all |
-//! | check | is it still called for? |
-//! | prepare | evidence is kept, the operator's hooks may object, and the holds are renewed |
-//! | rest | what runs is stopped, unless it is promoted in place ([`Rest`]) |
-//! | decide | by what was seen after all were held: it cannot change any more |
-//! | begin | the others write down what is to begin; then the member begins, and with it those that may ([`Beginning`]) |
-//! | part | where no component comes of that, they are stopped, and one begins alone (`Parting`) |
-//! | join | the others join ([`Arrivals`]) |
-//! | verify | one primary component, in which a write is seen on each member |
+//! | `Fence` | Fence the reachable members one at a time, in the same order for every coordinator |
+//! | `Precheck` | Poll all members, and finish if a primary component exists or no proof holds |
+//! | `PreBootstrap` | Save an incident report, run the operator's hooks (which can veto), and renew the fences |
+//! | `Repoll`, `StopMembers` | Unless promoting in place, stop every `mariadbd` and wait for position recovery |
+//! | `Decide` | Evaluate the proof again, on observations of the fenced members |
+//! | `Bootstrap` | Persist the intent on the other members, then bootstrap ([`BootstrapSequence`]) |
+//! | `AwaitPrimary` | Wait until a bootstrapped member is Synced |
+//! | `AbortJoint`, `BootstrapAlone` | If a joint bootstrap forms no view, stop its members and bootstrap one alone |
+//! | `AwaitJoiners` | Join the remaining members ([`JoinTracker`]) |
+//! | `Verify`, `CheckWrite` | Check that there is one primary component, and that a write reaches its Synced members |
 //!
-//! A message or its answer may be lost. Whoever is waited for, and is seen not to have heard, is told again; holds are
-//! renewed meanwhile.
+//! # Fencing
+//!
+//! A fence is a lease on one member, identified by the coordinator's operation ID. While it lasts, the member's
+//! supervisor starts `mariadbd` only on that coordinator's commands. A fence survives a restart of the supervisor or
+//! the VM, and expires after [`FENCE_LEASE`] unless renewed, so a crashed coordinator cannot block the cluster.
+//!
+//! # Invariants
+//!
+//! - **At most one coordinator controls a member.** A member grants one fence at a time. All coordinators fence in the
+//!   same order and give way at the first conflict, so the one that fences the first member gets them all.
+//! - **The proof is still true at the bootstrap.** The deciding poll happens after all reachable members are fenced and
+//!   stopped (or non-primary, for a promotion), so no position can advance. Members accept commands only under an
+//!   unexpired fence, and an expired fence cannot be renewed. A coordinator that was paused for too long is therefore
+//!   refused, and must start again with a new proof.
+//! - **An operation bootstraps a member at most once.** The member marks its fence as consumed on disk before it starts
+//!   `mariadbd`, so a duplicate command has no effect.
+//! - **No bootstrap goes unrecorded.** Every other fenced member persists the bootstrap intent first. If the
+//!   bootstrapped member commits alone and is then lost, the intent blocks any later automatic proof.
+//! - **A primary component is not stopped.** Stop commands follow a poll, and the coordinator finishes if that poll
+//!   shows a primary component.
+//! - **Observations count, not replies.** A command or its reply may be lost. Stop and join commands are resent when a
+//!   poll shows that they had no effect. If the effect of a bootstrap command is unknown, the coordinator never resends
+//!   it: it aborts the joint bootstrap, or finishes with [`CoordinatorOutcome::Retry`].
+//! - **Every wait is bounded**, by a fixed timeout or by a timeout since the last progress.
+//!
+//! The joint bootstrap is explained in `bootstrap.rs`, and the safety of its fallback in `abort_joint.rs`.
 
 mod abort_joint;
 mod await_joiners;
@@ -51,158 +79,146 @@ use crate::types::member::ClusterTopology;
 use crate::types::observation::PeerStatus;
 use crate::types::position_status::PositionStatus;
 
-/// A leader. Members are named by their places in the configuration.
+/// State machine for one attempt to fence the members, bootstrap one of them and join the rest. Members are identified
+/// by their index in [`ClusterTopology::members`].
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Coordinator {
     operation_id: Uuid,
     force: Option<ForcedBootstrap>,
-    /// Whether members may begin together.
     allow_joint: bool,
-    /// Whom it asked to be held: the answer may be lost.
+    /// Members that were sent a fence request. Any of them may be fenced, because a reply can be lost.
     fence_requested: Vec<usize>,
-    /// Who said so.
+    /// Members that confirmed the fence.
     fenced: Vec<usize>,
-    /// When all holds were to be renewed last, and when all of them were.
+    /// Time of the last attempt to renew the fences, successful or not.
     renewal_attempted_at: Duration,
+    /// Time at which all fences were last renewed successfully.
     fences_renewed_at: Duration,
-    /// Whether they are to be renewed before anything else.
+    /// Whether the fences must be renewed before the next command of `step`.
     renewal_due: bool,
     step: CoordinatorStep,
 }
 
-/// What a leader acts in, besides what it sees.
+/// The configuration, time and random values that the caller supplies so that the coordinator stays deterministic.
 #[derive(Debug, Clone)]
 pub struct CoordinatorContext<'a> {
-    /// The configuration.
     pub cluster: &'a ClusterTopology,
-    /// How long it waits.
     pub timeouts: CoordinatorTimeouts,
-    /// The time since it began.
+    /// Time elapsed since the coordinator started.
     pub now: Duration,
-    /// For what it begins.
+    /// ID and creation time for the epoch that a bootstrap would start.
     pub epoch_stamp: EpochStamp,
-    /// For the members in their group, in which nobody has had them: one for each of the configuration.
+    /// Unused gcomm UUIDs for the synthetic view of a joint bootstrap, one per configured member.
     pub gcomm_uuids: &'a [Uuid],
 }
 
-/// How long a leader waits.
+/// The coordinator's configurable timeouts. Each is measured from the last observed progress.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CoordinatorTimeouts {
-    /// For all members to be down, with their positions found, without progress.
+    /// Maximum time without progress while members stop and recover their positions.
     pub stop: Duration,
-    /// For the member that begins, without progress.
+    /// Maximum time without progress while the bootstrapped member starts.
     pub bootstrap_stall: Duration,
-    /// For a joiner, without progress.
+    /// Maximum time without progress while a member joins.
     pub join_stall: Duration,
 }
 
-/// What a leader does next.
+/// The next action that the caller must execute for the coordinator.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CoordinatorCommand<'a> {
-    /// This member is asked to be held by the order.
+    /// Ask the member with this index to grant a fence to the coordinator's operation ID.
     Fence(usize),
-    /// Evidence is kept, and the operator's hooks are asked.
+    /// Save an incident report and run the operator's pre-bootstrap hooks, which can veto the bootstrap.
     RunPreBootstrap(&'a BootstrapProof),
-    /// All holds are renewed.
     RenewFences,
-    /// These are looked at.
     Poll(PollTargets),
-    /// This member is told this.
+    /// Send a command to the member with this index.
     Send(usize, MemberCommand<'a>),
-    /// A write on the first of these is looked for on each.
+    /// Write on the first of these members, and check that the write is replicated to all of them.
     CheckWrite(&'a [usize]),
 }
 
-/// What a member is told that is held.
+/// A command from the coordinator to the supervisor of a fenced member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum MemberCommand<'a> {
-    /// It is to stop its `mariadbd`.
     Stop,
-    /// The same, unless that has found those with which it was to begin.
+    /// Stop `mariadbd` to abort a joint bootstrap, unless it has already reached a primary component.
     StopIfNonPrimary,
-    /// Another one is about to begin this.
+    /// Persist the fact that another member is about to be bootstrapped.
     RecordIntent(&'a BootstrapIntent),
-    /// It is to begin.
     Bootstrap(BootstrapMethod, &'a BootstrapRequest),
-    /// It is to join.
     Join,
 }
 
-/// At whom a leader looks.
+/// The members that the coordinator wants polled.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PollTargets {
-    /// All members of the configuration.
     All,
-    /// These. Nothing is waited for on others, which may be off and take their time.
+    /// Only the members with these indexes, so that the poll is not delayed by others that may be powered off.
     Members(Vec<usize>),
 }
 
-/// What came of a deed.
+/// The result of executing a [`CoordinatorCommand`].
 #[derive(Debug, Clone, PartialEq)]
 pub enum CommandResult {
-    /// It is done, or under way.
+    /// The command was accepted. Its work may still be in progress.
     Done,
-    /// It was refused, or nobody answered; why.
+    /// The command was refused or got no reply, for the given reason. Without a reply it may still have taken effect.
     Refused(String),
-    /// Another leader was first.
+    /// Another coordinator has already fenced the member.
     FencedByOther(CoordinatorIdentity),
-    /// What was seen.
     Polled(Vec<PeerStatus>),
-    /// While it prepared, a hold could not be renewed; why.
+    /// A fence could not be renewed while the pre-bootstrap hooks ran, for the given reason.
     FenceLost(String),
 }
 
-/// Who leads.
+/// Identifies the coordinator that holds a fence.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct CoordinatorIdentity {
-    /// The order under which it holds members.
     pub operation_id: Uuid,
-    /// Who it is, in words.
+    /// Human-readable name of the coordinator, such as `bootstrap errand on mysql/1`.
     pub owner: String,
 }
 
-/// How it ended.
+/// The final result of one coordinated bootstrap attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum CoordinatorOutcome {
-    /// Another one leads, and nothing was changed.
+    /// Another coordinator already holds a fence. Nothing was changed.
     OtherCoordinator(CoordinatorIdentity),
-    /// This member could not be held, and nothing was changed.
+    /// The member with this index could not be fenced, for the given reason. Nothing was changed.
     FenceFailed(usize, String),
-    /// These members became primary meanwhile.
+    /// The listed members formed a primary component in the meantime, so no bootstrap is needed.
     AlreadyPrimary(Vec<String>),
-    /// It may not be done.
     NoProof(BootstrapRefused),
-    /// A hold could not be renewed while the operator's hooks were asked, and nothing was changed.
+    /// A fence could not be renewed while the pre-bootstrap hooks ran. Nothing was changed.
     FenceLost(String),
-    /// A hook of the operator objects, and nothing was changed.
+    /// A pre-bootstrap hook vetoed the bootstrap. Nothing was changed.
     Vetoed(String),
-    /// It did not come about.
     Failed(BootstrapFailure),
-    /// What it made fell.
+    /// The attempt was interrupted or its result is unknown. The caller should poll again and start a new attempt.
     Retry(BootstrapRetryReason),
-    /// The cluster is back.
     Bootstrapped(Box<NewCluster>),
 }
 
-/// Why a recovery did not come about.
+/// The reason why a coordinated bootstrap failed.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum BootstrapFailure {
-    /// A write is not seen on each member: why.
+    /// A test write after the bootstrap failed or did not reach every Synced member.
     WriteCheckFailed(String),
-    /// After this time these members are not down with their positions found; and what the last one said that did not
-    /// obey.
+    /// Members did not stop and recover their positions in time. Holds the timeout, their indexes, and the last refusal
+    /// of a stop command, if any.
     StopTimedOut(Duration, Vec<usize>, Option<String>),
-    /// This member has not written down what is to begin.
+    /// The member with this index did not persist the bootstrap intent in time.
     IntentNotPersisted(usize),
-    /// The proof is none for an order.
+    /// The coordinator cannot act on the proof: it is `FirstDeploy`, or names a member that is not fenced.
     UnusableProof,
-    /// This member began, and does not become Synced.
+    /// The bootstrapped member, given by its index, stopped making progress before it was Synced.
     StartStalled(usize, JoinStall),
-    /// Afterwards there is not exactly one primary component.
+    /// Verification after the bootstrap found no primary component, or more than one.
     NoSinglePrimary,
-    /// Afterwards its members do not agree on one history.
+    /// Verification after the bootstrap found different state UUIDs within the primary component.
     StateUuidMismatch,
-    /// Afterwards only so many are Synced, of so many.
+    /// Verification after the bootstrap found too few Synced members. Holds the Synced and the configured count.
     NotAllSynced(usize, usize),
 }
 
@@ -223,10 +239,9 @@ enum CoordinatorStep {
         new_cluster: Box<NewCluster>,
     },
     AbortJoint(AbortJoint),
-    /// One begins alone, as was proven before.
+    /// A joint bootstrap was aborted. The chosen member is bootstrapped alone, under the earlier proof.
     BootstrapAlone(Box<BootstrapProof>),
     AwaitJoiners(JoinTracker, Box<NewCluster>),
-    /// And who is not Synced yet.
     Verify {
         since: Duration,
         unsynced: Vec<usize>,
@@ -236,16 +251,17 @@ enum CoordinatorStep {
     Finished(CoordinatorOutcome),
 }
 
-/// Holds are renewed after this time; they last for several times as long.
+/// Interval between fence renewals. Several renewals fit into one [`FENCE_LEASE`].
 pub const FENCE_RENEWAL_INTERVAL: Duration = Duration::from_secs(8);
-/// A hold ends by itself after this time.
+/// Time after which a fence expires unless the coordinator renews it.
 pub const FENCE_LEASE: Duration = Duration::from_secs(30);
-/// So long after all were held, one may still be told to begin: until it does, all disks are waited for.
+/// Maximum time since the last fence renewal for reusing a proof after an aborted joint bootstrap. The rest of the
+/// lease must cover the wait for the members to persist the new intent.
 const MAX_FENCE_AGE_FOR_BOOTSTRAP: Duration = Duration::from_secs(15);
-/// Whoever seems not to have heard is told again after this time: observations may be a second old.
+/// Minimum time before a command that shows no effect is resent. Allows for observations that are up to a second old.
 const RESEND_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Members, of which the first is next.
+/// A non-empty queue of member indexes.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct MemberQueue {
     head: usize,
@@ -264,7 +280,8 @@ impl MemberQueue {
 }
 
 impl Coordinator {
-    /// Who is to hold these members first, each of which answers.
+    /// Creates a coordinator that starts by fencing the `reachable` members, in the given order. All coordinators must
+    /// use the same order.
     pub fn new(operation_id: Uuid, force: Option<ForcedBootstrap>, reachable: &[usize]) -> Coordinator {
         let step = MemberQueue::from_slice(reachable).map_or(CoordinatorStep::Precheck, CoordinatorStep::Fence);
         let (fence_requested, fenced) = (Vec::new(), Vec::new());
@@ -281,12 +298,13 @@ impl Coordinator {
         }
     }
 
-    /// The same, and one member begins alone: what is tried again is tried in the way that needs nobody else.
+    /// Disables the joint bootstrap. Retries use this, because bootstrapping a single member depends on no other
+    /// member.
     pub fn without_joint_bootstrap(self) -> Coordinator {
         Coordinator { allow_joint: false, ..self }
     }
 
-    /// One that asks nobody first, and looks only once.
+    /// Creates a deliberately unsafe coordinator for tests, which skips fencing and bootstraps on the given proof.
     #[cfg(any(test, feature = "testing"))]
     pub fn new_unfenced(
         operation_id: Uuid,
@@ -305,28 +323,25 @@ impl Coordinator {
         })
     }
 
-    /// Whether it looks next to weigh evidence, and not only to see how far members are.
+    /// Returns whether the next poll feeds a bootstrap proof, as opposed to only tracking progress.
     #[cfg(any(test, feature = "testing"))]
     pub fn is_evaluating_proof(&self) -> bool {
         matches!(self.step, CoordinatorStep::Precheck | CoordinatorStep::Repoll { .. } | CoordinatorStep::Decide)
     }
 
-    /// The order under which it holds members.
     pub fn operation_id(&self) -> Uuid {
         self.operation_id
     }
 
-    /// What a person decided.
     pub fn forced_bootstrap(&self) -> Option<&ForcedBootstrap> {
         self.force.as_ref()
     }
 
-    /// Whom it holds.
     pub fn fenced_members(&self) -> &[usize] {
         &self.fenced
     }
 
-    /// Why members that were to begin together are stopped, while they are.
+    /// Returns the reason for aborting the joint bootstrap while the abort is in progress, and `None` otherwise.
     pub fn joint_failure(&self) -> Option<&JointBootstrapFailure> {
         match &self.step {
             CoordinatorStep::AbortJoint(abort) => Some(abort.reason()),
@@ -334,12 +349,12 @@ impl Coordinator {
         }
     }
 
-    /// Who may be held by it.
+    /// Returns the members that were sent a fence request. The caller must release all of them when it finishes.
     pub fn fence_requested_members(&self) -> &[usize] {
         &self.fence_requested
     }
 
-    /// What it is about to begin, once that is decided.
+    /// Returns the bootstrap sequence in progress, between the decision and the bootstrap command.
     pub fn bootstrap_sequence(&self) -> Option<&BootstrapSequence> {
         match &self.step {
             CoordinatorStep::Bootstrap(sequence, _) => Some(sequence),
@@ -347,8 +362,8 @@ impl Coordinator {
         }
     }
 
-    /// Whether it waits in a step that may take longer than a hold lasts. Not between the decision and the beginning:
-    /// that a hold has ended then must not pass unnoticed.
+    /// Returns whether the current step can outlast a fence lease. Fences are deliberately not renewed between the
+    /// decision and the bootstrap command, so that an expired fence cannot go unnoticed.
     fn needs_fence_renewal(&self) -> bool {
         matches!(
             self.step,
@@ -360,7 +375,7 @@ impl Coordinator {
         )
     }
 
-    /// For whom it waits, looking again and again; nobody where it goes on at once.
+    /// Returns the members that the coordinator is polling for progress. Empty if the next command needs no wait.
     pub fn awaited_members(&self) -> Vec<usize> {
         match &self.step {
             CoordinatorStep::Bootstrap(sequence, _) => sequence.awaited_members().to_vec(),
@@ -373,7 +388,7 @@ impl Coordinator {
         }
     }
 
-    /// What it does next; or how it ended.
+    /// Returns the next command to execute, or `Err` with the outcome once the coordinator has finished.
     pub fn next_command(&self) -> Result<CoordinatorCommand<'_>, &CoordinatorOutcome> {
         let poll_fenced = || CoordinatorCommand::Poll(PollTargets::Members(self.fenced.clone()));
         Ok(match &self.step {
@@ -410,27 +425,28 @@ impl Coordinator {
         })
     }
 
-    /// Goes on after what came of that.
-    pub fn result(&mut self, came: CommandResult, context: &CoordinatorContext) {
+    /// Advances the state machine with the result of the command last returned by [`Self::next_command`].
+    pub fn on_result(&mut self, result: CommandResult, context: &CoordinatorContext) {
         if std::mem::take(&mut self.renewal_due) {
             self.renewal_attempted_at = context.now;
-            let CommandResult::Refused(reason) = came else {
+            let CommandResult::Refused(reason) = result else {
                 self.fences_renewed_at = context.now;
                 return;
             };
             self.step = match std::mem::replace(&mut self.step, CoordinatorStep::Precheck) {
-                // Once the cluster is primary, a member that is gone only cannot join.
+                // Once a primary component exists, a lost member merely fails to join. An abort tolerates lost members
+                // too.
                 step @ (CoordinatorStep::AwaitJoiners(..)
                 | CoordinatorStep::Verify { .. }
                 | CoordinatorStep::AbortJoint(_)) => step,
-                // One that lives on is promoted also where another one is not held any more. Should Galera drop the
-                // promotion for that, its supervisor asks again.
+                // A promotion continues even if another member's fence is lost. If Galera drops the pc.bootstrap
+                // because the view changes, the supervisor repeats it.
                 CoordinatorStep::AwaitPrimary { new_cluster, progress, since }
                     if new_cluster.proof.method() == BootstrapMethod::Promote =>
                 {
                     CoordinatorStep::AwaitPrimary { new_cluster, progress, since }
                 }
-                // Without that one they do not find each other.
+                // The joint view forms only if all of its members are present.
                 CoordinatorStep::AwaitPrimary { new_cluster, progress, since }
                     if !new_cluster.joint_gcomm_uuids.is_empty() =>
                 {
@@ -446,7 +462,7 @@ impl Coordinator {
             return;
         }
         let step = std::mem::replace(&mut self.step, CoordinatorStep::Precheck);
-        self.step = match came {
+        self.step = match result {
             CommandResult::Polled(peers) => self.on_poll(step, &peers, context),
             CommandResult::Done => self.on_done(step, context),
             CommandResult::FencedByOther(other) => {
@@ -494,7 +510,8 @@ impl Coordinator {
         match step {
             CoordinatorStep::Fence(queue) => {
                 self.fence_requested.push(queue.head);
-                // Whom a person left out it goes without, where that one cannot be held: its disk takes no write, say.
+                // Continue without a member that the operator excluded and that cannot be fenced, for example because
+                // its disk is read-only.
                 match self.is_excluded(queue.head, context) {
                     true => queue.advance().map_or(CoordinatorStep::Precheck, CoordinatorStep::Fence),
                     false => CoordinatorStep::Finished(CoordinatorOutcome::FenceFailed(queue.head, reason)),
@@ -507,7 +524,8 @@ impl Coordinator {
             CoordinatorStep::AwaitJoiners(tracker, new_cluster) => {
                 CoordinatorStep::AwaitJoiners(tracker.on_command_sent(context.now, Some(reason)), new_cluster)
             }
-            // Whoever lives on is promoted also without this one, which may have heard, and is looked at again.
+            // A promotion does not depend on this joiner. The command may have arrived anyway, and a later poll will
+            // show that.
             CoordinatorStep::Bootstrap(sequence, new_cluster) if sequence.can_skip_recipient() => {
                 self.on_done(CoordinatorStep::Bootstrap(sequence, new_cluster), context)
             }
@@ -522,7 +540,7 @@ impl Coordinator {
             }
             CoordinatorStep::AbortJoint(abort) => CoordinatorStep::AbortJoint(abort.on_command_sent(Some(reason))),
             CoordinatorStep::CheckWrite(..) => failed_step(BootstrapFailure::WriteCheckFailed(reason)),
-            // It may have begun all the same, and only the answer was lost: whoever looks anew finds out.
+            // The bootstrap may have happened with only the reply lost. A new attempt polls first and finds out.
             _ => CoordinatorStep::Finished(CoordinatorOutcome::Retry(BootstrapRetryReason::CommandFailed(reason))),
         }
     }
@@ -535,9 +553,10 @@ impl Coordinator {
     ) -> CoordinatorStep {
         match step {
             CoordinatorStep::Precheck => self.precheck(peers, context),
-            // Where a live member is promoted, nothing is stopped.
+            // A promotion in place stops no member.
             CoordinatorStep::Repoll { is_promotion: true } => self.decide_bootstrap(peers, context),
-            // Whoever came up while this leader was away, or slow, serves clients: that is not stopped.
+            // A primary component may have formed while this coordinator was paused or slow. It serves clients and must
+            // not be stopped.
             CoordinatorStep::Repoll { .. }
             | CoordinatorStep::StopMembers(_)
             | CoordinatorStep::AbortJoint(_)
@@ -553,7 +572,7 @@ impl Coordinator {
             CoordinatorStep::StopMembers(stopping) => {
                 match stopping.on_poll(&self.members_to_stop(peers, context), peers, context) {
                     Ok(Some(stopping)) => CoordinatorStep::StopMembers(stopping),
-                    // What it decides by was seen after that.
+                    // Decide on a fresh poll, taken after all members have stopped.
                     Ok(None) => CoordinatorStep::Decide,
                     Err(failure) => failed_step(failure),
                 }
@@ -581,7 +600,8 @@ impl Coordinator {
                 AbortJointProgress::Pending(abort) => CoordinatorStep::AbortJoint(abort),
             },
             CoordinatorStep::BootstrapAlone(proof) => {
-                // Whoever is gone since was held, and down.
+                // A member that has become unreachable was fenced and stopped when the proof was made, so the proof
+                // still holds without it.
                 self.fenced
                     .retain(|i| find_peer(context.cluster, peers, *i).is_some_and(|v| v.observation().is_some()));
                 self.start_bootstrap(*proof, peers, context)
@@ -605,7 +625,8 @@ impl Coordinator {
         }
     }
 
-    /// Between the first look and the hold a member may have come up by itself.
+    /// Checks that a bootstrap is still needed and provable. A member may have become primary between the caller's poll
+    /// and the fence.
     fn precheck(&self, peers: &[PeerStatus], context: &CoordinatorContext) -> CoordinatorStep {
         if let Some(members) = primary_member_names(peers) {
             return CoordinatorStep::Finished(CoordinatorOutcome::AlreadyPrimary(members));
@@ -624,7 +645,8 @@ impl Coordinator {
         self.start_bootstrap(proof, peers, context)
     }
 
-    /// What was proven still holds while nobody whom that saw can have acted since.
+    /// Chooses the step after an aborted joint bootstrap. The proof is reused if the fences are recent, because no
+    /// member can have acted on its own; otherwise it is evaluated again.
     fn fall_back_to_single_bootstrap(
         &mut self,
         proof: BootstrapProof,
@@ -671,8 +693,8 @@ impl Coordinator {
         check_bootstrap(&BootstrapEvidence::new(context.cluster, peers, fence_check), self.force.as_ref())
     }
 
-    /// Who is to join by whom: those with data at once, for they can use IST; those without one after the other,
-    /// because each takes a full copy.
+    /// Plans the join order. Members with data join concurrently, because they can use IST. Members that need an SST
+    /// follow one at a time.
     fn plan_new_cluster(
         &self,
         proof: BootstrapProof,
@@ -711,8 +733,8 @@ impl Coordinator {
         }
     }
 
-    /// Who is to be at rest. Whom a person left out need only be down: where it stands may take long to find out, and
-    /// was given up.
+    /// Returns the fenced members that must stop and recover their position. An excluded member only has to stop,
+    /// because its position is irrelevant and may take long to recover.
     fn members_to_stop(&self, peers: &[PeerStatus], context: &CoordinatorContext) -> Vec<usize> {
         let is_running = |member: usize| {
             let observation = find_peer(context.cluster, peers, member).and_then(PeerStatus::observation);
@@ -731,7 +753,7 @@ impl Coordinator {
     }
 }
 
-/// Who is primary, where there is one component.
+/// Returns the members of the primary component, if exactly one exists.
 fn primary_member_names(peers: &[PeerStatus]) -> Option<Vec<String>> {
     match find_primary_components(peers.iter().filter_map(PeerStatus::observation)) {
         PrimaryComponents::One(primary) => Some(primary.members),
@@ -739,7 +761,7 @@ fn primary_member_names(peers: &[PeerStatus]) -> Option<Vec<String>> {
     }
 }
 
-/// What was seen of this member.
+/// Returns the poll result for the member with the given configuration index.
 fn find_peer<'a>(cluster: &ClusterTopology, peers: &'a [PeerStatus], member: usize) -> Option<&'a PeerStatus> {
     let name = &cluster.members.get(member)?.name;
     peers.iter().find(|peer| peer.member.name == *name)

@@ -1,4 +1,5 @@
-//! Members that are to be at rest before it is decided from where to begin: down, and their positions looked for.
+//! The coordinator step that stops the fenced members and waits for their position recovery, so that the bootstrap
+//! decision compares final positions.
 
 use std::time::Duration;
 
@@ -6,23 +7,21 @@ use super::{BootstrapFailure, CoordinatorContext, MemberQueue, RESEND_INTERVAL, 
 use crate::types::observation::peer_status::total_position_recovery_progress;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
-/// Who is not at rest yet.
+/// Tracks the members that the coordinator is waiting on to stop and recover their positions.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub(super) struct StopMembers {
-    /// Since when none of them got any further.
     last_progress_at: Duration,
-    /// What their looks at data at rest have done.
+    /// Highest total of the members' position recovery progress counters seen so far.
     recovery_progress: u64,
     pending: Vec<usize>,
-    /// Who is to be told to stop, and when the last ones were.
+    /// Members still to be sent a stop command in the current round.
     recipients: Option<MemberQueue>,
     last_sent_at: Duration,
-    /// What the last one said that did not obey.
     last_refusal: Option<String>,
 }
 
 impl StopMembers {
-    /// What is to be done for these to be at rest; nothing where they are.
+    /// Starts stopping the `fenced` members. Returns `None` if all are already stopped.
     pub(super) fn new(fenced: &[usize], peers: &[PeerStatus], context: &CoordinatorContext) -> Option<StopMembers> {
         let pending = members_not_stopped(fenced, peers, context);
         let recipients = Some(MemberQueue::from_slice(&pending)?);
@@ -37,17 +36,15 @@ impl StopMembers {
         })
     }
 
-    /// Who is not at rest.
     pub(super) fn pending_members(&self) -> &[usize] {
         &self.pending
     }
 
-    /// Who is told to stop next.
     pub(super) fn next_recipient(&self) -> Option<usize> {
         Some(self.recipients.as_ref()?.head)
     }
 
-    /// After that one was told, and what it said where it did not obey.
+    /// Advances to the next recipient. `refusal` is the error if the last stop command failed.
     pub(super) fn on_command_sent(self, refusal: Option<String>) -> StopMembers {
         StopMembers {
             recipients: self.recipients.as_ref().and_then(MemberQueue::advance),
@@ -56,7 +53,8 @@ impl StopMembers {
         }
     }
 
-    /// After another look: none once all are at rest.
+    /// Processes a poll. Returns `Ok(None)` once all members are stopped, and an error if they make no progress within
+    /// the stop timeout.
     pub(super) fn on_poll(
         self,
         fenced: &[usize],
@@ -73,7 +71,7 @@ impl StopMembers {
         if context.now.saturating_sub(last_progress_at) > context.timeouts.stop {
             return Err(BootstrapFailure::StopTimedOut(context.timeouts.stop, pending, self.last_refusal));
         }
-        // The message was lost, or its hold had ended, and it was started since.
+        // Resend to members that still run: the command was lost, or the member restarted after its fence expired.
         let is_still_running = |member: &usize| {
             let observation = find_peer(context.cluster, peers, *member).and_then(PeerStatus::observation);
             observation.is_some_and(|o| o.process.is_some() && supervisor_phase(o) != Some(SupervisorPhase::Stopping))
@@ -93,13 +91,12 @@ impl StopMembers {
     }
 }
 
-/// Who of these is not seen at rest.
 fn members_not_stopped(fenced: &[usize], peers: &[PeerStatus], context: &CoordinatorContext) -> Vec<usize> {
     let is_pending = |member: &&usize| !is_stopped_and_fenced(find_peer(context.cluster, peers, **member));
     fenced.iter().filter(is_pending).copied().collect()
 }
 
-/// Whether it is seen to be down, held, and with its position found.
+/// Returns whether the member is reachable, fenced and stopped, and has finished position recovery.
 pub(super) fn is_stopped_and_fenced(peer: Option<&PeerStatus>) -> bool {
     peer.and_then(PeerStatus::observation)
         .is_some_and(|o| o.process.is_none() && supervisor_phase(o) == Some(SupervisorPhase::Fenced))

@@ -1,3 +1,5 @@
+//! Tests that drive the coordinator through whole bootstrap attempts with scripted command results.
+
 mod steps;
 
 use galera::gvwstate::SavedView;
@@ -24,7 +26,7 @@ pub fn epoch_stamp() -> EpochStamp {
     EpochStamp { epoch_id: Uuid::from_u128(99), created_at: String::new() }
 }
 
-/// A member that this order holds, down and at rest.
+/// Returns a reachable peer that is fenced by `operation_id`.
 pub fn fenced_peer(operation_id: Uuid, observation: Observation) -> PeerStatus {
     reachable(observation.fenced().with(|o| o.set_fence_operation_id(operation_id)))
 }
@@ -32,7 +34,7 @@ pub fn fenced_peer(operation_id: Uuid, observation: Observation) -> PeerStatus {
 const OPERATION_ID: Uuid = Uuid::from_u128(7);
 const GCOMM_UUIDS: [Uuid; 3] = [Uuid::from_u128(1 << 100), Uuid::from_u128(2 << 100), Uuid::from_u128(3 << 100)];
 
-/// Members that are down at these positions, and who is primary with whom, as an order finds them.
+/// Drives a coordinator for a three-member cluster with scripted results and a manual clock.
 struct CoordinatorHarness {
     cluster: ClusterTopology,
     coordinator: Coordinator,
@@ -48,12 +50,12 @@ impl CoordinatorHarness {
         }
     }
 
-    /// What it does, in short, after each of these.
+    /// Feeds each result to the coordinator, and returns a short description of the command that follows each.
     fn feed(&mut self, results: impl IntoIterator<Item = CommandResult>) -> Vec<String> {
         results
             .into_iter()
             .map(|result| {
-                self.coordinator.result(result, &context_at(&self.cluster, self.now_secs));
+                self.coordinator.on_result(result, &context_at(&self.cluster, self.now_secs));
                 self.describe_next()
             })
             .collect()
@@ -61,14 +63,14 @@ impl CoordinatorHarness {
 
     fn describe_next(&self) -> String {
         match self.coordinator.next_command() {
-            Ok(CoordinatorCommand::Fence(i)) => format!("hold {i}"),
-            Ok(CoordinatorCommand::RunPreBootstrap(proof)) => format!("prepare {}", proof.member()),
+            Ok(CoordinatorCommand::Fence(i)) => format!("fence {i}"),
+            Ok(CoordinatorCommand::RunPreBootstrap(proof)) => format!("pre-bootstrap {}", proof.member()),
             Ok(CoordinatorCommand::RenewFences) => "renew".into(),
-            Ok(CoordinatorCommand::Poll(PollTargets::All)) => "look".into(),
-            Ok(CoordinatorCommand::Poll(PollTargets::Members(members))) => format!("look {members:?}"),
+            Ok(CoordinatorCommand::Poll(PollTargets::All)) => "poll".into(),
+            Ok(CoordinatorCommand::Poll(PollTargets::Members(members))) => format!("poll {members:?}"),
             Ok(CoordinatorCommand::Send(i, MemberCommand::Stop)) => format!("stop {i}"),
-            Ok(CoordinatorCommand::Send(i, MemberCommand::StopIfNonPrimary)) => format!("part {i}"),
-            Ok(CoordinatorCommand::Send(i, MemberCommand::RecordIntent(_))) => format!("announce {i}"),
+            Ok(CoordinatorCommand::Send(i, MemberCommand::StopIfNonPrimary)) => format!("abort {i}"),
+            Ok(CoordinatorCommand::Send(i, MemberCommand::RecordIntent(_))) => format!("intent {i}"),
             Ok(CoordinatorCommand::Send(i, MemberCommand::Bootstrap(method, _))) => format!("{method:?} {i}"),
             Ok(CoordinatorCommand::Send(i, MemberCommand::Join)) => format!("join {i}"),
             Ok(CoordinatorCommand::CheckWrite(members)) => format!("write {members:?}"),
@@ -83,12 +85,12 @@ fn all_down() -> CommandResult {
     )
 }
 
-/// The same, and all of them have all that there is.
+/// Returns a poll in which all members are fenced and stopped at the same seqno.
 fn all_down_at_same_seqno() -> CommandResult {
     CommandResult::Polled((0..3).map(|n| fenced_peer(OPERATION_ID, down_member(n, 9))).collect())
 }
 
-/// Both others have what is about to be announced on their disks.
+/// Returns a poll in which `others` have persisted the intent that the coordinator is about to send.
 fn intent_persisted(coordinator: &Coordinator, others: [u32; 2]) -> CommandResult {
     let Ok(CoordinatorCommand::Send(_, MemberCommand::RecordIntent(intent))) = coordinator.next_command() else {
         panic!("{:?}", coordinator.next_command())
@@ -108,36 +110,36 @@ fn poll_synced(members: &[u32]) -> CommandResult {
 fn proven_bootstrap_runs_each_step_in_order() {
     let mut harness = CoordinatorHarness::new(None);
     harness.coordinator = harness.coordinator.without_joint_bootstrap();
-    assert_eq!(harness.describe_next(), "hold 0");
+    assert_eq!(harness.describe_next(), "fence 0");
     let refused = || CommandResult::Refused("its disk is full".into());
     assert_eq!(
         harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]),
-        ["hold 1", "hold 2", "look"]
+        ["fence 1", "fence 2", "poll"]
     );
     assert_eq!(
         harness.feed([all_down(), CommandResult::Done, CommandResult::Done]),
-        ["prepare mysql/1", "renew", "look"]
+        ["pre-bootstrap mysql/1", "renew", "poll"]
     );
-    assert_eq!(harness.feed([all_down()]), ["announce 0"]);
+    assert_eq!(harness.feed([all_down()]), ["intent 0"]);
     let persisted = intent_persisted(&harness.coordinator, [0, 2]);
-    assert_eq!(harness.feed([CommandResult::Done, CommandResult::Done]), ["announce 2", "look [0, 2]"]);
-    // That a hold has ended must not pass unnoticed now: none is renewed.
+    assert_eq!(harness.feed([CommandResult::Done, CommandResult::Done]), ["intent 2", "poll [0, 2]"]);
+    // Fences are not renewed between decision and bootstrap, so that an expired fence is noticed.
     harness.now_secs = 9;
     assert_eq!(harness.feed([persisted, CommandResult::Done]), ["Bootstrap 1", "renew"]);
-    assert_eq!(harness.feed([CommandResult::Done, all_down(), poll_synced(&[1])]), ["look [1]", "look [1]", "join 0"]);
-    assert_eq!(harness.feed([refused(), CommandResult::Done]), ["join 2", "look [1, 0, 2]"]);
-    // Whoever does not take the order is told again, for a while.
+    assert_eq!(harness.feed([CommandResult::Done, all_down(), poll_synced(&[1])]), ["poll [1]", "poll [1]", "join 0"]);
+    assert_eq!(harness.feed([refused(), CommandResult::Done]), ["join 2", "poll [1, 0, 2]"]);
+    // A refused join command is resent until it times out.
     let without_0 = || {
         let CommandResult::Polled(peers) = poll_synced(&[1, 2]) else { panic!() };
         CommandResult::Polled(peers.into_iter().chain([fenced_peer(OPERATION_ID, down_member(0, 8))]).collect())
     };
-    assert_eq!(harness.feed([without_0()]), ["look [1, 0, 2]"]);
+    assert_eq!(harness.feed([without_0()]), ["poll [1, 0, 2]"]);
     assert_eq!(harness.coordinator.awaited_members(), [0]);
     harness.now_secs = 16;
-    assert_eq!(harness.feed([without_0(), refused()]), ["join 0", "look [1, 0, 2]"]);
+    assert_eq!(harness.feed([without_0(), refused()]), ["join 0", "poll [1, 0, 2]"]);
     harness.now_secs = 30;
-    // Nor does a member that is gone keep the others from being held.
-    assert_eq!(harness.feed([without_0(), refused()]), ["renew", "look"]);
+    // A failed fence renewal on one member does not end the attempt at this stage.
+    assert_eq!(harness.feed([without_0(), refused()]), ["renew", "poll"]);
     assert_eq!(harness.feed([poll_synced(&[1, 2])]), ["write [1, 2]"]);
     harness.feed([CommandResult::Done]);
     let Err(CoordinatorOutcome::Bootstrapped(new_cluster)) = harness.coordinator.next_command() else {
@@ -147,7 +149,7 @@ fn proven_bootstrap_runs_each_step_in_order() {
     assert_eq!(new_cluster.join_failures, [(0, JoinFailure::Refused("its disk is full".into()))]);
 }
 
-/// All are told what is to begin, and have it on their disks.
+/// Returns a harness in which all members have persisted the intent for a joint bootstrap.
 fn ready_to_bootstrap() -> CoordinatorHarness {
     let mut harness = CoordinatorHarness::new(None);
     harness.feed([
@@ -162,12 +164,12 @@ fn ready_to_bootstrap() -> CoordinatorHarness {
     let persisted = intent_persisted(&harness.coordinator, [1, 2]);
     assert_eq!(
         harness.feed([CommandResult::Done, CommandResult::Done, persisted]),
-        ["announce 2", "look [1, 2]", "join 1"]
+        ["intent 2", "poll [1, 2]", "join 1"]
     );
     harness
 }
 
-/// They run, and Galera has written down this view, or none.
+/// Returns a poll in which all members are starting and have `view` as their `gvwstate.dat`.
 fn poll_all_starting(view: FileState<SavedView>) -> CommandResult {
     let starting =
         |n| reachable(running(n, 9).with_saved_view(view.clone()).with(|o| o.set_fence_operation_id(OPERATION_ID)));
@@ -179,17 +181,17 @@ fn members_with_data_bootstrap_jointly() {
     let mut harness = ready_to_bootstrap();
     assert_eq!(
         harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]),
-        ["join 2", "Bootstrap 0", "look [0, 1, 2]"]
+        ["join 2", "Bootstrap 0", "poll [0, 1, 2]"]
     );
-    // SQL may be closed for long after they have found each other: there is a component, and it is not torn apart.
+    // SQL can stay closed long after the view has formed. That must not abort the joint bootstrap.
     harness.now_secs = 30;
     let view = SavedView::new_synthetic(GCOMM_UUIDS[0], GCOMM_UUIDS.to_vec());
     let found = FileState::Present(SavedView { seq: 3, bootstrap: true, ..view });
-    assert_eq!(harness.feed([poll_all_starting(found), CommandResult::Done]), ["renew", "look [0, 1, 2]"]);
-    // The one that began may be lost by then.
-    assert_eq!(harness.feed([poll_synced(&[1, 2]), poll_synced(&[1, 2])]), ["look [0, 1, 2]", "look [0, 1, 2]"]);
+    assert_eq!(harness.feed([poll_all_starting(found), CommandResult::Done]), ["renew", "poll [0, 1, 2]"]);
+    // The bootstrapped member may be lost after the view has formed.
+    assert_eq!(harness.feed([poll_synced(&[1, 2]), poll_synced(&[1, 2])]), ["poll [0, 1, 2]", "poll [0, 1, 2]"]);
     assert_eq!(harness.coordinator.awaited_members(), [0]);
-    assert_eq!(harness.feed([poll_synced(&[0, 1, 2]), poll_synced(&[0, 1, 2])]), ["look", "write [0, 1, 2]"]);
+    assert_eq!(harness.feed([poll_synced(&[0, 1, 2]), poll_synced(&[0, 1, 2])]), ["poll", "write [0, 1, 2]"]);
 }
 
 #[test]
@@ -198,30 +200,30 @@ fn failed_joint_bootstrap_falls_back_to_a_single_member() {
     let mut harness = ready_to_bootstrap();
     let mut refused = ready_to_bootstrap();
     let refusal = || CommandResult::Refused("an older release".into());
-    assert_eq!(refused.feed([CommandResult::Done, refusal()]), ["join 2", "look [0, 1, 2]"]);
+    assert_eq!(refused.feed([CommandResult::Done, refusal()]), ["join 2", "poll [0, 1, 2]"]);
     harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done, starting()]);
     (harness.now_secs, refused.now_secs) = (21, 21);
-    assert_eq!(harness.feed([starting(), CommandResult::Done]), ["renew", "look [0, 1, 2]"]);
-    assert_eq!(refused.describe_next(), "look [0, 1, 2]");
+    assert_eq!(harness.feed([starting(), CommandResult::Done]), ["renew", "poll [0, 1, 2]"]);
+    assert_eq!(refused.describe_next(), "poll [0, 1, 2]");
     for mut harness in [harness, refused] {
         assert!(harness.coordinator.joint_failure().is_some());
         assert_eq!(harness.coordinator.awaited_members(), [0, 1, 2]);
         let mut aborts = harness.feed([starting(), CommandResult::Done, refusal(), CommandResult::Done, starting()]);
-        aborts.retain(|command| command.starts_with("part"));
+        aborts.retain(|command| command.starts_with("abort"));
         aborts.dedup();
-        assert_eq!(aborts, ["part 0", "part 1", "part 2"]);
+        assert_eq!(aborts, ["abort 0", "abort 1", "abort 2"]);
         let alone = harness.feed([
             all_down_at_same_seqno(),
             all_down_at_same_seqno(),
             CommandResult::Done,
             CommandResult::Done,
         ]);
-        assert_eq!(alone, ["look", "announce 1", "announce 2", "look [1, 2]"]);
+        assert_eq!(alone, ["poll", "intent 1", "intent 2", "poll [1, 2]"]);
     }
 }
 
+// Covers: C4
 #[test]
-// C4: it is torn apart only where nothing more comes of any of them.
 fn joint_bootstrap_waits_for_a_member_that_makes_progress() {
     let mut harness = ready_to_bootstrap();
     harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]);
@@ -242,12 +244,12 @@ fn joint_bootstrap_waits_for_a_member_that_makes_progress() {
     for second in 1..60 {
         harness.now_secs = second;
         let commands = harness.feed([poll_with_progress(second), CommandResult::Done]);
-        assert!(commands.iter().all(|command| !command.starts_with("part")), "{second}: {commands:?}");
+        assert!(commands.iter().all(|command| !command.starts_with("abort")), "{second}: {commands:?}");
     }
 }
 
+// The other members cannot become primary without it, so a new attempt starts at once.
 #[test]
-// Nobody else has a component then: it is looked anew at once.
 fn losing_the_bootstrap_member_after_the_view_formed_causes_a_retry() {
     let mut harness = ready_to_bootstrap();
     harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Done]);
@@ -259,7 +261,10 @@ fn losing_the_bootstrap_member_after_the_view_formed_causes_a_retry() {
                 .with(|o| o.set_fence_operation_id(OPERATION_ID)),
         )
     };
-    assert_eq!(harness.feed([CommandResult::Polled((0..3).map(down).collect())]), ["Fell(NotTogether(Stopped))"]);
+    assert_eq!(
+        harness.feed([CommandResult::Polled((0..3).map(down).collect())]),
+        ["Retry(JointBootstrapFailed(BootstrapMemberStopped))"]
+    );
 }
 
 #[test]
@@ -273,11 +278,11 @@ fn member_lost_before_the_view_formed_does_not_block_the_bootstrap() {
         CommandResult::Polled(peers)
     };
     let gone = CommandResult::Refused("mysql/2 does not answer".into());
-    assert_eq!(harness.feed([lost(poll_all_starting(FileState::Absent)), gone]), ["renew", "look [0, 1, 2]"]);
-    assert_eq!(harness.feed([lost(poll_all_starting(FileState::Absent))]), ["part 0"]);
+    assert_eq!(harness.feed([lost(poll_all_starting(FileState::Absent)), gone]), ["renew", "poll [0, 1, 2]"]);
+    assert_eq!(harness.feed([lost(poll_all_starting(FileState::Absent))]), ["abort 0"]);
     harness.feed([CommandResult::Done, CommandResult::Done, CommandResult::Refused(String::new())]);
-    assert_eq!(harness.feed([lost(all_down_at_same_seqno()), lost(all_down_at_same_seqno())]), ["look", "announce 1"]);
-    // Where its hold may have ended since, it is decided anew.
+    assert_eq!(harness.feed([lost(all_down_at_same_seqno()), lost(all_down_at_same_seqno())]), ["poll", "intent 1"]);
+    // If a fence may have expired in the meantime, the proof is evaluated again.
     let mut late = ready_to_bootstrap();
     late.feed([CommandResult::Done, refusal_result()]);
     late.now_secs = 40;
@@ -288,7 +293,7 @@ fn member_lost_before_the_view_formed_does_not_block_the_bootstrap() {
         CommandResult::Done,
         CommandResult::Done,
     ]);
-    assert!(!late.describe_next().starts_with("announce"), "{}", late.describe_next());
+    assert!(!late.describe_next().starts_with("intent"), "{}", late.describe_next());
 }
 
 fn refusal_result() -> CommandResult {
@@ -314,21 +319,21 @@ fn running_members_are_stopped_and_polled_until_down() {
         CommandResult::Done,
         CommandResult::Done,
     ]);
-    assert_eq!(harness.feed([up(), CommandResult::Done, up()]), ["stop 2", "look [0, 1, 2]", "look [0, 1, 2]"]);
+    assert_eq!(harness.feed([up(), CommandResult::Done, up()]), ["stop 2", "poll [0, 1, 2]", "poll [0, 1, 2]"]);
     assert_eq!(harness.coordinator.awaited_members(), [2]);
     harness.now_secs = 101;
     let mut late =
         CoordinatorHarness { cluster: cluster_of_size(3), coordinator: harness.coordinator.clone(), now_secs: 101 };
-    assert_eq!(late.feed([up()]), ["Failed(StillUp(100s, [2], None))"]);
-    // Its answer may be lost, or the order.
+    assert_eq!(late.feed([up()]), ["Failed(StopTimedOut(100s, [2], None))"]);
+    // The stop command or its reply may be lost, so it is resent.
     harness.now_secs = 5;
-    assert_eq!(harness.feed([up(), CommandResult::Refused("timed out".into())]), ["stop 2", "look [0, 1, 2]"]);
-    // What it decides by was seen after that.
-    assert_eq!(harness.feed([all_down(), all_down()]), ["look", "announce 0"]);
+    assert_eq!(harness.feed([up(), CommandResult::Refused("timed out".into())]), ["stop 2", "poll [0, 1, 2]"]);
+    // The decision uses a fresh poll, taken after all members have stopped.
+    assert_eq!(harness.feed([all_down(), all_down()]), ["poll", "intent 0"]);
 }
 
+// The member's observed state decides whether a command arrived, because the reply may be lost.
 #[test]
-// What it was told counts by what is seen of it, not by the answer, which may be lost.
 fn joiner_is_awaited_when_its_response_was_lost() {
     let at = Duration::from_secs;
     let (cluster, stall_timeout) = (cluster_of_size(3), at(600));
@@ -343,13 +348,13 @@ fn joiner_is_awaited_when_its_response_was_lost() {
         }))
     };
     let rows = [
-        (1, commanded_to_join(), false, false, "it heard"),
-        (30, commanded_to_join(), false, false, "it heard, and takes its time"),
-        (1, fenced_idle(), false, false, "what is seen may be a second old"),
-        (5, fenced_idle(), true, false, "it did not hear"),
-        (21, fenced_idle(), true, true, "nor ever"),
-        (1, unreachable_peer(0), false, false, "nobody knows"),
-        (21, unreachable_peer(0), false, true, "it is gone"),
+        (1, commanded_to_join(), false, false, "the command arrived"),
+        (30, commanded_to_join(), false, false, "the command arrived and the start is slow"),
+        (1, fenced_idle(), false, false, "the observation may be stale"),
+        (5, fenced_idle(), true, false, "the command was lost"),
+        (21, fenced_idle(), true, true, "the command keeps failing"),
+        (1, unreachable_peer(0), false, false, "briefly unreachable"),
+        (21, unreachable_peer(0), false, true, "unreachable past the timeout"),
     ];
     check_all_rows(rows, |(second, view, resends, gives_up, case)| {
         let mut tracker =
@@ -369,13 +374,13 @@ fn coordinator_stops_before_bootstrap_when_a_precondition_fails() {
         ..ForcedBootstrap::default()
     };
     let other = || CoordinatorIdentity { operation_id: Uuid::from_u128(8), owner: "another".into() };
-    let refused = || CommandResult::Refused("why".into());
+    let refused = || CommandResult::Refused("refused".into());
     let fenced_then = |more: Vec<CommandResult>| all_fenced().into_iter().chain(more).collect::<Vec<_>>();
     let rows = [
-        (None, vec![CommandResult::FencedByOther(other())], "ByAnother", "whoever has the first member leads"),
-        (None, vec![CommandResult::Done, refused()], "NotHeld(1", "all that answer must be held"),
-        (Some(without("mysql/0")), vec![refused()], "hold 1", "but those whom a person left out"),
-        (None, fenced_then(vec![poll_synced(&[0, 1, 2])]), "NotCalledFor", "it came back meanwhile"),
+        (None, vec![CommandResult::FencedByOther(other())], "OtherCoordinator", "the first fence is taken"),
+        (None, vec![CommandResult::Done, refused()], "FenceFailed(1", "every reachable member must be fenced"),
+        (Some(without("mysql/0")), vec![refused()], "fence 1", "an excluded member need not be fenced"),
+        (None, fenced_then(vec![poll_synced(&[0, 1, 2])]), "AlreadyPrimary", "the cluster recovered meanwhile"),
         (
             None,
             fenced_then(vec![CommandResult::Polled(vec![
@@ -383,17 +388,22 @@ fn coordinator_stops_before_bootstrap_when_a_precondition_fails() {
                 unreachable_peer(1),
                 reachable(down_member(2, 9)),
             ])]),
-            "NotProven",
-            "others are away now",
+            "NoProof",
+            "members became unreachable",
         ),
-        (None, fenced_then(vec![all_down(), refused()]), "Vetoed", "a hook objects"),
-        (None, fenced_then(vec![all_down(), CommandResult::FenceLost("gone".into())]), "HoldLost", "and was slow"),
-        (None, fenced_then(vec![all_down(), CommandResult::Done, refused()]), "Fell(Refused", "a hold has ended"),
+        (None, fenced_then(vec![all_down(), refused()]), "Vetoed", "a hook vetoes"),
+        (
+            None,
+            fenced_then(vec![all_down(), CommandResult::FenceLost("gone".into())]),
+            "FenceLost",
+            "a fence was lost during the hooks",
+        ),
+        (None, fenced_then(vec![all_down(), CommandResult::Done, refused()]), "Retry(CommandFailed", "a fence expired"),
         (
             None,
             fenced_then(vec![all_down(), CommandResult::Done, CommandResult::Done, all_down(), refused()]),
-            "Fell(Refused",
-            "nobody was told",
+            "Retry(CommandFailed",
+            "the intent was refused",
         ),
     ];
     check_all_rows(rows, |(force, result, expected, case)| {
@@ -403,8 +413,8 @@ fn coordinator_stops_before_bootstrap_when_a_precondition_fails() {
     });
 }
 
+// A coordinator that was paused for longer than the fence lease finds a cluster that serves clients.
 #[test]
-// A leader that was stopped for longer than its holds last finds a cluster that serves.
 fn member_that_became_primary_meanwhile_is_not_stopped() {
     let up = || {
         CommandResult::Polled(vec![
@@ -424,9 +434,9 @@ fn member_that_became_primary_meanwhile_is_not_stopped() {
     ]);
     let mut later =
         CoordinatorHarness { cluster: cluster_of_size(3), coordinator: harness.coordinator.clone(), now_secs: 0 };
-    assert!(harness.feed([poll_synced(&[0, 1, 2])])[0].starts_with("NotCalledFor"), "{}", harness.describe_next());
+    assert!(harness.feed([poll_synced(&[0, 1, 2])])[0].starts_with("AlreadyPrimary"), "{}", harness.describe_next());
     assert!(
-        later.feed([up(), CommandResult::Done, poll_synced(&[0, 1, 2])])[2].starts_with("NotCalledFor"),
+        later.feed([up(), CommandResult::Done, poll_synced(&[0, 1, 2])])[2].starts_with("AlreadyPrimary"),
         "{}",
         later.describe_next()
     );
@@ -447,7 +457,7 @@ fn exited_bootstrap_member_is_not_awaited() {
     ]);
     let persisted = intent_persisted(&harness.coordinator, [0, 2]);
     harness.feed([CommandResult::Done, CommandResult::Done, persisted, CommandResult::Done]);
-    assert_eq!(harness.feed([CommandResult::Polled(vec![reachable(down_member(1, 9))])]), ["Fell(Ended(1))"]);
+    assert_eq!(harness.feed([CommandResult::Polled(vec![reachable(down_member(1, 9))])]), ["Retry(ServerExited(1))"]);
 }
 
 #[test]
@@ -467,5 +477,5 @@ fn crash_looping_member_is_left_out_of_the_joint_bootstrap() {
     ]);
     let persisted = intent_persisted(&harness.coordinator, [1, 2]);
     let commands = harness.feed([CommandResult::Done, CommandResult::Done, persisted, CommandResult::Done]);
-    assert_eq!(commands, ["announce 2", "look [1, 2]", "join 1", "Bootstrap 0"]);
+    assert_eq!(commands, ["intent 2", "poll [1, 2]", "join 1", "Bootstrap 0"]);
 }

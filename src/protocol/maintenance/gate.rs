@@ -1,5 +1,5 @@
-//! Maintenance as a supervisor heeds it: who let it start all the same, and how often it looks afterwards before it
-//! does anything automatically.
+//! A supervisor's in-memory maintenance state: the operator's override that allows one start, and the cooldown before
+//! automatic actions resume.
 
 use std::time::{Duration, Instant};
 
@@ -7,26 +7,26 @@ use super::COOLDOWN_POLLS;
 use crate::types::fence::MAX_FENCE_SECS;
 use crate::types::maintenance::MaintenanceGateStatus;
 
-/// The longest that a permit lasts; as long as a hold at most.
+/// Maximum duration of a maintenance override, equal to the maximum duration of a fence.
 pub const MAX_OVERRIDE_DURATION: Duration = Duration::from_secs(MAX_FENCE_SECS);
 
-/// What a supervisor knows of maintenance besides the notices.
+/// Tracks one member's maintenance override and the cooldown after maintenance mode ends.
 #[derive(Debug, Clone, Default)]
 pub struct MaintenanceGate {
-    /// Who let this member start all the same, and until when.
+    /// The owner and expiry time of the override that lets this member start during maintenance mode.
     active_override: Option<(String, Instant)>,
     cooldown_polls_left: u8,
-    /// Whether it was on at the last look.
+    /// Whether maintenance mode was on at the last poll; `None` before the first poll.
     was_on: Option<bool>,
 }
 
 impl MaintenanceGate {
-    /// This one lets the member start once, until then.
+    /// Allows the member to start once before `until`, despite maintenance mode.
     pub fn grant_override(&mut self, owner: &str, until: Instant) {
         self.active_override = Some((owner.to_owned(), until));
     }
 
-    /// This one holds the member until then: a permit that it gave, and that has not ended, lasts as long.
+    /// Extends an unexpired maintenance override to `until`, if it was granted by `owner`, who now fences the member.
     pub fn extend_override_with_fence(&mut self, owner: &str, until: Instant, now: Instant) {
         if let Some((_, expires_at)) =
             self.active_override.as_mut().filter(|(granted_by, expires_at)| granted_by == owner && now < *expires_at)
@@ -35,27 +35,26 @@ impl MaintenanceGate {
         }
     }
 
-    /// Who was let act in maintenance is done: what was not carried out is not to happen later.
+    /// Revokes the override if `owner` granted it, so that an unused override cannot cause a start later.
     pub fn revoke_override(&mut self, owner: &str) {
         self.active_override.take_if(|(granted_by, _)| granted_by == owner);
     }
 
-    /// The start that was let happen has come to its end.
+    /// Clears the maintenance override, once the start that it allowed has finished.
     pub fn clear_override(&mut self) {
         self.active_override = None;
     }
 
-    /// Another look has found maintenance on, or not.
+    /// Records whether a poll found maintenance mode on, and advances the cooldown.
     pub fn on_poll(&mut self, on: bool) {
-        // The look that finds it over counts down first.
+        // Add one, because the poll that finds maintenance mode off already decrements the counter.
         self.cooldown_polls_left = if on { COOLDOWN_POLLS + 1 } else { self.cooldown_polls_left.saturating_sub(1) };
-        // What was let start before is not let start in this one.
+        // An override granted earlier does not carry over into a new maintenance period.
         if self.was_on.replace(on) == Some(false) && on {
             self.clear_override();
         }
     }
 
-    /// What the rules go by.
     pub fn status(&self, now: Instant) -> MaintenanceGateStatus {
         let override_owner = self.active_override.clone().filter(|(_, until)| now < *until).map(|(owner, _)| owner);
         MaintenanceGateStatus {
@@ -77,41 +76,41 @@ mod tests {
     fn override_is_valid_for_one_start() {
         type GateMutation = fn(&mut MaintenanceGate);
         let rows: [(&[bool], GateMutation, u32, bool, &str); 11] = [
-            (&[true, true], |_| (), 9, true, "in maintenance"),
-            (&[false, false], |_| (), 9, true, "without"),
-            (&[true, false, true], |_| (), 9, false, "not in the next one"),
-            (&[], |_| (), 10, false, "its time is over"),
+            (&[true, true], |_| (), 9, true, "maintenance mode is on"),
+            (&[false, false], |_| (), 9, true, "maintenance mode is off"),
+            (&[true, false, true], |_| (), 9, false, "not valid in the next maintenance period"),
+            (&[], |_| (), 10, false, "expired"),
             (
                 &[],
                 |gate| gate.extend_override_with_fence("ann", instant_at_secs(20), instant_at_secs(9)),
                 19,
                 true,
-                "who gave it holds the member",
+                "extended by its owner's fence",
             ),
             (
                 &[],
                 |gate| gate.extend_override_with_fence("ann", instant_at_secs(5), instant_at_secs(1)),
                 9,
                 true,
-                "that makes it no shorter",
+                "a shorter fence does not shorten it",
             ),
             (
                 &[],
                 |gate| gate.extend_override_with_fence("ann", instant_at_secs(20), instant_at_secs(10)),
                 19,
                 false,
-                "it had ended",
+                "an expired override is not extended",
             ),
             (
                 &[],
                 |gate| gate.extend_override_with_fence("bob", instant_at_secs(20), instant_at_secs(9)),
                 19,
                 false,
-                "another one holds it",
+                "not extended by another owner's fence",
             ),
-            (&[], MaintenanceGate::clear_override, 9, false, "it has started"),
-            (&[], |gate| gate.revoke_override("ann"), 9, false, "who gave it is done"),
-            (&[], |gate| gate.revoke_override("bob"), 9, true, "another one is"),
+            (&[], MaintenanceGate::clear_override, 9, false, "cleared after the start"),
+            (&[], |gate| gate.revoke_override("ann"), 9, false, "revoked by its owner"),
+            (&[], |gate| gate.revoke_override("bob"), 9, true, "not revoked by another owner"),
         ];
         check_all_rows(rows, |(polls, mutate, at, is_active, case)| {
             let mut gate = MaintenanceGate::default();

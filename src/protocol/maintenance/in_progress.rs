@@ -1,5 +1,5 @@
-//! What is half done: shown before maintenance is switched on (H4), and left to a person where it is forced on
-//! in the middle (H5).
+//! Lists the operations that members are in the middle of. They are shown before maintenance mode is turned on, and are
+//! left to the operator if it is forced on regardless.
 
 use std::fmt;
 
@@ -10,59 +10,50 @@ use crate::types::fence::Fence;
 use crate::types::maintenance::{MaintenanceScope, UnfinishedOperation};
 use crate::types::observation::{Observation, PeerStatus, StartMode, SupervisedServer, SupervisorPhase};
 
-/// What a member is in the middle of. It travels as the sentence that it is in `words`.
+/// An operation that a member has started but not finished. Only its `Display` text is stored or sent to peers.
 #[derive(Debug, Clone, Copy)]
 pub enum OperationInProgress<'a> {
-    /// It is held.
     Fenced(&'a Fence),
-    /// `mariadbd` is being stopped.
     Stopping,
-    /// It joins, and has not caught up.
+    /// The member is in the primary component but not yet Synced.
     Joining,
-    /// It gives its state.
     Donating,
-    /// Its join began, and has not ended in Synced.
+    /// The member's `mariadbd` is down, and its last join never reached Synced.
     JoinIncomplete,
-    /// The very first bootstrap began here, and has not ended in Synced.
+    /// The member's `mariadbd` is down, and its first-deploy bootstrap never reached Synced.
     FirstBootstrapIncomplete,
-    /// It receives its state by a script.
     ReceivingSst,
-    /// It is being bootstrapped.
     Bootstrapping,
-    /// It restores its saved view.
     PcRecovery,
-    /// It was started to join.
+    /// The member's `mariadbd` was started to join and does not accept SQL connections yet.
     JoinStarted,
-    /// `mariadbd` runs, and has not opened SQL.
     Starting,
-    /// It has not been well since it was at this, when maintenance began.
+    /// The member has been unhealthy since maintenance mode interrupted the described operation.
     UnhealthySince(&'a str),
 }
 
 impl fmt::Display for OperationInProgress<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            OperationInProgress::Fenced(fence) => return write!(f, "held by {}: {}", fence.owner, fence.reason),
+            OperationInProgress::Fenced(fence) => return write!(f, "fenced by {}: {}", fence.owner, fence.reason),
             OperationInProgress::UnhealthySince(earlier) => {
-                return write!(f, "not well since maintenance began, when it was so: {earlier}");
+                return write!(f, "unhealthy since maintenance began; state at that time: {earlier}");
             }
             OperationInProgress::Stopping => "mariadbd is being stopped",
-            OperationInProgress::Joining => "it joins, and has not caught up",
-            OperationInProgress::Donating => "it gives its state to another member, or to a backup",
-            OperationInProgress::JoinIncomplete => "its join began, and has not ended in Synced",
-            OperationInProgress::FirstBootstrapIncomplete => {
-                "the very first bootstrap began here, and has not ended in Synced"
-            }
-            OperationInProgress::ReceivingSst => "it receives its state",
-            OperationInProgress::Bootstrapping => "it is being bootstrapped, and has not opened SQL",
-            OperationInProgress::PcRecovery => "it restores its saved view, and has not opened SQL",
-            OperationInProgress::JoinStarted => "it joins, and has not opened SQL",
-            OperationInProgress::Starting => "mariadbd runs, and has not opened SQL",
+            OperationInProgress::Joining => "joining, not yet Synced",
+            OperationInProgress::Donating => "acting as donor for another member or a backup",
+            OperationInProgress::JoinIncomplete => "join started but never reached Synced",
+            OperationInProgress::FirstBootstrapIncomplete => "first bootstrap started but never reached Synced",
+            OperationInProgress::ReceivingSst => "receiving an SST",
+            OperationInProgress::Bootstrapping => "bootstrapping, not yet accepting SQL",
+            OperationInProgress::PcRecovery => "in PC recovery, not yet accepting SQL",
+            OperationInProgress::JoinStarted => "joining, not yet accepting SQL",
+            OperationInProgress::Starting => "mariadbd is starting, not yet accepting SQL",
         })
     }
 }
 
-/// What members that the scope covers are in the middle of.
+/// Returns the operations in progress on the reachable members within `scope`.
 pub fn operations_in_progress(peers: &[PeerStatus], scope: &MaintenanceScope) -> Vec<UnfinishedOperation> {
     let covered = |o: &&Observation| match scope {
         MaintenanceScope::Cluster => true,
@@ -76,8 +67,8 @@ pub fn operations_in_progress(peers: &[PeerStatus], scope: &MaintenanceScope) ->
         .collect()
 }
 
-/// What is left undone: what members in maintenance are in the middle of, and what was noted when it was forced
-/// on of members that are not well again.
+/// Returns the operations that maintenance mode leaves unfinished: those in progress on members in maintenance, and
+/// those recorded when it was forced on, for members that are still unhealthy.
 pub fn unfinished_operations(peers: &[PeerStatus], is_healthy: impl Fn(&str) -> bool) -> Vec<UnfinishedOperation> {
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
     let mut unfinished: Vec<UnfinishedOperation> = operations_in_progress(peers, &MaintenanceScope::Cluster)
@@ -95,7 +86,6 @@ pub fn unfinished_operations(peers: &[PeerStatus], is_healthy: impl Fn(&str) -> 
     unfinished
 }
 
-/// What this member is in the middle of, if anything.
 fn current_operation(observation: &Observation) -> Option<OperationInProgress<'_>> {
     let supervisor = observation.supervisor.status();
     if let Some(fence) = supervisor.and_then(|s| s.fence.as_ref()) {
@@ -127,7 +117,7 @@ fn startup_operation(observation: &Observation, child: Option<&SupervisedServer>
     match child.map(|c| c.start_mode) {
         _ if transfer => OperationInProgress::ReceivingSst,
         Some(StartMode::Bootstrap) => OperationInProgress::Bootstrapping,
-        Some(StartMode::PcRecovery) => OperationInProgress::PcRecovery,
+        Some(StartMode::PcRecovery | StartMode::JointBootstrap) => OperationInProgress::PcRecovery,
         Some(StartMode::Join) => OperationInProgress::JoinStarted,
         Some(StartMode::Adopted) | None => OperationInProgress::Starting,
     }

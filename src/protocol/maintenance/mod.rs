@@ -1,15 +1,17 @@
-//! Maintenance: what nobody does by itself while a person works on the cluster (H1). This is the only place
-//! that answers whether something is allowed then.
+//! Maintenance mode, which suspends automatic actions while an operator works on the cluster. No other module decides
+//! what is allowed during maintenance.
 //!
-//! Each member keeps the notices on its persistent disk, and hears of the others'. What counts is what all that
-//! are seen say together: the newest word on each scope, and a member that cannot read its notices counts as one
-//! that says ON. So it fails closed, also where a member was away when it was switched on.
+//! Each member stores the maintenance records on its persistent disk and learns those of its peers. The effective state
+//! is the newest record per scope among all reachable members, so a member that was down when maintenance mode was
+//! turned on still obeys it. Unreadable records count as maintenance mode being on: the check fails closed.
 //!
-//! | in maintenance | |
+//! | During maintenance | Actions |
 //! |---|---|
-//! | goes on | observing, diagnosing, journal, health; a running `mariadbd`, and its adoption; BOSH's stop and drain |
-//! | only by name | starting a member, orders to it, going on from a member that a person chose |
-//! | never by itself | starting or restarting `mariadbd`, recovery, bootstrap, promotion, giving a start up |
+//! | Unaffected | Polling, diagnosis, journal, health checks; a running `mariadbd` and its adoption; BOSH stop and drain |
+//! | Only on the operator's request | Starting a named member, sending it commands, bootstrapping a named member |
+//! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, promotion, aborting a start |
+//!
+//! [`gate`] holds a supervisor's override and cooldown. `in_progress` lists the operations that maintenance interrupts.
 
 pub mod gate;
 mod in_progress;
@@ -25,41 +27,38 @@ use crate::types::maintenance::{
 };
 use crate::types::observation::{Observation, PeerStatus, PollResult, SupervisorPoll};
 
-/// So many looks at the others come after maintenance before anything is done by itself.
+/// Number of peer polls after maintenance mode ends before automatic actions resume.
 pub const COOLDOWN_POLLS: u8 = 3;
 
-/// What somebody is about to do.
+/// An action that maintenance mode can block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GatedAction {
-    /// Start `mariadbd`: to join, to restore the saved view, or for the very first cluster.
+    /// Start `mariadbd`, for a join, a PC recovery or the first deploy.
     Start,
-    /// End a `mariadbd` that leads nowhere, and decide anew.
+    /// Stop a `mariadbd` whose startup cannot succeed, in order to choose a start mode again.
     AbortStart,
-    /// Obey an order: be held, stopped, started or promoted by it.
+    /// Accept a coordinator's command to fence, stop, start or promote the member.
     AcceptCommand,
-    /// Bring the cluster back, by a new incarnation; it holds all members that are seen.
+    /// Coordinate a bootstrap, which fences all reachable members and starts a new epoch.
     Bootstrap,
 }
 
-/// By whom.
+/// The origin of an action, which determines whether maintenance mode blocks it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ActionInitiator {
-    /// By the programs themselves, or by somebody who does not know of the maintenance.
+    /// Automatic recovery, or a caller that has not acknowledged maintenance mode.
     Automatic,
-    /// By a person who named the member and knows of it, or by BOSH for one.
+    /// An operator who named the member and acknowledged maintenance mode, or BOSH acting on the operator's behalf.
     Operator,
 }
 
-/// A maintenance that is in force.
+/// The reason why maintenance mode is in effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ActiveMaintenance {
-    /// This notice says so.
     On(MaintenanceRecord),
-    /// What this member knows of maintenance cannot be read, which counts as on.
+    /// A member's maintenance records are unreadable, which counts as maintenance mode being on.
     Unreadable {
-        /// The member.
         member: String,
-        /// Why it cannot be read.
         reason: String,
     },
 }
@@ -70,19 +69,19 @@ impl fmt::Display for ActiveMaintenance {
             ActiveMaintenance::On(record) => record.fmt(f),
             ActiveMaintenance::Unreadable { member, reason } => write!(
                 f,
-                "what {member} knows of maintenance cannot be read ({reason}), which counts as on; `{}` sets that aside",
+                "the maintenance state of {member} cannot be read ({reason}), so maintenance counts as on; `{}` \
+                 resets it",
                 MaintenanceScope::Cluster.end_command()
             ),
         }
     }
 }
 
-/// What keeps a member from doing something by itself.
+/// The reason why maintenance mode blocks an automatic action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BlockedByMaintenance {
-    /// Maintenance is on.
     Active(ActiveMaintenance),
-    /// It has just ended: so many looks come first.
+    /// Maintenance mode has just ended, and this many polls remain before automatic actions resume.
     Cooldown(u8),
 }
 
@@ -101,18 +100,16 @@ impl fmt::Display for BlockedByMaintenance {
     }
 }
 
-/// Maintenance as all that are seen tell of it together.
+/// The effective maintenance state, merged from the records of all reachable members.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ClusterMaintenance {
     records: MaintenanceRecords,
-    /// Who cannot read its notices, and why.
+    /// The name and error of each member that cannot read its maintenance records.
     read_errors: Vec<(String, String)>,
-    /// Who is seen.
     reachable: Vec<String>,
 }
 
 impl ClusterMaintenance {
-    /// Of everybody who is seen.
     pub fn from_observations<'a>(observations: impl IntoIterator<Item = &'a Observation>) -> ClusterMaintenance {
         observations.into_iter().fold(ClusterMaintenance::default(), |mut maintenance, o| {
             maintenance.merge_member(&o.member.name, &o.maintenance);
@@ -120,31 +117,30 @@ impl ClusterMaintenance {
         })
     }
 
-    /// Of what one member keeps, where no other is asked.
+    /// Builds the maintenance state from a single member's records, without consulting its peers.
     pub fn from_member(name: &str, local: &LocalMaintenance) -> ClusterMaintenance {
         let mut maintenance = ClusterMaintenance::default();
         maintenance.merge_member(name, local);
         maintenance
     }
 
-    /// Takes in what one more member keeps.
     pub fn merge_member(&mut self, name: &str, local: &LocalMaintenance) {
         self.records = std::mem::take(&mut self.records).merged_with(&local.records);
         self.read_errors.extend(local.read_error.iter().map(|reason| (name.to_owned(), reason.clone())));
         self.reachable.push(name.to_owned());
     }
 
-    /// The last word on each scope.
+    /// Returns the newest maintenance record for each scope.
     pub fn records(&self) -> &MaintenanceRecords {
         &self.records
     }
 
-    /// Who cannot read its notices, and why.
+    /// Returns the name and error of each member that cannot read its maintenance records.
     pub fn read_errors(&self) -> &[(String, String)] {
         &self.read_errors
     }
 
-    /// What maintenance covers; what cannot be read covers the whole cluster.
+    /// Returns the scopes that are in maintenance mode. Unreadable records put the whole cluster in maintenance mode.
     pub fn active_scopes(&self) -> Vec<MaintenanceScope> {
         let mut scopes: Vec<MaintenanceScope> =
             self.records.iter().filter(|record| record.is_on()).map(|record| record.scope.clone()).collect();
@@ -154,7 +150,7 @@ impl ClusterMaintenance {
         scopes
     }
 
-    /// Why this member is in maintenance, if it is.
+    /// Returns the reason why `member` is in maintenance mode, or `None` if it is not.
     pub fn active_for_member(&self, member: &str) -> Option<ActiveMaintenance> {
         let active = |scope: &MaintenanceScope| {
             self.records.for_scope(scope).filter(|record| record.is_on()).cloned().map(ActiveMaintenance::On)
@@ -167,13 +163,13 @@ impl ClusterMaintenance {
         )
     }
 
-    /// Why any member that is seen is in maintenance, if one is.
     fn active_for_any_member(&self) -> Option<ActiveMaintenance> {
         self.reachable.iter().find_map(|name| self.active_for_member(name))
     }
 }
 
-/// May this member do this, or have it done to it?
+/// Checks whether maintenance mode allows `action` on `member`. Operator actions are always allowed. An automatic
+/// bootstrap is blocked if any reachable member is in maintenance mode, because it would fence that member.
 pub fn check_action_allowed(
     action: GatedAction,
     initiator: ActionInitiator,
@@ -190,7 +186,7 @@ pub fn check_action_allowed(
     active.map_or(Ok(()), Err)
 }
 
-/// Whether this member, down as it is, starts when its turn comes.
+/// Checks whether maintenance mode allows the observed member to start, taking its override into account.
 pub fn check_start_allowed(
     observation: &Observation,
     maintenance: &ClusterMaintenance,
@@ -198,7 +194,8 @@ pub fn check_start_allowed(
     check_action_allowed(GatedAction::Start, initiator_for(observation), &observation.member.name, maintenance)
 }
 
-/// A permit is for the member that it names: what concerns all members is nobody's to permit this way.
+/// Returns `Operator` if the member has a maintenance override. An override covers only that member, so it must not be
+/// used to allow a cluster-wide bootstrap.
 fn initiator_for(observation: &Observation) -> ActionInitiator {
     let has_override = gate_status(observation).is_some_and(|s| s.override_owner.is_some());
     if has_override { ActionInitiator::Operator } else { ActionInitiator::Automatic }
@@ -208,7 +205,7 @@ fn gate_status(observation: &Observation) -> Option<&MaintenanceGateStatus> {
     observation.supervisor.status().map(|s| &s.maintenance_gate)
 }
 
-/// What keeps the member `own` from doing this by itself now, if anything.
+/// Returns the reason why maintenance mode or its cooldown blocks `action` on the local member `own`, if it does.
 pub fn maintenance_blocks(
     action: GatedAction,
     own: &Observation,
@@ -227,12 +224,12 @@ pub fn maintenance_blocks(
     }
 }
 
-/// The same without any maintenance: what would be then.
+/// Returns a copy of `observation` with maintenance mode off, to predict what the member would do without it.
 pub fn without_maintenance(observation: &Observation) -> Observation {
     with_records(observation, MaintenanceRecords::default())
 }
 
-/// The same of what is seen.
+/// Returns a copy of `peers` with maintenance mode off on every member.
 pub fn peers_without_maintenance(peers: &[PeerStatus]) -> Vec<PeerStatus> {
     peers_with_records(peers, &MaintenanceRecords::default())
 }
@@ -247,6 +244,8 @@ fn with_records(observation: &Observation, records: MaintenanceRecords) -> Obser
     observation
 }
 
+/// Returns a copy of `peers` in which every reachable member has the given maintenance records, and no override or
+/// cooldown.
 pub fn peers_with_records(peers: &[PeerStatus], records: &MaintenanceRecords) -> Vec<PeerStatus> {
     let replace_records = |peer: &PeerStatus| match &peer.poll_result {
         PollResult::Ok(o) => {

@@ -1,4 +1,4 @@
-//! One line a case: who does what, in which maintenance, and whether it is allowed.
+//! Tests for the actions that maintenance mode allows and blocks.
 
 use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
@@ -35,23 +35,23 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
     let rows = [
         (off(), Start, Automatic, true, "no maintenance"),
         (off(), Bootstrap, Automatic, true, "no maintenance"),
-        (cluster_wide(), Start, Automatic, false, "q21: monit restarts the supervisor"),
-        (cluster_wide(), Start, Operator, true, "a person named it"),
-        (cluster_wide(), AbortStart, Automatic, false, "what runs is never killed"),
-        (cluster_wide(), AbortStart, Operator, true, "a start that a person let happen may be tried again"),
-        (cluster_wide(), AcceptCommand, Automatic, false, "an errand that does not know of it"),
+        (cluster_wide(), Start, Automatic, false, "Q21: monit restarts the supervisor"),
+        (cluster_wide(), Start, Operator, true, "the operator named the member"),
+        (cluster_wide(), AbortStart, Automatic, false, "a running mariadbd is never killed"),
+        (cluster_wide(), AbortStart, Operator, true, "a start that the operator allowed may be retried"),
+        (cluster_wide(), AcceptCommand, Automatic, false, "an errand without --during-maintenance"),
         (cluster_wide(), AcceptCommand, Operator, true, "an errand with --during-maintenance"),
-        (cluster_wide(), Bootstrap, Automatic, false, "h1: no recovery by itself"),
+        (cluster_wide(), Bootstrap, Automatic, false, "H1: no automatic recovery"),
         (cluster_wide(), Bootstrap, Operator, true, "the errand, with a member named"),
-        (for_member(0), Start, Automatic, false, "h2: this member"),
-        (for_member(1), Start, Automatic, true, "h2: another member"),
+        (for_member(0), Start, Automatic, false, "H2: this member"),
+        (for_member(1), Start, Automatic, true, "H2: another member"),
         (for_member(1), AcceptCommand, Automatic, true, "another member"),
-        (for_member(1), Bootstrap, Automatic, false, "a recovery holds all that are seen"),
-        (for_member(2), Bootstrap, Automatic, true, "a member that is not seen is nobody's to hold"),
+        (for_member(1), Bootstrap, Automatic, false, "a bootstrap fences all reachable members"),
+        (for_member(2), Bootstrap, Automatic, true, "an unreachable member would not be fenced"),
         (torn(), Start, Automatic, false, "fails closed"),
         (torn(), Bootstrap, Automatic, false, "fails closed"),
-        (ended(), Start, Automatic, true, "the other one heard that it is over"),
-        (ended(), Bootstrap, Automatic, true, "the other one heard that it is over"),
+        (ended(), Start, Automatic, true, "a peer has a newer off record"),
+        (ended(), Bootstrap, Automatic, true, "a peer has a newer off record"),
     ];
     check_all_rows(rows, |(observations, action, initiator, allowed, case)| {
         let maintenance = ClusterMaintenance::from_observations(observations.iter());
@@ -65,7 +65,7 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
     let message = check_action_allowed(GatedAction::Start, ActionInitiator::Automatic, "mysql/0", &sticky)
         .unwrap_err()
         .to_string();
-    assert!(message.contains("mysql/1 knows of maintenance cannot be read (torn)"), "{message}");
+    assert!(message.contains("maintenance state of mysql/1 cannot be read (torn)"), "{message}");
 }
 
 // Covers: H1, H2, Q21
@@ -79,19 +79,19 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
             down_member(0, 9).in_maintenance(),
             vec![reachable(primary_member(1, 9, &[1, 2])), reachable(primary_member(2, 9, &[1, 2]))],
             "wait: maintenance of the whole cluster is on, by alice: a new switch",
-            "a member that died",
+            "a crashed member",
         ),
         (
             down_member(0, 9).in_maintenance(),
             vec![reachable(primary_member(1, 9, &[1, 2])), reachable(primary_member(2, 9, &[1, 2]))],
             "nothing is started or recovered automatically; otherwise: join mysql/1, mysql/2",
-            "and what it would do",
+            "the deferred action is reported",
         ),
         (
             down_member(0, 9),
             vec![reachable(primary_member(1, 9, &[1, 2])), reachable(primary_member(2, 9, &[1, 2]).in_maintenance())],
             "maintenance of the whole cluster is on",
-            "sticky: it was away when it was switched on",
+            "the member was down when maintenance was turned on",
         ),
         (
             down_member(0, 9).in_maintenance(),
@@ -103,67 +103,67 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
                 unreachable_peer(2),
             ],
             "join mysql/1",
-            "it was away when it was switched off",
+            "the member was down when maintenance was turned off",
         ),
         (
             down_member(0, 9).in_maintenance().with_maintenance_gate(Some("bosh"), 0),
             vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "join mysql/1",
-            "a person let it start",
+            "the member has an override",
         ),
         (
             down_member(0, 9).with_maintenance_gate(None, 2),
             vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "automatic recovery resumes after 2 more checks; otherwise: join",
-            "m10: maintenance has just ended",
+            "M10: maintenance has just ended",
         ),
         (
             on_0(down_member(0, 9)),
             vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "maintenance of mysql/0 is on",
-            "this one only",
+            "maintenance of this member only",
         ),
         (
             saved(0).in_maintenance(),
             vec![reachable(saved(1)), reachable(saved(2))],
-            "otherwise: restore the saved view",
+            "otherwise: PC recovery",
             "power loss",
         ),
         (
             saved(1).with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]),
             vec![reachable(saved(0)), reachable(saved(2))],
-            "mysql/0, mysql/1, mysql/2 restore their saved view together",
-            "its view cannot be restored without the one in maintenance",
+            "mysql/0, mysql/1, mysql/2 are in PC recovery",
+            "PC recovery needs the member that is in maintenance",
         ),
         (
             known(0, 10).in_maintenance(),
             vec![reachable(known(1, 9)), reachable(known(2, 9))],
             "otherwise: bootstrap: EveryMemberSeen",
-            "power loss, the best",
+            "power loss, most advanced member",
         ),
         (
             known(1, 9).in_maintenance().with_maintenance_gate(Some("bosh"), 0),
             vec![reachable(known(0, 8)), reachable(known(2, 8))],
             "otherwise: mysql/1 would bootstrap",
-            "a permit to start is none to bring the cluster back",
+            "an override allows a start but not a bootstrap",
         ),
         (
             known(1, 10).with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]),
             vec![reachable(known(0, 8)), reachable(known(2, 8))],
             "maintenance of mysql/0 is on",
-            "a recovery would hold the one in maintenance",
+            "a bootstrap would fence the member in maintenance",
         ),
         (
             empty_member(0).in_maintenance(),
             vec![reachable(empty_member(1)), reachable(empty_member(2))],
             "otherwise: bootstrap: FirstDeploy",
-            "a first deploy too",
+            "a first deploy is blocked too",
         ),
         (
             down_member(0, 12).in_maintenance(),
             vec![reachable(primary_member(1, 9, &[1]).with_all_applied()), unreachable_peer(2)],
             "refuse to join: AheadOfCluster",
-            "a refusal is told as it is",
+            "a join refusal is reported unchanged",
         ),
         (
             with_read_error(down_member(0, 9)),
@@ -206,10 +206,10 @@ fn non_primary_member_is_not_promoted_during_maintenance() {
 // Covers: H4
 #[test]
 fn operations_in_progress_are_listed() {
-    let started = |maintenance| {
+    let started = |start_mode| {
         running(1, 9).with(|o| {
             if let SupervisorPoll::Present(s) = &mut o.supervisor {
-                s.child = Some(SupervisedServer::new(9, maintenance, 1));
+                s.child = Some(SupervisedServer::new(9, start_mode, 1));
             }
         })
     };
@@ -222,15 +222,15 @@ fn operations_in_progress_are_listed() {
     for (o, expected) in [
         (primary_member(1, 9, &[1]), None),
         (down_member(1, 9), None),
-        (down_member(1, 9).fenced(), Some("held by bootstrap errand on mysql/0")),
+        (down_member(1, 9).fenced(), Some("fenced by bootstrap errand on mysql/0")),
         (primary_member(1, 9, &[1]).with_phase(SupervisorPhase::Stopping), Some("being stopped")),
-        (started(StartMode::Join), Some("it joins")),
-        (started(StartMode::Bootstrap), Some("is being bootstrapped")),
-        (started(StartMode::PcRecovery), Some("restores its saved view")),
-        (transfer, Some("it receives its state")),
-        (donor, Some("gives its state")),
-        (broken, Some("its join began")),
-        (down_member(1, 9).with(|o| o.member_state.first_bootstrap_pending = true), Some("very first bootstrap")),
+        (started(StartMode::Join), Some("joining")),
+        (started(StartMode::Bootstrap), Some("bootstrapping")),
+        (started(StartMode::PcRecovery), Some("in PC recovery")),
+        (transfer, Some("receiving an SST")),
+        (donor, Some("acting as donor")),
+        (broken, Some("join started")),
+        (down_member(1, 9).with(|o| o.member_state.first_bootstrap_pending = true), Some("first bootstrap started")),
     ] {
         let peers = [reachable(primary_member(0, 9, &[0])), reachable(o), unreachable_peer(2)];
         for scope in [MaintenanceScope::Cluster, member_scope(1)] {
@@ -254,13 +254,13 @@ fn local_record_applies_when_no_peer_is_polled() {
 fn transfer_is_in_progress_only_in_a_primary_component() {
     let in_state = |status, state| primary_of_three(1).with_wsrep_state(status, state);
     let rows = [
-        (in_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined), 1, "it catches up"),
+        (in_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined), 1, "catching up"),
         (
             in_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor).with_wsrep(|w| w.desync = true),
             0,
-            "desynced by hand",
+            "desynced manually",
         ),
-        (in_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Donor), 0, "it is cut off"),
+        (in_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Donor), 0, "non-primary"),
     ];
     check_all_rows(rows, |(observation, listed, case)| {
         assert_eq!(

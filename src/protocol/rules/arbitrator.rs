@@ -1,11 +1,11 @@
-//! May the arbitrator vote now? It has no data, so it has no position: it never counts as a member that has
-//! something, and only its vote matters. It joins a primary component that members made, and goes once it would
-//! be all that is left of one.
+//! Decides when the arbitrator (`garbd`) starts, keeps running and stops.
 //!
-//! Measured with Galera 26.4: garbd that is left without members after a crash is non-primary, and is taken in
-//! again by whatever group of its name is begun. After an orderly stop of all members it stays *primary*, alone;
-//! the members then begin a group that never merges with it, and later neither of the two gives way. So it must
-//! not outlive the last member that leaves.
+//! **Invariant:** `garbd` only joins a primary component that data members formed, and never outlives the last of them.
+//! It has no data and therefore no position, so it counts for quorum but never as evidence for a bootstrap.
+//!
+//! Measured with Galera 26.4: if all members crash, `garbd` becomes non-primary and merges into the next group that is
+//! bootstrapped with the same name. If all members stop gracefully, `garbd` stays *primary* on its own. The members
+//! then bootstrap a second primary component that never merges with it, and neither side yields.
 
 use std::fmt;
 
@@ -16,37 +16,33 @@ use crate::format::format_names;
 use crate::types::member::ClusterTopology;
 use crate::types::observation::PeerStatus;
 
-/// Galera takes a member that it hears back in within seconds; one that is still outside of a primary component
-/// after this many is not heard, or is of the past, and starts anew.
+/// Time that `garbd` may stay outside the primary component before it is restarted. Galera merges a reachable node
+/// within seconds, so a longer absence means that `garbd` is cut off or has stale state.
 const REJOIN_GRACE_SECS: u64 = 30;
 
-/// A garbd that runs.
+/// State of the running `garbd` process, mostly parsed from its log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GarbdState {
-    /// The name of its group.
     pub group_name: String,
-    /// The component that it is in; none before the first.
+    /// The current component; `None` if the log shows none (just started, or the log was rotated).
     pub component: Option<GarbdComponent>,
-    /// For how many seconds that has been so.
+    /// Seconds since `component` last changed.
     pub component_age_secs: u64,
-    /// Whether its log says that all others in that component are still to receive their state.
+    /// True if the log shows that every other node in the component still awaits a state transfer.
     pub peers_are_all_joiners: bool,
-    /// The words by which its log says that it cannot go on.
+    /// The log line in which `garbd` reported a fatal error, if any.
     pub fatal_error: Option<String>,
-    /// Whether Galera's port has a listener. Unlike its log, no stranger can feign that.
+    /// True if the Galera port has a listener. Unlike a log line, a remote client cannot forge this.
     pub is_listening: bool,
 }
 
-/// Why garbd is not started.
+/// Reason to leave `garbd` stopped.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GarbdWaitReason {
-    /// There is no primary component: an arbitrator joins one, and never makes one.
     NoPrimary,
-    /// There are two.
     SplitBrain,
-    /// The one that there is is about to fall.
     QuorumAtRisk(QuorumAtRisk),
-    /// None of these is Synced in it yet.
+    /// The primary component, which consists of the listed members, has no Synced member yet.
     NoSyncedMember(Vec<String>),
 }
 
@@ -54,9 +50,9 @@ impl fmt::Display for GarbdWaitReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             GarbdWaitReason::NoPrimary => {
-                f.write_str("no primary component is reachable; an arbitrator joins one, and never makes one")
+                f.write_str("no primary component is reachable; an arbitrator can only join an existing one")
             }
-            GarbdWaitReason::SplitBrain => f.write_str("there are two primary components; a person must choose"),
+            GarbdWaitReason::SplitBrain => f.write_str("there are two primary components; an operator must choose one"),
             GarbdWaitReason::QuorumAtRisk(at_risk) => at_risk.fmt(f),
             GarbdWaitReason::NoSyncedMember(members) => {
                 write!(f, "no member of the primary component is Synced yet ({})", format_names(members))
@@ -65,53 +61,46 @@ impl fmt::Display for GarbdWaitReason {
     }
 }
 
-/// Why garbd goes on.
+/// Reason to keep `garbd` running.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GarbdKeepReason {
-    /// It votes in a primary component with members.
+    /// `garbd` is in a primary component with at least one data member.
     Voting,
-    /// It is on its way into the primary component of these.
+    /// `garbd` is joining the primary component of the listed members.
     Joining(Vec<String>),
-    /// It has no quorum, and waits for members as they wait for it.
+    /// `garbd` has no quorum, but its vote may help the members to regain it.
     WaitingForQuorum,
 }
 
 impl fmt::Display for GarbdKeepReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            GarbdKeepReason::Voting => f.write_str("it votes in a primary component with members"),
+            GarbdKeepReason::Voting => f.write_str("garbd is voting in the primary component"),
             GarbdKeepReason::Joining(members) => {
-                write!(f, "it is on its way into the primary component of {}", format_names(members))
+                write!(f, "garbd is joining the primary component of {}", format_names(members))
             }
             GarbdKeepReason::WaitingForQuorum => {
-                f.write_str("it has no quorum, and waits for members as they wait for it")
+                f.write_str("garbd has no quorum and is waiting for members to reconnect")
             }
         }
     }
 }
 
-/// Why garbd is stopped.
+/// Reason to stop `garbd`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GarbdStopReason {
-    /// All members have left; alone it would be a primary component that nobody can join.
+    /// All members left gracefully. Alone, `garbd` would remain a primary component that no member can join.
     AllMembersLeft,
-    /// The members are in another group.
-    GroupNameMismatch {
-        /// The group that it is in.
-        garbd_group: String,
-        /// Who is primary.
-        members: Vec<String>,
-        /// Their group.
-        primary_group: String,
-    },
-    /// It has been outside of the primary component of these for so many seconds.
+    /// The primary component uses a different group name (`wsrep_cluster_name`) than `garbd`.
+    GroupNameMismatch { garbd_group: String, members: Vec<String>, primary_group: String },
+    /// `garbd` has been outside the primary component of the listed members for the given number of seconds.
     JoinTimedOut(Vec<String>, u64),
-    /// It has said by these words that it cannot go on, and has closed its port; but it lives.
+    /// `garbd` logged this fatal error and closed its port, but the process has not exited.
     FatalError(String),
-    /// It says that it votes, and these, who are all members, count no arbitrator.
+    /// `garbd`'s log shows it voting, but all members (listed) are Synced and count no arbitrator.
     VoteNotCounted(Vec<String>),
-    /// It has no quorum, and no member lives: those that restore their view wait for exactly its members, and it is
-    /// none of them.
+    /// `garbd` has no quorum and no member is running. It would block PC recovery, which completes only when exactly
+    /// the members of the saved view are present.
     NoLiveMember,
 }
 
@@ -119,89 +108,96 @@ impl fmt::Display for GarbdStopReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             GarbdStopReason::AllMembersLeft => {
-                f.write_str("all members have left; alone it would be a primary component that no member can join")
+                f.write_str("all members have left; garbd alone would be a primary component that no member can join")
             }
-            GarbdStopReason::NoLiveMember => f.write_str(
-                "it has no quorum, and no member lives; it would be in the way of members that restore their view",
-            ),
-            GarbdStopReason::FatalError(log_line) => write!(f, "garbd has failed, and restarts; it said: {log_line}"),
+            GarbdStopReason::NoLiveMember => {
+                f.write_str("garbd has no quorum and no member is running; it would block PC recovery")
+            }
+            GarbdStopReason::FatalError(log_line) => {
+                write!(f, "garbd has failed and will be restarted; it logged: {log_line}")
+            }
             GarbdStopReason::VoteNotCounted(members) => {
-                write!(f, "garbd says that it votes, and {} count no arbitrator; it restarts", format_names(members))
+                write!(
+                    f,
+                    "garbd reports that it is voting, but {} count no arbitrator; restarting garbd",
+                    format_names(members)
+                )
             }
             GarbdStopReason::GroupNameMismatch { garbd_group, members, primary_group } => {
                 write!(
                     f,
-                    "its group is {garbd_group}, and the primary component of {} is of group {primary_group}",
+                    "garbd is in group {garbd_group}, but the primary component of {} is in group {primary_group}",
                     format_names(members)
                 )
             }
             GarbdStopReason::JoinTimedOut(members, seconds) => write!(
                 f,
-                "it has been outside of the primary component of {} for {seconds} s, and restarts",
+                "garbd has been outside the primary component of {} for {seconds} s; restarting garbd",
                 format_names(members)
             ),
         }
     }
 }
 
-/// What is to be done, and why.
+/// The action to take on `garbd`, with its reason.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ArbitratorDecision {
-    /// garbd does not run, and is not started.
     StayStopped(GarbdWaitReason),
-    /// It is started into this group.
+    /// Start `garbd` and join the primary component of `members`.
     Join {
-        /// The group's name.
         group_name: String,
-        /// Whose primary component it joins.
         members: Vec<String>,
     },
-    /// It goes on.
     KeepRunning(GarbdKeepReason),
-    /// It is stopped; [`garbd_kill_reason`] says how.
+    /// Stop `garbd`. [`garbd_kill_reason`] decides between a graceful stop and a kill.
     Stop(GarbdStopReason),
 }
 
 impl fmt::Display for ArbitratorDecision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ArbitratorDecision::StayStopped(reason) => write!(f, "stay out: {reason}"),
+            ArbitratorDecision::StayStopped(reason) => write!(f, "stay stopped: {reason}"),
             ArbitratorDecision::Join { group_name, members } => {
                 write!(f, "join {} in group {group_name}", format_names(members))
             }
-            ArbitratorDecision::KeepRunning(reason) => write!(f, "go on: {reason}"),
+            ArbitratorDecision::KeepRunning(reason) => write!(f, "keep running: {reason}"),
             ArbitratorDecision::Stop(reason) => write!(f, "leave: {reason}"),
         }
     }
 }
 
-/// Why garbd is killed, and does not tell its group that it goes. Its vote counts against the others then.
+/// Reason to kill `garbd` instead of stopping it gracefully. A killed `garbd` sends no leave message, so the remaining
+/// nodes count its vote as lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum GarbdKillReason {
-    /// Nobody is there to be told, and members may restore their view at any moment: they would believe it.
+    /// No member is running, but members may start PC recovery at any moment and would trust a message from `garbd`.
     NoLiveMember,
-    /// Joiners that it left in order would keep the quorum without any state, and take that of whoever reaches them.
+    /// After a graceful leave the joiners would keep quorum without any data, and take it from any member that
+    /// reconnects.
     OnlyJoinersRemain,
-    /// It has no group any more, and fills the disk with its log.
+    /// `garbd` has lost its group connection and is filling the disk with log output.
     FatalError,
 }
 
 impl fmt::Display for GarbdKillReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            GarbdKillReason::NoLiveMember => f.write_str("no member lives that could be told"),
+            GarbdKillReason::NoLiveMember => f.write_str("no running member is left to notify"),
             GarbdKillReason::FatalError => {
-                f.write_str("it has no group any more, and would fill the disk with its log")
+                f.write_str("garbd has lost its group connection and would fill the disk with its log")
             }
             GarbdKillReason::OnlyJoinersRemain => {
-                f.write_str("only joiners stay, and they must not keep the quorum without data")
+                f.write_str("only joiners remain, and they must not keep quorum without data")
             }
         }
     }
 }
 
-/// Whether it leaves without a word; `gone` is none where it is told to stop. Beside a member with its state it leaves
-/// in order: that one does not count on it when it stops too ([`super::leave::withdraws_first`]).
+/// Returns the reason to kill `garbd`, or `None` if it should leave its group gracefully.
+///
+/// `stop_reason` is `None` if the stop was requested externally. A graceful leave is safe while a member with complete
+/// data remains: that member does not rely on `garbd` when it stops in turn (see
+/// [`super::leave::should_isolate_before_stop`]).
 pub fn garbd_kill_reason(garbd: &GarbdState, stop_reason: Option<&GarbdStopReason>) -> Option<GarbdKillReason> {
     match stop_reason {
         Some(GarbdStopReason::NoLiveMember) => Some(GarbdKillReason::NoLiveMember),
@@ -210,7 +206,8 @@ pub fn garbd_kill_reason(garbd: &GarbdState, stop_reason: Option<&GarbdStopReaso
     }
 }
 
-/// Decides, from what the members' agents say and what garbd itself says.
+/// Decides whether to start, keep or stop `garbd`, based on the members' observations. `garbd_state` is `None` if
+/// `garbd` is not running.
 pub fn decide_arbitrator_action(
     cluster: &ClusterTopology,
     peers: &[PeerStatus],
@@ -223,7 +220,8 @@ pub fn decide_arbitrator_action(
     }
 }
 
-/// Whoever it does not know of gives it no reason to vote.
+/// Checks whether `primary` is about to lose quorum. Members missing from the arbitrator's configuration do not count
+/// as alive.
 fn quorum_at_risk(primary: &PrimaryComponent, peers: &[PeerStatus]) -> Option<QuorumAtRisk> {
     primary.quorum_at_risk(peers, |_| true)
 }
@@ -261,21 +259,21 @@ fn decide_while_running(
     }
     let component = garbd.component;
     if component.is_some_and(GarbdComponent::is_voting) {
-        // One that hangs writes nothing more. Where no member counts it, none has a quorum by it.
+        // A hung garbd stops logging and still appears to vote. If no member counts it, quorum does not depend on it.
         if let PrimaryComponents::One(primary) = components
             && (primary.synced_members.len(), primary.arbitrator_count) == (cluster.members.len(), 0)
             && garbd.component_age_secs >= REJOIN_GRACE_SECS
         {
             return ArbitratorDecision::Stop(GarbdStopReason::VoteNotCounted(primary.members.clone()));
         }
-        // Whoever it votes with may serve clients, seen from here or not: its going could cost them the quorum.
+        // Unreachable members may be serving clients with garbd's vote, so stopping it could cost them quorum.
         return ArbitratorDecision::KeepRunning(GarbdKeepReason::Voting);
     }
     if component.is_some_and(|c| c.is_primary) {
         return ArbitratorDecision::Stop(GarbdStopReason::AllMembersLeft);
     }
-    // One that ran before, and whose log was rotated since: where the members count all arbitrators, it is one of
-    // those.
+    // The log of an already running garbd may have been rotated. If the members count every configured arbitrator, this
+    // one is voting.
     if let (None, PrimaryComponents::One(primary)) = (component, components)
         && primary.arbitrator_count as usize >= cluster.arbitrators.len().max(1)
         && primary_group_name(cluster, peers, primary) == garbd.group_name
@@ -311,8 +309,8 @@ fn no_member_is_live(peers: &[PeerStatus]) -> bool {
     peers.iter().all(|peer| peer.observation().is_some_and(|o| !o.is_server_live()))
 }
 
-/// The name of the group that this component is: as its servers were started, which is the truth also where a
-/// lineage is behind. A forced bootstrap gives the group a name of its own.
+/// Returns the primary component's group name. Prefers the name that its servers were started with, because the epoch
+/// history can lag behind a forced bootstrap, which assigns a new name.
 fn primary_group_name(cluster: &ClusterTopology, peers: &[PeerStatus], primary: &PrimaryComponent) -> String {
     let members = peers.iter().filter_map(PeerStatus::observation).filter(|o| primary.members.contains(&o.member.name));
     let configured = members.filter_map(|o| o.process.as_ref()).find_map(|p| p.group_name.clone());
@@ -387,86 +385,106 @@ mod tests {
         let losing_quorum = || vec![reachable(primary_member(0, 9, &[0, 1])), reachable(down_member(1, 9))];
         let split = || vec![reachable(primary_member(0, 9, &[0])), reachable(primary_member(1, 9, &[1]))];
         let rows = [
-            (vec![pair(0), pair(1)], None, "join mysql/0, mysql/1 in group galera", "the usual"),
+            (vec![pair(0), pair(1)], None, "join mysql/0, mysql/1 in group galera", "normal join"),
             (
                 vec![pair(0), unreachable_peer(1)],
                 None,
                 "join mysql/0 in group galera",
-                "one is seen, and it counts two",
+                "one member is reachable and counts two",
             ),
-            (
-                vec![isolated(0), isolated(1)],
-                None,
-                "in group galera~abc123",
-                "a forced bootstrap gave the group a name",
-            ),
-            (both_down(), None, "never makes one", "all are down: it is no reason to begin anything"),
-            (none(), None, "never makes one", "nobody is seen"),
-            (losing_quorum(), None, "its quorum is lost once Galera notices", "the component is gone already"),
+            (vec![isolated(0), isolated(1)], None, "in group galera~abc123", "a forced bootstrap renamed the group"),
+            (both_down(), None, "can only join", "all members are down"),
+            (none(), None, "can only join", "no member is reachable"),
+            (losing_quorum(), None, "quorum will be lost", "the component is about to lose quorum"),
             (
                 vec![joining, reachable(down_member(1, 9))],
                 None,
                 "no member of the primary component is Synced",
-                "not settled",
+                "the only member is still joining",
             ),
-            (split(), None, "a person must choose", "two writers"),
-            (vec![pair(0), pair(1)], Some(garbd_state(true, 3, 9)), "go on: it votes", "the usual"),
+            (split(), None, "an operator must choose", "split brain"),
+            (
+                vec![pair(0), pair(1)],
+                Some(garbd_state(true, 3, 9)),
+                "keep running: garbd is voting",
+                "normal operation",
+            ),
             (
                 none(),
                 Some(garbd_state(true, 2, 900)),
-                "go on: it votes",
-                "s1: that we see no agent takes nobody's quorum away",
+                "keep running: garbd is voting",
+                "s1: unreachable agents are no reason to withdraw the vote",
             ),
-            (split(), Some(garbd_state(true, 2, 900)), "go on: it votes", "a person chooses"),
-            (vec![counting(0), counting(1)], Some(garbd_state(true, 3, 900)), "go on: it votes", "they count it"),
-            (vec![pair(0), pair(1)], Some(garbd_state(true, 3, 30)), "count no arbitrator", "it hangs"),
-            (none(), Some(failed(false)), "has failed", "seed 41090"),
-            (none(), Some(failed(true)), "go on: it votes", "a stranger's words in its log"),
+            (
+                split(),
+                Some(garbd_state(true, 2, 900)),
+                "keep running: garbd is voting",
+                "an operator resolves a split brain",
+            ),
+            (
+                vec![counting(0), counting(1)],
+                Some(garbd_state(true, 3, 900)),
+                "keep running: garbd is voting",
+                "the members count garbd",
+            ),
+            (vec![pair(0), pair(1)], Some(garbd_state(true, 3, 30)), "count no arbitrator", "garbd hangs"),
+            (none(), Some(failed(false)), "has failed", "fatal error with the port closed (seed 41090)"),
+            (none(), Some(failed(true)), "keep running: garbd is voting", "forged error line in the log"),
             (
                 vec![isolated(0), unreachable_peer(1)],
                 Some(garbd_state(true, 2, 900)),
-                "go on: it votes",
-                "mysql/1 may serve with it",
+                "keep running: garbd is voting",
+                "mysql/1 may depend on garbd's vote",
             ),
             (
                 both_down(),
                 Some(garbd_state(true, 1, 0)),
                 "leave: all members have left",
-                "alone, and primary: measured",
+                "garbd stays primary alone (measured)",
             ),
-            (none(), Some(garbd_state(true, 1, 0)), "leave: all members have left", "its own word is enough"),
+            (none(), Some(garbd_state(true, 1, 0)), "leave: all members have left", "garbd's log is sufficient"),
             (
                 both_down(),
                 Some(garbd_state(false, 1, 0)),
-                "leave: it has no quorum, and no member lives",
-                "T2: it is in their way",
+                "leave: garbd has no quorum and no member is running",
+                "T2: garbd would block PC recovery",
             ),
-            (none(), Some(garbd_state(false, 1, 900)), "go on: it has no quorum", "cut off: it merges when healed"),
+            (
+                none(),
+                Some(garbd_state(false, 1, 900)),
+                "keep running: garbd has no quorum",
+                "partitioned: garbd merges once the network heals",
+            ),
             (
                 vec![reachable(without_quorum()), reachable(down_member(1, 9))],
                 Some(garbd_state(false, 2, 900)),
-                "go on: it has no quorum",
-                "its vote may bring that one back",
+                "keep running: garbd has no quorum",
+                "its vote may restore the member's quorum",
             ),
-            (vec![pair(0), pair(1)], Some(garbd_state(false, 1, 5)), "on its way", "Galera takes it in by itself"),
-            (vec![pair(0), pair(1)], Some(garbd_state(false, 1, 30)), "restarts", "and if not, it starts anew"),
-            (losing_quorum(), Some(garbd_state(false, 1, 30)), "on its way", "into what is gone already: no hurry"),
+            (vec![pair(0), pair(1)], Some(garbd_state(false, 1, 5)), "is joining", "Galera merges garbd automatically"),
+            (
+                vec![pair(0), pair(1)],
+                Some(garbd_state(false, 1, 30)),
+                "restarting",
+                "not merged within the grace period",
+            ),
+            (losing_quorum(), Some(garbd_state(false, 1, 30)), "is joining", "no restart while quorum is at risk"),
             (
                 vec![isolated(0), isolated(1)],
                 Some(garbd_state(false, 1, 0)),
-                "leave: its group is galera",
+                "leave: garbd is in group galera",
                 "the group has changed",
             ),
             (
                 vec![pair(0), pair(1)],
                 Some(GarbdState { component: None, ..garbd_state(false, 0, 40) }),
-                "restarts",
-                "it never found anybody",
+                "restarting",
+                "garbd never found a peer",
             ),
             (
                 vec![counting(0), counting(1)],
                 Some(GarbdState { component: None, ..garbd_state(false, 0, 40) }),
-                "go on: it votes",
+                "keep running: garbd is voting",
                 "its log was rotated, and the members count it",
             ),
         ];
@@ -476,7 +494,7 @@ mod tests {
         });
     }
 
-    /// Galera lists an empty address for garbd, and counts it.
+    /// Adds an arbitrator to the view: Galera lists an empty address for `garbd` and counts it in the cluster size.
     fn with_arbitrator_vote(observation: Observation) -> Observation {
         observation
             .with_wsrep(|w| {
@@ -498,7 +516,7 @@ mod tests {
         };
         assert_eq!((actual.data_member_count, actual.arbitrator_count), (2, 1));
         assert!(matches!(plan_bootstrap(&both, &[pair(0), pair(1)]), BootstrapPlan::Healthy(_)));
-        // Measured: without its vote, the member that died was told to wait for a loss of quorum that never came.
+        // The arbitrator's vote keeps quorum, so the plan must not wait for a loss of quorum.
         let one_left = reachable(with_arbitrator_vote(primary_member(0, 9, &[0])));
         let left = plan_bootstrap(&both, &[one_left, reachable(down_member_in_cluster(2, 1, 9))]);
         assert!(matches!(left, BootstrapPlan::PrimaryExists { .. }), "{left:?}");
@@ -535,14 +553,14 @@ mod tests {
                 actual(&[with_poll(0, poll(true, 2)), unreachable_peer(1)]),
                 Err(BootstrapRefused::PrimaryExists(_))
             ),
-            "mysql/1 lives"
+            "mysql/1 must be running"
         );
         assert!(
             matches!(
                 actual(&[with_poll(0, poll(true, 1)), unreachable_peer(1)]),
                 Err(BootstrapRefused::Unreachable(_))
             ),
-            "it is alone"
+            "garbd is alone"
         );
         assert!(
             matches!(
@@ -551,7 +569,7 @@ mod tests {
             ),
             "no quorum"
         );
-        // It notices a death some seconds late, and a liar must not keep a cluster down for ever.
+        // garbd notices a crash several seconds late, and a wrong report must not block the bootstrap forever.
         assert_eq!(actual(&[with_poll(0, poll(true, 3)), with_poll(1, poll(true, 3))]).unwrap(), "mysql/0");
     }
 }

@@ -1,26 +1,27 @@
-//! From whom may a joiner take its state? A full copy of a member that misses a table's file succeeds, and spreads the
-//! loss; so such a member is no donor where another one is whole. Nor is a member of a later series: data does not go
-//! back.
+//! Selects the members that may donate a state transfer to a joiner.
+//!
+//! An SST from a member with a missing table file succeeds and spreads the loss, so such a member is avoided if another
+//! has all its tables. A member on a newer MariaDB series is not used as a donor, because data files cannot be
+//! downgraded.
 
 use galera::release_series::ReleaseSeries;
 
 use crate::types::observation::{Observation, PeerStatus};
 
-/// Who may give.
+/// Restriction on the donors of a state transfer. Members are identified by their Galera node names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DonorSelection {
-    /// Whoever Galera chooses.
+    /// Galera chooses the donor.
     Any,
-    /// These before all others, by the names that the group knows them by: of some other one it is not known that it is
-    /// whole.
+    /// Try the listed donors first, because some other member is not known to have all its tables.
     Preferred(Vec<String>),
-    /// These alone: another one misses tables, or is of a later series.
+    /// Use only the listed donors, because some other member is missing tables or runs a newer MariaDB series.
     Only(Vec<String>),
-    /// All that could give miss tables; who, and which.
+    /// Every usable donor is missing tables. Holds each such member's name and its missing tables.
     AllMissingTables(Vec<(String, Vec<String>)>),
 }
 
-/// The members of the primary component that are of a later series than the joiner, and the others.
+/// Splits the members of the primary component into those on a newer MariaDB series than the joiner, and the rest.
 fn partition_by_newer_series(
     joiner_series: Option<ReleaseSeries>,
     peers: &[PeerStatus],
@@ -33,25 +34,25 @@ fn partition_by_newer_series(
         .partition(|o| joiner_series.is_some() && o.member.mariadb_series > joiner_series)
 }
 
-/// The series that a joiner needs, where all that could give are of a later one.
+/// Returns the MariaDB series that the joiner must upgrade to if every possible donor runs a newer one.
 pub fn required_newer_series(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> Option<ReleaseSeries> {
     let (newer, others) = partition_by_newer_series(joiner_series, peers);
     newer.iter().filter_map(|o| o.member.mariadb_series).min().filter(|_| others.is_empty())
 }
 
-/// By what is seen of the members of the primary component.
+/// Selects donors among the reachable members of the primary component.
 pub fn select_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> DonorSelection {
     let (newer, candidates) = partition_by_newer_series(joiner_series, peers);
     let (incomplete, complete): (Vec<_>, Vec<_>) =
         candidates.iter().copied().partition(|o| !o.missing_tables.is_empty());
-    // What its data looked like at rest is a hint, since a table of the system tablespace has no file either.
+    // A table without a file is only a hint, because tables in the system tablespace have none either.
     let (suspect, verified): (Vec<_>, Vec<_>) = complete.iter().copied().partition(|o| has_tables_without_files(o));
     let members = candidates.iter().filter_map(|o| Some(o.wsrep.as_ref()?.data_member_count())).max();
     let some_unreachable = members.is_some_and(|members| candidates.len() < members as usize);
     let synced = |donors: &[&Observation]| donors.iter().any(|o| o.wsrep.as_ref().is_some_and(|w| w.is_synced()));
     let names = |donors: &[&Observation]| donors.iter().rev().map(|o| o.member.name.clone()).collect();
     match incomplete.as_slice() {
-        // Galera is never left to choose then; it waits for a donor that is not Synced yet.
+        // Never let Galera choose here. It waits for a listed donor that is not Synced yet.
         _ if !newer.is_empty() => {
             DonorSelection::Only(names(if complete.is_empty() { &candidates } else { &complete }))
         }
@@ -91,48 +92,52 @@ mod tests {
         let missing_file = |n| {
             complete(n).with(|o| match &mut o.supervisor {
                 SupervisorPoll::Present(s) => s.tables_without_files = vec!["ledger/entries".into()],
-                _ => unreachable!("it has a supervisor"),
+                _ => unreachable!("the fixture has a supervisor"),
             })
         };
         let rows = [
-            (vec![reachable(complete(0)), reachable(complete(1))], DonorSelection::Any, "all are whole"),
-            (vec![reachable(missing_table(0)), reachable(complete(1))], only(1), "one is not"),
+            (vec![reachable(complete(0)), reachable(complete(1))], DonorSelection::Any, "all are complete"),
+            (vec![reachable(missing_table(0)), reachable(complete(1))], only(1), "one is missing a table"),
             (
                 vec![reachable(missing_table(0)), reachable(down_member(1, 9))],
                 DonorSelection::AllMissingTables(vec![("mysql/0".into(), vec!["ledger/entries".into()])]),
-                "one",
+                "the only donor is missing a table",
             ),
             (
                 vec![reachable(missing_table(0)), reachable(joining(1))],
                 DonorSelection::AllMissingTables(vec![("mysql/0".into(), vec!["ledger/entries".into()])]),
-                "the other one catches up",
+                "the complete member is still catching up",
             ),
-            (vec![unreachable_peer(0), reachable(complete(1))], first(&[1]), "nothing is known of it"),
+            (vec![unreachable_peer(0), reachable(complete(1))], first(&[1]), "one member is unreachable"),
             (
                 vec![reachable(missing_file(0)), reachable(complete(1))],
                 first(&[1]),
-                "its log may have scrolled away since it was started",
+                "a table has no file, and the log may have been rotated since startup",
             ),
             (
                 vec![reachable(missing_file(0)), reachable(missing_file(1))],
                 DonorSelection::Any,
-                "a table of the system tablespace, on both",
+                "a table in the system tablespace on both members",
             ),
             (
                 vec![reachable(complete(0).with_mariadb_11_8()), reachable(complete(1))],
                 only(1),
-                "data does not go back to an earlier series",
+                "data cannot be downgraded",
             ),
-            (vec![reachable(complete(0).with_mariadb_11_8()), reachable(joining(1))], only(1), "it is waited for"),
+            (
+                vec![reachable(complete(0).with_mariadb_11_8()), reachable(joining(1))],
+                only(1),
+                "the compatible donor is not Synced yet",
+            ),
             (
                 vec![reachable(complete(0).with_mariadb_11_8()), reachable(missing_table(1))],
                 only(1),
-                "no other one can give",
+                "the only compatible donor is missing a table",
             ),
             (
                 vec![reachable(complete(0).with_mariadb_11_8()), reachable(missing_table(1)), reachable(complete(2))],
                 only(2),
-                "another one can",
+                "a compatible and complete donor exists",
             ),
         ];
         check_all_rows(rows, |(peers, expected, case)| {

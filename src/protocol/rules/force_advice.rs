@@ -1,4 +1,4 @@
-//! What may a person decide where nothing is proven? One command, with what it gives up.
+//! Suggests a forced bootstrap command to the operator when no proof exists, and states the data that it would lose.
 
 use std::fmt;
 
@@ -12,28 +12,28 @@ use crate::types::epoch::ExcludedMember;
 use crate::types::member::{ClusterTopology, join_names};
 use crate::types::observation::{Observation, PeerStatus};
 
-/// What a person may decide.
+/// Advice to the operator on forcing a bootstrap.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ForceAdvice {
-    /// It is named once all that run have waited for so many seconds: what does not run may be about to start.
+    /// No command is suggested until every running supervisor has waited this many seconds, because the other members
+    /// may be about to start.
     Deferred(u64),
-    /// To go on from a member that is named.
+    /// Suggests forcing a bootstrap from a specific member.
     Force {
-        /// The member, and each of which something may be lost.
+        /// The member to bootstrap, and the members whose data may be lost.
         force: ForcedBootstrap,
-        /// What is given up then.
+        /// The possible data loss for each excluded member.
         excluded: Vec<ExcludedMember>,
-        /// What should be known besides.
         notes: Vec<ProofNote>,
-        /// Whether maintenance is on, so that the errand must be told to go on all the same.
+        /// True if maintenance mode is on, so the command needs `--during-maintenance`.
         in_maintenance: bool,
-        /// Whether no rule can tell which member has the right data: the one that is named is no better than another.
+        /// True if no rule can determine which member has the right data, so the suggested member is only an example.
         is_arbitrary_choice: bool,
     },
 }
 
 impl ForceAdvice {
-    /// The same, where maintenance is on.
+    /// Returns this advice with `--during-maintenance` added to its command.
     pub fn with_maintenance(self) -> ForceAdvice {
         match self {
             ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, .. } => {
@@ -45,7 +45,7 @@ impl ForceAdvice {
 }
 
 impl ForceAdvice {
-    /// The command that carries it out; none while it is too soon to name one.
+    /// Returns the forced bootstrap command, or `None` while the advice is deferred.
     pub fn shell_command(&self) -> Option<ShellCommand> {
         match self {
             ForceAdvice::Deferred(_) => None,
@@ -61,7 +61,8 @@ impl ForceAdvice {
 }
 
 impl ForceAdvice {
-    /// Where it is `a_choice`, the member that the command names is no better than another.
+    /// Formats the advice for the operator. If `needs_choice` is set, the suggested member is presented as an example
+    /// only.
     pub fn to_instruction(&self, needs_choice: bool) -> OperatorInstruction {
         OperatorInstruction::new(capitalize_sentence(&self.describe(needs_choice)), self.shell_command().as_slice())
     }
@@ -69,26 +70,26 @@ impl ForceAdvice {
     fn describe(&self, needs_choice: bool) -> String {
         match self {
             ForceAdvice::Deferred(seconds) => format!(
-                "not yet: members may still be starting. Once all that run have waited for {seconds} s, the command is \
-                 named here"
+                "not yet: members may still be starting. A command will be shown here once all running members have \
+                 waited {seconds} s"
             ),
             ForceAdvice::Force { force, excluded, notes, .. } => {
                 let node = &force.node;
-                let when = match (needs_choice, force.accept_missing.is_empty()) {
+                let condition = match (needs_choice, force.accept_missing.is_empty()) {
                     (true, _) => format!("{node} is only an example: name the member that you chose. Then "),
                     (false, true) => String::new(),
-                    (false, false) => "if what is missing cannot be brought back, ".into(),
+                    (false, false) => "if the missing members or data cannot be recovered, ".into(),
                 };
                 let lost = match excluded.as_slice() {
-                    [] if needs_choice => ". The cluster loses what only the other members have".into(),
+                    [] if needs_choice => ". The cluster loses any data that only the other members have".into(),
                     [] => String::new(),
-                    left_out => group_by_key(left_out.iter(), |l| l.possible_loss.clone())
+                    excluded => group_by_key(excluded.iter(), |l| l.possible_loss.clone())
                         .iter()
                         .map(|(members, data_loss)| describe_data_loss(members, data_loss))
                         .collect(),
                 };
                 let notes: String = notes.iter().map(|note| format!(". Note: {note}")).collect();
-                format!("{when}an operator may run this command, as root on the VM of any member{lost}{notes}")
+                format!("{condition}an operator may run this command, as root on the VM of any member{lost}{notes}")
             }
         }
     }
@@ -102,14 +103,14 @@ impl fmt::Display for ForceAdvice {
     }
 }
 
-/// BOSH starts one instance after the other, and monit starts anew what died: what does not run is about to be started,
-/// and nobody is told what to give up before all that run have waited for so many seconds.
+/// Time that every running supervisor must have waited before a forced bootstrap is suggested. BOSH starts instances
+/// one at a time and monit restarts crashed processes, so a stopped member may be about to start.
 const STARTUP_GRACE_SECS: u64 = 60;
 
 fn is_within_startup_grace(peers: &[PeerStatus], refusal: &BootstrapRefused) -> bool {
     let about_to_start =
         matches!(refusal, BootstrapRefused::NoSupervisor(_)) || peers.iter().any(PeerStatus::all_ports_refused);
-    // Whoever looks for its position again and again has waited, although its phase never lasts.
+    // A member stuck retrying position recovery counts as having waited, although each retry resets its phase timer.
     let waited = |o: &Observation| {
         let seconds = o.supervisor.status()?.phase_elapsed_secs;
         Some(seconds >= STARTUP_GRACE_SECS || o.is_position_recovery_stuck())
@@ -118,7 +119,8 @@ fn is_within_startup_grace(peers: &[PeerStatus], refusal: &BootstrapRefused) -> 
     about_to_start && (all.peek().is_none() || !all.all(|waited| waited))
 }
 
-/// What a person may decide where this is why nothing is proven; none where no choice could be carried out.
+/// Suggests a forced bootstrap for a cluster whose automatic bootstrap was refused. Returns `None` if forcing is not
+/// possible or not needed.
 pub fn advise_forced_bootstrap(
     cluster: &ClusterTopology,
     peers: &[PeerStatus],
@@ -131,7 +133,7 @@ pub fn advise_forced_bootstrap(
             | BootstrapRefused::ClusterNameMismatch(_)
             | BootstrapRefused::MayBeAlive(_)
     );
-    // Empty disks of members that remember no cluster are a first deploy, which the designated one begins.
+    // Empty disks without any epoch history mean a first deploy, which BOSH's bootstrap instance handles.
     let knows_cluster =
         peers.iter().filter_map(PeerStatus::observation).any(|o| o.member_state.has_reliable_epoch_history());
     if cannot_force || (*refusal == BootstrapRefused::NoData && !knows_cluster) {
@@ -168,7 +170,7 @@ mod tests {
     use crate::types::observation::{PortProbe, SupervisorPoll};
     use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
-    /// For what `mysql/1` waits, and what a person may decide about it.
+    /// Returns the wait message of `mysql/1`, followed by the advice on forcing a bootstrap.
     fn wait_message(own: &Observation, others: &[PeerStatus]) -> String {
         let StartDecision::Wait(wait) =
             decide_start(&cluster_of_size(3), AutoRecovery::Provable, &member(1), own, others)
@@ -180,9 +182,8 @@ mod tests {
         format!("{wait}. {}", advice.map_or(String::new(), |advice| advice.to_string()))
     }
 
-    #[test]
-    // D8: whoever is started one after the other is not asked what to give up.
     // Covers: D8
+    #[test]
     fn force_is_not_advised_while_bosh_is_starting_members() {
         let waiting_for = |seconds| {
             down_member(1, 9).with(|o| {
@@ -193,9 +194,9 @@ mod tests {
         };
         let idle = |n| PeerStatus { galera_port: Some(PortProbe::Refused), ..refusing_peer(n) };
         let rows = [
-            (5, idle(2), false, "its VM is there, and BOSH starts it in a moment"),
-            (60, idle(2), true, "it was not started"),
-            (5, unreachable_peer(2), true, "its VM is gone"),
+            (5, idle(2), false, "the VM is up and BOSH is about to start the member"),
+            (60, idle(2), true, "the member was not started in time"),
+            (5, unreachable_peer(2), true, "the VM is gone"),
         ];
         check_all_rows(rows, |(seconds, other, expected, case)| {
             let others = [reachable(down_member(0, 8)), other];
@@ -215,12 +216,12 @@ mod tests {
             (
                 vec![reachable(waiting_for(5)), other_state_uuid(down_member(2, 9).without_supervisor())],
                 false,
-                "one is back already",
+                "one supervisor has just restarted",
             ),
             (
                 vec![reachable(waiting_for(60)), other_state_uuid(down_member(2, 9).without_supervisor())],
                 true,
-                "the other one was not started",
+                "the other member was not started",
             ),
             (
                 vec![
@@ -229,7 +230,7 @@ mod tests {
                     other_state_uuid(down_member(2, 9).without_supervisor()),
                 ],
                 false,
-                "it is looked for again in a moment",
+                "position recovery is about to be retried",
             ),
             (
                 vec![
@@ -238,7 +239,7 @@ mod tests {
                     other_state_uuid(down_member(2, 9).without_supervisor()),
                 ],
                 true,
-                "it is looked for again every 30 s, for ever",
+                "position recovery keeps failing every 30 s",
             ),
         ];
         check_all_rows(rows, |(peers, expected, case)| {
@@ -261,13 +262,13 @@ mod tests {
         let rows = [
             (
                 vec![reachable(down_member(0, 8)), reachable(down_member(1, 9)), unreachable_peer(2)],
-                "The cluster loses from mysql/2: whatever it committed",
-                "not seen",
+                "The cluster loses from mysql/2: any commits that only it has",
+                "unreachable member",
             ),
             (
                 vec![reachable(torn), unreachable_peer(0), unreachable_peer(2)],
-                "Note: a full copy (SST) may have left torn files",
-                "torn",
+                "Note: an SST may have left torn files",
+                "SST not synced to disk",
             ),
         ];
         check_all_rows(rows, |(peers, expected, case)| {
@@ -282,7 +283,7 @@ mod tests {
         let others = [reachable(down_member(0, 8)), unreachable_peer(2)];
         let actual = wait_message(&down_member(1, 9), &others);
         for fragment in [
-            "stands at",
+            "this member is at",
             "not reachable: mysql/2 (its agent does not answer",
             "; reachable: mysql/0",
             "bin/run --node mysql/1 --accept-missing mysql/2",
@@ -296,7 +297,7 @@ mod tests {
         let emptied = empty_member(0)
             .with_member_state(state_with_epochs(&[(1, 0)]))
             .with_unknown_position(UnknownPositionReason::DatadirEmptied);
-        let rows = [(empty_member(0), false, "the designated one begins"), (emptied, true, "there was a cluster")];
+        let rows = [(empty_member(0), false, "first deploy"), (emptied, true, "a cluster existed before")];
         check_all_rows(rows, |(first, advised, case)| {
             let peers = [first, empty_member(1), empty_member(2)].map(reachable);
             assert_eq!(

@@ -1,5 +1,6 @@
-//! Is this member fit for clients? One word for each condition, the same for every health route; the sentence is made
-//! in `words`.
+//! Decides whether a member should receive client connections.
+//!
+//! Every health endpoint of the agent uses [`evaluate_health`], so all report the same state and code.
 
 use std::fmt;
 
@@ -8,100 +9,94 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use super::stall_damping::DAMPING_PERIOD;
 use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPoll, WriteStall};
 
-/// What a health route answers.
+/// The result of a health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MemberHealth {
-    /// Whether clients may be sent here.
+    /// True if load balancers may send clients to this member.
     pub healthy: bool,
-    /// How the member is.
     pub state: HealthState,
 }
 
-/// How a member is, as its clients meet it.
+/// A member's state from the point of view of its clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum HealthState {
-    /// It serves; whether all connections are taken.
     Serving {
-        /// Whether there is none left (1040).
+        /// True if `max_connections` is reached (error 1040). Existing sessions are still served.
         connections_exhausted: bool,
     },
-    /// It is being stopped.
     Stopping,
-    /// It could serve, and an operator has taken it out.
+    /// The member could serve, but an operator took it out of rotation with `galera-ctl member out`.
     OutOfRotation,
-    /// `wsrep_on` is OFF.
     WsrepOff,
-    /// The others voted it out.
+    /// Galera's inconsistency voting evicted the member.
     Inconsistent,
-    /// It is in no group of members.
+    /// `wsrep_cluster_status` is `Disconnected`.
     Disconnected,
-    /// It receives what it has missed.
+    /// The member is receiving an IST and does not report a primary component yet.
     JoiningNonPrimary,
-    /// It sees so many members, which is no quorum.
+    /// The member has no quorum. Holds `wsrep_cluster_size`.
     NonPrimary(u32),
-    /// It receives its state.
+    /// The member is receiving a state transfer.
     Joining,
-    /// It has its state, and catches up.
+    /// The state transfer is complete and the member is applying its backlog.
     Joined,
-    /// It is a donor, or desynced by hand.
+    /// The member is donating a state transfer, or was desynced manually.
     Donor,
-    /// It is not Synced, and has so many transactions to apply. Told to readers only.
+    /// The member is not Synced and has this many transactions in its receive queue. Only the health check for readers
+    /// reports this.
     ApplyLag(u64),
-    /// What Galera calls it.
+    /// Galera's local state is Initialized. Holds `wsrep_local_state_comment`.
     Initialized(String),
     /// `wsrep_ready` is OFF.
     NotReady,
-    /// The cluster runs on the nil history.
+    /// The cluster's state UUID is all zeros, so positions cannot be compared.
     NilStateUuid,
-    /// `read_only` is ON.
     ReadOnly,
     /// `wsrep_reject_queries` is set.
     RejectingQueries,
-    /// Writes do not get through.
     WritesStalled(Box<WriteStall>),
-    /// They did not a short while ago, or a directory took none.
+    /// Writes recently stalled or hit a disk fault, and clients are kept away until the damping period ends.
     RecentlyStalled,
-    /// A directory that it needs takes no write.
+    /// Writes to the data directory or the temporary directory hang or fail.
     DiskFault(String),
-    /// It does not answer a new connection in time.
+    /// `mariadbd` did not answer a new connection within the timeout.
     Unresponsive,
-    /// No connection is left (1040).
+    /// The agent cannot connect because `max_connections` is reached (error 1040).
     TooManyConnections,
-    /// It refuses the agent's user (1045).
+    /// `mariadbd` rejects the agent's credentials (error 1045).
     AccessDenied,
-    /// It answers with this error.
     SqlError(String),
-    /// It answers, and has no Galera status.
+    /// `mariadbd` accepts SQL connections but reports no wsrep status.
     NoWsrepStatus,
-    /// Its position is being found.
     RecoveringPosition,
-    /// 4567 is open and 3306 is not: it waits for a primary component.
+    /// `mariadbd` listens on the Galera port (4567) but not for SQL (3306), so it is waiting for a primary component.
     WaitingForPrimary,
-    /// `mariadbd` runs, and has not opened SQL.
+    /// `mariadbd` is running but does not accept SQL connections yet.
     Starting,
-    /// An order holds it, as this says.
+    /// A fence keeps `mariadbd` stopped. Holds the supervisor's status message.
     Fenced(String),
-    /// `galera-start` runs, and `mariadbd` does not: what it is at.
+    /// The supervisor is running but `mariadbd` is not. Holds the supervisor's status message.
     ServerStopped(String),
-    /// Neither runs: why.
+    /// Neither the supervisor nor `mariadbd` is running. Holds the error from polling the supervisor.
     SupervisorDown(String),
     /// The agent has no recent observation.
     Unreachable,
 }
 
 impl HealthState {
-    /// Whether writes hang or fail at a member that Galera calls well. That may come and go: see [`super::hold_down`].
+    /// Returns true if writes hang or fail although Galera reports a healthy node. These states can flap; see
+    /// [`super::stall_damping`].
     pub fn is_write_impaired(&self) -> bool {
         matches!(self, HealthState::WritesStalled(_) | HealthState::DiskFault(_))
     }
 
-    /// The same in one word, which programs may rely on.
+    /// Returns the short, stable code that health endpoints report for this state.
     pub fn code(&self) -> &'static str {
         match self {
             HealthState::Serving { .. } => "synced",
             HealthState::Stopping => "leaving",
-            HealthState::OutOfRotation => "out",
-            HealthState::WsrepOff => "outside-galera",
+            HealthState::OutOfRotation => "out-of-rotation",
+            HealthState::WsrepOff => "wsrep-disabled",
             HealthState::Inconsistent => "inconsistent",
             HealthState::Disconnected => "disconnected",
             HealthState::JoiningNonPrimary | HealthState::Joining => "joining",
@@ -111,7 +106,7 @@ impl HealthState {
             HealthState::ApplyLag(_) => "behind",
             HealthState::Initialized(_) => "initialized",
             HealthState::NotReady => "not-ready",
-            HealthState::NilStateUuid => "nil-history",
+            HealthState::NilStateUuid => "nil-state-uuid",
             HealthState::ReadOnly => "read-only",
             HealthState::RejectingQueries => "rejecting",
             HealthState::WritesStalled(_) | HealthState::RecentlyStalled => "writes-stalled",
@@ -124,9 +119,9 @@ impl HealthState {
             HealthState::RecoveringPosition => "recovering",
             HealthState::WaitingForPrimary => "waiting-for-primary",
             HealthState::Starting => "starting",
-            HealthState::Fenced(_) => "held",
+            HealthState::Fenced(_) => "fenced",
             HealthState::ServerStopped(_) | HealthState::SupervisorDown(_) => "stopped",
-            HealthState::Unreachable => "blind",
+            HealthState::Unreachable => "unreachable",
         }
     }
 }
@@ -134,33 +129,31 @@ impl HealthState {
 impl fmt::Display for HealthState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            HealthState::Serving { connections_exhausted: false } => "serves",
-            HealthState::Serving { connections_exhausted: true } => {
-                "serves, and has no connection left for others (error 1040)"
-            }
+            HealthState::Serving { connections_exhausted: false } => "serving",
+            HealthState::Serving { connections_exhausted: true } => "serving, but has no free connections (error 1040)",
             HealthState::Stopping => "this member is being stopped",
             HealthState::OutOfRotation => {
-                "an operator has taken this member out; `galera-ctl member in` on its VM ends that"
+                "an operator took this member out of rotation; to undo, run `galera-ctl member in` on its VM"
             }
-            HealthState::WsrepOff => "wsrep_on is OFF: what is written here reaches no other member",
-            HealthState::Inconsistent => "this member's data differs from the others'; they voted it out",
+            HealthState::WsrepOff => "wsrep_on is OFF: writes on this member are not replicated",
+            HealthState::Inconsistent => "this member's data is inconsistent, and Galera evicted it from the cluster",
             HealthState::Disconnected => {
-                "mariadbd runs, but is in no group of members; it needs a restart, which galera-start does"
+                "mariadbd is running but disconnected from the cluster; galera-start will restart it"
             }
-            HealthState::JoiningNonPrimary => "this member is receiving what it has missed (IST)",
+            HealthState::JoiningNonPrimary => "this member is receiving an incremental state transfer (IST)",
             HealthState::NonPrimary(size) => {
                 return write!(
                     f,
-                    "this member sees {size} of the members, which is no quorum; it refuses statements (error 1047)"
+                    "this member has no quorum (cluster size {size}) and refuses statements (error 1047)"
                 );
             }
-            HealthState::Joining => "this member is receiving its state",
-            HealthState::Joined => "this member has its state and is catching up",
-            HealthState::Donor => "this member is a donor, or desynced by hand",
+            HealthState::Joining => "this member is receiving a state transfer",
+            HealthState::Joined => "this member has completed its state transfer and is catching up",
+            HealthState::Donor => "this member is a donor, or was desynced manually",
             HealthState::ApplyLag(queue) => {
                 return write!(f, "this member is not Synced, and has {queue} transactions to apply");
             }
-            HealthState::Initialized(comment) => return write!(f, "Galera says {comment}"),
+            HealthState::Initialized(comment) => return write!(f, "Galera reports state {comment}"),
             HealthState::NotReady => "wsrep_ready is OFF: statements are refused",
             HealthState::NilStateUuid => {
                 "the cluster runs with the all-zero UUID, so positions cannot be compared. Stop all members, then \
@@ -169,57 +162,56 @@ impl fmt::Display for HealthState {
             HealthState::RejectingQueries => "wsrep_reject_queries is set: statements are refused (error 1047)",
             HealthState::ReadOnly => "read_only is ON",
             HealthState::WritesStalled(stall) => {
-                return write!(
-                    f,
-                    "writes have not got through for {} s: {}",
-                    stall.stalled_secs, stall.blocked_statement
-                );
+                return write!(f, "writes have been stalled for {} s: {}", stall.stalled_secs, stall.blocked_statement);
             }
             HealthState::RecentlyStalled => {
                 let seconds = DAMPING_PERIOD.as_secs();
                 return write!(
                     f,
-                    "writes hung or failed here a short while ago; it takes clients again {seconds} s after that"
+                    "writes recently hung or failed; this member accepts clients {seconds} s after they resume"
                 );
             }
-            HealthState::Unresponsive => "mariadbd runs and does not answer a new connection in time",
+            HealthState::Unresponsive => "mariadbd is running, but a new connection timed out",
             HealthState::TooManyConnections => "the server is running and has no free connections (error 1040)",
-            HealthState::AccessDenied => "the server is running and refuses this agent's user (error 1045)",
-            HealthState::SqlError(reason) => return write!(f, "the server answers with an error: {reason}"),
-            HealthState::NoWsrepStatus => "the server answers, and has no Galera status",
-            HealthState::RecoveringPosition => "finding its position after a crash",
+            HealthState::AccessDenied => "the server is running but denies access to the agent's user (error 1045)",
+            HealthState::SqlError(reason) => return write!(f, "the server returned an error: {reason}"),
+            HealthState::NoWsrepStatus => "the server responds but reports no wsrep status",
+            HealthState::RecoveringPosition => "recovering its position after a crash",
             HealthState::WaitingForPrimary => {
-                "mariadbd is connected to its group (4567) and has not opened SQL (3306): it waits for a primary \
-                 component"
+                "mariadbd is waiting for a primary component: the Galera port (4567) is open, but SQL (3306) is not"
             }
-            HealthState::Starting => "mariadbd runs and has not opened SQL yet",
+            HealthState::Starting => "mariadbd is running but does not accept SQL connections yet",
             HealthState::DiskFault(reason) | HealthState::Fenced(reason) | HealthState::ServerStopped(reason) => reason,
-            HealthState::SupervisorDown(reason) => return write!(f, "mariadbd does not run; {reason}"),
+            HealthState::SupervisorDown(reason) => return write!(f, "mariadbd is not running; {reason}"),
             HealthState::Unreachable => "the agent has no recent observation of its member",
         })
     }
 }
 
 impl MemberHealth {
-    /// Where the agent has no recent observation of its member.
+    /// The health to report when the agent has no recent observation of its member.
     pub const UNREACHABLE: MemberHealth = MemberHealth { healthy: false, state: HealthState::Unreachable };
 
-    /// The same after what it was before. A donor that served clients catches up when it is done, for a second mostly,
-    /// and they stay: after a backup, say. A joiner has served nobody yet.
+    /// Keeps a former donor healthy while it is Joined, if it passed the `previous` check and donors may serve.
+    ///
+    /// A donor usually catches up within a second (after a backup, for example), which is not worth moving its clients.
+    /// A joiner was not healthy before, so it gets no grace.
     pub fn with_donor_grace(self, previous: Option<&MemberHealth>, policy: HealthPolicy) -> MemberHealth {
         let was_serving = policy.available_when_donor && previous.is_some_and(|previous| previous.healthy);
         MemberHealth { healthy: self.healthy || was_serving && self.state == HealthState::Joined, ..self }
     }
 
-    /// The same for clients that read what was written elsewhere. Flow control keeps a Synced member close to the
-    /// others. Nobody waits for any other one: a donor, or one with a global read lock, falls behind without a bound.
+    /// Marks a member unhealthy for readers if it is not Synced and has transactions in its receive queue.
+    ///
+    /// Flow control bounds the lag of Synced members only. A donor, or a member under a global read lock, can fall
+    /// arbitrarily far behind.
     pub fn for_readers(self, wsrep: Option<&WsrepStatus>) -> MemberHealth {
         let behind = wsrep.filter(|w| self.healthy && !w.is_synced() && w.local_recv_queue > 0);
         behind.map_or(self, |w| MemberHealth { healthy: false, state: HealthState::ApplyLag(w.local_recv_queue) })
     }
 
-    /// The same where clients have another member to go to, or none. Where a disk is full or writes hang on all, each
-    /// goes on with what it can do: all that clients read would be gone otherwise. So does one that was taken out.
+    /// Reports a write-impaired or out-of-rotation member as healthy if no peer is serving, so that clients can still
+    /// read when, for example, every disk is full.
     pub fn with_last_member_fallback(self, peer_is_serving: bool) -> MemberHealth {
         let impaired = self.state.is_write_impaired() || self.state == HealthState::OutOfRotation;
         MemberHealth { healthy: self.healthy || impaired && !peer_is_serving, ..self }
@@ -235,17 +227,15 @@ impl fmt::Display for MemberHealth {
     }
 }
 
-/// What counts as fit besides Synced; properties of the job.
+/// Job properties that allow a donor or a read-only member to pass the health check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct HealthPolicy {
-    /// A donor serves.
     pub available_when_donor: bool,
-    /// A server with `read_only` serves.
     pub available_when_read_only: bool,
 }
 
-/// How this member is. A running process, an open port or a socket file prove nothing (S2, K4): only a
-/// fresh connection that answers does.
+/// Evaluates a member's health. Only an answer over SQL makes a member healthy: a running process, an open port or a
+/// socket file is not enough.
 pub fn evaluate_health(observation: &Observation, policy: HealthPolicy) -> MemberHealth {
     let state = match health_state(observation, policy) {
         HealthState::Serving { .. } if observation.out_of_rotation => HealthState::OutOfRotation,
@@ -255,13 +245,15 @@ pub fn evaluate_health(observation: &Observation, policy: HealthPolicy) -> Membe
     MemberHealth { healthy: matches!(state, HealthState::Serving { .. }), state }
 }
 
-/// Whether the clients of a member that is hindered are better off at this one: it serves, and nothing of that kind has
-/// even begun there. Where it begins on all at about the same time, clients would be sent around otherwise.
+/// Returns true if the member is healthy and shows no sign of a write stall or disk fault, however recent.
+///
+/// Clients are moved only to such a member. Otherwise a fault that hits all members at once would bounce them from one
+/// to the next.
 pub fn is_healthy_and_unimpaired(observation: &Observation, policy: HealthPolicy) -> bool {
     !has_write_impairment(observation) && evaluate_health(observation, policy).healthy
 }
 
-/// Whether its writes hang, or a disk of it takes none, for however short a time.
+/// Returns true if the member has a write stall or a disk write error, regardless of its duration.
 pub fn has_write_impairment(observation: &Observation) -> bool {
     observation.write_stall.is_some()
         || observation.host.datadir_write_error.is_some()
@@ -286,7 +278,8 @@ fn health_state(observation: &Observation, policy: HealthPolicy) -> HealthState 
         (_, WsrepLocalState::Donor) if !policy.available_when_donor => HealthState::Donor,
         (_, WsrepLocalState::Synced | WsrepLocalState::Donor) => match serving_state(wsrep, &observation.sql, policy) {
             serving_state @ HealthState::Serving { .. } => write_impairment(observation).unwrap_or(serving_state),
-            // A hindered member may be fit as the last one. This one never is.
+            // These states take precedence over a write impairment, because the last-member fallback must not apply to
+            // them.
             unhealthy => unhealthy,
         },
         (_, WsrepLocalState::Initialized) => HealthState::Initialized(wsrep.local_state_comment.clone()),
@@ -303,15 +296,15 @@ fn serving_state(wsrep: &WsrepStatus, sql: &SqlProbe, policy: HealthPolicy) -> H
     } else if wsrep.read_only && !policy.available_when_read_only {
         HealthState::ReadOnly
     } else {
-        // Who is connected is served, and nobody is better off cut: others would take the places at the next one.
+        // Stay healthy at max_connections: a failover would cut working sessions and fill up the next member too.
         HealthState::Serving { connections_exhausted: matches!(sql, SqlProbe::TooManyConnections) }
     }
 }
 
-/// What keeps a member that Galera calls well from doing what clients ask for: they are better off at another one. What
-/// ends by itself is waited for.
+/// Returns the disk fault or write stall that justifies moving clients to another member. Ignores a stall behind a
+/// statement that is still running, which resolves on its own.
 fn write_impairment(observation: &Observation) -> Option<HealthState> {
-    /// A moment's fault is none of the member's.
+    /// Disk write errors that last less than this are treated as transient.
     const DISK_FAULT_THRESHOLD_SECS: u64 = 30;
     let host = &observation.host;
     match (&observation.write_stall, &host.datadir_write_error, &host.tmpdir_write_error) {
@@ -332,7 +325,7 @@ fn is_stopping(observation: &Observation) -> bool {
     observation.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Stopping)
 }
 
-/// Why there is no answer from SQL, from what else is known (S9, K5).
+/// Derives the health state from the process, ports and supervisor when no wsrep status is available.
 fn state_without_wsrep(observation: &Observation) -> HealthState {
     if is_stopping(observation) {
         return HealthState::Stopping;
@@ -345,7 +338,7 @@ fn state_without_wsrep(observation: &Observation) -> HealthState {
         (Some(_), SqlProbe::Open { .. }) => HealthState::NoWsrepStatus,
         (Some(process), SqlProbe::Closed { .. }) if process.is_offline_run => HealthState::RecoveringPosition,
         (Some(process), SqlProbe::Closed { .. }) if process.has_sst_script => HealthState::Joining,
-        // 4567 without 3306: connected to the group or trying to, and SQL not opened.
+        // Port 4567 is open but 3306 is not: the server is connected or connecting to its group.
         (Some(_), SqlProbe::Closed { .. }) if observation.listening_ports.galera => HealthState::WaitingForPrimary,
         (Some(_), SqlProbe::Closed { .. }) => HealthState::Starting,
         (None, _) => match &observation.supervisor {
@@ -358,7 +351,7 @@ fn state_without_wsrep(observation: &Observation) -> HealthState {
     }
 }
 
-/// `/mysql_status` as Cloud Foundry's clients know it, in monit's words.
+/// Returns the monit-style status word that Cloud Foundry clients expect from `/mysql_status`.
 pub fn monit_status(observation: &Observation) -> &'static str {
     match (&observation.supervisor, &observation.process, &observation.wsrep) {
         (_, _, Some(_)) => "running",
@@ -509,12 +502,12 @@ mod tests {
             (live(NonPrimary, Joining), lenient, "joining"),
             (live(Disconnected, Initialized), lenient, "disconnected"),
             (live(Disconnected, Inconsistent), lenient, "inconsistent"),
-            (live(Primary, Initialized).with_wsrep(|w| w.wsrep_on = false), lenient, "outside-galera"),
+            (live(Primary, Initialized).with_wsrep(|w| w.wsrep_on = false), lenient, "wsrep-disabled"),
             (live(Primary, Synced).with_phase(SupervisorPhase::Stopping), lenient, "leaving"),
             (live(Primary, Synced).with_wsrep(|w| w.reject_queries = true), lenient, "rejecting"),
             (read_only.clone(), strict, "read-only"),
             (read_only, lenient, "synced"),
-            (nil, lenient, "nil-history"),
+            (nil, lenient, "nil-state-uuid"),
             (wedged, lenient, "waiting-for-primary"),
             (receiving, lenient, "joining"),
             (stalled(None), lenient, "writes-stalled"),
@@ -534,13 +527,13 @@ mod tests {
             (live(NonPrimary, Synced).with(|o| o.sql = SqlProbe::TooManyConnections), lenient, "non-primary"),
             (with_sql(SqlProbe::AccessDenied), lenient, "denied"),
             (down_member(0, 9), lenient, "stopped"),
-            (down_member(0, 9).fenced(), lenient, "held"),
+            (down_member(0, 9).fenced(), lenient, "fenced"),
         ] {
             let actual = evaluate_health(&observation, policy);
             assert_eq!(actual.state.code(), expected, "{actual}");
             assert_eq!(actual.healthy, expected == "synced");
         }
-        // What only begins leaves a member fit, and yet no better place for the clients of another one.
+        // A fault below the threshold leaves the member healthy, but disqualifies it from taking over clients.
         let early_fault = full(29);
         assert!(evaluate_health(&early_fault, lenient).healthy && !is_healthy_and_unimpaired(&early_fault, lenient));
         assert!(!is_healthy_and_unimpaired(&stalled(Some("session 9 (ALTER TABLE)")), lenient));

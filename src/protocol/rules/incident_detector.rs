@@ -1,4 +1,5 @@
-//! What only several observations in a row show, and no supervisor writes down.
+//! Detects journal events that only a series of observations reveals and that the supervisor does not record: completed
+//! SSTs and OOM kills.
 
 use std::time::{Duration, Instant};
 
@@ -7,19 +8,20 @@ use galera::log_markers::LogMarkerKind;
 use crate::types::observation::{Observation, StartMode};
 use crate::types::process::{ProcessId, ServerProcess};
 
-/// The kernel counts a kill at once. A large server takes seconds to be gone.
+/// Maximum delay between a kernel OOM kill and the exit of `mariadbd` for the two to be linked. The kernel counts the
+/// kill immediately, but a large process takes seconds to exit.
 const OOM_CORRELATION_WINDOW: Duration = Duration::from_secs(30);
 
-/// Something for the journal.
+/// An event to record in the member's journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DetectedEvent {
-    /// A full copy has ended, after so many seconds.
+    /// An SST finished. Holds its duration in seconds.
     SstCompleted(u64),
-    /// `mariadbd` was killed when the kernel killed for memory.
+    /// `mariadbd` died from SIGKILL at about the time of a kernel OOM kill.
     OomKilled,
 }
 
-/// What it keeps from one observation to the next.
+/// Compares consecutive observations to detect completed SSTs and OOM kills.
 #[derive(Debug, Default)]
 pub struct EventDetector {
     sst_started: Option<(ProcessId, Instant)>,
@@ -30,7 +32,8 @@ pub struct EventDetector {
 }
 
 impl EventDetector {
-    /// Takes one more, and the kernel's count of kills for memory.
+    /// Processes the next observation and returns the events that it reveals. `oom_kills` is the kernel's OOM kill
+    /// counter, if available.
     pub fn on_observation(
         &mut self,
         observation: &Observation,
@@ -45,7 +48,7 @@ impl EventDetector {
 
     fn detect_sst_completion(&mut self, observation: &Observation, now: Instant) -> Option<DetectedEvent> {
         let server = observation.process.as_ref().map(ServerProcess::id);
-        // While its script waits for the donor, an IST may look like a copy.
+        // An IST looks like an SST while the SST script waits for the donor.
         let is_ist = observation.log_findings.iter().any(|line| line.kind == LogMarkerKind::SstBypassedForIst);
         self.sst_started.take_if(|(process_id, _)| is_ist || Some(*process_id) != server);
         if observation.wsrep.as_ref().is_some_and(|w| w.local_state.has_complete_state()) {
@@ -54,7 +57,7 @@ impl EventDetector {
                 .take()
                 .map(|(_, started_at)| DetectedEvent::SstCompleted(now.duration_since(started_at).as_secs()));
         }
-        // A supervisor that took the server over has not seen the copy begin.
+        // A supervisor that adopted the server does not know when the SST started.
         let sst_progress = observation
             .supervisor
             .status()?
@@ -67,7 +70,8 @@ impl EventDetector {
         None
     }
 
-    /// The count alone says nothing of this member: containers share it. The kernel's log is for root only.
+    /// Correlates the kernel's OOM kill counter with a SIGKILL of `mariadbd`. The counter alone is not enough because
+    /// containers share it, and the kernel log requires root.
     fn detect_oom_kill(
         &mut self,
         observation: &Observation,

@@ -1,8 +1,43 @@
-//! May this member join, or would that discard its data? This is the only place that answers.
+//! The join rule: decides whether a stopped member may join a primary component.
 //!
-//! Galera guards a member that is ahead once, by aborting, and zeroes `grastate.dat` while at it; the
-//! next start then takes a full state transfer and the data is gone. And once the cluster has passed
-//! the member's seqno, Galera does not guard at all. So the question is asked before any start.
+//! # Invariant
+//!
+//! A join never destroys a commit that the cluster lacks. A member joins with its data directory in place only if the
+//! cluster is known to have all of that data. If that is likely but unproven, the data directory is quarantined first.
+//! Otherwise the join is refused, and the data stays until an operator abandons it ([`check_abandon`]).
+//!
+//! # Why Galera's own check is not enough
+//!
+//! Galera protects a joiner that is ahead of the cluster only once: it aborts and zeroes `grastate.dat`, so the next
+//! start takes an SST and the data is gone. Once the cluster's seqno has passed the joiner's, Galera notices nothing:
+//! it sends an IST on top of the diverged data. [`check_join`] therefore runs before `mariadbd` is started.
+//!
+//! # The rule
+//!
+//! No member joins until the component has a single state UUID and a single, fully recorded epoch history. A member
+//! without data may then always join, provided its member state is readable. A member at seqno `s` may join if:
+//!
+//! 1. it has the cluster's state UUID,
+//! 2. every epoch newer than its own started at or after `s`,
+//! 3. it has not previously been found ahead of this cluster at a seqno below `s`, and
+//! 4. some member of the component has applied `s`.
+//!
+//! If only an upper bound of the position is known, the same conditions apply to the bound, and the data is
+//! quarantined. So is the data of a member without a reliable epoch history, and data that an operator discarded by
+//! restoring a backup (the one exception to condition 1).
+//!
+//! # Why it is safe
+//!
+//! Within an epoch Galera orders all commits, so a state UUID and a seqno identify a transaction. Only a bootstrap can
+//! reuse seqnos: an epoch that starts at `b` inherits the commits up to `b` and assigns later seqnos afresh. If every
+//! newer epoch has `b >= s`, each inherited all of the member's commits. If one has `b < s`, the cluster lacks the
+//! member's commits `b + 1..=s`, however far it has advanced since.
+//!
+//! For example, a member stops at seqno 37 and the others are bootstrapped from 34 and advance to 100. Galera would
+//! send an IST from 38; this rule refuses, reporting three extra commits.
+//!
+//! Conditions 3 and 4 catch divergence that no epoch records. Condition 4 detects it while the cluster is still behind
+//! the member, and condition 3 keeps the refusal in force after the cluster has passed `s`.
 
 use std::fmt;
 
@@ -17,40 +52,37 @@ use crate::types::epoch::ExtraCommits;
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
-/// A member may join.
+/// Reason why a member may join the primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum JoinAllowed {
-    /// It has no data to lose.
     NoData,
-    /// Everything that it has is part of the cluster's history.
+    /// The cluster has every commit of the member.
     Behind {
-        /// Where it stands.
         position: Position,
     },
-    /// Its own state cannot be gone on from. As far as two witnesses tell, all that it can have is part of the
-    /// cluster's history; that is no knowledge, so its data is set aside before Galera gives it a full copy.
+    /// The member's exact position is unknown, but the cluster has everything up to its upper bound. A bound is not
+    /// proof, so the data is quarantined before the SST.
     UpperBoundInCluster {
-        /// How far its data can go.
         upper_bound: Position,
     },
-    /// It has data, and remembers no incarnation of the cluster: what it did before it was looked after is not known,
-    /// so its data is set aside before Galera gives it a full copy.
+    /// The member has data but no reliable epoch history, so it may have diverged unnoticed. The data is quarantined
+    /// before the SST.
     NoEpochHistory {
-        /// Where it stands.
         position: Position,
     },
-    /// A person took the cluster back to a backup, and gave up exactly this data. It is set aside.
+    /// An operator restored a backup and discarded the data at exactly this position. The data is quarantined before
+    /// the SST.
     DiscardedByRestore {
-        /// Where it stands.
         position: Position,
     },
-    /// A full copy into it was interrupted; what it had was judged when that one began, and is gone.
+    /// An earlier SST was interrupted. The join rule was checked before that SST, which has already overwritten the old
+    /// data.
     RetrySst,
 }
 
 impl JoinAllowed {
-    /// Whether it is known that the running cluster has all that is in the member's data directory. Where it is not,
-    /// the data is kept aside, whatever the rules concluded.
+    /// Returns true if the cluster is known to have everything in the member's data directory. If false, the directory
+    /// must be quarantined before the join.
     pub fn cluster_has_all_data(&self) -> bool {
         match self {
             JoinAllowed::NoData | JoinAllowed::Behind { .. } | JoinAllowed::RetrySst => true,
@@ -65,65 +97,59 @@ impl fmt::Display for JoinAllowed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             JoinAllowed::NoData => f.write_str("this member has no data to lose"),
-            JoinAllowed::Behind { position } => write!(f, "all up to {position} is part of the cluster's history"),
+            JoinAllowed::Behind { position } => write!(f, "the cluster has all commits up to {position}"),
             JoinAllowed::UpperBoundInCluster { upper_bound } => write!(
                 f,
-                "its own state is unusable, and all that it can have, up to {upper_bound}, is part of the cluster's \
-                 history; its data is kept aside, and a full copy (SST) follows"
+                "the exact position is unknown, but the cluster has all commits up to its upper bound {upper_bound}; \
+                 the data directory is quarantined and an SST follows"
             ),
             JoinAllowed::NoEpochHistory { position } => write!(
                 f,
-                "it stands at {position} and remembers no incarnation of the cluster, so nothing proves that the \
-                 cluster has all of it; its data is kept aside, and a full copy (SST) follows"
+                "position {position} has no epoch history, so the cluster may lack some of its commits; the data \
+                 directory is quarantined and an SST follows"
             ),
             JoinAllowed::DiscardedByRestore { position } => write!(
                 f,
-                "an operator restored a backup, and gave up its data at {position}; that is kept aside, and a full \
-                 copy (SST) follows"
+                "an operator restored a backup and discarded this member's data at {position}; the data directory is \
+                 quarantined and an SST follows"
             ),
-            JoinAllowed::RetrySst => f.write_str("its full copy (SST) was interrupted, and starts again"),
+            JoinAllowed::RetrySst => f.write_str("the previous SST was interrupted and will be retried"),
         }
     }
 }
 
-/// A member may not join (yet).
+/// Reason why a member may not join the primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum JoinRefused {
-    /// It has transactions that the cluster lacks (Q10).
+    /// The member has commits that the cluster lacks.
     AheadOfCluster {
-        /// Where the member stands.
         position: Position,
-        /// How many transactions it has that the cluster lacks.
         extra_commits: u64,
-        /// Where both parted.
+        /// The last seqno that the member and the cluster have in common.
         diverged_at: u64,
     },
-    /// Its data is of another history.
     StateUuidMismatch {
-        /// Where the member stands.
         position: Position,
-        /// The cluster's history.
         cluster_state_uuid: Uuid,
     },
-    /// The cluster's history cannot be told.
+    /// The primary component's state UUID is nil, or its members disagree on it.
     ClusterStateUuidUnknown,
-    /// It has more than the cluster has applied so far: that may only be on its way.
+    /// The member is ahead of the cluster's applied seqno, but the difference may still be in the cluster's receive
+    /// queues.
     NotAppliedYet {
-        /// Where the member stands.
         position: Position,
-        /// How far the cluster is.
         applied_seqno: u64,
     },
-    /// A member of the cluster was bootstrapped by hand, and nobody has recorded from where.
+    /// The named member was bootstrapped manually, and no epoch has been recorded for that bootstrap yet.
     BootstrapUnrecorded(String),
-    /// Members of the cluster remember different pasts.
+    /// The listed members of the primary component have conflicting epoch histories.
     ForkedHistory(Vec<String>),
-    /// Where the member stands cannot be told, so what would be lost cannot be told either.
+    /// The joiner's position is unknown, so the data that a join would discard cannot be determined. Holds the reason.
     OwnPositionUnknown(String),
 }
 
 impl JoinRefused {
-    /// Whether it ends by itself, or once another member is looked after; a person has nothing to decide.
+    /// Returns true if the refusal can clear without an operator's decision about this member's data.
     pub fn is_transient(&self) -> bool {
         match self {
             JoinRefused::NotAppliedYet { .. } | JoinRefused::BootstrapUnrecorded(_) | JoinRefused::ForkedHistory(_) => {
@@ -141,7 +167,7 @@ impl fmt::Display for JoinRefused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
             JoinRefused::AheadOfCluster { .. } => "AheadOfCluster: ",
-            JoinRefused::StateUuidMismatch { .. } => "OtherHistory: ",
+            JoinRefused::StateUuidMismatch { .. } => "StateUuidMismatch: ",
             JoinRefused::OwnPositionUnknown(_) => "UnknownPosition: ",
             JoinRefused::ClusterStateUuidUnknown
             | JoinRefused::NotAppliedYet { .. }
@@ -153,21 +179,20 @@ impl fmt::Display for JoinRefused {
             JoinRefused::AheadOfCluster { .. }
             | JoinRefused::StateUuidMismatch { .. }
             | JoinRefused::OwnPositionUnknown(_) => {
-                write!(f, ". This shows the choices, and changes nothing: `{REJOIN_COMMAND}`")
+                write!(f, ". To list the options without changing anything, run `{REJOIN_COMMAND}`")
             }
             _ => Ok(()),
         }
     }
 }
 
-/// What is lost where a person gives a member's data up.
+/// The data that is lost if an operator abandons a member's data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DataLoss {
-    /// It has no data.
     NoData,
-    /// Nothing that the cluster lacks: it would join anyway.
+    /// The join rule would let the member join anyway, so abandoning its data loses nothing more.
     AllInCluster(JoinAllowed),
-    /// What it has and the cluster has not, or may not have.
+    /// The member has, or may have, commits that the cluster lacks.
     UniqueData(JoinRefused),
 }
 
@@ -176,35 +201,33 @@ impl fmt::Display for DataLoss {
         match self {
             DataLoss::NoData => f.write_str("nothing: it has no data"),
             DataLoss::AllInCluster(JoinAllowed::DiscardedByRestore { position }) => {
-                write!(f, "its data of before the restore, {position}")
+                write!(f, "its data from before the restore, {position}")
             }
             DataLoss::AllInCluster(reason) => write!(f, "nothing that the cluster lacks ({reason})"),
             DataLoss::UniqueData(JoinRefused::AheadOfCluster { position, extra_commits, diverged_at }) => {
                 write!(f, "{extra_commits} transactions that the cluster lacks ({} to {position})", diverged_at + 1)
             }
             DataLoss::UniqueData(JoinRefused::StateUuidMismatch { position, .. }) => {
-                write!(f, "a whole database of another history, {position}")
+                write!(f, "an entire database with a different state UUID, {position}")
             }
             DataLoss::UniqueData(JoinRefused::OwnPositionUnknown(reason)) => {
-                write!(f, "data that cannot be told ({reason})")
+                write!(f, "an unknown amount of data ({reason})")
             }
             DataLoss::UniqueData(refusal) => refusal.fmt(f),
         }
     }
 }
 
-/// Why a member's data cannot be given up now.
+/// Reason why an operator cannot abandon a member's data right now.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AbandonRefused {
-    /// `galera-start` does not run on this member, and has not looked at its data.
+    /// The named member's supervisor is not running, so its position has not been recovered.
     DatadirUninspected(String),
-    /// No member of the primary component has all of its data yet.
+    /// No member of the primary component is Synced or Donor, so none can provide an SST.
     NoDonor,
-    /// There is no primary component to join.
     NoPrimary,
-    /// There is more than one.
     SplitBrain,
-    /// Nobody may join yet.
+    /// The primary component cannot be joined yet, even after abandoning the data.
     JoinBlocked(JoinRefused),
 }
 
@@ -213,28 +236,27 @@ impl fmt::Display for AbandonRefused {
         match self {
             AbandonRefused::DatadirUninspected(member) => write!(
                 f,
-                "galera-start does not run on {member}, so its data is not known. Start it there: it looks, and mostly \
-                 joins without help: `monit start mariadb`"
+                "galera-start is not running on {member}, so its position is unknown. Start it there; it usually \
+                 rejoins automatically: `monit start mariadb`"
             ),
-            AbandonRefused::NoDonor => f.write_str(
-                "no member of the primary component has all of its data yet, so none can give it; run this again in a \
-                 moment",
-            ),
+            AbandonRefused::NoDonor => {
+                f.write_str("no member of the primary component can be a donor yet; try again in a moment")
+            }
             AbandonRefused::NoPrimary => f.write_str(
-                "no primary component is reachable, so there is nothing to join; this data may be all there is",
+                "no primary component is reachable, so there is nothing to join; this data may be the only copy",
             ),
             AbandonRefused::SplitBrain => {
-                f.write_str("there is more than one primary component; first it must be settled which one stays")
+                f.write_str("there is more than one primary component; resolve the split brain first")
             }
             AbandonRefused::JoinBlocked(refusal) => refusal.fmt(f),
         }
     }
 }
 
-/// May a person give this member's data up, so that it gets a copy of the cluster's? Only where there is a
-/// cluster to get it from.
+/// Checks whether an operator may abandon this member's data in favor of an SST, and returns what would be lost.
+/// Requires exactly one primary component, with a member that can donate.
 pub fn check_abandon(own: &Observation, components: &PrimaryComponents) -> Result<DataLoss, AbandonRefused> {
-    // Who gives up data that nobody has looked at may give up what would have joined by itself.
+    // A member whose position was never recovered might be able to join without losing anything.
     if own.is_datadir_uninspected() {
         return Err(AbandonRefused::DatadirUninspected(own.member.name.clone()));
     }
@@ -259,14 +281,16 @@ pub fn check_abandon(own: &Observation, components: &PrimaryComponents) -> Resul
     }
 }
 
-/// May a stopped member join this primary component?
+/// Checks whether a stopped member may join `primary` without losing commits. The module documentation states the rule
+/// and why it is safe.
 pub fn check_join(
     status: &PositionStatus,
     member_state: &MemberState,
     primary: &PrimaryComponent,
 ) -> Result<JoinAllowed, JoinRefused> {
     let cluster_state_uuid = primary.state_uuid.ok_or(JoinRefused::ClusterStateUuidUnknown)?;
-    // A member without data too: it would vouch later for a past that is not the whole one.
+    // These checks also apply to a member without data, which would copy an incomplete epoch history and later vouch
+    // for it.
     if let Some(member) = &primary.unrecorded_member {
         return Err(JoinRefused::BootstrapUnrecorded(member.clone()));
     }
@@ -283,16 +307,16 @@ pub fn check_join(
         PositionStatus::Unknown { reason: UnknownPositionReason::SstInterrupted, .. } => {
             return Ok(JoinAllowed::RetrySst);
         }
-        // What the others found to differ is given up by a person only.
+        // Only an operator may discard data that Galera found inconsistent.
         PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, detail, .. } => {
             return Err(JoinRefused::OwnPositionUnknown(detail.clone()));
         }
-        // A bound is enough: all that it can have must be part of the cluster's history.
+        // An upper bound is enough to check that the cluster has everything the member might have.
         PositionStatus::Unknown { upper_bound: Some(position), .. } => (*position, false),
         PositionStatus::Unknown { detail, .. } => {
             return Err(JoinRefused::OwnPositionUnknown(detail.clone()));
         }
-        // Somebody made its last component primary by hand, and nobody has recorded from where.
+        // After an unrecorded manual bootstrap the member's epoch is uncertain, so treat the position as a bound.
         PositionStatus::Known { position, .. } => (*position, member_state.unrecorded_bootstrap_view.is_none()),
     };
     if position.state_uuid() != cluster_state_uuid {
@@ -314,8 +338,8 @@ pub fn check_join(
     {
         return ahead(diverged_at);
     }
-    // It was ahead of this cluster once, for no reason that any incarnation tells; what the cluster has committed at
-    // those numbers since is something else.
+    // The member was once seen ahead of this cluster with no epoch to explain it. The cluster has since reused those
+    // seqnos for other transactions.
     if let Some(divergence) =
         member_state.diverged_at.filter(|p| p.state_uuid() == cluster_state_uuid && p.seqno() < position.seqno())
     {
@@ -323,7 +347,7 @@ pub fn check_join(
     }
     match primary.fully_applied_seqno {
         Some(applied) if applied < position.seqno() => return ahead(applied),
-        // What this member has was delivered to all of its component. Others may have it in a queue (A2).
+        // The member's commits were delivered to its whole component, so the others may still have them queued.
         None if primary.max_seqno < position.seqno() => {
             return Err(JoinRefused::NotAppliedYet { position, applied_seqno: primary.max_seqno });
         }
@@ -336,36 +360,36 @@ pub fn check_join(
     })
 }
 
-/// The same without the name of its code and the command: a page has those elsewhere.
+/// Formats a join refusal without the diagnosis code and the suggested command, which status pages show separately.
 pub fn join_refusal_message(refusal: &JoinRefused) -> String {
     match refusal {
         JoinRefused::AheadOfCluster { position, extra_commits, diverged_at } => format!(
-            "this member stands at {position}, and its last {extra_commits} transactions (after {diverged_at}) are not in \
+            "this member is at {position}, and its last {extra_commits} transactions (after {diverged_at}) are not in \
              the running cluster; joining would discard them. Its data is kept until an operator decides"
         ),
         JoinRefused::StateUuidMismatch { position, cluster_state_uuid } => format!(
-            "this member's data is of history {}, the running cluster's is {cluster_state_uuid}; joining would discard all of it. \
-             Its data is kept until an operator decides",
+            "this member's state UUID is {}, but the running cluster's is {cluster_state_uuid}; joining would discard \
+             all of its data. The data is kept until an operator decides",
             position.state_uuid()
         ),
         JoinRefused::ClusterStateUuidUnknown => {
-            "the running cluster reports no history (nil, or its members disagree); no member joins that".into()
+            "the running cluster's state UUID is nil or differs between its members; no member can join it".into()
         }
         JoinRefused::NotAppliedYet { position, applied_seqno } => format!(
-            "this member stands at {position}, and the running cluster has applied {applied_seqno} so far; it joins once the \
-             rest is applied there"
+            "this member is at {position}, but the running cluster has only applied up to {applied_seqno}; it will \
+             join once the cluster catches up"
         ),
         JoinRefused::BootstrapUnrecorded(member) => format!(
-            "{member} was bootstrapped by hand, and its galera-start has not recorded from where; this member joins \
-             once that is done (on {member}: `monit start mariadb`)"
+            "{member} was bootstrapped manually, and its galera-start has not recorded the new epoch; this member \
+             will join once it has (on {member}: `monit start mariadb`)"
         ),
         JoinRefused::ForkedHistory(members) => format!(
-            "{} are in one primary component, and remember different incarnations of the cluster; this member joins \
-             once they agree. A member that was started by hand agrees with the others when its galera-start runs",
+            "{} are in one primary component but have conflicting epoch histories; this member will join once they \
+             agree. A manually started member adopts the others' history once its galera-start runs",
             format_names(members)
         ),
         JoinRefused::OwnPositionUnknown(reason) => {
-            format!("{reason}; what a join would discard cannot be told. Its data is kept until an operator decides")
+            format!("{reason}; a join could discard commits. The data is kept until an operator decides")
         }
     }
 }
@@ -422,14 +446,14 @@ mod tests {
         match verdict {
             Ok(JoinAllowed::NoData) => "no data",
             Ok(JoinAllowed::Behind { .. }) => "behind",
-            Ok(JoinAllowed::UpperBoundInCluster { .. }) => "replaced",
-            Ok(JoinAllowed::NoEpochHistory { .. }) => "unremembered",
-            Ok(JoinAllowed::RetrySst) => "resume",
+            Ok(JoinAllowed::UpperBoundInCluster { .. }) => "upper bound",
+            Ok(JoinAllowed::NoEpochHistory { .. }) => "no epoch history",
+            Ok(JoinAllowed::RetrySst) => "retry SST",
             Err(JoinRefused::AheadOfCluster { .. }) => "ahead",
-            Err(JoinRefused::StateUuidMismatch { .. }) => "other history",
-            Ok(JoinAllowed::DiscardedByRestore { .. }) => "given up",
+            Err(JoinRefused::StateUuidMismatch { .. }) => "state UUID mismatch",
+            Ok(JoinAllowed::DiscardedByRestore { .. }) => "discarded by restore",
             Err(JoinRefused::NotAppliedYet { .. }) => "not yet",
-            Err(JoinRefused::ForkedHistory(_)) => "branches",
+            Err(JoinRefused::ForkedHistory(_)) => "forked history",
             Err(JoinRefused::ClusterStateUuidUnknown) => "cluster unknown",
             Err(JoinRefused::BootstrapUnrecorded(_)) => "unrecorded",
             Err(JoinRefused::OwnPositionUnknown(_)) => "own position unknown",
@@ -445,7 +469,7 @@ mod tests {
             position: Position::new(Uuid::from_u128(0xdef), 5).unwrap(),
             source: PositionSource::CleanShutdown,
         };
-        let unknown = PositionStatus::unknown(UnknownPositionReason::NoPosition, "crash in a DDL");
+        let unknown = PositionStatus::unknown(UnknownPositionReason::NoPosition, "crash during DDL");
         let inconsistent = PositionStatus::unknown(UnknownPositionReason::Inconsistent, "differs");
         let join_interrupted = PositionStatus::Unknown {
             reason: UnknownPositionReason::JoinInterrupted,
@@ -508,112 +532,125 @@ mod tests {
                 &state_ahead_of_disk,
                 primary_component(100),
                 "no data",
-                "its data directory was emptied: nothing is left to lose",
+                "the data directory was emptied, so there is nothing to lose",
             ),
-            (known_at(37), &first, after_restore(0xdef), "given up", "it was stopped by the restore"),
-            (known_at(30), &first, after_restore(0xdef), "other history", "an old VM, or a snapshot of its disk"),
-            (known_at(38), &first, after_restore(0xdef), "other history", "it has committed since"),
+            (known_at(37), &first, after_restore(0xdef), "discarded by restore", "stopped by the restore"),
+            (known_at(30), &first, after_restore(0xdef), "state UUID mismatch", "an old VM, or a snapshot of its disk"),
+            (known_at(38), &first, after_restore(0xdef), "state UUID mismatch", "committed more after the restore"),
             (
                 known_at(37),
                 &first,
                 after_restore(0xaaa),
-                "other history",
-                "the cluster did not go on from that restore",
+                "state UUID mismatch",
+                "the cluster does not descend from that restore",
             ),
             (known_at(30), &first, primary_component(100), "behind", "an ordinary restart"),
-            (known_at(34), &first, primary_component(100), "behind", "exactly where the new incarnation began"),
+            (known_at(34), &first, primary_component(100), "behind", "exactly at the start of the new epoch"),
             (known_at(37), &first, primary_component(36), "ahead", "Galera would abort: Reversing history"),
             (
                 known_at(37),
                 &first,
                 primary_component(100),
                 "ahead",
-                "the silent fork: Galera would take it back by IST",
+                "silent divergence: Galera would accept it with an IST",
             ),
-            (known_at(50), &both, primary_component(100), "behind", "was there for the bootstrap"),
-            (known_at(120), &both, primary_component(100), "not yet", "A2: the cluster may have it in a queue"),
-            (known_at(50), &first, applied(50), "behind", "A2: it has applied all of it by now"),
-            (known_at(50), &first, applied(49), "ahead", "A2: it has applied all that it got, and lacks the last"),
+            (known_at(50), &both, primary_component(100), "behind", "took part in the new epoch"),
+            (known_at(120), &both, primary_component(100), "not yet", "A2: the cluster may have the rest queued"),
+            (known_at(50), &first, applied(50), "behind", "A2: the cluster has caught up"),
+            (known_at(50), &first, applied(49), "ahead", "A2: the cluster drained its queue and lacks the last commit"),
             (
                 known_at(50),
                 &diverged,
                 grown(90),
                 "ahead",
-                "it was ahead at 40, and what came there since is something else",
+                "diverged at 40, and the cluster has since reused those seqnos",
             ),
-            (known_at(40), &diverged, grown(90), "behind", "exactly where it was passed"),
-            (known_at(37), &MemberState::default(), unlisted, "not yet", "nobody keeps a lineage, and it is ahead"),
+            (known_at(40), &diverged, grown(90), "behind", "exactly at the point of divergence"),
+            (
+                known_at(37),
+                &MemberState::default(),
+                unlisted,
+                "not yet",
+                "no epoch history anywhere, and the member is ahead",
+            ),
             (
                 known_at(30),
                 &MemberState::default(),
                 primary_component(100),
-                "unremembered",
-                "A11: new to all of this, with data",
+                "no epoch history",
+                "A11: has data but is new to this release",
             ),
-            (known_at(37), &MemberState::default(), primary_component(100), "ahead", "A11: and with a tail"),
+            (
+                known_at(37),
+                &MemberState::default(),
+                primary_component(100),
+                "ahead",
+                "A11: new to this release, with extra commits",
+            ),
             (
                 known_at(30),
                 &state_ahead_of_disk,
                 primary_component(100),
                 "behind",
-                "T9: its disk lost what it remembers",
+                "T9: the disk is behind the member state",
             ),
             (
                 replaced,
                 &both,
                 primary_component(100),
-                "replaced",
-                "a copy of what it had in a branch that was left out, say",
+                "upper bound",
+                "the data directory was replaced, perhaps by a copy from an excluded branch",
             ),
             (
                 known_at(37),
                 &lost_power,
                 primary_component(100),
                 "behind",
-                "its disk has less than it had: the rest comes by IST",
+                "the disk lost commits, which an IST brings back",
             ),
-            (known_at(30), &first, forked, "branches", "A8: nobody knows which past is the cluster's"),
+            (known_at(30), &first, forked, "forked history", "A8: the cluster's epoch history is ambiguous"),
             (
                 known_at(40),
                 &failed_join,
                 primary_component(100),
                 "behind",
-                "a join was interrupted while it caught up by IST",
+                "the previous join was interrupted during an IST",
             ),
-            (known_at(30), &damaged, primary_component(100), "own position unknown", "its memory is torn"),
-            (known_at(30), &first, manual_bootstrap, "unrecorded", "bootstrapped by hand behind our back"),
-            (other, &first, primary_component(100), "other history", "another cluster's data"),
-            (unknown, &first, primary_component(100), "own position unknown", "cannot be told"),
+            (known_at(30), &damaged, primary_component(100), "own position unknown", "the member state is corrupt"),
+            (known_at(30), &first, manual_bootstrap, "unrecorded", "unrecorded manual bootstrap"),
+            (other, &first, primary_component(100), "state UUID mismatch", "another cluster's data"),
+            (unknown, &first, primary_component(100), "own position unknown", "no position and no upper bound"),
             (
                 bound(30),
                 &first,
                 primary_component(100),
-                "replaced",
-                "a crash in a DDL, and all of it is in the cluster",
+                "upper bound",
+                "crash during DDL, and the cluster has all commits",
             ),
-            (bound(37), &first, primary_component(100), "ahead", "a crash in a DDL, with a tail"),
-            (inconsistent, &first, primary_component(100), "own position unknown", "voted out: its data differs"),
-            (
-                transfer,
-                &first,
-                primary_component(100),
-                "resume",
-                "a full copy that broke off: nothing is left of what it had",
-            ),
+            (bound(37), &first, primary_component(100), "ahead", "crash during DDL, with extra commits"),
+            (inconsistent, &first, primary_component(100), "own position unknown", "evicted as inconsistent"),
+            (transfer, &first, primary_component(100), "retry SST", "an interrupted SST has overwritten the old data"),
             (
                 join_interrupted.clone(),
                 &first,
                 primary_component(100),
                 "ahead",
-                "A1: a join broke off, and its tail may still be there",
+                "A1: extra commits may have survived an interrupted join",
             ),
-            (join_interrupted, &first, elsewhere, "other history", "A1: and it is of another history"),
-            (known_at(30), &first, nil, "cluster unknown", "a cluster on the nil history"),
+            (
+                join_interrupted,
+                &first,
+                elsewhere,
+                "state UUID mismatch",
+                "A1: interrupted join with a different state UUID",
+            ),
+            (known_at(30), &first, nil, "cluster unknown", "the cluster has a nil state UUID"),
         ];
         check_all_rows(rows, |(status, member_state, primary, expected, case)| {
             assert_eq!(label(check_join(&status, member_state, &primary)), expected, "{case}");
         });
     }
+
     // Covers: G14, Q11
     #[test]
     fn abandon_requires_a_primary_component_with_a_donor() {
@@ -624,28 +661,28 @@ mod tests {
                 known_at(37),
                 PrimaryComponents::One(primary_component(100)),
                 "3 transactions that the cluster lacks (35 to",
-                "the one that is ahead",
+                "the member is ahead",
             ),
             (
                 known_at(30),
                 PrimaryComponents::One(primary_component(100)),
                 "nothing that the cluster lacks",
-                "one that is only behind",
+                "the member is only behind",
             ),
-            (PositionStatus::Empty, PrimaryComponents::One(primary_component(100)), "no data", "nothing to give up"),
+            (PositionStatus::Empty, PrimaryComponents::One(primary_component(100)), "no data", "nothing to abandon"),
             (
-                PositionStatus::unknown(UnknownPositionReason::Inconsistent, "voted out"),
+                PositionStatus::unknown(UnknownPositionReason::Inconsistent, "inconsistent"),
                 PrimaryComponents::One(primary_component(100)),
-                "cannot be told (voted out",
-                "voted out",
+                "an unknown amount of data (inconsistent",
+                "inconsistent",
             ),
-            (known_at(37), PrimaryComponents::None, "no primary component", "it may be all there is"),
-            (known_at(37), PrimaryComponents::One(starting), "none can give", "nobody is Synced"),
+            (known_at(37), PrimaryComponents::None, "no primary component", "the data may be the only copy"),
+            (known_at(37), PrimaryComponents::One(starting), "can be a donor yet", "no member is Synced"),
             (
                 known_at(37),
                 PrimaryComponents::Split(vec![primary_component(100), primary_component(9)]),
                 "more than one",
-                "two writers",
+                "split brain",
             ),
         ];
         check_all_rows(rows, |(status, components, expected, case)| {
@@ -659,7 +696,7 @@ mod tests {
         let actual = check_abandon(&uninspected, &PrimaryComponents::One(primary_component(100)));
         assert!(
             actual.is_err_and(|refusal| matches!(refusal, AbandonRefused::DatadirUninspected(_))),
-            "nobody has looked"
+            "the position was never recovered"
         );
     }
 

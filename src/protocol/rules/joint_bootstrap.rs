@@ -1,22 +1,26 @@
-//! Members that begin together, in one view.
+//! Joint bootstrap: several stopped members enter the first primary view together.
 //!
-//! Galera restores a saved view as soon as exactly its members have found each other, without anybody who begins alone.
-//! Whoever is furthest gives its state to those that are behind, and nobody else has a transfer. So all members with
-//! data are given such a view, in which none of them has ever been. Where one begins and the others join it, each has a
-//! transfer of its own, which takes more than twice as long (docs/measured.md).
+//! Galera's PC recovery forms a primary component as soon as exactly the members of a saved view have connected. The
+//! most advanced member then donates to those that are behind, and the rest need no state transfer. A joint bootstrap
+//! exploits this by giving every member with data the same synthetic `gvwstate.dat`. Bootstrapping one member and
+//! joining the others costs a state transfer each and takes more than twice as long (`docs/measured.md`).
 //!
-//! Nothing is decided by that. From where the cluster goes on is proven before, and who takes part had to be allowed to
-//! join that. Should one of them not come, no component forms at all, and they are stopped again. Should the furthest
-//! be lost before it gave its state, the others go on from nothing: Galera finds no node with complete state, and they
-//! begin anew (`spec/cluster/by_itself_spec.rb`).
+//! **Invariant:** a joint bootstrap makes no decision about data. The starting position is proven beforehand, and each
+//! participant must pass the join rule against it ([`super::startup::can_join_joint_bootstrap`]). If a participant does
+//! not connect, no component forms and all are stopped again. If the most advanced member is lost before it has
+//! donated, Galera finds no node with complete state, so the others do not become primary and recovery starts over
+//! (tested in `spec/cluster/auto_recovery_spec.rb`).
 //!
-//! Where a member that lives is promoted, the others wait inside its component, and need no such view.
+//! Promoting a running member with `pc.bootstrap` needs no synthetic view, because the others wait inside its
+//! component.
 
 use crate::types::member::ClusterTopology;
 use crate::types::observation::PeerStatus;
 
-/// Whether each arbitrator says that its garbd does not run: one that waits would be one too many in the view. It ends
-/// its garbd some seconds after the last member is gone, and starts none before there is a primary component.
+/// Returns true if every arbitrator reports that its `garbd` is stopped.
+///
+/// A running `garbd` would be an extra node and keep the synthetic view from becoming primary. An arbitrator stops
+/// `garbd` a few seconds after the last member goes down, and does not restart it until a primary component exists.
 pub fn all_arbitrators_stopped(cluster: &ClusterTopology, peers: &[PeerStatus]) -> bool {
     let polls = || peers.iter().filter_map(PeerStatus::observation).flat_map(|o| &o.arbitrators);
     let statuses = || polls().filter_map(|poll| poll.status.as_ref());
@@ -53,10 +57,10 @@ mod tests {
             Some(ArbitratorStatus { name, id: String::new(), component: None, group_name, detail: String::new() })
         };
         let rows = [
-            (status("arbitrator/0", None), true, "it has ended its garbd"),
-            (status("arbitrator/0", Some("galera")), false, "it waits in the group"),
-            (None, false, "it does not answer"),
-            (status("arbitrator/1", None), false, "another one answers"),
+            (status("arbitrator/0", None), true, "garbd is stopped"),
+            (status("arbitrator/0", Some("galera")), false, "garbd is waiting in the group"),
+            (None, false, "the arbitrator is unreachable"),
+            (status("arbitrator/1", None), false, "a different arbitrator answers"),
         ];
         check_all_rows(rows, |(answer, expected, case)| {
             let poll = ArbitratorPoll { name: "arbitrator/0".into(), status: answer, unreachable_reason: None };

@@ -1,9 +1,40 @@
-//! May this member leave now? The gate of a drain: it protects a primary component that clients use, and
-//! nothing else.
+//! The leave rule: decides whether BOSH may stop a member. Drain and `pre-stop` call [`check_leave`].
 //!
-//! A member that leaves gracefully takes its vote along, so the others stay primary, down to one. What it
-//! must not do is to leave while others are out for reasons of their own: the rest would be one failure
-//! away from an outage, or in one already, for Galera needs seconds to notice that a member died.
+//! # Invariants
+//!
+//! 1. **Quorum.** A member does not leave a primary component if that would put the remaining members at risk of losing
+//! quorum.
+//! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
+//!
+//! Neither applies if the whole deployment is being deleted, or if the cluster has only one member.
+//!
+//! # The rule
+//!
+//! Each peer is classified as serving, left (gracefully), joining, unhealthy or unreachable ([`PeerSummary`]). A member
+//! of the primary component may leave if no peer is joining or unhealthy, and either no peer is unreachable or
+//!
+//! ```text
+//! serving peers > unreachable peers + 1
+//! ```
+//!
+//! The `+ 1` is the leaving member, and is dropped if its instance is being deleted. The quorum check is skipped if the
+//! member is not in a primary component, in maintenance mode, and in a split brain, where one side has to be stopped.
+//!
+//! If the instance is being deleted, a member of the primary component also needs one serving peer. Outside a primary
+//! component, in maintenance mode and in a possible split brain, its data must instead pass the [join
+//! rule](super::join) against the members that stay, with no need for quarantine.
+//!
+//! # Why it is safe
+//!
+//! Galera removes the vote of a member that leaves gracefully, so the rest stay primary, down to a single member. Peers
+//! that left gracefully are therefore harmless, and the whole cluster can be stopped one member at a time. A failed
+//! peer is different: Galera takes seconds to notice a crash, so the remaining members could be one failure away from
+//! an outage, or already in one. The rule assumes that every unreachable peer has failed, and requires the serving
+//! peers to be a majority without them.
+//!
+//! For the last copy, a serving peer in the same primary component has received every commit of the leaving member. In
+//! the other cases that cannot be assumed, and the join rule answers exactly the question at hand: whether the cluster
+//! has all of this member's data.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -18,31 +49,29 @@ use crate::state::MemberState;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
-/// What the director is about to do beyond the stop, as BOSH tells `pre-stop`.
+/// The BOSH director's plans for the instance after the stop, as passed to `pre-stop`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LeaveIntent {
-    /// The deployment is being deleted: all members leave at once, and nobody is served any more.
+    /// The deployment is being deleted, so all members stop at once and there is nothing to protect.
     pub deployment_deleted: bool,
-    /// This instance is taken away for good: it is no longer one of those whose majority counts.
+    /// The instance and its disk are being deleted, so it no longer counts toward the cluster size.
     pub instance_deleted: bool,
 }
 
-/// Why a member may leave.
+/// Reason why a member may leave the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LeaveAllowed {
-    /// The deployment is being deleted.
     DeploymentDeleted,
-    /// It is in no primary component, so there is none to protect here.
+    /// The member is not in a primary component, so stopping it cannot cost quorum.
     NotPrimary,
-    /// A person works on the cluster, and answers for it.
+    /// Maintenance mode is on, so the operator is responsible for quorum.
     Maintenance,
-    /// There are two primary components, and one must be stopped: which, a person decides.
+    /// There are two primary components, and the operator must be able to stop one of them.
     SplitBrain,
-    /// There is no other member to leave behind.
     OnlyMember,
-    /// These serve on; none of the others is out for a reason of its own.
+    /// The listed members keep serving, and they are enough to keep quorum.
     PeersServing(Vec<String>),
-    /// All others have left in order, or are leaving: the whole cluster is being stopped.
+    /// All other members have left gracefully or are leaving, so the whole cluster is being stopped.
     LastMember,
 }
 
@@ -50,36 +79,33 @@ impl fmt::Display for LeaveAllowed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             LeaveAllowed::DeploymentDeleted => f.write_str("the deployment is being deleted"),
-            LeaveAllowed::NotPrimary => f.write_str("this member is in no primary component"),
-            LeaveAllowed::Maintenance => f.write_str("maintenance is on: whoever switched it on answers for the rest"),
+            LeaveAllowed::NotPrimary => f.write_str("this member is not in a primary component"),
+            LeaveAllowed::Maintenance => {
+                f.write_str("maintenance mode is on, so the operator is responsible for quorum")
+            }
             LeaveAllowed::SplitBrain => {
                 f.write_str("there are two primary components, and one of them must be stopped")
             }
             LeaveAllowed::OnlyMember => f.write_str("it is the only member"),
-            LeaveAllowed::PeersServing(members) => write!(f, "{} serve on", format_names(members)),
+            LeaveAllowed::PeersServing(members) => write!(f, "{} will keep serving", format_names(members)),
             LeaveAllowed::LastMember => {
-                f.write_str("all others have left in order: the whole cluster is being stopped")
+                f.write_str("all others have left gracefully: the whole cluster is being stopped")
             }
         }
     }
 }
 
-/// Why a member may not leave (yet).
+/// Reason why a member may not leave the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LeaveRefused {
-    /// The others could not do without it.
+    /// A peer is joining or unhealthy, or too many peers are unreachable.
     PeersNotReady(PeerSummary),
-    /// Its disk is taken away with it, and nobody who stays is known to have all that is on it.
-    OnlyCopy {
-        /// Where it stands.
-        position: PositionStatus,
-        /// Why the others are not known to have it.
-        reason: Box<OnlyCopyReason>,
-    },
+    /// The member's disk would be deleted, and no remaining member is known to have all of its data.
+    OnlyCopy { position: PositionStatus, reason: Box<OnlyCopyReason> },
 }
 
 impl LeaveRefused {
-    /// Whether it is only a matter of waiting for a state transfer.
+    /// Returns true if the refusal will clear once the peers' state transfers finish.
     pub fn is_transient(&self) -> bool {
         match self {
             LeaveRefused::PeersNotReady(others) => others.unhealthy.is_empty() && others.unreachable.is_empty(),
@@ -95,49 +121,46 @@ impl fmt::Display for LeaveRefused {
                 write!(f, "it would leave {} serving; {others}", others.serving.len())
             }
             LeaveRefused::OnlyCopy { position, reason } => {
-                write!(f, "its disk would be deleted, and what is on it ({position}) may be nowhere else: {reason}")
+                write!(f, "its disk would be deleted, and may hold the only copy of its data ({position}): {reason}")
             }
         }
     }
 }
 
-/// Why no other member is known to have what is on a disk.
+/// Reason why no remaining member is known to have the data of a member that is being deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OnlyCopyReason {
-    /// None of those that stay serves.
     NoPeerServing(PeerSummary),
-    /// None of those that stay is primary.
     NoPrimary,
-    /// There are two primary components.
     SplitBrain,
-    /// It would join the others with a copy of theirs, for nothing proves that they have all of it.
+    /// The member could join the remaining members, but only after quarantining data that they may lack.
     DataNotProvenInCluster(JoinAllowed),
-    /// It must not join the others.
+    /// The join rule would not let the member join the remaining members.
     JoinRefused(JoinRefused),
 }
 
 impl fmt::Display for OnlyCopyReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            OnlyCopyReason::NoPeerServing(others) => write!(f, "no member that stays serves ({others})"),
-            OnlyCopyReason::NoPrimary => f.write_str("no member that stays is primary"),
+            OnlyCopyReason::NoPeerServing(others) => write!(f, "no remaining member is serving ({others})"),
+            OnlyCopyReason::NoPrimary => f.write_str("no remaining member is primary"),
             OnlyCopyReason::SplitBrain => f.write_str("there are two primary components"),
-            OnlyCopyReason::DataNotProvenInCluster(because) => because.fmt(f),
+            OnlyCopyReason::DataNotProvenInCluster(reason) => reason.fmt(f),
             OnlyCopyReason::JoinRefused(refusal) => refusal.fmt(f),
         }
     }
 }
 
-/// Why a member that is seen does not serve.
+/// Reason why a reachable peer is not serving.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PeerUnhealthyReason {
-    /// What Galera calls its state, and whether it is in the primary component.
+    /// Holds `wsrep_local_state_comment`, and whether the peer is in the primary component.
     WsrepState(String, bool),
-    /// What its `galera-start` is at.
+    /// The peer reports no wsrep status. Holds its supervisor's status message.
     SupervisorActivity(String),
-    /// `mariadbd` does not answer, and `galera-start` does not run.
+    /// `mariadbd` is running but does not respond, and the supervisor is not running.
     Unresponsive,
-    /// Neither runs.
+    /// Neither `mariadbd` nor the supervisor is running.
     Down,
 }
 
@@ -147,32 +170,34 @@ impl fmt::Display for PeerUnhealthyReason {
             PeerUnhealthyReason::WsrepState(comment, true) => write!(f, "{comment}, in the primary component"),
             PeerUnhealthyReason::WsrepState(comment, false) => write!(f, "{comment}, without quorum"),
             PeerUnhealthyReason::SupervisorActivity(detail) => f.write_str(detail),
-            PeerUnhealthyReason::Unresponsive => f.write_str("mariadbd does not answer, and galera-start does not run"),
-            PeerUnhealthyReason::Down => f.write_str("neither mariadbd nor galera-start runs"),
+            PeerUnhealthyReason::Unresponsive => {
+                f.write_str("mariadbd is not responding, and galera-start is not running")
+            }
+            PeerUnhealthyReason::Down => f.write_str("neither mariadbd nor galera-start is running"),
         }
     }
 }
 
-/// How the other members are, as one member sees them.
+/// The names of a member's peers, grouped by how they count in the leave rule.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct PeerSummary {
-    /// They serve, in the primary component.
+    /// Peers that are Synced or Donor in the primary component and accept queries.
     pub serving: Vec<String>,
-    /// They left in order, or are leaving; or they serve, and are to be deleted; or they never were with this one.
+    /// Peers that left gracefully, are stopping, are about to be deleted, or never joined the cluster.
     pub left: Vec<String>,
-    /// They are receiving their state: this passes by itself.
+    /// Peers that are receiving a state transfer or catching up after one.
     pub joining: Vec<String>,
-    /// They are seen, and do not serve, each with its reason.
+    /// Peers whose agent responds but that are not serving, each with the reason.
     pub unhealthy: Vec<(String, PeerUnhealthyReason)>,
-    /// Nothing is known of them, each with what was met.
+    /// Peers whose agent could not be polled, each with the error.
     pub unreachable: Vec<(String, String)>,
 }
 
 impl PeerSummary {
-    /// How the others are, as this member sees them.
+    /// Classifies `others` from the point of view of the member `own`.
     pub fn from_peers(own: &Observation, others: &[PeerStatus]) -> PeerSummary {
         let mut summary = PeerSummary::default();
-        // A new instance that never came up has no part in this component: Galera does not count it.
+        // Galera does not count a new instance that never came up, so treat it as having left.
         let member_lists =
             others.iter().filter_map(PeerStatus::observation).chain([own]).map(|o| &o.member_state.last_known_members);
         let known: BTreeSet<&str> = member_lists.flatten().map(|member_id| &*member_id.instance_id).collect();
@@ -192,7 +217,7 @@ impl PeerSummary {
         summary
     }
 
-    /// Whether everybody serves who did not leave in order.
+    /// Returns true if every peer is either serving or has left gracefully.
     pub fn all_healthy(&self) -> bool {
         self.joining.is_empty() && self.unhealthy.is_empty() && self.unreachable.is_empty()
     }
@@ -202,7 +227,7 @@ impl fmt::Display for PeerSummary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
         for (members, label) in
-            [(&self.serving, "serving"), (&self.left, "left in order"), (&self.joining, "receiving state")]
+            [(&self.serving, "serving"), (&self.left, "left gracefully"), (&self.joining, "receiving state")]
         {
             if !members.is_empty() {
                 parts.push(format!("{label}: {}", format_names(members)));
@@ -211,7 +236,7 @@ impl fmt::Display for PeerSummary {
         let unhealthy: Vec<String> = self.unhealthy.iter().map(|(name, reason)| format!("{name}: {reason}")).collect();
         let unreachable: Vec<String> =
             self.unreachable.iter().map(|(name, reason)| format!("{name}: {reason}")).collect();
-        for (reasons, label) in [(unhealthy, "not well"), (unreachable, "not reachable")] {
+        for (reasons, label) in [(unhealthy, "unhealthy"), (unreachable, "not reachable")] {
             if !reasons.is_empty() {
                 parts.push(format!("{label}: {}", reasons.join("; ")));
             }
@@ -220,18 +245,17 @@ impl fmt::Display for PeerSummary {
     }
 }
 
-/// How another member counts.
+/// The [`PeerSummary`] group that a peer belongs to.
 enum PeerClass {
-    /// It serves, in the primary component.
     Serving,
-    /// It left in order, or is leaving, or never was there.
     Left,
     Joining,
     Unhealthy(PeerUnhealthyReason),
     Unreachable(String),
 }
 
-/// May this member leave now?
+/// Checks whether the member `own` may stop without endangering quorum or deleting the only copy of its data. The
+/// module documentation states the rule.
 pub fn check_leave(
     own: &Observation,
     others: &[PeerStatus],
@@ -244,7 +268,7 @@ pub fn check_leave(
         return Ok(LeaveAllowed::OnlyMember);
     }
     if !may_be_in_primary(own, others) {
-        // No primary component is here to protect; what is on the disk is, if that goes too.
+        // There is no quorum to protect, but the data still needs protection if the disk is being deleted.
         let refusal = if intent.instance_deleted { only_copy_refusal(own, others) } else { None };
         return refusal.map_or(Ok(LeaveAllowed::NotPrimary), Err);
     }
@@ -254,20 +278,23 @@ pub fn check_leave(
         Some(_) => Some(LeaveAllowed::Maintenance),
         None => matches!(components, PrimaryComponents::Split(_)).then_some(LeaveAllowed::SplitBrain),
     };
-    // Those that were cut off go on to report the view before for some seconds: that may be two components.
-    let may_be_split = matches!(&components, PrimaryComponents::One(p) if !p.forked_members.is_empty() || p.unrecorded_member.is_some());
+    // Partitioned members keep reporting the old view for a few seconds, so one apparent component may be two.
+    let may_be_split = matches!(
+        &components,
+        PrimaryComponents::One(p) if !p.forked_members.is_empty() || p.unrecorded_member.is_some()
+    );
     if intent.instance_deleted
         && (allowed.is_some() || may_be_split)
         && let Some(refusal) = only_copy_refusal(own, others)
     {
-        // The others need not be asked, but a disk that goes too takes along what nobody else is known to have.
+        // Even if the quorum check is skipped, the disk must not be deleted while it may hold the only copy.
         return Err(refusal);
     }
     if let Some(allowed) = allowed {
         return Ok(allowed);
     }
     let others = PeerSummary::from_peers(own, others);
-    // An unseen member may be gone: whoever stays must be the majority without it, and without this one.
+    // Assume that unreachable peers have failed: the serving peers must be a majority without them and this member.
     let missing = others.unreachable.len() + usize::from(!intent.instance_deleted);
     let majority = others.unreachable.is_empty() || others.serving.len() > missing;
     if !others.joining.is_empty() || !others.unhealthy.is_empty() || !majority {
@@ -280,9 +307,12 @@ pub fn check_leave(
     Ok(if others.serving.is_empty() { LeaveAllowed::LastMember } else { LeaveAllowed::PeersServing(others.serving) })
 }
 
-/// Whether a member with its state cuts itself off from its component before it ends. `only_state`: whether its log
-/// says that nobody else has one. What clients write may get into the log, so the `others` are asked too. Where the log
-/// does not reach back so far, it must be seen of each of them: one that does not answer may serve.
+/// Returns true if a member must cut itself off from its component before stopping, because only joiners would remain.
+/// After a graceful leave they would keep quorum without any data.
+///
+/// `peers_are_all_joiners` comes from the error log, and is `None` if the log does not go back far enough. Clients can
+/// inject text into that log, so `others` is called to confirm by polling the peers. Without the log, the state of
+/// every peer must be known, because an unresponsive peer may be serving.
 pub fn should_isolate_before_stop(
     peers_are_all_joiners: Option<bool>,
     others: impl FnOnce() -> Vec<PeerStatus>,
@@ -294,8 +324,7 @@ pub fn should_isolate_before_stop(
     (peers_are_all_joiners.is_some() || others.iter().all(is_serving_state_known)) && only_joiners_remain(&others)
 }
 
-/// Whether whoever stays behind has nothing of what this member has, given that Galera says so: no other member is seen
-/// with its state, and one is, or may be, still to receive it.
+/// Returns true if no peer is seen in the primary component with complete data, and at least one is or may be a joiner.
 fn only_joiners_remain(others: &[PeerStatus]) -> bool {
     let may_be_joining = |peer: &PeerStatus| match peer.observation() {
         None => true,
@@ -307,21 +336,22 @@ fn only_joiners_remain(others: &[PeerStatus]) -> bool {
     others.iter().any(may_be_joining) && !others.iter().any(is_primary_with_data)
 }
 
-/// Whether it is seen of this member whether it has its state.
+/// Returns true if the poll shows whether the peer is serving: it reports wsrep status, is stopped, or has SQL closed.
 fn is_serving_state_known(peer: &PeerStatus) -> bool {
     let is_known =
         |o: &Observation| o.wsrep.is_some() || o.process.is_none() || matches!(o.sql, SqlProbe::Closed { .. });
     peer.observation().is_some_and(is_known)
 }
 
-/// Whether this member is seen in a primary component, with its state.
+/// Returns true if the peer is reachable, is in a primary component and has complete data (is not a joiner).
 pub fn is_primary_with_data(peer: &PeerStatus) -> bool {
     peer.observation()
         .and_then(|o| o.wsrep.as_ref())
         .is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
 }
 
-/// What is lost with the disk of a member that is in no primary component, where it is not known that one has it.
+/// Applies the join rule against the members that stay, and returns a refusal unless they have all of this member's
+/// data.
 fn only_copy_refusal(own: &Observation, others: &[PeerStatus]) -> Option<LeaveRefused> {
     if own.position_status == PositionStatus::Empty || own.position_status.is_partial_sst() {
         return None;
@@ -340,8 +370,8 @@ fn only_copy_refusal(own: &Observation, others: &[PeerStatus]) -> Option<LeaveRe
     Some(LeaveRefused::OnlyCopy { position: own.position_status.clone(), reason: Box::new(reason) })
 }
 
-/// Whether this member is, or may be, part of a primary component. One that hangs, or has no connection
-/// left, is still counted by the others.
+/// Returns true if the member is, or may be, in a primary component. A server that hangs or has run out of connections
+/// reports no status but still has a vote.
 fn may_be_in_primary(own: &Observation, others: &[PeerStatus]) -> bool {
     match &own.wsrep {
         Some(wsrep) => wsrep.is_primary(),
@@ -356,14 +386,14 @@ fn may_be_in_primary(own: &Observation, others: &[PeerStatus]) -> bool {
     }
 }
 
-/// Whether there is any sign of a server there.
+/// Returns true if there is any sign that `mariadbd` may be running on the peer.
 fn has_sign_of_server(peer: &PeerStatus) -> bool {
     peer.sign_of_life().is_some() || peer.observation().is_some_and(|o| o.process.is_some() || o.wsrep.is_some())
 }
 
 fn classify_peer(peer: &PeerStatus, member_state: &MemberState) -> PeerClass {
     let Some(observation) = peer.observation() else {
-        // Whoever said that it leaves, and answers in whatever way by now, is up again, and not known to serve.
+        // A peer that announced its departure but shows a sign of life has restarted, and its state is unknown.
         let has_left =
             member_state.gracefully_departed_members.contains(&peer.member.name) && peer.sign_of_life().is_none();
         return if has_left {
@@ -384,7 +414,7 @@ fn classify_peer(peer: &PeerStatus, member_state: &MemberState) -> PeerClass {
         },
         Some(wsrep) => PeerClass::Unhealthy(unhealthy_wsrep_state(wsrep)),
         None if observation.process.as_ref().is_some_and(|p| p.has_sst_script) => PeerClass::Joining,
-        // Stopped in order, with its agent still up: by monit, or by BOSH a moment ago.
+        // Stopped gracefully while its agent still runs: by monit, or by BOSH a moment ago.
         None if observation.process.is_none() && supervisor.is_none() && observation.member_state.left_gracefully => {
             PeerClass::Left
         }
@@ -433,7 +463,7 @@ mod tests {
         let joining = || reachable(running(1, 9).with_phase(SupervisorPhase::Starting));
         let receiving = || reachable(primary_member(1, 9, &[0, 1, 2]).with_wsrep_state(NonPrimary, Joining));
         let cut_off = || reachable(primary_member(2, 9, &[2]).with_wsrep_state(NonPrimary, Initialized));
-        // Galera's word for one that was taken in again, and still asks for a donor.
+        // Galera reports Initialized for a member that has merged back and is still waiting for a donor.
         let rejoining = || reachable(primary_member(1, 9, &[0, 1, 2]).with_wsrep_state(Primary, Initialized));
         for (others, expected) in [
             (vec![joining(), unreachable_peer(2)], true),
@@ -443,7 +473,7 @@ mod tests {
             (vec![joining(), cut_off()], true),
             (vec![joining(), serving_peer(2)], false),
             (vec![joining(), reachable(primary_member(2, 9, &[0, 1, 2]).with_phase(SupervisorPhase::Stopping))], false),
-            // Galera says that they are there, and their agents are late.
+            // Galera reports the joiners, but their agents are slow to respond.
             (vec![unreachable_peer(1), unreachable_peer(2)], true),
             (vec![reachable(down_member(1, 9)), unreachable_peer(2)], true),
             (vec![reachable(down_member(1, 9)), reachable(down_member(2, 9))], false),
@@ -484,16 +514,22 @@ mod tests {
                 own(),
                 vec![serving_peer(1), serving_peer(2)],
                 UPDATE,
-                "yes: mysql/1, mysql/2 serve on",
+                "yes: mysql/1, mysql/2 will keep serving",
                 "a rolling update",
             ),
-            (own(), vec![serving_peer(1)], UPDATE, "yes: mysql/1 serve on", "two members: the other stays primary"),
+            (
+                own(),
+                vec![serving_peer(1)],
+                UPDATE,
+                "yes: mysql/1 will keep serving",
+                "two members: the other stays primary",
+            ),
             (own(), vec![], UPDATE, "yes: it is the only member", "a single node"),
             (
                 own(),
                 vec![in_state(1, Primary, Donor), serving_peer(2)],
                 UPDATE,
-                "yes: mysql/1, mysql/2 serve on",
+                "yes: mysql/1, mysql/2 will keep serving",
                 "a donor serves",
             ),
             (
@@ -501,44 +537,56 @@ mod tests {
                 vec![in_state(1, Primary, Joined), serving_peer(2)],
                 UPDATE,
                 "no: it would leave 1",
-                "one is catching up",
+                "a peer is catching up",
             ),
-            (own(), vec![in_state(1, Primary, Joining), serving_peer(2)], UPDATE, "no: it would leave 1", "one joins"),
+            (
+                own(),
+                vec![in_state(1, Primary, Joining), serving_peer(2)],
+                UPDATE,
+                "no: it would leave 1",
+                "a peer is joining",
+            ),
             (
                 own(),
                 vec![receiving.clone(), serving_peer(2)],
                 UPDATE,
                 "no: it would leave 1",
-                "a full copy, before SQL",
+                "a peer is receiving an SST with SQL still closed",
             ),
             (
                 own(),
                 vec![in_state(1, NonPrimary, Initialized), serving_peer(2)],
                 UPDATE,
                 "no: it would leave 1",
-                "one is cut off",
+                "a peer is partitioned",
             ),
-            (own(), vec![crashed(1), serving_peer(2)], UPDATE, "no: it would leave 1", "one crashed"),
-            (own(), vec![reachable(down_member(1, 9)), serving_peer(2)], UPDATE, "no: it would leave 1", "one waits"),
+            (own(), vec![crashed(1), serving_peer(2)], UPDATE, "no: it would leave 1", "a peer crashed"),
+            (
+                own(),
+                vec![reachable(down_member(1, 9)), serving_peer(2)],
+                UPDATE,
+                "no: it would leave 1",
+                "a peer is waiting to start",
+            ),
             (
                 own(),
                 vec![unreachable_peer(1), serving_peer(2)],
                 UPDATE,
                 "no: it would leave 1",
-                "one is not reachable: 1 of 3 would be left",
+                "a peer is unreachable: 1 of 3 would remain",
             ),
             (
                 own(),
                 vec![refusing_peer(1), serving_peer(2)],
                 UPDATE,
                 "no: it would leave 1",
-                "its VM is up, and why it is down is not known",
+                "a peer's VM is up, but the peer is down for an unknown reason",
             ),
             (
                 own(),
                 vec![unreachable_peer(1), serving_peer(2), serving_peer(3), serving_peer(4)],
                 UPDATE,
-                "yes: mysql/2, mysql/3, mysql/4 serve on",
+                "yes: mysql/2, mysql/3, mysql/4 will keep serving",
                 "3 of 5",
             ),
             (
@@ -553,28 +601,28 @@ mod tests {
                 vec![unreachable_peer(1), serving_peer(2), serving_peer(3)],
                 UPDATE,
                 "no: it would leave 2",
-                "2 of 4 is no majority",
+                "2 of 4 is not a majority",
             ),
             (
                 own(),
                 vec![unreachable_peer(1), serving_peer(2), serving_peer(3)],
                 SCALE_IN,
-                "yes: mysql/2, mysql/3 serve on",
+                "yes: mysql/2, mysql/3 will keep serving",
                 "2 of 3",
             ),
             (
                 with_last_members(&[0, 2, 3]),
                 vec![unreachable_peer(1), serving_peer(2), serving_peer(3)],
                 UPDATE,
-                "yes: mysql/2, mysql/3 serve on",
-                "a new instance that never came up: a deployment that failed is taken back",
+                "yes: mysql/2, mysql/3 will keep serving",
+                "rolling back a failed deploy whose new instance never came up",
             ),
             (
                 with_last_members(&[0, 2, 3]),
                 vec![reachable(empty_member(1)), serving_peer(2), serving_peer(3)],
                 UPDATE,
-                "yes: mysql/2, mysql/3 serve on",
-                "the same, where its agent answers",
+                "yes: mysql/2, mysql/3 will keep serving",
+                "the new instance never came up, but its agent responds",
             ),
             (
                 with_last_members(&[0, 2, 3]),
@@ -585,30 +633,36 @@ mod tests {
                 ],
                 UPDATE,
                 "no: it would leave 2",
-                "another one was with it",
+                "another peer has seen the new instance in the cluster",
             ),
             (
                 with_last_members(&[0, 1, 2, 3]),
                 vec![unreachable_peer(1), serving_peer(2), serving_peer(3)],
                 UPDATE,
                 "no: it would leave 2",
-                "it did",
+                "the new instance did come up",
             ),
-            (own(), vec![stopping(1), stopping(2)], UPDATE, "yes: all others have left in order", "all stop at once"),
-            (own(), vec![stopped_gracefully(1), serving_peer(2)], UPDATE, "yes: mysql/2 serve on", "stopped by monit"),
+            (own(), vec![stopping(1), stopping(2)], UPDATE, "yes: all others have left gracefully", "all stop at once"),
+            (
+                own(),
+                vec![stopped_gracefully(1), serving_peer(2)],
+                UPDATE,
+                "yes: mysql/2 will keep serving",
+                "stopped by monit",
+            ),
             (
                 with_departed(&["mysql/1"]),
                 vec![refusing_peer(1), serving_peer(2)],
                 UPDATE,
-                "yes: mysql/2 serve on",
-                "bosh stop, the second",
+                "yes: mysql/2 will keep serving",
+                "bosh stop, second member",
             ),
             (
                 with_departed(&["mysql/1", "mysql/2"]),
                 vec![unreachable_peer(1), unreachable_peer(2)],
                 UPDATE,
-                "yes: all others have left in order",
-                "bosh stop --hard, the last",
+                "yes: all others have left gracefully",
+                "bosh stop --hard, last member",
             ),
             (
                 with_departed(&["mysql/1"]),
@@ -617,33 +671,39 @@ mod tests {
                 "no: it would leave 0",
                 "one left, another is lost",
             ),
-            (own(), vec![stopping(1), serving_peer(2)], SCALE_IN, "yes: mysql/2 serve on", "3 to 1: two leave at once"),
+            (
+                own(),
+                vec![stopping(1), serving_peer(2)],
+                SCALE_IN,
+                "yes: mysql/2 will keep serving",
+                "3 to 1: two leave at once",
+            ),
             (
                 own(),
                 vec![unreachable_peer(1), crashed(2)],
                 DELETE_DEPLOYMENT,
                 "yes: the deployment is being deleted",
-                "with a sick member",
+                "with an unhealthy member",
             ),
             (
                 wedged_self.clone(),
                 vec![reachable(member_waiting_for_primary(1, 9, 3)), reachable(member_waiting_for_primary(2, 9, 3))],
                 UPDATE,
-                "yes: this member is in no primary",
-                "seed 000",
+                "yes: this member is not in a primary",
+                "all members wait for a primary component (seed 000)",
             ),
             (
                 wedged_self,
                 vec![serving_peer(1), unreachable_peer(2)],
                 UPDATE,
-                "yes: this member is in no primary",
-                "only it is wedged",
+                "yes: this member is not in a primary",
+                "only this member waits for a primary component",
             ),
             (
                 own().with_wsrep_state(NonPrimary, Initialized),
                 vec![unreachable_peer(1), unreachable_peer(2)],
                 UPDATE,
-                "yes: this member is in no primary",
+                "yes: this member is not in a primary",
                 "no quorum",
             ),
             (
@@ -657,29 +717,29 @@ mod tests {
                 own().in_maintenance(),
                 vec![unreachable_peer(1), serving_peer(2)],
                 UPDATE,
-                "yes: maintenance is on",
-                "a person answers for it (H1)",
+                "yes: maintenance mode is on",
+                "the operator is responsible (H1)",
             ),
             (
                 hung.clone(),
                 vec![serving_peer(1), serving_peer(2)],
                 UPDATE,
-                "yes: mysql/1, mysql/2 serve on",
-                "it hangs, and the rest is well",
+                "yes: mysql/1, mysql/2 will keep serving",
+                "this member hangs, and the peers are healthy",
             ),
             (
                 hung,
                 vec![serving_peer(1), unreachable_peer(2)],
                 UPDATE,
                 "no: it would leave 1",
-                "it hangs, and still has a vote",
+                "this member hangs but still has a vote",
             ),
             (
                 down_member(0, 9),
                 vec![serving_peer(1), unreachable_peer(2)],
                 UPDATE,
-                "yes: this member is in no primary",
-                "it waits",
+                "yes: this member is not in a primary",
+                "this member is waiting to start",
             ),
         ];
         check_all_rows(rows, |(own, others, intent, expected, case)| {
@@ -697,22 +757,25 @@ mod tests {
             (in_state(Primary, Synced), "serving: mysql/1"),
             (
                 in_state(Primary, Synced).with_wsrep(|w| w.ready = false),
-                "not well: mysql/1: Synced, in the primary component",
+                "unhealthy: mysql/1: Synced, in the primary component",
             ),
-            (in_state(NonPrimary, Synced), "not well: mysql/1: Synced, without quorum"),
-            (in_state(NonPrimary, Joined), "not well: mysql/1: Joined, without quorum"),
+            (in_state(NonPrimary, Synced), "unhealthy: mysql/1: Synced, without quorum"),
+            (in_state(NonPrimary, Joined), "unhealthy: mysql/1: Joined, without quorum"),
             (in_state(Primary, Joined), "receiving state: mysql/1"),
             (receiving, "receiving state: mysql/1"),
             (
                 running(1, 9).without_supervisor(),
-                "not well: mysql/1: mariadbd does not answer, and galera-start does not run",
+                "unhealthy: mysql/1: mariadbd is not responding, and galera-start is not running",
             ),
-            (down_member(1, 9).without_supervisor(), "not well: mysql/1: neither mariadbd nor galera-start runs"),
+            (
+                down_member(1, 9).without_supervisor(),
+                "unhealthy: mysql/1: neither mariadbd nor galera-start is running",
+            ),
             (
                 down_member(1, 9).without_supervisor().with(|o| o.member_state.left_gracefully = true),
-                "left in order: mysql/1",
+                "left gracefully: mysql/1",
             ),
-            (in_state(Primary, Synced).with(|o| o.being_deleted = true), "left in order: mysql/1"),
+            (in_state(Primary, Synced).with(|o| o.being_deleted = true), "left gracefully: mysql/1"),
         ] {
             assert_eq!(PeerSummary::from_peers(&own, &[reachable(other)]).to_string(), expected);
         }
@@ -725,36 +788,41 @@ mod tests {
         let being_deleted = |n| reachable(primary_member(n, 9, &[0, 1, 2]).with(|o| o.being_deleted = true));
         let split = vec![reachable(primary_member(1, 9, &[1])), reachable(primary_member(2, 9, &[2]))];
         let rows = [
-            (down_member(0, 9), remaining(), true, "the cluster has all of it"),
-            (down_member(0, 12), remaining(), false, "it has more"),
+            (down_member(0, 9), remaining(), true, "the cluster has all of its data"),
+            (down_member(0, 12), remaining(), false, "the member is ahead"),
             (
                 down_member(0, 9).with(|o| o.member_state = MemberState::default()),
                 remaining(),
                 false,
-                "it remembers nothing: that proves nothing",
+                "no epoch history, so nothing is proven",
             ),
             (
                 down_member(0, 9).with_unknown_position(UnknownPositionReason::NoPosition),
                 remaining(),
                 false,
-                "where it stands is not known",
+                "the position is unknown",
             ),
-            (empty_member(0), remaining(), true, "there is nothing"),
+            (empty_member(0), remaining(), true, "no data"),
             (
                 down_member(0, 9).with_unknown_position(UnknownPositionReason::SstInterrupted),
                 remaining(),
                 true,
-                "half of a copy",
+                "a partial SST",
             ),
-            (down_member(0, 9), vec![being_deleted(1), being_deleted(2)], false, "nobody stays who has it"),
-            (down_member(0, 9), vec![unreachable_peer(1), unreachable_peer(2)], false, "nobody is seen"),
+            (
+                down_member(0, 9),
+                vec![being_deleted(1), being_deleted(2)],
+                false,
+                "every member with the data is being deleted",
+            ),
+            (down_member(0, 9), vec![unreachable_peer(1), unreachable_peer(2)], false, "no peer is reachable"),
             (
                 empty_member(0),
                 vec![unreachable_peer(1), unreachable_peer(2)],
                 true,
-                "nobody need be seen where nothing is lost",
+                "an empty member needs no reachable peer",
             ),
-            (down_member(0, 9), split, false, "which side stays is not known"),
+            (down_member(0, 9), split, false, "split brain: the surviving side is unknown"),
         ];
         check_all_rows(rows, |(own, others, allowed, case)| {
             let actual = leave_verdict(&own, &others, SCALE_IN);
@@ -796,11 +864,11 @@ mod tests {
     #[test]
     fn serving_state_is_unknown_for_unresponsive_server() {
         let rows = [
-            (serving_peer(1), true, "Galera tells"),
-            (reachable(down_member(1, 9)), true, "nothing runs"),
+            (serving_peer(1), true, "wsrep status is available"),
+            (reachable(down_member(1, 9)), true, "mariadbd is stopped"),
             (reachable(running(1, 9)), true, "SQL is not open yet"),
-            (reachable(running(1, 9).with(|o| o.sql = SqlProbe::TimedOut)), false, "it hangs"),
-            (unreachable_peer(1), false, "it is not seen"),
+            (reachable(running(1, 9).with(|o| o.sql = SqlProbe::TimedOut)), false, "mariadbd hangs"),
+            (unreachable_peer(1), false, "the peer is unreachable"),
         ];
         check_all_rows(rows, |(peer, is_known, case)| assert_eq!(is_serving_state_known(&peer), is_known, "{case}"));
     }
@@ -813,7 +881,7 @@ mod tests {
         let rows = [
             (unreachable_peer(1), false, "it never came up"),
             (reachable(running(1, 9)), true, "it may be joining"),
-            (listens, true, "its group port answers"),
+            (listens, true, "its Galera port is open"),
         ];
         check_all_rows(rows, |(new, counts, case)| {
             assert_eq!(PeerSummary::from_peers(&own, &[new]).left.is_empty(), counts, "{case}")
@@ -824,14 +892,14 @@ mod tests {
     #[test]
     fn isolation_before_stop_depends_on_log_and_peers() {
         let rows = [
-            (Some(true), unreachable_peer(1), true, "the log says so"),
+            (Some(true), unreachable_peer(1), true, "the log shows only joiners"),
             (Some(true), reachable(primary_member(1, 9, &[0, 1])), false, "the log is wrong"),
-            (Some(false), unreachable_peer(1), false, "another one has its state"),
-            (None, unreachable_peer(1), false, "nothing tells"),
-            (None, reachable(running(1, 9)), true, "the other one is seen to join"),
+            (Some(false), unreachable_peer(1), false, "the log shows a peer with complete data"),
+            (None, unreachable_peer(1), false, "no log and no reachable peer"),
+            (None, reachable(running(1, 9)), true, "no log, but the peer is seen joining"),
         ];
-        check_all_rows(rows, |(log, other, first, case)| {
-            assert_eq!(should_isolate_before_stop(log, || vec![other]), first, "{case}")
+        check_all_rows(rows, |(log, other, expected, case)| {
+            assert_eq!(should_isolate_before_stop(log, || vec![other]), expected, "{case}")
         });
     }
 }

@@ -1,15 +1,18 @@
-//! May a session be ended because all members wait for its lock? Galera aborts any transaction that is in an applier's
-//! way, but waits for `LOCK TABLES` without end. An idle session has no commit under way, and its end changes no
-//! membership. Nothing else is as safe: `wsrep_desync` hangs behind the same lock, and a stop takes a vote away.
+//! Decides whether to kill an idle session whose table lock blocks the whole cluster.
+//!
+//! Galera aborts any transaction that blocks an applier, but waits indefinitely for `LOCK TABLES`. Killing the session
+//! is safe because an idle session has no commit in progress and cluster membership does not change. The alternatives
+//! are worse: `wsrep_desync` blocks on the same lock, and stopping the member removes a vote.
 
 use std::time::Duration;
 
 use crate::types::observation::Observation;
 
-/// For so long the member has applied nothing, and the session has done nothing.
+/// Minimum time that the member must have applied nothing, and the session been idle, before the session is killed.
 pub const IDLE_LOCK_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The session to end on this member, whose position has not moved for the time `stood`.
+/// Returns the ID of the idle session to kill, if its table lock has been blocking the cluster through flow control.
+/// `seqno_stalled_for` is the time since this member's seqno last advanced.
 pub fn lock_holder_to_kill(
     observation: &Observation,
     seqno_stalled_for: Duration,
@@ -43,13 +46,19 @@ mod tests {
                 .with(|o| o.write_stall = Some(stall))
         };
         let rows = [
-            (stuck(|_| ()), 60, false, Some(7), "all wait"),
-            (stuck(|_| ()), 59, false, None, "it is slow, and moves"),
-            (stuck(|_| ()), 60, true, None, "a person is at work"),
+            (stuck(|_| ()), 60, false, Some(7), "the whole cluster is blocked"),
+            (stuck(|_| ()), 59, false, None, "the member is slow but advancing"),
+            (stuck(|_| ()), 60, true, None, "maintenance mode"),
             (stuck(|s| s.stalled_secs = 59), 900, false, None, "the cluster was idle before"),
             (stuck(|s| s.idle_lock_session_id = None), 60, false, None, "no session is known"),
             (stuck(|s| s.running_statement = Some("ALTER".into())), 60, false, None, "a long DDL"),
-            (stuck(|_| ()).with_wsrep(|w| w.flow_control_requested = false), 60, false, None, "the others write on"),
+            (
+                stuck(|_| ()).with_wsrep(|w| w.flow_control_requested = false),
+                60,
+                false,
+                None,
+                "the other members can still write",
+            ),
             (
                 stuck(|_| ()).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor),
                 60,

@@ -1,3 +1,28 @@
+//! Decision rules: pure functions from member observations to a decision and its reason.
+//!
+//! No rule reads a clock, a file or the network. The supervisor, the agent, the errands, `galera-ctl` and the model
+//! checker all call the same functions. Throughout, `own` is the local member's observation, `others` holds a poll
+//! result for every other configured member (reachable or not), and `peers` is any list of poll results.
+//!
+//! Rules that protect committed data, in reading order:
+//!
+//! - [`position`]: position recovery, which determines a member's state UUID and seqno.
+//! - [`primary_component`]: groups observations into primary components.
+//! - [`join`]: whether a member can join without losing commits.
+//! - [`leave`]: whether a member can stop without endangering quorum or the only copy of some data.
+//! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
+//! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
+//! - [`startup`]: the start decision, which combines the join, PC recovery and bootstrap rules.
+//! - [`joint_bootstrap`], [`force_advice`], [`primary_origin`]: joint, forced and manual bootstraps.
+//! - [`donors`]: which members can donate a state transfer.
+//! - [`arbitrator`]: when `garbd` starts and stops.
+//!
+//! Rules for client traffic: [`health`], [`stall_damping`], [`switchover`], [`lock_holder_kill`].
+//!
+//! Checks around planned work: [`post_start`], [`rolling_precheck`], [`upgrade_check`].
+//!
+//! Monitoring: [`incident_detector`], [`schema_comparison`].
+
 pub mod arbitrator;
 pub mod bootstrap;
 pub mod donors;

@@ -1,8 +1,25 @@
-//! May the members restore their saved view together, without any bootstrap?
+//! Decides whether stopped members may restart from their saved view (`gvwstate.dat`) instead of being bootstrapped.
 //!
-//! Galera promotes a restored view only when exactly its members are there and all say the same, and
-//! waits without a time-out otherwise. So a member starts with its saved view only after it has seen
-//! that all members of that view are back and say the same.
+//! # Invariant
+//!
+//! PC recovery starts only if it can complete, and if the resulting primary component has every commit that an operator
+//! or an earlier refusal has not already excluded. It continues the current epoch.
+//!
+//! # The rule, and why it is safe
+//!
+//! Galera makes a saved view primary only when exactly its members have connected with the same view, and otherwise
+//! waits forever. So every member of the view must be reachable, have that view and a known position, and be ready to
+//! start.
+//!
+//! Galera does not check whether the view is out of date, so [`check_pc_recovery`] also requires that:
+//!
+//! - A majority of the configured members is reachable and has an epoch history, and the view's members are in the
+//!   latest epoch. This rules out a view that a later bootstrap superseded.
+//! - No member is fenced, has an unresolved bootstrap intent, or shows signs of life while unreachable. This rules out
+//!   a second primary component forming at the same time.
+//! - No reachable member is or was ahead of the view's members. Either every member's position is accounted for, or a
+//!   member of the view is known to have applied everything committed before the view.
+//! - No running non-primary member is behind the view's members, because Galera would continue from its position.
 
 use std::fmt;
 
@@ -18,73 +35,64 @@ use crate::types::epoch::{EpochHistory, ExtraCommits, ForkedHistory, merge_epoch
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
-/// What becomes of a saved view.
+/// The outcome of the PC recovery check for a stopped member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PcRecoveryDecision {
-    /// All its members are back and agree: start together.
+    /// All members of the saved view are back and agree, so they can start from it.
     Ready {
-        /// Their names.
         members: Vec<String>,
-        /// Whether Galera is given new names for them: nobody who lives, and may be yet to be heard, is in a view with
-        /// those.
+        /// True if the members get new gcomm UUIDs, so that a node that is still running and reconnects later shares no
+        /// view with them.
         use_new_uuids: bool,
     },
-    /// Not now.
     Blocked(PcRecoveryBlocked),
-    /// There is no saved view here.
     NoSavedView,
 }
 
-/// Why a saved view is not restored now.
+/// Reason why PC recovery cannot start now. A leading `String` field is the name of the member concerned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PcRecoveryBlocked {
-    /// Only so many of so many members are seen and remember the cluster's past, which is no majority.
+    /// The members that are reachable and have an epoch history (first field) are not a majority of all members (second
+    /// field).
     NoMajority(usize, usize),
-    /// This member is held, by this one.
+    /// A member is fenced. Holds its name and the fence's owner.
     Fenced(String, String),
-    /// This member is not seen, and may be alive; why.
+    /// A member is unreachable but may be running. Holds its name and the sign of life.
     MayBeAlive(String, String),
-    /// This member may have begun an incarnation that nobody knows of; why.
+    /// The named member may have started an epoch that no reachable member has recorded.
     MayHaveBootstrapped(String, MemberBlocker),
-    /// The view was made primary by hand, which nobody has recorded.
+    /// The saved view stems from a manual `pc.bootstrap` that has no epoch yet.
     UnrecordedManualPromotion,
-    /// Of its members only so many are back with it.
+    /// Not all members of the saved view are reachable and still have the view.
     MembersMissing {
-        /// How many it has.
         view_size: usize,
-        /// How many are back.
         present: usize,
-        /// Who is not seen.
         unreachable: Vec<String>,
     },
-    /// These claim the same place in it.
+    /// The listed members claim the same gcomm UUID in the saved view.
     DuplicateGcommUuid(Vec<String>),
-    /// This member has another saved view, or a newer one.
+    /// The named member has a different saved view. The flag is true if its view is newer.
     ViewMismatch(String, bool),
-    /// The members remember different incarnations.
+    /// The members have conflicting epoch histories.
     ForkedHistory,
-    /// A later incarnation is known than the one that this member was last in.
+    /// The named member was not part of the latest known epoch.
     NewerEpoch(String),
-    /// The supervisor of this member does not run.
     NoSupervisor(String),
-    /// The `mariadbd` of this member died at each start, so often in a row, and that of another one does not.
+    /// The named member crashed on this many consecutive starts, while some other member of the view did not.
     CrashLoop(String, u32),
-    /// This member does not start by itself; why.
     InMaintenance(String, ActiveMaintenance),
-    /// The position of this member is not known.
     PositionUnknown(String, PositionStatus),
-    /// This member is at something else; what.
+    /// A member's supervisor is not ready to start `mariadbd`. Holds the member's name and its status message.
     NotReady(String, String),
-    /// This member lives without quorum, and is behind a member of the view.
+    /// The named member is running without quorum and is behind a member of the saved view.
     LiveMemberBehind(String),
-    /// This member is ahead of all members of the view.
+    /// The named member is ahead of every member of the saved view.
     MemberAhead(String, PositionStatus),
-    /// This member had more than any member of the view has.
+    /// The named member once reached this position, which is ahead of every member of the saved view.
     MemberWasAhead(String, Position),
-    /// Not all members are seen with their data, and no member of the view is known to have applied all that came
-    /// before it.
+    /// Some member's position is unaccounted for, and no member of the saved view is known to have applied all commits
+    /// that preceded the view.
     NotAllReachable,
-    /// Its members have different histories.
     StateUuidMismatch,
 }
 
@@ -94,63 +102,67 @@ impl fmt::Display for PcRecoveryBlocked {
             PcRecoveryBlocked::NoMajority(reachable, total) => {
                 write!(
                     f,
-                    "{reachable} of {total} members are reachable and remember the cluster's past, which is no majority"
+                    "only {reachable} of {total} members are reachable and have an epoch history, which is not a \
+                     majority"
                 )
             }
-            PcRecoveryBlocked::Fenced(name, owner) => write!(f, "{name} is held by {owner}"),
+            PcRecoveryBlocked::Fenced(name, owner) => write!(f, "{name} is fenced by {owner}"),
             PcRecoveryBlocked::MayBeAlive(name, reason) => write!(f, "{name} may be alive: {reason}"),
             PcRecoveryBlocked::MayHaveBootstrapped(name, reason) => write!(f, "{name}: {reason}"),
             PcRecoveryBlocked::UnrecordedManualPromotion => {
-                f.write_str("the saved view was made primary by hand, and nobody has recorded that")
+                f.write_str("the saved view was made primary manually, and no epoch was recorded for it")
             }
             PcRecoveryBlocked::MembersMissing { view_size, present, unreachable } => {
-                write!(f, "the saved view has {view_size} members, and {present} of them are back with it")?;
+                write!(
+                    f,
+                    "the saved view has {view_size} members, but only {present} of them are back with that view"
+                )?;
                 match unreachable.as_slice() {
                     [] => Ok(()),
-                    unseen => write!(f, "; not reachable: {}", format_names(unseen)),
+                    names => write!(f, "; not reachable: {}", format_names(names)),
                 }
             }
             PcRecoveryBlocked::DuplicateGcommUuid(members) => {
-                write!(f, "{} claim the same place in the saved view", format_names(members))
+                write!(f, "{} claim the same UUID in the saved view", format_names(members))
             }
             PcRecoveryBlocked::ViewMismatch(name, newer) => {
-                let which = if *newer { "a newer" } else { "another" };
-                write!(f, "{name} has {which} saved view than this member's")
+                let which = if *newer { "a newer" } else { "a different" };
+                write!(f, "{name} has {which} saved view than this member")
             }
-            PcRecoveryBlocked::ForkedHistory => f.write_str("the members remember different incarnations"),
+            PcRecoveryBlocked::ForkedHistory => f.write_str("the members have conflicting epoch histories"),
             PcRecoveryBlocked::NewerEpoch(name) => {
-                write!(f, "a later incarnation of the cluster is known than the one that {name} was last in")
+                write!(f, "{name} was not part of the cluster's latest epoch")
             }
-            PcRecoveryBlocked::NoSupervisor(name) => write!(f, "galera-start does not run on {name}"),
+            PcRecoveryBlocked::NoSupervisor(name) => write!(f, "galera-start is not running on {name}"),
             PcRecoveryBlocked::CrashLoop(name, times) => {
-                write!(f, "mariadbd of {name} died at each of its last {times} starts")
+                write!(f, "mariadbd on {name} crashed on each of its last {times} starts")
             }
             PcRecoveryBlocked::InMaintenance(name, reason) => {
                 write!(f, "{name} does not start automatically: {reason}")
             }
             PcRecoveryBlocked::PositionUnknown(name, position) => write!(f, "the position of {name} is {position}"),
             PcRecoveryBlocked::LiveMemberBehind(name) => {
-                write!(f, "{name} lives without quorum, and is behind: Galera would go on from what it has")
+                write!(f, "{name} is running without quorum and is behind: Galera would continue from its position")
             }
             PcRecoveryBlocked::NotReady(name, detail) => write!(f, "{name} is not ready: {detail}"),
             PcRecoveryBlocked::MemberAhead(name, position) => {
                 write!(f, "{name} at {position} is ahead of all members of the saved view")
             }
             PcRecoveryBlocked::MemberWasAhead(name, position) => {
-                write!(f, "{name} had {position}, and no member of the saved view has that much")
+                write!(f, "{name} once reached {position}, which is ahead of all members of the saved view")
             }
             PcRecoveryBlocked::NotAllReachable => f.write_str(
                 "not all members are reachable with their data, and no member of the saved view is known to have \
-                 applied all that came before it",
+                 applied all earlier commits",
             ),
             PcRecoveryBlocked::StateUuidMismatch => {
-                f.write_str("the members of the saved view have different histories")
+                f.write_str("the members of the saved view have different state UUIDs")
             }
         }
     }
 }
 
-/// Decides for the member `own`, given what it sees of the others.
+/// Decides whether the member `own` may start from its saved view. The module documentation lists the conditions.
 pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecoveryDecision {
     let Some(view) = own.disk.saved_view.content() else {
         return PcRecoveryDecision::NoSavedView;
@@ -158,15 +170,15 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     let observations: Vec<&Observation> = others.iter().filter_map(PeerStatus::observation).chain([own]).collect();
     let saved = |o: &&Observation| o.disk.saved_view.content().cloned();
 
-    // A view of a minority may have been left behind by a bootstrap that was forced where nobody of us looks. A member
-    // that remembers nothing would not know of that one.
+    // Unreachable members may have been force-bootstrapped since this view. Only a majority is likely to include a
+    // witness of that, and a member without an epoch history is no witness.
     let expected = others.len() + 1;
     let with_epochs = observations.iter().filter(|o| o.member_state.has_reliable_epoch_history()).count();
     if 2 * with_epochs <= expected {
         return PcRecoveryDecision::Blocked(PcRecoveryBlocked::NoMajority(with_epochs, expected));
     }
-    // An order that holds members may be about to begin from one of them: a member that was left out of it for missing,
-    // and comes back at this moment, must not go on by itself beside.
+    // A fence means that a bootstrap may be imminent. A member that was excluded as missing and returns just now must
+    // not form a second primary component.
     if let Some((name, fence)) =
         observations.iter().find_map(|o| Some((&o.member.name, o.supervisor.status()?.fence.as_ref()?)))
     {
@@ -198,10 +210,10 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
         let other_view = saved(o).filter(|v| !v.is_same_view(view))?;
         Some((&o.member.name, other_view))
     }) {
-        // Numbers of one group only grow; whether it is one group, the numbers alone do not tell.
+        // View sequence numbers grow within one group, but they do not show whether two views belong to the same group.
         return PcRecoveryDecision::Blocked(PcRecoveryBlocked::ViewMismatch(name.clone(), other_view.seq > view.seq));
     }
-    // A view from before a bootstrap that its members did not take part in must not become primary again.
+    // A view that predates a bootstrap without its members must not become primary again.
     let epochs = match merge_epoch_histories(observations.iter().map(|o| &o.member_state.epoch_history)) {
         Ok(epochs) => epochs,
         Err(ForkedHistory) => return PcRecoveryDecision::Blocked(PcRecoveryBlocked::ForkedHistory),
@@ -213,7 +225,7 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     if let Some(reason) = view_members.iter().find_map(|o| member_blocker(o, &maintenance)) {
         return PcRecoveryDecision::Blocked(reason);
     }
-    // Where all of them do, nothing is better than to try it again.
+    // If every member of the view is in a crash loop, there is no better option than to retry.
     let crashing = view_members.iter().find(|o| o.process.is_none() && o.crashes.is_crash_loop());
     if let Some(member) = crashing.filter(|_| view_members.iter().any(|o| !o.crashes.is_crash_loop())) {
         return PcRecoveryDecision::Blocked(PcRecoveryBlocked::CrashLoop(
@@ -223,8 +235,8 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     }
     let members: Vec<(&str, &str)> =
         others.iter().map(|v| (&*v.member.name, &*v.member.id)).chain([(&*own.member.name, &*own.member.id)]).collect();
-    let vanished = find_unaccounted_members(&observations, &members);
-    if let Some(reason) = newer_data_blocker(&view_members, view, &observations, expected, &vanished, &epochs) {
+    let unaccounted = find_unaccounted_members(&observations, &members);
+    if let Some(reason) = newer_data_blocker(&view_members, view, &observations, expected, &unaccounted, &epochs) {
         return PcRecoveryDecision::Blocked(reason);
     }
     if let Some(behind) = find_live_member_behind(&view_members, &observations) {
@@ -234,30 +246,30 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     if ComparablePositions::try_from_entries(positions).is_err() {
         return PcRecoveryDecision::Blocked(PcRecoveryBlocked::StateUuidMismatch);
     }
-    // A member may live that is heard only later. Under the old names Galera lets it in, and goes on from what that one
-    // has. Galera also takes the word of an arbitrator for where the group stood. So they get new names. They keep the
-    // old ones where one is seen that lives and is not behind. It is in the group under its old name, and Galera
-    // believes whoever has the newest view (seen with four, of which one had been cut off).
+    // A running node may reconnect later. Under the old gcomm UUIDs Galera would merge it and continue from its
+    // position, even if it is an arbitrator, so the members get new UUIDs. They keep the old ones if a running member
+    // is reachable (and, as checked above, not behind): it is in the group under its old UUID, and Galera trusts the
+    // node with the newest view. Observed with four members, one of which had been partitioned.
     let arbitrators = observations.iter().any(|o| !o.arbitrators.is_empty());
-    let others_may_come = view_members.len() < expected || !vanished.is_empty() || arbitrators;
+    let others_may_come = view_members.len() < expected || !unaccounted.is_empty() || arbitrators;
     PcRecoveryDecision::Ready {
         members: view_members.iter().map(|o| o.member.name.clone()).collect(),
         use_new_uuids: others_may_come && !observations.iter().any(|o| o.is_server_live()),
     }
 }
 
-/// Why the member `own`, which waits in Galera for the members of its saved view, waits in vain: Galera itself would
-/// wait for ever.
+/// Returns the reason to abort a PC recovery that `own` has started but that cannot complete safely. Galera itself
+/// would wait forever for the members of the saved view.
 pub fn pc_recovery_abort_reason(own: &Observation, others: &[PeerStatus]) -> Option<PcRecoveryBlocked> {
     let view = own.disk.saved_view.content()?;
     let observations = || others.iter().filter_map(PeerStatus::observation);
-    // Whoever gives a saved view up sets it aside, and still knows that it was in it.
+    // A member that aborted PC recovery moved its gvwstate.dat away, but its member state still records the view.
     let abandoned_view = |o: &Observation| {
         let was_in_view =
             o.member_state.last_primary_view.as_ref().is_some_and(|last| view.contains_member(last.my_uuid));
         was_in_view && o.disk.saved_view.content().is_none() && o.process.is_none()
     };
-    // Where its SQL is slow to answer, it is not known how far it is by now.
+    // The current position of a running member is unknown while its SQL probe is slow.
     let reports_wsrep = |name: &str| observations().any(|o| o.member.name == name && o.wsrep.is_some());
     match check_pc_recovery(own, others) {
         PcRecoveryDecision::Blocked(PcRecoveryBlocked::LiveMemberBehind(name)) if reports_wsrep(&name) => {
@@ -273,7 +285,7 @@ pub fn pc_recovery_abort_reason(own: &Observation, others: &[PeerStatus]) -> Opt
     }
 }
 
-/// The members of these that can restore a saved view together, if any can.
+/// Returns the names of the members that can start PC recovery together, or `None` if no saved view qualifies.
 pub fn pc_recovery_members(peers: &[PeerStatus]) -> Option<Vec<String>> {
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
     let with_view = peers.iter().filter_map(PeerStatus::observation).filter(|o| o.disk.saved_view.content().is_some());
@@ -286,7 +298,7 @@ pub fn pc_recovery_members(peers: &[PeerStatus]) -> Option<Vec<String>> {
     })
 }
 
-/// Why a member of the view cannot take part in a restore now.
+/// Returns the reason why a member of the saved view cannot take part in PC recovery now, if any.
 fn member_blocker(view_member: &Observation, maintenance: &ClusterMaintenance) -> Option<PcRecoveryBlocked> {
     let name = || view_member.member.name.clone();
     let Some(supervisor) = view_member.supervisor.status() else {
@@ -309,9 +321,10 @@ fn member_blocker(view_member: &Observation, maintenance: &ClusterMaintenance) -
     }
 }
 
-/// One that lives, and was primary before: Galera lets it in with those that restore their view, and goes on from what
-/// *it* has ("re-merge"). Whoever has more aborts then ("Reversing history"), and what was acknowledged there is lost
-/// to the cluster.
+/// Finds a running member that is behind the members of the saved view.
+///
+/// Galera would merge such a formerly primary member with them ("re-merge") and continue from *its* position. Members
+/// that are ahead then abort ("Reversing history"), and the cluster loses their acknowledged commits.
 fn find_live_member_behind<'a>(
     view_members: &[&Observation],
     observations: &[&'a Observation],
@@ -323,19 +336,20 @@ fn find_live_member_behind<'a>(
         .copied()
 }
 
-/// Whoever was not in the view may have more than all its members: Galera would not ask.
+/// Checks whether a member outside the saved view has, or may have, commits that the view's members lack. Galera does
+/// not check this.
 fn newer_data_blocker(
     view_members: &[&Observation],
     view: &SavedView,
     observations: &[&Observation],
     expected: usize,
-    vanished: &[(String, MemberBlocker)],
+    unaccounted: &[(String, MemberBlocker)],
     epochs: &EpochHistory,
 ) -> Option<PcRecoveryBlocked> {
     let positions = || view_members.iter().filter_map(|o| o.position_status.position());
     let highest = positions().max_by_key(|p| p.seqno())?;
-    // Not those that went on separately from an earlier incarnation: a person left them out, or they were refused, and
-    // keep what they have. Of a beginning that nobody chose over them, they are ahead.
+    // Ignore a member that diverged in an earlier epoch if an operator excluded it or its join was refused: it keeps
+    // its data. Without such a decision it still counts as ahead.
     let is_excluded = |o: &Observation| {
         let newer_epochs = epochs.epochs().iter().rev().take_while(|i| Some(i.id) != o.member_state.own_epoch_id);
         o.member_state.diverged || newer_epochs.into_iter().any(|i| i.excludes(&o.member.name))
@@ -357,13 +371,13 @@ fn newer_data_blocker(
     if was_ahead.is_some() {
         return was_ahead;
     }
-    // Known is where it stands, or that nothing is left of what it had.
+    // A member is accounted for if its position is bounded, or an interrupted SST has overwritten its data.
     let known_count = observations
         .iter()
         .filter(|o| o.position_status.upper_bound().is_some() || o.position_status.is_partial_sst())
         .count();
     let all_known =
-        (known_count == expected && vanished.is_empty()) || view_members.iter().any(|o| o.is_caught_up_with(view));
+        (known_count == expected && unaccounted.is_empty()) || view_members.iter().any(|o| o.is_caught_up_with(view));
     (!all_known).then_some(PcRecoveryBlocked::NotAllReachable)
 }
 
@@ -394,7 +408,7 @@ mod tests {
     fn label(decision: PcRecoveryDecision) -> String {
         match decision {
             PcRecoveryDecision::Ready { members, use_new_uuids } => {
-                members.join("+") + if use_new_uuids { " renamed" } else { " by name" }
+                members.join("+") + if use_new_uuids { " with new UUIDs" } else { " with old UUIDs" }
             }
             PcRecoveryDecision::Blocked(reason) => reason.to_string(),
             PcRecoveryDecision::NoSavedView => "no view".into(),
@@ -432,62 +446,62 @@ mod tests {
             (
                 all(0),
                 vec![reachable(all(1)), reachable(all(2))],
-                "mysql/0+mysql/1+mysql/2 by name",
+                "mysql/0+mysql/1+mysql/2 with old UUIDs",
                 "all are back and agree",
             ),
             (
                 all(0),
                 vec![reachable(all(1).with(|o| o.arbitrators.push(arbitrator()))), reachable(all(2))],
-                "mysql/0+mysql/1+mysql/2 renamed",
-                "an arbitrator may have been cut off, and come back",
+                "mysql/0+mysql/1+mysql/2 with new UUIDs",
+                "an arbitrator may have been partitioned and may reconnect",
             ),
             (
                 all(0),
                 vec![reachable(running(1, 9).with_saved_view(saved_view(1, 6, &[0, 1, 2]))), reachable(all(2))],
                 "mysql/0+mysql/1+mysql/2",
-                "one was quicker",
+                "one member has already started",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1)), reachable(all(2))],
-                "mysql/0+mysql/1 renamed",
-                "seed 000: the two of the newest view",
+                "mysql/0+mysql/1 with new UUIDs",
+                "seed 000: the two members of the newest view",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1)), reachable(without_quorum(8))],
-                "mysql/2 lives without quorum, and is behind",
-                "T2: Galera would go on from what the third has",
+                "mysql/2 is running without quorum and is behind",
+                "T2: Galera would continue from the third member's position",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1)), reachable(without_quorum(9))],
-                "mysql/0+mysql/1 by name",
-                "it has the same",
+                "mysql/0+mysql/1 with old UUIDs",
+                "the running member has the same position",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1).caught_up_with_view()), reachable(inconsistent())],
                 "mysql/0+mysql/1",
-                "whoever was voted out is in no group",
+                "an inconsistent member is in no group",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1).caught_up_with_view()), unreachable_peer(2)],
-                "mysql/0+mysql/1 renamed",
-                "whoever was not in the view is not needed, and may be heard late",
+                "mysql/0+mysql/1 with new UUIDs",
+                "a member outside the view is not needed, but may reconnect later",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1)), unreachable_peer(2)],
                 "not all members are reachable with",
-                "the third may have committed what they had only in memory when all lost power",
+                "the third member may have commits that the others lost in the power failure",
             ),
             (
                 pair(0),
                 vec![reachable(pair(1).caught_up_with_view()), reachable(down_member(2, 10))],
                 "mysql/2 at",
-                "the third has committed more than they wrote down",
+                "the third member is ahead of the view's members",
             ),
             (
                 pair(0).with_member_state(later()),
@@ -496,49 +510,49 @@ mod tests {
                     reachable(diverged().with(|o| o.member_state.diverged = true)),
                 ],
                 "mysql/0+mysql/1",
-                "what went on separately, and is refused, counts for nothing",
+                "a diverged member whose join was refused is ignored",
             ),
             (
                 pair(0).with_member_state(forced()),
                 vec![reachable(pair(1).with_member_state(forced()).caught_up_with_view()), reachable(diverged())],
                 "mysql/0+mysql/1",
-                "a person left the third out",
+                "an operator excluded the third member",
             ),
             (
                 pair(0).with_member_state(later()),
                 vec![reachable(pair(1).with_member_state(later()).caught_up_with_view()), reachable(diverged())],
                 "mysql/2 at",
-                "nobody chose that beginning over what the third has",
+                "the third member diverged but was never excluded",
             ),
             (
                 all(2),
                 vec![reachable(pair(0)), reachable(pair(1))],
                 "mysql/0 has a newer saved view",
-                "seed 000: the stale one",
+                "seed 000: this member's view is stale",
             ),
             (
                 all(0),
                 vec![reachable(all(1)), unreachable_peer(2)],
                 "not reachable: mysql/2",
-                "one of the view is missing",
+                "a member of the view is missing",
             ),
             (
                 all(0),
                 vec![reachable(all(1)), reachable(down_member(2, 9))],
                 "2 of them are back",
-                "one has lost its view",
+                "one member has lost its saved view",
             ),
             (
                 all(0).caught_up_with_view(),
                 vec![reachable(all(1)), reachable(without_quorum(9))],
-                "mysql/0+mysql/1+mysql/2 by name",
-                "the third has lived on, and nobody else is there",
+                "mysql/0+mysql/1+mysql/2 with old UUIDs",
+                "the third member kept running, and there are no others",
             ),
             (
                 all(0).caught_up_with_view(),
                 vec![reachable(all(1)), reachable(without_quorum(9)), unreachable_peer(3)],
-                "mysql/0+mysql/1+mysql/2 by name",
-                "the fourth was cut off before, and Galera believes the third",
+                "mysql/0+mysql/1+mysql/2 with old UUIDs",
+                "the fourth member was partitioned earlier, and Galera trusts the third",
             ),
             (
                 all(0),
@@ -555,38 +569,38 @@ mod tests {
                 pair(0),
                 vec![reachable(pair(1).caught_up_with_view()), unreachable_peer(2), unreachable_peer(3)],
                 "2 of 4 members are reachable",
-                "half of them are none",
+                "half is not a majority",
             ),
-            (all(0), vec![reachable(all(1).fenced()), reachable(all(2))], "mysql/1 is held", "one is held"),
+            (all(0), vec![reachable(all(1).fenced()), reachable(all(2))], "mysql/1 is fenced", "one member is fenced"),
             (
                 all(0),
                 vec![reachable(crashing(all(1))), reachable(all(2))],
-                "mysql/1 died at each",
+                "mysql/1 crashed on each",
                 "the others would wait for it",
             ),
             (
                 crashing(all(0)),
                 vec![reachable(crashing(all(1))), reachable(crashing(all(2)))],
                 "mysql/0+mysql/1+mysql/2",
-                "nobody is better off",
+                "all members are in a crash loop",
             ),
             (
                 all(0),
                 vec![reachable(all(1).with_unknown_position(UnknownPositionReason::NoPosition)), reachable(all(2))],
                 "the position of mysql/1",
-                "a crash in a DDL: nil history",
+                "crash during DDL: nil state UUID",
             ),
             (
                 all(0),
                 vec![reachable(all(1).with_state_uuid(5)), reachable(all(2))],
-                "different histories",
-                "another history",
+                "different state UUIDs",
+                "one member has another state UUID",
             ),
             (
                 all(0).with_saved_view(FileState::Corrupt("empty".into())),
                 vec![reachable(all(1)), reachable(all(2))],
                 "no view",
-                "an empty file is no view",
+                "an empty file is not a saved view",
             ),
             (
                 down_member(0, 9).with_saved_view(saved_view(0, 4, &[0, 1])),
@@ -594,8 +608,8 @@ mod tests {
                     reachable(down_member(1, 9).with_saved_view(saved_view(1, 4, &[0, 1]))),
                     reachable(down_member(2, 9).with_member_state(later())),
                 ],
-                "a later incarnation",
-                "somebody was bootstrapped without them meanwhile",
+                "latest epoch",
+                "another member has since been bootstrapped without them",
             ),
             (
                 down_member(0, 9).with_saved_view(saved_view(0, 4, &[0, 1])),
@@ -604,13 +618,13 @@ mod tests {
                     reachable(down_member(2, 9).with_saved_view(saved_view(2, 9, &[0, 1, 2]))),
                 ],
                 "mysql/0+mysql/1",
-                "a higher number of a group before this one",
+                "a higher view number from an earlier group",
             ),
             (
                 down_member(0, 9).with_saved_view(saved_view(0, 8, &[0])),
                 vec![unreachable_peer(1), unreachable_peer(2)],
-                "no majority",
-                "alone, and nobody is seen",
+                "not a majority",
+                "single-member view, and no peer is reachable",
             ),
         ];
         check_all_rows(rows, |(own, others, expected, case)| {
@@ -642,14 +656,14 @@ mod tests {
             )
         };
         let rows = [
-            (vec![reachable(pair(1)), unreachable_peer(2)], false, "the other one waits, too"),
+            (vec![reachable(pair(1)), unreachable_peer(2)], false, "the other member is waiting too"),
             (
                 vec![
                     reachable(down_member(1, 9).with_saved_view(saved_view(1, 7, &[0, 1]))),
                     reachable(down_member(2, 8)),
                 ],
                 false,
-                "it is about to start",
+                "the other member is about to start",
             ),
             (
                 vec![
@@ -661,28 +675,36 @@ mod tests {
                     reachable(down_member(2, 8)),
                 ],
                 true,
-                "it dies at each start",
+                "the other member is in a crash loop",
             ),
-            (vec![reachable(pair(1)), reachable(live_member(8))], true, "one lives that is behind"),
+            (vec![reachable(pair(1)), reachable(live_member(8))], true, "a running member is behind"),
             (
                 vec![reachable(pair(1)), reachable(live_member(8).with(|o| o.wsrep = None))],
                 false,
-                "its SQL is slow, and it is not known how far it is",
+                "the running member's SQL is slow, so its position is unknown",
             ),
-            (vec![abandoned_view(), reachable(live_member(8))], true, "the other one has given it up for that"),
-            (vec![abandoned_view(), unreachable_peer(2)], true, "whoever is not in the view may be anywhere"),
+            (
+                vec![abandoned_view(), reachable(live_member(8))],
+                true,
+                "the other member aborted because a running member is behind",
+            ),
+            (
+                vec![abandoned_view(), unreachable_peer(2)],
+                true,
+                "the other member aborted, and the third is unreachable",
+            ),
             (
                 vec![reachable(down_member(1, 9)), reachable(down_member(2, 8))],
                 false,
-                "it may have been in another view",
+                "the other member may have been in a different view",
             ),
-            (vec![reachable(running(1, 9)), reachable(live_member(9))], false, "Galera writes the file anew"),
+            (vec![reachable(running(1, 9)), reachable(live_member(9))], false, "Galera is rewriting the file"),
             (
                 vec![reachable(with_new_uuids(1)), reachable(live_member(9))],
                 false,
-                "it was quicker, and is in the new view",
+                "the other member is already in the new view",
             ),
-            (vec![unreachable_peer(1), reachable(down_member(2, 8))], false, "nobody knows what the other one does"),
+            (vec![unreachable_peer(1), reachable(down_member(2, 8))], false, "the other member is unreachable"),
         ];
         check_all_rows(rows, |(others, expected, case)| {
             let actual = pc_recovery_abort_reason(&pair(0), &others);

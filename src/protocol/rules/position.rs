@@ -1,4 +1,41 @@
-//! Where a member stands, and how that is known.
+//! Position recovery: determines a member's position (state UUID and seqno) and how far it can be trusted.
+//!
+//! # Invariant
+//!
+//! A stopped member's position is reported as [`PositionStatus::Known`] only if its data directory is intact and holds
+//! exactly the commits up to that position. Doubtful data is reported as [`PositionStatus::Unknown`], with an upper
+//! bound if one can be established, and never as empty.
+//!
+//! The other rules depend on this. Overstating a position could bootstrap a member that lacks commits, and understating
+//! it could let a join discard some. An upper bound is enough to join (after quarantine), but bootstrapping from it
+//! takes an operator.
+//!
+//! # Procedure
+//!
+//! [`determine_offline_position`] handles a stopped member in two steps:
+//!
+//! 1. [`position_from_files`] answers directly for an empty or unreadable data directory, an interrupted SST, or a
+//! confirmed clean shutdown. Otherwise it asks for `--wsrep-recover` and notes any [`DataSuspicion`].
+//! 2. [`position_after_recovery`] checks the recovered state UUID against `grastate.dat`, `galera.cache` and the member
+//! state. A conflict makes the position unknown. A suspicion of damage reduces it to an upper bound.
+//!
+//! [`determine_position_status`] adds running servers, whose position comes from SQL or, until SQL opens, from
+//! `--wsrep_start_position`. For a stopped member whose supervisor has not inspected the data yet, it provisionally
+//! trusts a clean `grastate.dat`.
+//!
+//! # Why it is safe
+//!
+//! No single source is reliable, so each is checked against another:
+//!
+//! - Galera writes the final seqno to `grastate.dat` before InnoDB has shut down. The seqno counts only if the error
+//!   log or the member state confirms that the shutdown completed.
+//! - Galera zeroes `grastate.dat` when it requests a state transfer, during DDL and after an inconsistency vote. A
+//!   zeroed file therefore never means that there is no data. The recovered position is exact only if the cause is
+//!   known to be a join that left the data intact.
+//! - `--wsrep-recover` reads the position from InnoDB and does not verify the other files. It is never run on a known
+//!   partial SST, and gives only an upper bound if an SST may have overwritten the data or not reached the disk.
+//! - The error log can be rotated or lose its tail, so a missing line proves nothing. Lines that increase trust in the
+//!   data count only if they come from the process that the supervisor started.
 
 use galera::grastate::Grastate;
 use galera::gvwstate::SavedView;
@@ -14,99 +51,101 @@ use crate::types::observation::PositionRegression;
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 use crate::types::process::ServerProcess;
 
-/// What was found of a member whose `mariadbd` is down.
+/// The result of inspecting the data directory while `mariadbd` is stopped.
 #[derive(Debug)]
 pub struct DatadirInspection {
-    /// Where it stands.
     pub position_status: PositionStatus,
-    /// What is known of its data besides.
     pub suspicion: DataSuspicion,
-    /// What told of what happened to the data.
     pub last_run: LastRunEvidence,
-    /// Where somebody began a component with it by hand, which nobody has written down; as far as the log tells.
+    /// `Some` if the member was bootstrapped manually and no epoch records it. The inner value is the bootstrap
+    /// position, if the error log shows it.
     pub unrecorded_bootstrap: Option<Option<Position>>,
-    /// The view that Galera was offered is still there: no component came of that start.
+    /// True if the synthetic view of a joint bootstrap is still on disk and that start never formed a primary
+    /// component.
     pub joint_view_unused: bool,
-    /// Tables without a file of their own.
+    /// Tables that have no data file of their own.
     pub tables_without_files: Vec<String>,
-    /// The data after the look at it, where that was still what it was when a join began.
+    /// Fingerprint of the data files after recovery; `None` unless the data is intact after an interrupted join.
     pub fingerprint: Option<DatadirFingerprint>,
 }
 
-/// Whether nothing came of a start with a view that was offered, which is still there. Should the power have gone
-/// before the folder was synced, the data tells.
+/// Returns true if a joint bootstrap never formed a primary component on this member.
+///
+/// `view_offered` means that the synthetic `gvwstate.dat` is still on disk. A power loss can also undo Galera's
+/// replacement of that file, so the seqno must still equal the start of the pending epoch, if there is one.
 pub fn is_joint_view_unused(view_offered: bool, status: &PositionStatus, member_state: &MemberState) -> bool {
     let seqno = status.upper_bound().map(Position::seqno);
     view_offered
         && member_state.pending_epoch.as_ref().is_none_or(|pending_epoch| seqno == Some(pending_epoch.start_seqno))
 }
 
-/// What is known of a stopped member before `--wsrep-recover` was run.
+/// The result of examining a stopped member's files, before running `--wsrep-recover`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OfflinePosition {
-    /// This is the answer.
+    /// The files are conclusive, so `--wsrep-recover` is not run.
     Determined(PositionStatus),
-    /// `--wsrep-recover` must be asked; what is known besides.
+    /// `--wsrep-recover` must be run, and its result interpreted in light of this suspicion.
     NeedsRecovery(DataSuspicion),
 }
 
-/// What is known of data whose position must be recovered.
+/// A reason to distrust the data directory, which affects how the result of `--wsrep-recover` is interpreted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum DataSuspicion {
-    /// Nothing speaks against it.
     None,
-    /// Galera zeroed `grastate.dat` when this member asked for its state, and nothing but an incremental transfer, if
-    /// anything, has touched the data since.
+    /// Galera zeroed `grastate.dat` when the member requested a state transfer, and at most an IST has changed the data
+    /// since. The recovered position is exact.
     JoinInterrupted,
-    /// The same, and a full copy may have written over the data.
+    /// A join was interrupted with `grastate.dat` zeroed, and an SST may have overwritten part of the data.
     PossibleSstOverwrite,
-    /// A full copy was not known to be on disk when the VM went down: its files may be torn.
+    /// An SST was not known to be synced to disk when the VM went down, so its files may be torn.
     SstNotSynced,
-    /// It is not what the member had when it was last Synced: a copy of its own, of another day, or of another cluster.
-    /// To which incarnation it belongs nothing tells; what is remembered is of other data.
+    /// The data directory was replaced since the member was last Synced, for example by an older copy or another
+    /// cluster's data. The member state describes the previous data, so the epoch is unknown.
     DatadirReplaced,
-    /// The others voted the member out.
+    /// Galera's inconsistency voting evicted the member.
     Inconsistent,
 }
 
-/// What tells, besides the files of a position, what happened to the data of a member that is down.
+/// Evidence about the last run of `mariadbd`, gathered from the error log and the data directory.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct LastRunEvidence {
-    /// The error log's last life says that the others voted this member out.
+    /// The log shows that inconsistency voting evicted the member.
     pub inconsistent: bool,
-    /// It says that a join got all of its state: what zeroed `grastate.dat` after that was something else.
+    /// The log shows that the supervised run completed its state transfer, so a zeroed `grastate.dat` has another
+    /// cause.
     pub join_completed: bool,
-    /// Its process, where it tells.
+    /// PID of the last run in the error log, if the log shows one.
     pub pid: Option<i32>,
-    /// It says that the server was told to begin a component.
+    /// The log shows that the server was started as a new cluster.
     pub bootstrapped: bool,
-    /// The same, and nobody has written down that of its process.
+    /// The log shows that the server was started as a new cluster, and the member state has no record of its PID.
     pub bootstrap_unrecorded: bool,
-    /// It is the life of a join that was started from here, and nothing says that it began a component. Members that
-    /// leave in order leave a joiner alone in the primary component, also one that has not received its state yet.
+    /// The last run was a join started by the supervisor, and the log shows no bootstrap. This explains a single-member
+    /// view: peers that leave gracefully can leave a joiner alone in the primary component, even before its state
+    /// transfer.
     pub supervised_join: bool,
-    /// It says that the state came as an incremental transfer, which the server applies like any other commit.
+    /// The log shows that the supervised run received an IST, which is applied like ordinary commits.
     pub received_ist: bool,
-    /// Its last life is another one than was started from here: somebody else may have started that, and nobody watched
-    /// it.
+    /// The last run in the log is not the process that the supervisor started, so it may have been started manually.
     pub ran_unsupervised: bool,
-    /// It says that the storage engine was shut down in order.
+    /// The log shows that InnoDB shut down completely in the supervised run.
     pub clean_shutdown: bool,
-    /// The data as it is now, where that was looked at.
+    /// Hash of the data files' names, sizes and mtimes; `None` if not computed.
     pub fingerprint: Option<DatadirFingerprint>,
-    /// The error log of the join's own life says that a full copy came.
+    /// The log of the pending join's own run shows an SST.
     pub received_sst: bool,
-    /// The boot of the VM, where it is known.
+    /// The VM's current boot ID, if known.
     pub boot_id: Option<Uuid>,
-    /// A full copy by mariabackup left its own directory behind, which it makes before it removes anything.
+    /// The data directory contains the working directory of a mariabackup SST, which is created before any data is
+    /// removed.
     pub has_sst_leftovers: bool,
-    /// The data is not what the member had when it was last Synced, as its files tell.
+    /// The data files are not the ones that the member had when it was last Synced.
     pub datadir_replaced: bool,
 }
 
 impl LastRunEvidence {
-    /// What the error log's last life proves. What it does not say proves nothing: it may have been rotated away, or
-    /// be younger on disk than what it tells of.
+    /// Extracts the evidence from the last run in the error log. A missing line proves nothing, because the log may
+    /// have been rotated or lost its tail in a power failure.
     pub fn from_error_log(log: &[LogMarker], member_state: &MemberState) -> LastRunEvidence {
         LastRunEvidence::from_log_markers(
             last_started_pid(log),
@@ -115,18 +154,19 @@ impl LastRunEvidence {
         )
     }
 
-    /// The same of the life of this process, which says these kinds of lines.
+    /// Builds the evidence for the run with the given `pid`. `has_marker` returns whether that run logged a given kind
+    /// of line.
     pub fn from_log_markers(
         pid: Option<i32>,
         has_marker: impl Fn(LogMarkerKind) -> bool,
         member_state: &MemberState,
     ) -> LastRunEvidence {
-        // What ran before a restore ran on other data.
+        // A run that precedes a backup restore used different data, so ignore its log.
         let replaced = member_state.epoch_history.latest().is_some_and(|epoch| epoch.restored_backup.is_some())
             && pid == member_state.last_recorded_pid;
         let has_marker = |kind| !replaced && has_marker(kind);
-        // Of the join that was under way only the process tells that was started for it: the lines of that one may be
-        // lost with the power, and the last life that is there is then an earlier one.
+        // Only the process started for a join is evidence about that join. If a power failure lost its lines, the last
+        // run in the log is an earlier one.
         let is_supervised_run =
             pid.is_some_and(|pid| member_state.last_started_process.is_some_and(|process_id| process_id.pid == pid));
         LastRunEvidence {
@@ -147,22 +187,23 @@ impl LastRunEvidence {
     }
 }
 
-/// Whether somebody began a component with this member by hand, which nobody has written down: what it has since then
-/// is of no incarnation that is known. Galera's log says so, or a saved view of this member alone that came from
-/// nowhere.
+/// Returns true if a stopped member was bootstrapped manually and no epoch records it, so its later commits belong to
+/// no known epoch.
+///
+/// The evidence is a bootstrap in the error log, or a single-member or `pc.bootstrap` view of unknown origin.
 pub fn has_unrecorded_bootstrap(disk: &DatadirState, member_state: &MemberState, last_run: &LastRunEvidence) -> bool {
     let is_manual_view = |view: &SavedView| {
         let single = view.members.len() == 1 && (view.bootstrap || !last_run.supervised_join);
-        // Of several that somebody made primary together one records it.
+        // If several members were promoted together, only the view's representative records the epoch.
         (single || view.bootstrap && view.is_own_member_representative())
             && !member_state.knows_origin_of_saved_view(view)
     };
-    // Galera removes the view on a stop in order; what was seen of it before stays so.
+    // Galera deletes gvwstate.dat on a graceful stop, so fall back to the view recorded in the member state.
     let unrecorded_view =
         member_state.last_primary_view.as_ref().filter(|_| member_state.unrecorded_bootstrap_view.is_some());
     let view = disk.saved_view.content().or(unrecorded_view);
     let unexplained = match member_state.bootstrap_or_pc_recovery_started {
-        // That is said of the process that was started from here, and of no later one.
+        // The flag explains only the process that the supervisor started, not a later one.
         true => last_run.bootstrap_unrecorded && member_state.last_started_process.is_some(),
         false => {
             view.is_some_and(is_manual_view)
@@ -172,9 +213,9 @@ pub fn has_unrecorded_bootstrap(disk: &DatadirState, member_state: &MemberState,
     member_state.has_reliable_epoch_history() && disk.has_data() && !member_state.first_bootstrap_pending && unexplained
 }
 
-/// Where a stopped member stands by its files alone, or that recovery is needed (G5, G6).
+/// Determines a stopped member's position from its files, or reports that `--wsrep-recover` is needed.
 ///
-/// Recovery is never run on a data directory into which a full copy was being written.
+/// Never requests recovery for a data directory that is known to hold a partial SST.
 pub fn position_from_files(
     disk: &DatadirState,
     member_state: &MemberState,
@@ -191,7 +232,7 @@ pub fn position_from_files(
         FileState::Absent | FileState::Corrupt(_) => None,
     };
     let zeroed = grastate.is_none_or(|s| s.uuid.is_nil());
-    // Galera zeroes the file at a vote too; what it says of that is asked before a zeroed file is believed.
+    // An inconsistency vote also zeroes grastate.dat, so rule that out before blaming an interrupted join.
     if (last_run.inconsistent && zeroed || member_state.inconsistent) && disk.has_data() {
         return OfflinePosition::NeedsRecovery(DataSuspicion::Inconsistent);
     }
@@ -202,24 +243,24 @@ pub fn position_from_files(
     {
         return position_after_interrupted_join(joining, last_run, torn);
     }
-    // The server syncs its own files only, also at a stop in order. A copy may have come and gone without being seen:
-    // Galera writes its file when that is done, long before the member is Joined.
+    // mariadbd never syncs the files that an SST wrote, even on a graceful stop. An SST can also finish unnoticed:
+    // Galera writes grastate.dat right after it, long before the member is Joined.
     let may_have_missed_sst =
         |joining: &PendingJoin| joining.boot_id.is_some_and(is_other_boot) && !joining.is_data_intact(last_run);
     if torn || disk.has_data() && member_state.pending_join.as_ref().is_some_and(may_have_missed_sst) {
         return OfflinePosition::NeedsRecovery(DataSuspicion::SstNotSynced);
     }
     let clean = grastate.and_then(|s| s.clean_shutdown_position());
-    // What was moved away and back as it was left is what it was.
+    // A data directory that was moved away and back is trusted if it is still at the recorded shutdown position.
     if last_run.datadir_replaced
         && disk.has_data()
         && (clean.is_none() || clean != member_state.clean_shutdown_position)
     {
         return OfflinePosition::NeedsRecovery(DataSuspicion::DatadirReplaced);
     }
-    // Galera writes its file before the storage engine is shut down. A server that is killed in between claims what its
-    // disk may not have (`innodb_flush_log_at_trx_commit` of 0 or 2); nobody is believed who is not known to have
-    // ended. The log's last life may be an earlier one, where the lines of this one were lost with the power.
+    // Galera writes grastate.dat before InnoDB shuts down. A server killed in between claims commits that may not be on
+    // disk (`innodb_flush_log_at_trx_commit` 0 or 2), so the shutdown must be confirmed. The log counts only for the
+    // supervised run, because after a power failure its last run may be an earlier one.
     let is_clean_shutdown =
         |position: &Position| last_run.clean_shutdown || member_state.clean_shutdown_position == Some(*position);
     if let Some(position) = clean.filter(is_clean_shutdown) {
@@ -240,7 +281,7 @@ pub fn position_from_files(
 }
 
 impl PendingJoin {
-    /// Whether nothing but an incremental transfer, if anything, has touched the data since it began.
+    /// Returns true if the data is unchanged since the join started, or was changed only by an IST.
     fn is_data_intact(&self, last_run: &LastRunEvidence) -> bool {
         last_run.fingerprint.is_some() && self.datadir_fingerprint == last_run.fingerprint
             || last_run.received_ist
@@ -248,8 +289,10 @@ impl PendingJoin {
     }
 }
 
-/// A join has not ended. Galera zeroes `grastate.dat` when it *asks* for state, before a donor is found and before one
-/// byte moves (galera/src/replicator_str.cpp): until something was written, all of the member's data is there.
+/// Classifies the data directory after a join that did not complete.
+///
+/// Galera zeroes `grastate.dat` when it *requests* a state transfer, before a donor is chosen
+/// (`galera/src/replicator_str.cpp`). The member's data is intact until an SST actually writes to it.
 fn position_after_interrupted_join(joining: &PendingJoin, last_run: &LastRunEvidence, torn: bool) -> OfflinePosition {
     if joining.overwritten_by_sst
         || last_run.has_sst_leftovers
@@ -268,11 +311,11 @@ fn position_after_interrupted_join(joining: &PendingJoin, last_run: &LastRunEvid
     })
 }
 
-/// Where a stopped member stands by its files and by `--wsrep-recover`.
+/// Determines a stopped member's position from the result of `--wsrep-recover`, checked against its files.
 ///
-/// A recovered position needs a second witness for its history: Galera itself ignores a recovered
-/// position where `grastate.dat` has another UUID. Where `grastate.dat` knows no history (crash in a DDL, a
-/// lost or empty file), `galera.cache` and what we remember confirm how far the data can go, and no more.
+/// A second source must confirm the recovered state UUID, because Galera ignores a recovered position if `grastate.dat`
+/// has a different one. If `grastate.dat` has none (crash during DDL, lost or empty file), confirmation by
+/// `galera.cache` yields only an upper bound.
 pub fn position_after_recovery(
     disk: &DatadirState,
     recovered: &RecoveredPosition,
@@ -283,7 +326,8 @@ pub fn position_after_recovery(
     let RecoveredPosition::Known(position) = recovered else {
         return PositionStatus::unknown(UnknownPositionReason::NoPosition, UnknownPositionDetail::NoPosition);
     };
-    // Where the file and the storage engine say the same, what is remembered may be of other data.
+    // Ignore the member state if the data was replaced, or if grastate.dat and InnoDB agree: it may describe other
+    // data.
     let state_matches_data = suspicion != DataSuspicion::DatadirReplaced && !disk.is_clean_shutdown_at(*position);
     let persisted_uuid = member_state.highest_known_position().filter(|_| state_matches_data).map(Position::state_uuid);
     let state_uuids = [grastate_uuid, disk.gcache_state_uuid, persisted_uuid];
@@ -315,7 +359,7 @@ pub fn position_after_recovery(
         (DataSuspicion::None, Some(_), _) if disk.is_clean_shutdown_at(*position) => {
             PositionStatus::Known { position: *position, source: PositionSource::CleanShutdown }
         }
-        // What zeroed the file is known, and so is what the member had.
+        // Either grastate.dat confirms the state UUID, or it was zeroed by a join that left the data intact.
         (DataSuspicion::JoinInterrupted, ..) | (_, Some(_), _) => {
             PositionStatus::Known { position: *position, source: PositionSource::WsrepRecover }
         }
@@ -330,8 +374,8 @@ pub fn position_after_recovery(
     }
 }
 
-/// Where a stopped member stands, and what is known of its data besides. `recover` asks the storage engine, where that
-/// must be.
+/// Determines a stopped member's position, and any reason to distrust its data. Calls `recover` to run
+/// `--wsrep-recover` only if the files are inconclusive.
 pub fn determine_offline_position(
     disk: &DatadirState,
     member_state: &MemberState,
@@ -348,7 +392,8 @@ pub fn determine_offline_position(
     }
 }
 
-/// What a stopped member had that its disk does not reach any more, as it remembers or as Galera's file claims.
+/// Detects that a stopped member's disk lost commits: its position is behind the one in its member state or in
+/// `grastate.dat`.
 pub fn detect_position_regression(
     status: &PositionStatus,
     grastate: &FileState<Grastate>,
@@ -362,7 +407,7 @@ pub fn detect_position_regression(
     Some(PositionRegression { previous: member_state.known_position_ahead_of(current).or_else(claimed)?, current })
 }
 
-/// Where a member stands whose recovery failed: asked again soon.
+/// Returns the status to report when `--wsrep-recover` fails. The supervisor retries the recovery.
 fn position_after_failed_recovery(suspicion: DataSuspicion, reason: &str) -> PositionStatus {
     match suspicion {
         DataSuspicion::SstNotSynced => PositionStatus::unknown(
@@ -384,9 +429,9 @@ fn state_uuid_conflict(position: Position, other: Uuid) -> PositionStatus {
     )
 }
 
-/// Where a member stands: live, starting or stopped.
+/// Determines the position of a running, starting or stopped member without running `--wsrep-recover`.
 ///
-/// `resting` is what its supervisor found when `mariadbd` was last down.
+/// `offline_status` is the position that the supervisor recovered while `mariadbd` was stopped, if any.
 pub fn determine_position_status(
     process: Option<&ServerProcess>,
     wsrep: Option<&WsrepStatus>,
@@ -396,7 +441,7 @@ pub fn determine_position_status(
     boot_id: Option<Uuid>,
 ) -> PositionStatus {
     let Some(process) = process.filter(|p| !p.is_offline_run) else {
-        // Where nobody has looked yet, the file's word is all there is.
+        // Until the supervisor has inspected the data, grastate.dat is the only source.
         let assume_clean_shutdown = LastRunEvidence { clean_shutdown: true, boot_id, ..LastRunEvidence::default() };
         return match (offline_status, position_from_files(disk, member_state, &assume_clean_shutdown)) {
             (Some(known), _) => known.clone(),
@@ -528,72 +573,72 @@ mod tests {
             (
                 disk(grastate(STATE_UUID, 13), Some(OTHER_STATE_UUID)),
                 &fresh,
-                "WitnessesDisagree",
-                "the cache knows another history",
+                "StateUuidConflict",
+                "galera.cache has a different state UUID",
             ),
             (disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), &fresh, "recover", "a crash"),
             (
                 disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
                 &joining,
                 "recover",
-                "a join that failed before it asked for state",
+                "a join that failed before requesting a state transfer",
             ),
-            (disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)), &known, "recover", "a crash in a DDL"),
+            (disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)), &known, "recover", "a crash during DDL"),
             (disk(FileState::Absent, None), &fresh, "empty", "a new disk"),
             (disk(grastate(Uuid::NIL, -1), None), &fresh, "empty", "a start that never reached a cluster"),
-            (disk(FileState::Absent, None), &known, "DataGone", "the data directory was emptied"),
-            (disk(FileState::Absent, None), &inconsistent, "DataGone", "voted out, and emptied since"),
+            (disk(FileState::Absent, None), &known, "DatadirEmptied", "the data directory was emptied"),
+            (disk(FileState::Absent, None), &inconsistent, "DatadirEmptied", "inconsistent, then emptied"),
             (user_data, &fresh, "recover", "data of a server that never had Galera"),
             (disk(FileState::Corrupt("x".into()), None), &fresh, "recover", "a garbled file never means empty"),
             (
                 disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)),
                 &inconsistent,
-                "recover, VotedOut",
-                "voted out: its data differs",
+                "recover, Inconsistent",
+                "inconsistent, with grastate.dat zeroed",
             ),
             (
                 disk(grastate(STATE_UUID, 9), Some(STATE_UUID)),
                 &inconsistent,
-                "recover, VotedOut",
-                "voted out, whatever its files say since",
+                "recover, Inconsistent",
+                "inconsistent, regardless of grastate.dat",
             ),
             (
                 disk(grastate(STATE_UUID, 13), Some(STATE_UUID)),
                 &safe,
                 "clean stop",
-                "copied, and stopped in the same boot",
+                "SST, then stopped in the same boot",
             ),
             (
                 disk(grastate(STATE_UUID, 13), Some(STATE_UUID)),
                 &torn,
-                "recover, NotOnDisk",
-                "copied, stopped, and another boot before a sync",
+                "recover, SstNotSynced",
+                "SST, stopped, then rebooted before a sync",
             ),
-            (disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), &safe, "recover", "copied, and killed in the same boot"),
+            (disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), &safe, "recover", "SST, then killed in the same boot"),
             (
                 disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
                 &torn,
-                "recover, NotOnDisk",
-                "copied, and its power lost before a sync",
+                "recover, SstNotSynced",
+                "SST, then a power failure before a sync",
             ),
-            (disk(FileState::Absent, None), &torn, "DataGone", "what was copied is gone"),
+            (disk(FileState::Absent, None), &torn, "DatadirEmptied", "SST, then emptied"),
             (
                 disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
                 &joining_in_boot(this_boot),
                 "recover",
-                "a copy may have come unseen, in this boot",
+                "a possible unnoticed SST in this boot",
             ),
             (
                 disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
                 &joining_in_boot(other_boot),
-                "recover, NotOnDisk",
-                "the same, and its power was lost",
+                "recover, SstNotSynced",
+                "a possible unnoticed SST, then a power failure",
             ),
             (
                 disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
                 &failed,
-                "recover, NotOnDisk",
-                "the disk failed to take it, in this boot",
+                "recover, SstNotSynced",
+                "fsync of the SST failed in this boot",
             ),
         ];
         check_all_rows(rows, |(disk, member_state, expected, case)| {
@@ -608,9 +653,9 @@ mod tests {
             })
         };
         let rows = [
-            (&fresh, "recover", "nothing says that it ended in order"),
-            (&ended(13), "clean stop", "it was seen to end there; its log is lost"),
-            (&ended(9), "recover", "it was seen to end, and has run since"),
+            (&fresh, "recover", "the shutdown is unconfirmed"),
+            (&ended(13), "clean stop", "the log is lost, but the member state confirms the shutdown"),
+            (&ended(9), "recover", "the member state confirms only an earlier shutdown"),
         ];
         check_all_rows(rows, |(member_state, expected, case)| {
             assert_eq!(
@@ -631,15 +676,14 @@ mod tests {
             assert_eq!(
                 actual,
                 PositionStatus::Known { position: position_at(seqno), source: expected },
-                "it claims 13, and has {seqno}"
+                "grastate.dat has 13, InnoDB has {seqno}"
             );
         }
     }
 
-    #[test]
-    // A1: a join that broke off is no reason to take the data for lost. T4: what zeroed grastate.dat is asked of the
-    // log.
+    // An interrupted join does not imply lost data. The error log shows why grastate.dat was zeroed.
     // Covers: A1, T4
+    #[test]
     fn zeroed_grastate_is_classified_by_its_cause() {
         let evidence_with =
             |inconsistent, join_completed, received_ist, fingerprint, has_sst_leftovers| LastRunEvidence {
@@ -661,14 +705,14 @@ mod tests {
             (
                 state_from(with_pending_join(Some(9))),
                 same,
-                "recover, JoinBroke",
-                "it waited for a donor: nothing was touched",
+                "recover, JoinInterrupted",
+                "waited for a donor, data unchanged",
             ),
             (
                 state_from(with_pending_join(Some(9))),
                 touched,
-                "recover, JoinUncertain",
-                "touched, and nothing tells by what",
+                "recover, PossibleSstOverwrite",
+                "data changed for an unknown reason",
             ),
             (
                 state_from(MemberStateFields {
@@ -676,60 +720,51 @@ mod tests {
                     ..with_pending_join(Some(9))
                 }),
                 same,
-                "recover, NotOnDisk",
-                "untouched since a full copy that another boot may have torn",
+                "recover, SstNotSynced",
+                "unchanged since an SST that a reboot may have torn",
             ),
             (
                 state_from(with_pending_join(Some(9))),
                 LastRunEvidence { fingerprint: None, ..same },
-                "recover, JoinUncertain",
-                "nobody could look",
+                "recover, PossibleSstOverwrite",
+                "no fingerprint available",
             ),
             (
                 state_from(with_pending_join(Some(9))),
                 LastRunEvidence { received_ist: true, ..touched },
-                "recover, JoinBroke",
-                "touched by an IST, which is applied like any commit",
+                "recover, JoinInterrupted",
+                "changed by an IST, which is applied like any commit",
             ),
             (
                 state_from(with_pending_join(Some(9))),
                 LastRunEvidence { has_sst_leftovers: true, ..touched },
-                "TransferInterrupted",
+                "SstInterrupted",
                 "mariabackup had begun to remove the files",
             ),
-            (
-                overwritten(with_pending_join(Some(9))),
-                same,
-                "TransferInterrupted",
-                "it was seen to be written over, once",
-            ),
-            (state_from(with_pending_join(None)), same, "TransferInterrupted", "it had nothing of its own"),
+            (overwritten(with_pending_join(Some(9))), same, "SstInterrupted", "an SST overwrite was recorded"),
+            (state_from(with_pending_join(None)), same, "SstInterrupted", "no data before the join"),
             (
                 state_from(with_pending_join(Some(9))),
                 LastRunEvidence { inconsistent: true, ..touched },
-                "recover, VotedOut",
-                "the log says what it was",
+                "recover, Inconsistent",
+                "the log shows an inconsistency vote",
             ),
             (
                 state_from(with_pending_join(Some(9))),
                 LastRunEvidence { join_completed: true, ..touched },
                 "recover",
-                "the join was over: a DDL, or a vote that no log tells of",
+                "the join completed, so DDL or an unlogged vote zeroed the file",
             ),
             (
                 state_from(MemberStateFields::default()),
                 LastRunEvidence { inconsistent: true, ..touched },
-                "recover, VotedOut",
-                "T4",
+                "recover, Inconsistent",
+                "T4: an inconsistency vote without a pending join",
             ),
         ];
-        check_all_rows(rows, |(member_state, evidence_with, expected, case)| {
+        check_all_rows(rows, |(member_state, last_run, expected, case)| {
             assert_eq!(
-                label(position_from_files(
-                    &disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)),
-                    &member_state,
-                    &evidence_with
-                )),
+                label(position_from_files(&disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)), &member_state, &last_run)),
                 expected,
                 "{case}"
             );
@@ -748,15 +783,21 @@ mod tests {
         let rows = [
             (disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), &same, true, true, "all agree"),
             (disk(grastate(STATE_UUID, -1), None), &fresh, true, true, "grastate agrees"),
-            (disk(grastate(STATE_UUID, -1), Some(STATE_UUID)), &another, false, false, "we remember another history"),
+            (
+                disk(grastate(STATE_UUID, -1), Some(STATE_UUID)),
+                &another,
+                false,
+                false,
+                "the member state has a different state UUID",
+            ),
             (
                 disk(grastate(STATE_UUID, 20), Some(STATE_UUID)),
                 &another,
                 true,
                 true,
-                "file and engine agree: we remember other data",
+                "grastate.dat and InnoDB agree, so the member state is ignored",
             ),
-            (disk(grastate(OTHER_STATE_UUID, -1), Some(STATE_UUID)), &fresh, false, false, "grastate says otherwise"),
+            (disk(grastate(OTHER_STATE_UUID, -1), Some(STATE_UUID)), &fresh, false, false, "grastate disagrees"),
             (
                 disk(grastate(Uuid::NIL, -1), Some(STATE_UUID)),
                 &same,
@@ -769,11 +810,11 @@ mod tests {
                 &fresh,
                 false,
                 false,
-                "zeroed, and the cache says otherwise",
+                "zeroed, and galera.cache disagrees",
             ),
             (disk(FileState::Absent, Some(STATE_UUID)), &fresh, false, true, "grastate.dat is lost"),
             (disk(FileState::Corrupt("empty".into()), Some(STATE_UUID)), &fresh, false, true, "grastate.dat is empty"),
-            (disk(FileState::Absent, None), &fresh, false, false, "no witness"),
+            (disk(FileState::Absent, None), &fresh, false, false, "no second source"),
         ];
         check_all_rows(rows, |(disk, member_state, known, upper_bound, case)| {
             let actual = position_after_recovery(&disk, &recovered, member_state, DataSuspicion::None);
@@ -785,12 +826,12 @@ mod tests {
         });
     }
 
-    #[test]
-    // A1: an incremental transfer of an earlier life says nothing of the join that broke off.
     // Covers: A1
+    #[test]
     fn ist_in_log_of_earlier_run_is_ignored() {
         let log = scan_last_run(
-            "2026-01-01 0:00:00 0 [Note] Starting MariaDB 10.11.6-MariaDB source revision x as process 77\nWSREP_SST: [INFO] 'xtrabackup_ist' received from donor: Running IST\n",
+            "2026-01-01 0:00:00 0 [Note] Starting MariaDB 10.11.6-MariaDB source revision x as process 77\n\
+             WSREP_SST: [INFO] 'xtrabackup_ist' received from donor: Running IST\n",
         );
         for (pid, trusted) in [(77, true), (78, false)] {
             let last_started_process = Some(ProcessId { pid, start_ticks: 1 });
@@ -799,12 +840,13 @@ mod tests {
         }
     }
 
-    #[test]
-    // T2: what the log says of a life is news once: not where it was started from here, nor where it is written down.
+    // A logged bootstrap counts as unrecorded only if the supervisor neither started nor recorded that process.
     // Covers: T2
+    #[test]
     fn bootstrap_in_log_is_recorded_only_once() {
         let log = scan_last_run(
-            "2026-01-01 0:00:00 0 [Note] Starting MariaDB 10.11.6-MariaDB source revision x as process 77\n2026-01-01 0:00:01 0 [Note] WSREP: (f, tcp://0.0.0.0:4567) start_prim is enabled, turn off pc_recovery\n",
+            "2026-01-01 0:00:00 0 [Note] Starting MariaDB 10.11.6-MariaDB source revision x as process 77\n\
+             2026-01-01 0:00:01 0 [Note] WSREP: (f, tcp://0.0.0.0:4567) start_prim is enabled, turn off pc_recovery\n",
         );
         let process_id = |pid| ProcessId { pid, start_ticks: 1 };
         let state_with = |last_started_process, last_recorded_pid| MemberStateFields {
@@ -813,10 +855,10 @@ mod tests {
             ..MemberStateFields::default()
         };
         let rows = [
-            (state_with(None, None), true, "nobody knows of it"),
-            (state_with(Some(process_id(77)), None), false, "it was started from here"),
-            (state_with(Some(process_id(76)), Some(77)), false, "it is written down"),
-            (state_with(Some(process_id(76)), Some(75)), true, "another one was"),
+            (state_with(None, None), true, "unknown process"),
+            (state_with(Some(process_id(77)), None), false, "started by the supervisor"),
+            (state_with(Some(process_id(76)), Some(77)), false, "already recorded"),
+            (state_with(Some(process_id(76)), Some(75)), true, "a different process was recorded"),
         ];
         check_all_rows(rows, |(member_state, unrecorded, case)| {
             assert_eq!(
@@ -827,9 +869,8 @@ mod tests {
         });
     }
 
-    #[test]
-    // A1, T4
     // Covers: A1, T4
+    #[test]
     fn zeroed_grastate_keeps_position_when_cause_is_known() {
         let zeroed = disk(grastate(Uuid::NIL, -1), Some(STATE_UUID));
         let other = disk(grastate(Uuid::NIL, -1), Some(OTHER_STATE_UUID));
@@ -841,7 +882,7 @@ mod tests {
                 DataSuspicion::JoinInterrupted,
                 true,
                 true,
-                "what it had when the join began",
+                "still at the position where the join started",
             ),
             (
                 &zeroed,
@@ -849,7 +890,7 @@ mod tests {
                 DataSuspicion::JoinInterrupted,
                 true,
                 true,
-                "and what an IST brought",
+                "advanced by an IST",
             ),
             (
                 &zeroed,
@@ -857,7 +898,7 @@ mod tests {
                 DataSuspicion::PossibleSstOverwrite,
                 false,
                 true,
-                "it may be a mixture",
+                "may be a mix of old and SST data",
             ),
             (
                 &zeroed,
@@ -873,7 +914,7 @@ mod tests {
                 DataSuspicion::JoinInterrupted,
                 false,
                 false,
-                "the storage engine knows nothing",
+                "InnoDB has no position",
             ),
             (
                 &other,
@@ -881,7 +922,7 @@ mod tests {
                 DataSuspicion::JoinInterrupted,
                 false,
                 false,
-                "the cache knows another history",
+                "galera.cache has a different state UUID",
             ),
             (
                 &zeroed,
@@ -889,7 +930,7 @@ mod tests {
                 DataSuspicion::Inconsistent,
                 false,
                 true,
-                "a person may go on from it all the same",
+                "inconsistent, but an operator can still force a bootstrap from it",
             ),
         ];
         check_all_rows(rows, |(disk, recovered, suspicion, known, upper_bound, case)| {
@@ -902,9 +943,9 @@ mod tests {
         });
     }
 
-    #[test]
-    // K6, S22: evidence where no client gets an answer.
+    // The position must be available even while the server accepts no SQL connections.
     // Covers: K6, S22
+    #[test]
     fn starting_server_position_comes_from_start_argument() {
         let waiting = ServerProcess {
             pid: 7,

@@ -1,7 +1,7 @@
-//! Has this member come up, as far as a deployment may wait for it? The gate of BOSH's `post-start`.
+//! Decides whether BOSH's `post-start` hook passes, fails or keeps waiting for a member to come up.
 //!
-//! BOSH starts one instance after the other and waits for each. A member that must wait for members that BOSH
-//! has not started yet would keep them from being started, so such a cold start is let pass, and told.
+//! BOSH starts instances one at a time and waits for each. A member that needs peers which BOSH has not started yet
+//! would deadlock the deploy, so the hook reports such a cold start and passes.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -10,48 +10,45 @@ use std::time::Duration;
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::observation::{Observation, PeerStatus, PollResult, SupervisorPhase};
 
-/// For how long a member must have waited before it is concluded that BOSH starts the others only after it, where
-/// their VMs answer and nothing runs on them.
+/// Time that a member waits before assuming a cold start, if the missing peers' VMs respond but run nothing.
 const COLD_START_DELAY: Duration = Duration::from_secs(5);
-/// The same where they do not answer: more than Galera takes to give a lost member up (15 s).
+/// Time that a member waits before assuming a cold start, if a peer's VM does not respond. Exceeds the 15 s that Galera
+/// takes to evict a lost member.
 const COLD_START_DELAY_UNREACHABLE: Duration = Duration::from_secs(30);
-/// For how long no supervisor may be there: monit starts it again within two of its cycles.
+/// Time without a supervisor after which `post-start` fails. Monit restarts the supervisor within two of its cycles.
 const SUPERVISOR_ABSENT_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// What `post-start` concludes from a look.
+/// The verdict of `post-start` after one poll.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PostStartDecision {
-    /// It serves.
+    /// The member is Synced and its post-sync steps are complete.
     Ready,
-    /// It waits for members that are not started, as its `galera-start` says. The deployment may go on.
+    /// The member needs the listed peers, which BOSH has not started yet, so the deploy may continue. The second field
+    /// is the supervisor's status message.
     ColdStart(Vec<String>, String),
-    /// It does not come up, and why.
     Fail(NotReadyReason),
-    /// It is under way.
     Wait(NotReadyReason),
 }
 
-/// What a member lacks to be up.
+/// Reason why a member is not ready yet during `post-start`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NotReadyReason {
-    /// Its `galera-start` does not run.
     NoSupervisor,
-    /// A person must decide: its `galera-start` says why.
+    /// The join rule refused the member, and an operator must decide. Holds the refusal message.
     JoinRefused(String),
-    /// `mariadbd` died so many times in a row, at last with this.
+    /// `mariadbd` keeps crashing. Holds the number of consecutive crashes and a description of the last exit.
     CrashLoop(u32, Option<String>),
-    /// Nothing has changed for so many seconds.
+    /// Startup has made no progress within the stall timeout.
     Stalled {
-        /// For how long.
         stalled_secs: u64,
-        /// What its `galera-start` is at.
+        /// The supervisor's status message.
         detail: String,
-        /// What is not done, where it serves.
+        /// The post-sync step that is still pending, if any.
         pending_post_sync: Option<String>,
     },
-    /// It serves, and this is not done.
+    /// The member is Synced, but the named post-sync step (such as seeding users) is still pending.
     PostSyncPending(String),
-    /// What its `galera-start` is at.
+    /// Startup is in progress. Holds the supervisor's status message.
     SupervisorActivity(String),
 }
 
@@ -59,23 +56,24 @@ impl fmt::Display for NotReadyReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             NotReadyReason::NoSupervisor => {
-                f.write_str("galera-start does not run; galera-start.log and mariadb.err.log tell how it ended")
+                f.write_str("galera-start is not running; see galera-start.log and mariadb.err.log for the cause")
             }
             NotReadyReason::JoinRefused(reason) | NotReadyReason::SupervisorActivity(reason) => f.write_str(reason),
             NotReadyReason::CrashLoop(times, last_exit) => {
-                write!(f, "mariadbd died {times} times in a row")?;
+                write!(f, "mariadbd crashed {times} times in a row")?;
                 last_exit.as_ref().map_or(Ok(()), |last_exit| write!(f, "; last: {last_exit}"))
             }
             NotReadyReason::Stalled { stalled_secs, detail, pending_post_sync } => {
                 write!(f, "no progress for {stalled_secs} s: {detail}")?;
-                pending_post_sync.as_ref().map_or(Ok(()), |step| write!(f, "; not done: {step}"))
+                pending_post_sync.as_ref().map_or(Ok(()), |step| write!(f, "; pending: {step}"))
             }
-            NotReadyReason::PostSyncPending(missing) => write!(f, "it serves; not done yet: {missing}"),
+            NotReadyReason::PostSyncPending(missing) => write!(f, "Synced; still pending: {missing}"),
         }
     }
 }
 
-/// What a look shows of the way up; as long as it changes there is progress. `last`: when a member last came further.
+/// Returns an opaque value that changes whenever startup makes progress. `last_progress` is the time at which any
+/// member last made progress.
 pub fn progress_marker(own: &Observation, last_progress: Duration) -> impl PartialEq + use<> {
     let supervisor = own.supervisor.status();
     (
@@ -85,8 +83,8 @@ pub fn progress_marker(own: &Observation, last_progress: Duration) -> impl Parti
     )
 }
 
-/// Has this member come up? `idle`: for how long nothing of [`progress_marker`] has changed; `stall`: for how long
-/// that may be.
+/// Decides whether `post-start` passes, fails or keeps waiting. `idle` is the time since [`progress_marker`] last
+/// changed, and `stall_timeout` is the limit for it.
 pub fn check_post_start(
     own: &Observation,
     others: &[PeerStatus],
@@ -111,7 +109,7 @@ pub fn check_post_start(
             own.crashes.last_exit.clone(),
         ));
     }
-    // An order ends by itself, and whoever gave it tells of its progress.
+    // A fence expires on its own, and its owner reports the operation's progress.
     if idle >= stall_timeout && supervisor.fence.is_none() {
         let (detail, pending_post_sync) = (supervisor.detail.clone(), supervisor.pending_post_sync.clone());
         return PostStartDecision::Fail(NotReadyReason::Stalled {
@@ -127,8 +125,7 @@ pub fn check_post_start(
     }
     let is_waiting =
         matches!(supervisor.phase, SupervisorPhase::Waiting | SupervisorPhase::Starting) && own.wsrep.is_none();
-    // Beside a cluster that serves, or may serve, one that does not is no cold start: the next stop would be one too
-    // many.
+    // If a cluster is or may be serving, this is not a cold start: passing would let BOSH stop a second member.
     let no_primary =
         matches!(find_primary_components(others.iter().filter_map(PeerStatus::observation)), PrimaryComponents::None)
             && others.iter().all(|v| v.sign_of_life().is_none());
@@ -143,7 +140,7 @@ pub fn check_post_start(
     PostStartDecision::Wait(NotReadyReason::SupervisorActivity(supervisor.detail.clone()))
 }
 
-/// Whether BOSH may be yet to start this member. An agent that answers with an error is up.
+/// Returns true if BOSH may not have started this peer yet. An agent that responds with an error has been started.
 fn is_not_started(peer: &PeerStatus) -> bool {
     match &peer.poll_result {
         PollResult::ConnectionRefused | PollResult::NoResponse(_) => true,
@@ -152,7 +149,7 @@ fn is_not_started(peer: &PeerStatus) -> bool {
     }
 }
 
-/// Whether it expects other members than this one does. Nothing is bootstrapped until BOSH has come to it too.
+/// Returns true if the peer is configured with a different member list, which blocks a bootstrap until BOSH updates it.
 fn has_different_member_list(peer: &PeerStatus, own: &Observation) -> bool {
     peer.observation().is_some_and(|o| {
         BTreeSet::from_iter(&o.member.expected_members) != BTreeSet::from_iter(&own.member.expected_members)
@@ -199,58 +196,58 @@ mod tests {
         let serving_peer = || reachable(primary_member(1, 9, &[0, 1, 2]));
         let unusable = PeerStatus { poll_result: PollResult::InvalidResponse("401".into()), ..unreachable_peer(1) };
         let rows = [
-            (primary_member(0, 9, &[0]), vec![unreachable_peer(1), unreachable_peer(2)], 0, "Ready", "it serves"),
+            (primary_member(0, 9, &[0]), vec![unreachable_peer(1), unreachable_peer(2)], 0, "Ready", "Synced"),
             (post_sync_pending.clone(), vec![serving_peer()], 9, "Wait", "its users are not seeded yet"),
-            (post_sync_pending, vec![serving_peer()], 600, "Cannot", "its users cannot be seeded"),
-            (joining(Joining), vec![serving_peer()], 0, "Wait", "it joins"),
-            (joining(Joined), vec![serving_peer()], 599, "Wait", "it catches up"),
-            (joining(Joining), vec![serving_peer()], 600, "Cannot", "a transfer that stands still"),
+            (post_sync_pending, vec![serving_peer()], 600, "Fail", "its users cannot be seeded"),
+            (joining(Joining), vec![serving_peer()], 0, "Wait", "joining"),
+            (joining(Joined), vec![serving_peer()], 599, "Wait", "catching up"),
+            (joining(Joining), vec![serving_peer()], 600, "Fail", "a stalled state transfer"),
             (waiting_for(4), vec![refusing_peer(1), refusing_peer(2)], 4, "Wait", "too soon to tell"),
-            (waiting_for(5), vec![refusing_peer(1), refusing_peer(2)], 5, "ColdStart", "bosh start, the first"),
+            (waiting_for(5), vec![refusing_peer(1), refusing_peer(2)], 5, "ColdStart", "bosh start, first member"),
             (
                 waiting_for(29),
                 vec![refusing_peer(1), unreachable_peer(2)],
                 29,
                 "Wait",
-                "silence may be a network that is slow",
+                "no response may only mean a slow network",
             ),
             (
                 waiting_for(30),
                 vec![reachable(down_member(1, 9)), unreachable_peer(2)],
                 30,
                 "ColdStart",
-                "bosh start, the second",
+                "bosh start, second member",
             ),
             (
                 waiting_for(30),
                 vec![reachable(down_member(1, 9)), reachable(down_member(2, 9).without_supervisor())],
                 30,
                 "ColdStart",
-                "its agent is up first",
+                "a peer's agent starts before its supervisor",
             ),
             (
                 waiting_for(30),
                 vec![reachable(down_member(1, 9)), reachable(down_member(2, 9))],
                 30,
                 "Wait",
-                "all are up, and bring the cluster back",
+                "all members are up and recovering the cluster",
             ),
             (
                 waiting_for(600),
                 vec![reachable(down_member(1, 9)), reachable(down_member(2, 9))],
                 600,
-                "Cannot",
-                "all are up, and nothing comes of it",
+                "Fail",
+                "all members are up, but recovery makes no progress",
             ),
             (
                 waiting_for(5),
                 vec![reachable(down_member(1, 9).with_expected_members(4))],
                 5,
                 "ColdStart",
-                "in an outage, a scale-out is taken back",
+                "a scale-out is rolled back during an outage",
             ),
             (waiting_for(30), vec![serving_peer(), unreachable_peer(2)], 30, "Wait", "there is a cluster to join"),
-            (waiting_for(30), vec![unusable.clone(), unusable], 30, "Wait", "a wrong password is no cold start"),
+            (waiting_for(30), vec![unusable.clone(), unusable], 30, "Wait", "a wrong password is not a cold start"),
             (
                 waiting_for(30).with_phase(SupervisorPhase::RecoveringPosition),
                 vec![refusing_peer(1)],
@@ -258,16 +255,22 @@ mod tests {
                 "Wait",
                 "its own recovery may yet fail",
             ),
-            (refusing, vec![serving_peer()], 0, "Cannot", "a person must decide"),
-            (crashing, vec![serving_peer()], 0, "Cannot", "it dies again and again"),
-            (down_member(0, 9).without_supervisor(), vec![serving_peer()], 59, "Wait", "monit starts it again"),
-            (down_member(0, 9).without_supervisor(), vec![serving_peer()], 60, "Cannot", "it does not run"),
+            (refusing, vec![serving_peer()], 0, "Fail", "an operator must decide"),
+            (crashing, vec![serving_peer()], 0, "Fail", "crash loop"),
+            (
+                down_member(0, 9).without_supervisor(),
+                vec![serving_peer()],
+                59,
+                "Wait",
+                "monit will restart the supervisor",
+            ),
+            (down_member(0, 9).without_supervisor(), vec![serving_peer()], 60, "Fail", "the supervisor stays down"),
             (
                 down_member(0, 9).fenced(),
                 vec![reachable(down_member(1, 9).fenced())],
                 900,
                 "Wait",
-                "an errand is at work",
+                "an errand is running",
             ),
         ];
         check_all_rows(rows, |(own, others, idle, expected, case)| {

@@ -1,4 +1,4 @@
-//! Which primary components the observations show.
+//! Groups the members' observations into primary components, and detects a split brain or an imminent loss of quorum.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -12,45 +12,45 @@ use crate::state::BootstrapIntent;
 use crate::types::epoch::{EpochHistory, merge_epoch_histories};
 use crate::types::observation::{Observation, PeerStatus};
 
-/// A primary component, put together from what its members' agents report.
+/// A Galera primary component, assembled from the observations of its reachable members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PrimaryComponent {
-    /// The names of the members that report it.
+    /// Names of the reachable members that report being in this component.
     pub members: Vec<String>,
-    /// Those of them that are Synced and let statements through.
+    /// Names of the members that are Synced and have `wsrep_ready` ON.
     pub synced_members: Vec<String>,
-    /// Whether one of them has all that the component has: it is Synced, or gives its state to another one.
+    /// True if some member is Synced or Donor, and therefore has complete data.
     pub has_donor: bool,
-    /// How many members with data Galera counts in it.
+    /// Number of data members in Galera's view, including those whose agent is unreachable.
     pub data_member_count: u32,
-    /// How many arbitrators vote in it besides.
     pub arbitrator_count: u32,
-    /// Its history; none if the members do not agree on one, or it is nil.
+    /// The component's state UUID; `None` if it is nil or the members disagree.
     pub state_uuid: Option<Uuid>,
-    /// The highest position that any of its members reports: what is applied there. It may have received more.
+    /// The highest `wsrep_last_committed` of any member. Later transactions may still be in a receive queue.
     pub max_seqno: u64,
-    /// Whether one of its members reports a lower one.
+    /// True if some member reports a seqno below `max_seqno`.
     pub has_lagging_member: bool,
-    /// The highest position of a member that had applied all that the group had delivered by then; none where none was
-    /// asked.
+    /// The highest seqno of a member that had drained its receive queue, as confirmed by a causal read. `None` if no
+    /// member confirmed that.
     pub fully_applied_seqno: Option<u64>,
-    /// The past that its members remember.
+    /// The merged epoch history of the members; empty if their histories conflict.
     pub epochs: EpochHistory,
-    /// The members of it that remember pasts of which none goes on from the other, or that report different views and
-    /// different pasts: they may be in one component no more. None mostly.
+    /// Members whose epoch histories conflict, or that differ in both view and history and so may no longer be one
+    /// component. Normally empty.
     pub forked_members: Vec<String>,
-    /// Whether its members report different views: it is just changing, or is two components by now.
+    /// True if the members report different views: a view change is in progress, or the component has just split.
     pub is_view_changing: bool,
-    /// A member that does not know how the component came about: begun by hand, behind the back of its supervisor.
+    /// A member that cannot explain the component's origin, which indicates a manual bootstrap that bypassed its
+    /// supervisor.
     pub unrecorded_member: Option<String>,
-    /// Whether none of its members remembers any incarnation yet, and one will: whoever joined now could not
-    /// tell later what its data is part of.
+    /// True if no member has an epoch history yet, but a supervisor is about to record one. A member that joined now
+    /// could not later determine which epoch its data belongs to.
     pub awaits_first_epoch: bool,
 }
 
 impl PrimaryComponent {
-    /// The component that is to come of a beginning that was announced, as it will be in its first moment. None where
-    /// it begins a new history, which nobody's data is of.
+    /// Returns the component that an announced bootstrap will create, as of its first view. Returns `None` if the
+    /// bootstrap creates a new state UUID, which no existing data shares.
     pub fn from_bootstrap_intent(intent: &BootstrapIntent) -> Option<PrimaryComponent> {
         let epoch = intent.epoch_history.latest().filter(|i| !i.state_uuid.is_nil())?;
         Some(PrimaryComponent {
@@ -71,40 +71,43 @@ impl PrimaryComponent {
         })
     }
 
-    /// Whether a member at this position would get no certification index, and might need one.
+    /// Returns true if a member joining at `position` would get no certification index but might need one.
     ///
-    /// At the group's very seqno it needs no IST, and only an IST brings the index (`reset_index_if_needed` in
-    /// `galera/src/replicator_smm.cpp`). With an empty one it commits what the others refuse as a conflict, and nothing
-    /// tells. The conflicting write comes from a member that is behind, or that waits in flow control for one that is
-    /// counted and does not report. Usually that is this member, which has just died: the view without it takes a
-    /// seqno, and comes within `evs.suspect_timeout`. A copy of another member's disk stands there too.
+    /// A joiner at exactly the group's seqno needs no IST, and only an IST transfers the index (`reset_index_if_needed`
+    /// in `galera/src/replicator_smm.cpp`). With an empty index it silently commits write sets that the others reject
+    /// as conflicts.
+    ///
+    /// Such a write set can come from a lagging member, or from one that flow control holds back for a node that is
+    /// still in the view but does not report. That node is usually the joiner itself, just after a crash; the view
+    /// change that removes it consumes a seqno and happens within `evs.suspect_timeout`. A copy of another member's
+    /// disk can also be at the group's seqno.
     pub fn would_skip_cert_index(&self, position: Position) -> bool {
         self.max_seqno == position.seqno()
             && (self.has_lagging_member || self.data_member_count as usize > self.members.len())
     }
 
-    /// Whether this component is about to lose its quorum: Galera needs `evs.suspect_timeout` (5 s) to
-    /// notice that members died, and so long the survivors report a component that is gone already. Whoever
-    /// runs, or is not seen, may be part of it.
+    /// Detects that this component has lost its majority but Galera has not noticed yet.
     ///
-    /// In the middle of a scale-out others may expect members that this configuration (`is_member`) has not.
+    /// Survivors keep reporting Primary for `evs.suspect_timeout` (5 s) after their peers crash. Every running or
+    /// unreachable peer is assumed to be in the component. So is any member that peers expect but for which `is_member`
+    /// is false, which happens during a scale-out.
     pub fn quorum_at_risk(&self, peers: &[PeerStatus], is_member: impl Fn(&str) -> bool) -> Option<QuorumAtRisk> {
         let expected = peers.iter().filter_map(PeerStatus::observation).flat_map(|o| &o.member.expected_members);
         let unconfigured: BTreeSet<&String> = expected.filter(|name| !is_member(name)).collect();
         let configured = peers.iter().filter(|v| v.observation().is_none_or(may_be_counted_in_view)).count();
         let alive = configured + unconfigured.len();
         let (size, arbitrators) = (self.data_member_count as usize, self.arbitrator_count as usize);
-        // An arbitrator votes as long as Galera counts it; one that died with the members is the rarer case, and
-        // then the component falls all the same, and the join into it with it.
+        // Assume that the arbitrators in the view are alive. In the rare case that one crashed too, the component loses
+        // quorum anyway and the join fails.
         (2 * (alive + arbitrators) <= size + arbitrators)
             .then(|| QuorumAtRisk { members: self.members.clone(), counted_members: self.data_member_count })
     }
 }
 
-/// Whether this member may be one of those that Galera counts. One that looks for its position is not, nor one that has
-/// just been started: it comes in once Galera has counted anew.
+/// Returns true if this member's process may be in Galera's current view. A position recovery run is not, and a server
+/// that has just started enters only after the next view change.
 fn may_be_counted_in_view(observation: &Observation) -> bool {
-    /// `evs.suspect_timeout`, and the second in which the new view is agreed on.
+    /// `evs.suspect_timeout` plus one second to agree on the new view.
     const VIEW_CHANGE_SECS: u64 = 6;
     let is_offline_run = observation.process.as_ref().is_some_and(|p| p.is_offline_run);
     let just_started = observation.is_server_starting()
@@ -112,12 +115,12 @@ fn may_be_counted_in_view(observation: &Observation) -> bool {
     observation.may_be_in_group() && !is_offline_run && !just_started
 }
 
-/// A component that loses its quorum once Galera notices who is down.
+/// A primary component that will lose quorum once Galera notices which members are down.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct QuorumAtRisk {
-    /// Who reports it.
+    /// Names of the members that still report the component as Primary.
     pub members: Vec<String>,
-    /// How many members they still count.
+    /// Number of data members in their current view.
     pub counted_members: u32,
 }
 
@@ -125,29 +128,29 @@ impl fmt::Display for QuorumAtRisk {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} still counts {} members, and most of them are down: its quorum is lost once Galera notices",
+            "{} still counts {} members, but most of them are down: quorum will be lost once Galera notices",
             format_names(&self.members),
             self.counted_members
         )
     }
 }
 
-/// What there is.
+/// The primary components found among the reachable members.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PrimaryComponents {
-    /// No observed member is primary.
     None,
-    /// One primary component.
     One(PrimaryComponent),
-    /// Two or more that have no member in common: two writers.
+    /// Split brain: two or more primary components with no member in common.
     Split(Vec<PrimaryComponent>),
 }
 
-/// Finds the primary components. Two members are in one component when the memberships that Galera
-/// lists to them overlap; equal history UUIDs prove nothing, a double bootstrap has the same on both.
+/// Groups the members that report Primary into components.
+///
+/// Two members are in the same component if their `wsrep_incoming_addresses` overlap. Equal state UUIDs prove nothing,
+/// because both sides of a double bootstrap share one.
 pub fn find_primary_components<'a>(observations: impl IntoIterator<Item = &'a Observation>) -> PrimaryComponents {
     let primary_members = observations.into_iter().filter(|o| o.wsrep.as_ref().is_some_and(WsrepStatus::is_primary));
-    // With wsrep_on = OFF a server goes on as a member, and lists nobody: it would look like a component of its own.
+    // A server with wsrep_on = OFF stays a member but lists no addresses, so it would look like a separate component.
     let (on, off): (Vec<_>, Vec<_>) = primary_members.partition(|o| o.wsrep.as_ref().is_some_and(|w| w.wsrep_on));
     let mut primaries: Vec<PrimaryComponent> =
         group_by_component(if on.is_empty() { off } else { on }).into_iter().map(build_primary_component).collect();
@@ -158,19 +161,19 @@ pub fn find_primary_components<'a>(observations: impl IntoIterator<Item = &'a Ob
     }
 }
 
-/// Whether these members are all in one component, primary or not: each has a view, and the views overlap.
+/// Returns true if all the given members report overlapping views, whether primary or not.
 pub fn all_in_one_component(observations: &[&Observation]) -> bool {
     observations.iter().all(|o| o.wsrep.is_some()) && group_by_component(observations.iter().copied()).len() == 1
 }
 
-/// The members that see each other, by the memberships that Galera lists to them.
+/// Groups members whose `wsrep_incoming_addresses` overlap. Skips members without wsrep status.
 fn group_by_component<'a>(observations: impl IntoIterator<Item = &'a Observation>) -> Vec<Vec<&'a Observation>> {
     let mut components: Vec<(BTreeSet<&str>, Vec<&Observation>)> = Vec::new();
     for observation in observations {
         let Some(wsrep) = &observation.wsrep else { continue };
         let mut addresses: BTreeSet<&str> =
             wsrep.incoming_addresses.split(',').map(str::trim).filter(|a| !a.is_empty() && *a != "AUTO").collect();
-        // The member itself is one of them, whatever its address looks like to Galera.
+        // Always include the member itself, whatever address Galera shows for it.
         addresses.insert(&observation.member.name);
         let mut members = vec![observation];
         components.retain_mut(|(known, component_members)| {
@@ -186,8 +189,8 @@ fn group_by_component<'a>(observations: impl IntoIterator<Item = &'a Observation
     components.into_iter().map(|(_, members)| members).collect()
 }
 
-/// How many members with data, and how many arbitrators, Galera counts in the component of these. Whoever lists all of
-/// its view tells the one from the other.
+/// Returns the number of data members and of arbitrators in a component. Prefers statuses whose address list is
+/// current, because only that list distinguishes the two.
 pub fn count_members_and_arbitrators<'a>(statuses: impl Iterator<Item = &'a WsrepStatus> + Clone) -> (u32, u32) {
     let any_lists_all = statuses.clone().any(WsrepStatus::is_address_list_current);
     let sized = statuses.filter(|w| w.is_address_list_current() || !any_lists_all);
@@ -201,7 +204,7 @@ fn build_primary_component(mut members: Vec<&Observation>) -> PrimaryComponent {
     let state_uuids: BTreeSet<Uuid> = wsreps().filter_map(|w| w.cluster_state_uuid).collect();
     let name = |o: &&Observation| o.member.name.clone();
     let has_epochs = |o: &&Observation| !o.member_state.epoch_history_with_pending().is_empty();
-    // A member that somebody put there by hand remembers what it was part of before.
+    // A member that was added manually still has the epoch history of its previous component, so prefer the others.
     let explained: Vec<&Observation> = members.iter().filter(|o| !o.is_in_unrecorded_component()).copied().collect();
     let sources = if explained.iter().any(&has_epochs) { &explained } else { &members };
     let epoch_histories: Vec<EpochHistory> =
@@ -210,7 +213,7 @@ fn build_primary_component(mut members: Vec<&Observation>) -> PrimaryComponent {
     let (data_member_count, arbitrator_count) = count_members_and_arbitrators(wsreps());
     let views_differ = members.iter().any(|o| !members.iter().all(|other| o.is_in_same_view(other)));
     let mut known = epoch_histories.iter().filter(|history| !history.is_empty());
-    // By their ids: of one incarnation each member may have noted by itself when it was.
+    // Compare epochs by ID, because each member may have recorded its own timestamp for the same epoch.
     let differ = |a: &EpochHistory, b: &EpochHistory| !(a.extends(b) && b.extends(a));
     let histories_differ = known.next().is_some_and(|first| known.any(|history| differ(history, first)));
     let seqnos = || wsreps().filter_map(|w| w.last_committed);
@@ -254,10 +257,10 @@ mod tests {
                 down_member(1, 9).with_expected_members(4),
                 0,
                 false,
-                "a member that only others know of yet may be in it",
+                "a member that only the peers are configured with may be alive",
             ),
-            (started(5), 0, true, "Galera still counts the life before this one"),
-            (started(6), 0, false, "it has counted anew"),
+            (started(5), 0, true, "Galera still counts the previous process"),
+            (started(6), 0, false, "Galera has installed a new view"),
         ];
         check_all_rows(rows, |(second, arbitrator_count, at_risk, case)| {
             let first = primary_member(0, 9, &[0, 1, 2]);

@@ -1,5 +1,8 @@
-//! How did the primary component that a member is in come about? By what it did, not by one option of a command line:
-//! a component that nobody of it can explain was begun by hand.
+//! Determines how a member's primary component was formed, in order to detect and record manual bootstraps.
+//!
+//! There are several ways to bootstrap Galera manually, so no single command-line option is a reliable sign. Instead, a
+//! component counts as manually bootstrapped if none of its members has a record of its origin. Exactly one member then
+//! records the new epoch, so that the epoch history does not fork.
 
 use std::fmt;
 
@@ -10,29 +13,27 @@ use crate::state::MemberId;
 use crate::types::epoch::{EpochHistory, merge_epoch_histories};
 use crate::types::observation::Observation;
 
-/// Where a component came from, as one member of it finds by asking the others.
+/// The origin of a member's primary component, as determined by polling its peers.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PrimaryOrigin {
-    /// This member knows, and this is what the others remember besides.
+    /// This member knows the component's origin. Holds the merged epoch history of its peers.
     KnownLocally(EpochHistory),
-    /// This member does not, and the others do: it was put among them by somebody's hand.
+    /// Only the peers know the component's origin, so this member was added manually. Holds their epoch history.
     KnownToPeers(EpochHistory),
-    /// Nobody in it does: somebody began it, as this shows; this member records it.
+    /// No member knows the component's origin, so it was bootstrapped manually. This member must record the epoch.
     ManualBootstrap(ManualBootstrapSign),
-    /// That cannot be told yet, and why.
     Unknown(OriginUnknown),
 }
 
-/// What shows that somebody began a component by hand.
+/// The evidence that a primary component was bootstrapped manually.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ManualBootstrapSign {
-    /// It was made primary with `pc.bootstrap`.
     PcBootstrap,
-    /// It runs with `--wsrep-new-cluster`.
+    /// `mariadbd` is running with `--wsrep-new-cluster`.
     NewClusterFlag,
-    /// It left its group and began another one (`wsrep_cluster_address`).
+    /// `wsrep_cluster_address` was changed at runtime, so the server left its group and started a new one.
     ClusterAddressChanged,
-    /// It runs in a component of its own, which grew out of none that is remembered.
+    /// The server is in a component that descends from no recorded view, and there is no more specific sign.
     UnexplainedComponent,
 }
 
@@ -42,45 +43,43 @@ impl fmt::Display for ManualBootstrapSign {
             ManualBootstrapSign::PcBootstrap => "made primary with pc.bootstrap",
             ManualBootstrapSign::NewClusterFlag => "found running with --wsrep-new-cluster",
             ManualBootstrapSign::ClusterAddressChanged => {
-                "it left its group and began another one (wsrep_cluster_address)"
+                "it left its group and started a new one (wsrep_cluster_address)"
             }
             ManualBootstrapSign::UnexplainedComponent => {
-                "found running in a component of its own, which grew out of none that is remembered"
+                "found running in a component of its own, which descends from no recorded view"
             }
         })
     }
 }
 
-/// Why it cannot be told yet how a component came about.
+/// Reason why the origin of a primary component cannot be determined yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OriginUnknown {
-    /// This member is in no primary component any more.
     NoPrimary,
-    /// The others remember different pasts.
+    /// The peers have conflicting epoch histories.
     ForkedHistory,
-    /// This member does not know, and not all members of it are seen to tell.
+    /// This member does not know the origin, and an unreachable member of the component might.
     NotAllReachable,
-    /// It was begun by hand, and the member that represents it has not recorded that.
+    /// The component was bootstrapped manually, and the view's representative has not recorded the epoch yet.
     NotYetRecorded,
 }
 
 impl fmt::Display for OriginUnknown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            OriginUnknown::NoPrimary => "this member is in no primary component any more",
-            OriginUnknown::ForkedHistory => "the others remember different lineages of this cluster",
+            OriginUnknown::NoPrimary => "this member is no longer in a primary component",
+            OriginUnknown::ForkedHistory => "the other members have conflicting epoch histories",
             OriginUnknown::NotAllReachable => {
-                "this member does not know how its component came about, and not all members of it are reachable to \
-                 tell"
+                "this member does not know how its component was formed, and not all of its members are reachable"
             }
             OriginUnknown::NotYetRecorded => {
-                "this component was bootstrapped by hand, and the member that represents it has not recorded that"
+                "this component was bootstrapped manually, and its representative has not recorded the epoch yet"
             }
         })
     }
 }
 
-/// The primary component that this member is in, of all that are seen, by the members that it and the others list.
+/// Returns the primary component that contains the member `own_name`, if any.
 fn own_component(own_name: &str, observations: &[&Observation]) -> Option<PrimaryComponent> {
     let is_mine = |p: &PrimaryComponent| p.members.iter().any(|m| m == own_name);
     match find_primary_components(observations.iter().copied()) {
@@ -90,8 +89,10 @@ fn own_component(own_name: &str, observations: &[&Observation]) -> Option<Primar
     }
 }
 
-/// The member `me`, and those that are in the very view that it is in. For some seconds members that were cut off go on
-/// to report the view before, which has this one among them: what they remember is of another component by then.
+/// Returns the observation of `own_name` and those of the other members in exactly the same primary view.
+///
+/// Overlapping views are not enough: partitioned members keep reporting the old view for a few seconds, although their
+/// epoch history now belongs to another component.
 fn members_in_same_view<'a>(
     own_name: &str,
     observations: &[&'a Observation],
@@ -102,7 +103,7 @@ fn members_in_same_view<'a>(
     Some((own, observations.iter().filter(|o| o.member.name != own_name).filter(same_view).copied().collect()))
 }
 
-/// Asks for the member `me`, which is one of those that are seen.
+/// Determines the origin of the primary component of `own_name`. `observations` must include that member's own.
 pub fn determine_primary_origin(own_name: &str, observations: &[&Observation]) -> PrimaryOrigin {
     let Some((own, others)) = members_in_same_view(own_name, observations) else {
         return PrimaryOrigin::Unknown(OriginUnknown::NoPrimary);
@@ -118,7 +119,7 @@ pub fn determine_primary_origin(own_name: &str, observations: &[&Observation]) -
         return PrimaryOrigin::Unknown(OriginUnknown::ForkedHistory);
     };
     let no_epochs_known = in_component().all(|o| o.member_state.epoch_history_with_pending().is_empty());
-    // A cluster that ran before this release looked after it has no past that anybody wrote down.
+    // A cluster that predates this release has no epoch history at all, which is not a manual bootstrap.
     if !own.is_in_unrecorded_component() || no_epochs_known {
         return PrimaryOrigin::KnownLocally(peer_epochs);
     }
@@ -130,7 +131,7 @@ pub fn determine_primary_origin(own_name: &str, observations: &[&Observation]) -
     if in_component().count() < size {
         return PrimaryOrigin::Unknown(OriginUnknown::NotAllReachable);
     }
-    // One records it, the others take it from there.
+    // Only the view's representative records the epoch. The other members copy it from there.
     let view = own.disk.saved_view.content();
     if size > 1 && !view.is_some_and(|v| v.is_own_member_representative()) {
         return PrimaryOrigin::Unknown(OriginUnknown::NotYetRecorded);
@@ -138,7 +139,7 @@ pub fn determine_primary_origin(own_name: &str, observations: &[&Observation]) -
     PrimaryOrigin::ManualBootstrap(manual_bootstrap_sign(own))
 }
 
-/// What shows that it was begun by hand.
+/// Returns the most specific evidence of how the member was bootstrapped manually.
 fn manual_bootstrap_sign(own: &Observation) -> ManualBootstrapSign {
     let started_here = own.process.as_ref().is_some_and(|p| own.member_state.supervisor_started(p));
     let promoted = own.disk.saved_view.content().is_some_and(|v| v.bootstrap);
@@ -150,8 +151,8 @@ fn manual_bootstrap_sign(own: &Observation) -> ManualBootstrapSign {
     }
 }
 
-/// Who is in this member's component, as far as they are seen, or was a moment ago: whoever was with it once must not
-/// pass for one that never was.
+/// Returns the reachable members that are, or just were, in the component of `own_name`. Errs on the side of inclusion,
+/// because a former member must not be mistaken for one that never joined.
 pub fn component_member_ids(own_name: &str, observations: &[&Observation]) -> Vec<MemberId> {
     let listed = own_component(own_name, observations).map(|p| p.members).unwrap_or_default();
     let same_view = members_in_same_view(own_name, observations).map(|(_, others)| others).unwrap_or_default();
@@ -172,16 +173,15 @@ mod tests {
 
     fn label(origin: &PrimaryOrigin) -> String {
         match origin {
-            PrimaryOrigin::KnownLocally(peer_epochs) => format!("explained, {}", peer_epochs.epochs().len()),
-            PrimaryOrigin::KnownToPeers(peer_epochs) => format!("theirs, {}", peer_epochs.epochs().len()),
-            PrimaryOrigin::ManualBootstrap(sign) => format!("by hand: {sign}"),
+            PrimaryOrigin::KnownLocally(peer_epochs) => format!("known locally, {}", peer_epochs.epochs().len()),
+            PrimaryOrigin::KnownToPeers(peer_epochs) => format!("known to peers, {}", peer_epochs.epochs().len()),
+            PrimaryOrigin::ManualBootstrap(sign) => format!("manual: {sign}"),
             PrimaryOrigin::Unknown(reason) => format!("unknown: {reason}"),
         }
     }
 
-    #[test]
-    // T2, T18, A6, A8: a beginning is known by what it did.
     // Covers: T2, T18, A6, A8
+    #[test]
     fn origin_distinguishes_recorded_and_manual_bootstraps() {
         let first_epoch =
             |n, members: &[u32]| primary_member(n, 50, members).with_member_state(state_with_epochs(&[(1, 0)]));
@@ -198,56 +198,71 @@ mod tests {
             })
         };
         let rows = [
-            (first_epoch(0, &[0, 1]), vec![second_epoch(1, &[0, 1])], "explained, 2", "an ordinary member"),
-            (first_epoch(0, &[0]), vec![], "explained, 0", "alone, and it knows why"),
-            (no_epochs(0, &[0, 1]), vec![no_epochs(1, &[0, 1])], "explained, 0", "new to all of this"),
-            (no_epochs(0, &[0]).in_unrecorded_component(), vec![], "explained, 0", "new to all of this, and alone"),
-            (unrecorded(0, &[0]), vec![], "by hand: found running in a component", "T2: begun with an empty address"),
-            (unrecorded(0, &[0]), vec![second_epoch(1, &[1])], "by hand: found", "T2: beside another one"),
+            (first_epoch(0, &[0, 1]), vec![second_epoch(1, &[0, 1])], "known locally, 2", "an ordinary member"),
+            (first_epoch(0, &[0]), vec![], "known locally, 0", "alone, with a known origin"),
+            (no_epochs(0, &[0, 1]), vec![no_epochs(1, &[0, 1])], "known locally, 0", "new to this release"),
+            (
+                no_epochs(0, &[0]).in_unrecorded_component(),
+                vec![],
+                "known locally, 0",
+                "new to this release, and alone",
+            ),
+            (
+                unrecorded(0, &[0]),
+                vec![],
+                "manual: found running in a component",
+                "T2: started with an empty cluster address",
+            ),
+            (unrecorded(0, &[0]), vec![second_epoch(1, &[1])], "manual: found", "T2: next to another component"),
             (
                 unrecorded(0, &[0]).with(|o| o.process.iter_mut().for_each(|p| p.has_new_cluster_flag = true)),
                 vec![],
-                "by hand: found running with --wsrep-new-cluster",
-                "T18: begun with the option",
+                "manual: found running with --wsrep-new-cluster",
+                "T18: started with --wsrep-new-cluster",
             ),
             (
                 unrecorded(0, &[0]).with(|o| o.member_state.set_started_process(ProcessId { pid: 9, start_ticks: 1 })),
                 vec![],
-                "by hand: it left its group",
-                "T2: told another address while it ran",
+                "manual: it left its group",
+                "T2: cluster address changed at runtime",
             ),
-            (unrecorded(0, &[0, 1]), vec![second_epoch(1, &[0, 1])], "theirs, 2", "A8: put among the others by hand"),
-            (unrecorded(0, &[0, 1]), vec![], "unknown: this member does not know", "the other's agent is not seen"),
+            (
+                unrecorded(0, &[0, 1]),
+                vec![second_epoch(1, &[0, 1])],
+                "known to peers, 2",
+                "A8: added to the cluster manually",
+            ),
+            (unrecorded(0, &[0, 1]), vec![], "unknown: this member does not know", "the peer's agent is unreachable"),
             (
                 unrecorded(0, &[0, 1]).with_saved_view(saved_view(0, 3, &[0, 1])),
                 vec![unrecorded(1, &[0, 1])],
-                "by hand: found",
-                "all by hand: it represents the view",
+                "manual: found",
+                "all started manually: this member is the representative",
             ),
             (
                 unrecorded(1, &[0, 1]).with_saved_view(saved_view(1, 3, &[0, 1])),
                 vec![unrecorded(0, &[0, 1])],
-                "unknown: this component was bootstrapped by hand",
-                "all by hand: the other one records it",
+                "unknown: this component was bootstrapped manually",
+                "all started manually: the peer records the epoch",
             ),
-            (promoted(first_epoch(0, &[0]), 0, &[0]), vec![], "by hand: made primary with pc.bootstrap", "promoted"),
+            (promoted(first_epoch(0, &[0]), 0, &[0]), vec![], "manual: made primary with pc.bootstrap", "promoted"),
             (
                 promoted(first_epoch(2, &[2]), 2, &[2]),
                 vec![second_epoch(0, &[0, 1, 2]), second_epoch(1, &[0, 1, 2])],
-                "by hand: made primary with pc.bootstrap",
-                "A6: promoted before the others have noticed that it is cut off",
+                "manual: made primary with pc.bootstrap",
+                "A6: promoted before the others noticed the partition",
             ),
             (
                 first_epoch(0, &[0, 1, 2]),
                 vec![first_epoch(1, &[0, 1, 2]), second_epoch(2, &[2])],
-                "explained, 1",
-                "nor is what that one remembers any past of theirs",
+                "known locally, 1",
+                "the others ignore the promoted member's epoch history",
             ),
             (
                 promoted(first_epoch(1, &[0, 1]), 1, &[0, 1]),
                 vec![promoted(first_epoch(0, &[0, 1]), 0, &[0, 1])],
-                "unknown: this component was bootstrapped by hand",
-                "A6: whoever is in it knows that nobody told of it",
+                "unknown: this component was bootstrapped manually",
+                "A6: every member of a promoted view detects the unannounced bootstrap",
             ),
         ];
         check_all_rows(rows, |(own, others, expected, case)| {
@@ -258,8 +273,8 @@ mod tests {
         });
     }
 
+    // Two members share a view according to gvwstate.dat, while SQL on both still lists the previous view.
     #[test]
-    // One view by the file that Galera writes of it, while SQL of both still lists the view before.
     fn component_members_exclude_other_components() {
         let in_view =
             |n, members: &[u32], seq| primary_member(n, 50, members).with_saved_view(saved_view(n, seq, members));

@@ -1,4 +1,6 @@
-//! May planned work on one member begin? Unlike a drain it can always wait, so any doubt is enough to say no.
+//! Decides whether planned work on one member, such as a rolling schema change, may start.
+//!
+//! Planned work can always wait, so these checks are stricter than the leave rule: any doubt is a refusal.
 
 use std::fmt;
 
@@ -11,24 +13,22 @@ use crate::backup::status::BackupTask;
 use crate::maintenance::ClusterMaintenance;
 use crate::types::observation::{PeerStatus, SupervisorPhase};
 
-/// Why it does not begin.
+/// Reason why planned work on a member may not start. A leading `String` field is the name of the member concerned.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RollingWorkRefused {
-    /// A member is not fit, or clients have nowhere to go.
+    /// A member is unhealthy or unreachable, or no other member can take over the clients.
     SwitchoverRefused(SwitchoverRefused),
-    /// This member is in maintenance.
     Maintenance(String),
-    /// This member is held, by this owner.
+    /// Another operation has fenced a member. Holds the member's name and the fence's owner.
     Fenced(String, String),
-    /// Its `galera-start` does not say that it serves, or writes begin to hang there.
+    /// The named member is Synced, but its supervisor is not in the Serving phase or its writes are starting to stall.
     NotStable(String),
-    /// A backup is being taken from this member.
     BackupRunning(String),
-    /// No proxy would move the clients of this member, and its health tells other balancers to send more.
+    /// No proxy would drain the named member, and its health check would keep attracting clients from other load
+    /// balancers.
     CannotDrainClients(String),
-    /// A member or an arbitrator is not in the group.
+    /// A member or an arbitrator is missing from the primary component.
     VoteMissing,
-    /// The others cannot do without it.
     LeaveRefused(Box<LeaveRefused>),
 }
 
@@ -37,13 +37,13 @@ impl fmt::Display for RollingWorkRefused {
         match self {
             RollingWorkRefused::SwitchoverRefused(reason) => reason.fmt(f),
             RollingWorkRefused::Maintenance(name) => write!(f, "{name} is in maintenance"),
-            RollingWorkRefused::Fenced(name, owner) => write!(f, "{name} is held by {owner}"),
-            RollingWorkRefused::NotStable(name) => write!(f, "{name} is Synced, and not well yet"),
+            RollingWorkRefused::Fenced(name, owner) => write!(f, "{name} is fenced by {owner}"),
+            RollingWorkRefused::NotStable(name) => write!(f, "{name} is Synced but not stable yet"),
             RollingWorkRefused::BackupRunning(name) => write!(f, "a backup is being taken from {name}"),
             RollingWorkRefused::CannotDrainClients(name) => write!(
                 f,
                 "no proxy of this release checks {name}, so its clients would stay and hang. Run `galera-ctl member \
-                 out` first: its health then tells each load balancer. Run `galera-ctl member in` afterwards"
+                 out` first: its health check then fails for every load balancer. Run `galera-ctl member in` afterwards"
             ),
             RollingWorkRefused::VoteMissing => f.write_str("a member or an arbitrator is not in the primary component"),
             RollingWorkRefused::LeaveRefused(reason) => reason.fmt(f),
@@ -51,8 +51,9 @@ impl fmt::Display for RollingWorkRefused {
     }
 }
 
-/// Whether `order` may work on this member. Whoever works holds its member first and asks then: so of two that begin at
-/// once, at least one sees the other.
+/// Checks whether the operation `operation_id` may start planned work on the member `name`.
+///
+/// The caller must fence that member first, so that of two concurrent operations at least one sees the other's fence.
 pub fn check_rolling_work(
     name: &str,
     operation_id: Uuid,
@@ -76,8 +77,8 @@ pub fn check_rolling_work(
         .map_err(|refusal| RollingWorkRefused::LeaveRefused(Box::new(refusal)))
 }
 
-/// Whether clients keep away from a member that goes on running. Only proxies of this release learn that it stands
-/// aside. That it is `out`, its health tells everybody.
+/// Checks that clients can be kept away from a member that keeps running. Only this release's proxies honor a drain
+/// request; other load balancers react only if the member is out of rotation.
 pub fn check_clients_can_drain(
     name: &str,
     out_of_rotation: bool,
@@ -118,10 +119,12 @@ fn check_member_stable(
     }
 }
 
-/// Whether this is one statement that RSU keeps on one member. What changes rows would reach all of them, each time.
+/// Returns true if `statement` is a single DDL statement that is safe for a rolling schema upgrade (RSU). DML is
+/// rejected because it would still replicate, once for each member that runs it.
 pub fn is_rsu_safe(statement: &str) -> bool {
     const ALLOWED_PREFIXES: [&str; 3] = ["ALTER TABLE ", "CREATE INDEX ", "DROP INDEX "];
-    /// These remove rows, or refuse rows that other members accept: at another moment on each member.
+    /// Keywords of DDL that removes rows or rejects rows that other members accept. Under RSU that would take effect at
+    /// a different time on each member.
     const FORBIDDEN_KEYWORDS: [&str; 6] = ["PARTITION", "RENAME", "TABLESPACE", "UNIQUE", "PRIMARY", "CHECK"];
     let text = statement.split_whitespace().collect::<Vec<_>>().join(" ").to_uppercase();
     ALLOWED_PREFIXES.iter().any(|prefix| text.starts_with(prefix))
@@ -144,17 +147,17 @@ mod tests {
             |task| healthy(1).with(|o| o.host.backup_status.get_or_insert_default().running_task = Some(task));
         let rows = [
             (reachable(healthy(1)), OPERATION_ID, 0, "Ok"),
-            (reachable(with_backup_task(BackupTask::Take)), OPERATION_ID, 0, "BacksUp"),
+            (reachable(with_backup_task(BackupTask::Take)), OPERATION_ID, 0, "BackupRunning"),
             (reachable(with_backup_task(BackupTask::Verify)), OPERATION_ID, 0, "Ok"),
             (reachable(healthy(1)), OPERATION_ID, 1, "VoteMissing"),
             (reachable(healthy(1).with_wsrep(|w| w.cluster_size = 3)), OPERATION_ID, 1, "VoteMissing"),
-            (reachable(healthy(1).fenced()), Uuid::NIL, 0, "Held"),
+            (reachable(healthy(1).fenced()), Uuid::NIL, 0, "Fenced"),
             (reachable(healthy(1).fenced_while_serving()), OPERATION_ID, 0, "Ok"),
             (reachable(healthy(1).in_maintenance()), OPERATION_ID, 0, "Maintenance"),
-            (reachable(healthy(1).with_phase(SupervisorPhase::Starting)), OPERATION_ID, 0, "Unsettled"),
-            (reachable(healthy(1).with_phase(SupervisorPhase::Stopping)), OPERATION_ID, 0, "Leaving"),
+            (reachable(healthy(1).with_phase(SupervisorPhase::Starting)), OPERATION_ID, 0, "NotStable"),
+            (reachable(healthy(1).with_phase(SupervisorPhase::Stopping)), OPERATION_ID, 0, "Stopping"),
             (reachable(Observation { out_of_rotation: true, ..healthy(1) }), OPERATION_ID, 0, "LastWriter"),
-            (unreachable_peer(1), OPERATION_ID, 0, "Unseen"),
+            (unreachable_peer(1), OPERATION_ID, 0, "Unreachable"),
         ];
         check_all_rows(rows, |(other, operation_id, arbitrators, expected)| {
             let actual = format!(

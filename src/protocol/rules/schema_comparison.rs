@@ -1,6 +1,9 @@
+//! Detects members of the same view whose table definitions differ.
+
 use crate::types::observation::Observation;
 
-/// The members of one view whose tables differ from those of another one, in groups that agree.
+/// Returns the names of members whose schema conflicts with that of another member in the same view, grouped by schema
+/// fingerprint. Empty if there is no conflict.
 pub fn find_schema_mismatches(observations: &[&Observation]) -> Vec<Vec<String>> {
     let known = || observations.iter().filter_map(|o| Some((*o, o.schema.as_ref()?)));
     let mut groups: Vec<(&str, Vec<String>)> = Vec::new();
@@ -38,15 +41,15 @@ mod tests {
             Observation { schema, ..primary_member(n, 9, &[0, 1, 2]).with_saved_view(saved_view(n, 4, &[0, 1, 2])) }
         };
         let rows = [
-            (with_schema(1, "a", "10", 1, 9), "", "the same"),
-            (with_schema(1, "b", "10", 5, 9), "mysql/0 mysql/2; mysql/1", "at 5 it had others"),
+            (with_schema(1, "a", "10", 1, 9), "", "identical schemas"),
+            (with_schema(1, "b", "10", 5, 9), "mysql/0 mysql/2; mysql/1", "the schemas differ at seqno 5"),
             (with_schema(1, "b", "10", 6, 9), "", "the others are yet to apply a DDL"),
-            (with_schema(1, "b", "10", 4, 3), "", "it was looked at once, while clients wrote"),
+            (with_schema(1, "b", "10", 4, 3), "", "sampled only once, while clients were writing"),
             (with_schema(1, "b", "11", 1, 9), "", "in the middle of an upgrade"),
             (
                 with_schema(1, "b", "10", 1, 9).with_saved_view(saved_view(1, 5, &[1])),
                 "",
-                "in another component the seqnos are others",
+                "seqnos of different components are not comparable",
             ),
         ];
         check_all_rows(rows, |(second, expected, case)| {

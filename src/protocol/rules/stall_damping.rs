@@ -1,16 +1,19 @@
-//! When are clients sent away from a member whose writes hang or fail, and when may they come back? Each 503 makes
-//! proxies cut sessions, so it is slow to come and slow to go. It goes at once where nobody else serves.
+//! Keeps the health check of a member with stalled or failing writes from flapping.
+//!
+//! Each 503 makes the proxies close client sessions, so the member is slow to turn unhealthy and slow to turn healthy
+//! again. It turns healthy immediately if no other member is serving.
 
 use std::time::Duration;
 
-/// Longer than it takes to find a stall anew: one that was lost from sight for a moment stays one 503.
+/// Minimum time between changes of the damped health status. Longer than it takes to detect a stall again, so a stall
+/// that is briefly missed causes only one failover.
 pub const DAMPING_PERIOD: Duration = Duration::from_secs(45);
-/// By then the others can see what was found here.
+/// Time after which peers can see a stall that was detected on this member.
 const PUBLISH_DELAY: Duration = Duration::from_secs(1);
-/// An older look at the others says nothing.
+/// A peer poll older than this is not evidence that the peer is still serving.
 const MAX_PEER_POLL_AGE: Duration = Duration::from_secs(30);
 
-/// What the rule remembers. All times count from one moment.
+/// Hysteresis for diverting clients from a stalled member. All times are offsets from the same starting instant.
 #[derive(Debug, Default)]
 pub struct StallDamper {
     stalled_since: Option<Duration>,
@@ -19,11 +22,13 @@ pub struct StallDamper {
 }
 
 impl StallDamper {
-    /// Whether clients are kept away now. `another_served` is when the last look at the others began, if one served.
+    /// Updates the damper and returns true if clients should be kept away from this member. `peer_serving_at` is the
+    /// start time of the last peer poll, or `None` if that poll found no serving peer.
     pub fn should_divert_clients(&mut self, now: Duration, stalled: bool, peer_serving_at: Option<Duration>) -> bool {
         self.stalled_since = stalled.then(|| self.stalled_since.unwrap_or(now));
         let recent_peer_poll = peer_serving_at.filter(|at| now.saturating_sub(*at) < MAX_PEER_POLL_AGE);
-        // Each tells first and looks then. Of members that stall together, the last one sees that, and stays.
+        // Each member publishes its stall before polling. If all stall together, the last one sees that and keeps its
+        // clients.
         let polled_after_stall =
             self.stalled_since.zip(recent_peer_poll).is_some_and(|(stall_start, at)| at > stall_start + PUBLISH_DELAY);
         match self.unhealthy_until {
@@ -52,24 +57,30 @@ mod tests {
     fn clients_are_diverted_and_return_with_delay_except_from_last_writer() {
         let after_diverting = |then: &[_]| [&[(10, true, Some(5), false), (16, true, Some(15), true)], then].concat();
         let rows = [
-            (vec![(10, false, Some(5), false), (16, false, Some(15), false)], "it is well"),
+            (vec![(10, false, Some(5), false), (16, false, Some(15), false)], "no stall"),
             (vec![(10, true, Some(9), false), (15, true, Some(9), false), (20, true, None, false)], "all stall"),
-            (vec![(10, true, Some(5), false), (12, true, Some(11), false)], "the others may not have seen it yet"),
-            (after_diverting(&[(60, false, Some(55), true), (61, false, Some(55), false)]), "it is over"),
+            (
+                vec![(10, true, Some(5), false), (12, true, Some(11), false)],
+                "the peers may not have seen the stall yet",
+            ),
+            (after_diverting(&[(60, false, Some(55), true), (61, false, Some(55), false)]), "the stall ends"),
             (
                 after_diverting(&[
                     (17, false, Some(15), true),
                     (55, true, Some(50), true),
                     (99, false, Some(95), true),
                 ]),
-                "again",
+                "the stall recurs",
             ),
-            (after_diverting(&[(17, false, None, false), (20, false, Some(19), false)]), "it is well, and needed"),
+            (
+                after_diverting(&[(17, false, None, false), (20, false, Some(19), false)]),
+                "recovered, and no peer is serving",
+            ),
             (
                 after_diverting(&[(20, true, None, false), (25, true, Some(24), false), (65, true, Some(64), true)]),
                 "others flap",
             ),
-            (after_diverting(&[(45, true, Some(15), false)]), "nothing is known of the others"),
+            (after_diverting(&[(45, true, Some(15), false)]), "the peer poll is too old"),
         ];
         table_test::check_all_rows(rows, |(steps, case)| {
             let (mut damper, at) = (StallDamper::default(), Duration::from_secs);
@@ -86,7 +97,8 @@ mod tests {
     proptest! {
         #[test]
         fn damper_never_flaps(steps in prop::collection::vec((1..20u64, any::<bool>(), 0..9u8), 0..200)) {
-            let (mut damper, mut now, mut was_diverted, mut changed) = (StallDamper::default(), Duration::ZERO, false, None);
+            let (mut damper, mut now, mut was_diverted, mut changed) =
+                (StallDamper::default(), Duration::ZERO, false, None);
             for (seconds, stalled, others) in steps {
                 now += Duration::from_secs(seconds);
                 let diverted = damper.should_divert_clients(now, stalled, (others > 0).then_some(now));

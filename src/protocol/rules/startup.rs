@@ -1,4 +1,37 @@
-//! How should this member start? Puts together the three answers: join, restore, bootstrap.
+//! The start decision: chooses whether a stopped member joins, recovers its saved view, bootstraps or waits.
+//!
+//! # Invariant
+//!
+//! A member never starts on its own in a way that could create a second primary component or discard commits. Every
+//! start is backed by the [join rule](super::join), the [PC recovery check](super::pc_recovery) or a [bootstrap
+//! proof](super::bootstrap). Without one, the member waits and reports why; no timeout turns a wait into a bootstrap.
+//!
+//! # The rule
+//!
+//! [`decide_start`] takes the first case that applies:
+//!
+//! 1. **Several primary components are reachable:** wait for an operator to resolve the split brain.
+//! 2. **One is reachable:** join it if the join rule allows, and otherwise retry or refuse. Wait if the component is
+//! not ready for a joiner, for example because it has no Synced member or is about to lose quorum.
+//! 3. **The operation that fenced this member has released it for a joint bootstrap:** take part, if the join rule
+//! allows.
+//! 4. **The members of the saved view are back and agree:** start PC recovery.
+//! 5. **No member has data, and this is BOSH's bootstrap instance:** bootstrap a new cluster.
+//! 6. **A proof names this member:** coordinate a bootstrap, unless `auto_recovery` is `errand` or the member has no
+//! epoch history.
+//! 7. Otherwise wait.
+//!
+//! In maintenance mode, every decision except a join refusal becomes a wait that reports what would have happened.
+//! [`decide_without_primary`] applies case 6 to a server that is running without quorum.
+//!
+//! # Why it is safe
+//!
+//! Cases 1 and 2 never fall through, so a member that sees a primary component does not create another, even if it
+//! cannot join. Among the remaining cases PC recovery precedes a bootstrap because it makes no choice between members'
+//! data. A proof names exactly one member, so members that see the same facts agree on the coordinator. Case 6 does not
+//! itself start `mariadbd`: the coordinator first fences the reachable members and proves the bootstrap again on fresh
+//! observations. A fenced member may only wait or join ([`StartDecision::is_allowed_by_fence`]), so it cannot
+//! invalidate that proof.
 
 use std::fmt;
 
@@ -22,49 +55,45 @@ use crate::types::member::{ClusterTopology, Member};
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
-/// What a stopped member should do now.
+/// The action that the supervisor of a stopped member should take next.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StartDecision {
     /// Join the primary component.
     Join {
-        /// Why that discards nothing.
         reason: JoinAllowed,
-        /// Who is in the component.
         members: Vec<String>,
-        /// Its lineage, to be remembered with the join.
+        /// The component's epoch history, which is persisted with the pending join.
         epochs: EpochHistory,
-        /// Where this member stands.
+        /// This member's position; `None` if it has no data or the position is not known exactly.
         position: Option<Position>,
     },
-    /// Be primary together with the member that begins, by the order that holds both.
+    /// Take part in the joint bootstrap announced by the operation that fenced this member.
     JoinJointBootstrap(Box<BootstrapIntent>),
-    /// Start with the saved view, together with the members named.
+    /// Start from the saved view (`gvwstate.dat`), together with the listed members.
     PcRecovery {
-        /// The members of the view.
         members: Vec<String>,
-        /// Whether Galera is given new names for them.
+        /// True if the members of the view get new gcomm UUIDs.
         use_new_uuids: bool,
     },
-    /// Begin the very first cluster.
+    /// Bootstrap a new cluster, because no member has data.
     FirstDeploy(BootstrapProof),
-    /// Bring the cluster back from here: hold the others, look again, and begin.
+    /// Become the coordinator: fence the other members, poll them again, and bootstrap.
     Coordinate(BootstrapProof),
-    /// Wait, and for what.
     Wait(WaitReason),
-    /// Do not join yet; that ends by itself.
+    /// The join rule refused for a transient reason, so check again later.
     RetryJoin(JoinRefused),
-    /// Do not join; a person must decide.
+    /// The join rule refused, and an operator must decide what happens to the data.
     RefuseJoin(JoinRefused),
 }
 
 impl StartDecision {
-    /// Whether it starts nothing.
+    /// Returns true if this decision does not start `mariadbd` or a bootstrap.
     pub fn is_noop(&self) -> bool {
         matches!(self, StartDecision::Wait(_) | StartDecision::RetryJoin(_) | StartDecision::RefuseJoin(_))
     }
 
-    /// Whether a member that is held may do it. Under an order it does only what that let it do, its join; a bootstrap
-    /// by order comes another way.
+    /// Returns true if a member may act on this decision. A fenced member may only wait or join; it bootstraps only on
+    /// an explicit request from the coordinator.
     pub fn is_allowed_by_fence(&self, fenced: bool) -> bool {
         !fenced || self.is_noop() || matches!(self, StartDecision::Join { .. } | StartDecision::JoinJointBootstrap(_))
     }
@@ -75,10 +104,10 @@ impl fmt::Display for StartDecision {
         match self {
             StartDecision::Join { reason, members, .. } => write!(f, "join {}: {reason}", format_names(members)),
             StartDecision::JoinJointBootstrap(intent) => {
-                write!(f, "be primary together with {}", intent.bootstrap_member.name)
+                write!(f, "joint bootstrap with {}", intent.bootstrap_member.name)
             }
             StartDecision::PcRecovery { members, .. } => {
-                write!(f, "restore the saved view together: {} are back with the same view", format_names(members))
+                write!(f, "PC recovery: {} are back with the same saved view", format_names(members))
             }
             StartDecision::FirstDeploy(proof) | StartDecision::Coordinate(proof) => write!(f, "bootstrap: {proof}"),
             StartDecision::Wait(reason) => write!(f, "wait: {reason}"),
@@ -88,42 +117,37 @@ impl fmt::Display for StartDecision {
     }
 }
 
-/// For what a member waits.
+/// Reason why a member waits instead of starting. A `Vec<String>` field lists the members of the primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum WaitReason {
-    /// There are several primary components: whichever it joined, it would take part in the fork.
+    /// There are several primary components, and joining any of them would take a side. Holds the members of each.
     SplitBrain(Vec<Vec<String>>),
-    /// These are primary, and none of them is Synced yet to give its state.
+    /// No member of the primary component is Synced yet, so there is no donor.
     NoSyncedMember(Vec<String>),
-    /// All that could give their state are of this series, and this member is of an earlier one.
+    /// Every possible donor runs this MariaDB series, which is newer than the joiner's.
     DonorsOnNewerSeries(ReleaseSeries),
-    /// The primary component is about to lose its quorum.
     QuorumAtRisk(QuorumAtRisk),
-    /// These are primary at this member's very position, so Galera would give it no certification index.
+    /// The primary component is at exactly this member's seqno, so Galera would send no IST and no certification index.
     NoCertIndex(Vec<String>),
-    /// These are primary, and have not written down yet how their cluster began.
+    /// The members of the primary component have not recorded the cluster's first epoch yet.
     FirstEpochNotRecorded(Vec<String>),
-    /// These are primary, and Galera takes this member in, which lives, as soon as it reaches them.
+    /// This member is running without quorum, and Galera will merge it into the primary component once it reconnects.
     AwaitingMerge(Vec<String>),
-    /// No member is primary.
     NoPrimary(Box<NoPrimaryWait>),
-    /// Maintenance is on, or was a moment ago.
+    /// Maintenance mode is on, or has only just ended.
     Maintenance {
-        /// What keeps it from that.
         blocked_by: BlockedByMaintenance,
-        /// What would be done without it.
+        /// The decision that would apply without maintenance mode.
         deferred: Box<DeferredDecision>,
     },
 }
 
-/// A member waits, and no member is primary.
+/// Details of a wait while no primary component is reachable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NoPrimaryWait {
-    /// Where this member stands.
     pub position_status: PositionStatus,
-    /// What is waited for.
     pub reason: NoPrimaryReason,
-    /// Why there is no cheaper way.
+    /// The reason why a first deploy or PC recovery is not possible, if one was considered.
     pub rejected_option: Option<RejectedStartOption>,
 }
 
@@ -131,23 +155,23 @@ impl fmt::Display for NoPrimaryWait {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.position_status {
             PositionStatus::Empty => f.write_str("no primary component is reachable, and this member has no data"),
-            position_status => write!(f, "no primary component is reachable; this member stands at {position_status}"),
+            position_status => write!(f, "no primary component is reachable; this member is at {position_status}"),
         }?;
         write!(f, "; {}", self.reason)?;
         self.rejected_option.as_ref().map_or(Ok(()), |rejected| write!(f, "; {rejected}"))
     }
 }
 
-/// What is waited for where no member is primary.
+/// Reason why a member does not bootstrap although no primary component is reachable.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NoPrimaryReason {
-    /// It is proven from where, and a person decides when.
+    /// A bootstrap is proven safe, but an operator must start it.
     NeedsOperator(OperatorRequiredReason, BootstrapProof),
-    /// Another member brings the cluster back.
+    /// The proof names another member, which will coordinate the bootstrap.
     PeerBootstraps(BootstrapProof),
-    /// Something ends by itself.
+    /// The bootstrap is delayed by a condition that clears on its own.
     Transient(BootstrapWaitReason),
-    /// Nothing is proven. Where the others stand that are seen.
+    /// No bootstrap is proven safe. Holds the refusal, and the name and position of each reachable peer.
     NoProof(BootstrapRefused, Vec<(String, PositionStatus)>),
 }
 
@@ -155,10 +179,12 @@ impl fmt::Display for NoPrimaryReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             NoPrimaryReason::NeedsOperator(reason, proof) => {
-                write!(f, "{reason}, so a person decides when: bosh run-errand bootstrap ({proof})")
+                write!(f, "{reason}, so an operator must start the bootstrap: bosh run-errand bootstrap ({proof})")
             }
-            NoPrimaryReason::PeerBootstraps(proof) => write!(f, "{} brings the cluster back ({proof})", proof.member()),
-            NoPrimaryReason::Transient(operation) => operation.fmt(f),
+            NoPrimaryReason::PeerBootstraps(proof) => {
+                write!(f, "{} will bootstrap the cluster ({proof})", proof.member())
+            }
+            NoPrimaryReason::Transient(reason) => reason.fmt(f),
             NoPrimaryReason::NoProof(refusal, others) => {
                 refusal.fmt(f)?;
                 let others: Vec<String> = others.iter().map(|(name, at)| format!("{name} {at}")).collect();
@@ -168,12 +194,10 @@ impl fmt::Display for NoPrimaryReason {
     }
 }
 
-/// Why there is no cheaper way.
+/// A way to start without a coordinated bootstrap, and the reason why it was rejected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RejectedStartOption {
-    /// It is no first deploy, or not this member's.
     FirstDeploy(BootstrapRefused),
-    /// The saved view is not restored.
     PcRecovery(PcRecoveryBlocked),
 }
 
@@ -186,12 +210,12 @@ impl fmt::Display for RejectedStartOption {
     }
 }
 
-/// Why a person decides when to begin.
+/// Reason why a bootstrap that is proven safe still needs an operator to start it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorRequiredReason {
-    /// Property `auto_recovery` says so.
+    /// The `auto_recovery` property is set to `errand`.
     AutoRecoveryDisabled,
-    /// This member is to begin, and remembers no incarnation of the cluster.
+    /// The named bootstrap candidate has no epoch history, so it may have missed a later bootstrap.
     NoEpochHistory(String),
 }
 
@@ -201,19 +225,16 @@ impl fmt::Display for OperatorRequiredReason {
             OperatorRequiredReason::AutoRecoveryDisabled => f.write_str("auto_recovery is `errand`"),
             OperatorRequiredReason::NoEpochHistory(name) => write!(
                 f,
-                "{name} has data and remembers no incarnation of the cluster (its memory is lost, or it is new to this \
-                 release)"
+                "{name} has data but no epoch history (its member state was lost, or it is new to this release)"
             ),
         }
     }
 }
 
-/// What would be done without maintenance.
+/// The decision that would apply if maintenance mode were off.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DeferredDecision {
-    /// By a member that is down.
     Stopped(StartDecision),
-    /// By one that lives without quorum.
     NonPrimary(NonPrimaryDecision),
 }
 
@@ -234,7 +255,8 @@ impl fmt::Display for DeferredDecision {
 }
 
 impl WaitReason {
-    /// Why nothing is proven, where that is what keeps the cluster down: a person may decide then.
+    /// Returns the bootstrap refusal if the member is waiting for lack of a proof, in which case an operator may force
+    /// a bootstrap.
     pub fn bootstrap_refusal(&self) -> Option<&BootstrapRefused> {
         match self {
             WaitReason::NoPrimary(no_primary) => match &no_primary.reason {
@@ -256,11 +278,11 @@ impl fmt::Display for WaitReason {
         match self {
             WaitReason::SplitBrain(sides) => BootstrapRefused::SplitBrain(sides.clone()).fmt(f),
             WaitReason::NoSyncedMember(members) => {
-                write!(f, "{} is primary, and no member of it is Synced yet to be a donor", format_names(members))
+                write!(f, "{} is primary, but has no Synced member to be a donor yet", format_names(members))
             }
             WaitReason::DonorsOnNewerSeries(series) => write!(
                 f,
-                "all donors run MariaDB {series}, and this member has an earlier series. It cannot take their data. \
+                "all donors run MariaDB {series}, but this member runs an older series and cannot use their data. \
                  Deploy MariaDB {series} to this member too"
             ),
             WaitReason::QuorumAtRisk(at_risk) => at_risk.fmt(f),
@@ -271,14 +293,10 @@ impl fmt::Display for WaitReason {
                 format_names(members)
             ),
             WaitReason::FirstEpochNotRecorded(members) => {
-                write!(
-                    f,
-                    "{} is primary, and has not recorded yet how its cluster was bootstrapped",
-                    format_names(members)
-                )
+                write!(f, "{} is primary, but has not recorded the cluster's first epoch yet", format_names(members))
             }
             WaitReason::AwaitingMerge(members) => {
-                write!(f, "{} is primary, and Galera takes this member in once it reaches that", format_names(members))
+                write!(f, "{} is primary, and Galera will merge this member once it reconnects", format_names(members))
             }
             WaitReason::NoPrimary(wait) => wait.fmt(f),
             WaitReason::Maintenance { blocked_by, deferred } => write!(f, "{blocked_by}; otherwise: {deferred}"),
@@ -286,7 +304,8 @@ impl fmt::Display for WaitReason {
     }
 }
 
-/// Decides for the stopped member `me`. In maintenance it waits, and says what it would do otherwise.
+/// Decides how the stopped member `me` should start. In maintenance mode the member waits, and the wait reason carries
+/// the decision that would otherwise apply.
 pub fn decide_start(
     cluster: &ClusterTopology,
     auto_recovery: AutoRecovery,
@@ -312,7 +331,7 @@ pub fn decide_start(
     }
 }
 
-/// First match wins.
+/// Evaluates the start options in the order given in the module documentation, and returns the first that applies.
 fn decide_start_ignoring_maintenance(
     cluster: &ClusterTopology,
     auto_recovery: AutoRecovery,
@@ -324,7 +343,7 @@ fn decide_start_ignoring_maintenance(
         PrimaryComponents::Split(sides) => {
             return StartDecision::Wait(WaitReason::SplitBrain(sides.into_iter().map(|p| p.members).collect()));
         }
-        // Somebody is primary: join it, never bootstrap (G7).
+        // If a primary component exists, join it or wait. Never bootstrap.
         PrimaryComponents::One(primary) if primary.synced_members.is_empty() => {
             return StartDecision::Wait(WaitReason::NoSyncedMember(primary.members));
         }
@@ -357,19 +376,19 @@ fn decide_start_ignoring_maintenance(
     if let Some(intent) = joint_bootstrap_to_join(own) {
         return StartDecision::JoinJointBootstrap(Box::new(intent.clone()));
     }
-    // Nobody is primary: the cheapest way that decides nothing about data is the saved view.
+    // Without a primary component, prefer PC recovery: it is cheapest and makes no choice between members' data.
     let pc_recovery = check_pc_recovery(own, others);
     if let PcRecoveryDecision::Ready { members, use_new_uuids } = pc_recovery {
         return StartDecision::PcRecovery { members, use_new_uuids };
     }
-    // Nobody has data: the designated member begins (Q17).
+    // If no member has data, BOSH's bootstrap instance creates the cluster.
     let first_deploy_refusal = match prove_first_deploy(me, own, others) {
         Ok(proof) => return StartDecision::FirstDeploy(proof),
         Err(error) => error,
     };
     match decide_without_primary(cluster, auto_recovery, me, own, others) {
         NonPrimaryDecision::Bootstrap(proof) => StartDecision::Coordinate(proof),
-        // Only one that lives is ended, and this one is down.
+        // A restart applies only to a running server, and this member is stopped.
         NonPrimaryDecision::Restart(NewerPrimaryMembers(members)) => {
             StartDecision::Wait(WaitReason::AwaitingMerge(members))
         }
@@ -389,7 +408,8 @@ fn decide_start_ignoring_maintenance(
     }
 }
 
-/// What this member begins together with another one, where the order that holds it says so and has let it join.
+/// Returns the joint bootstrap announced by the operation that fenced this member, if the fence allows a start and the
+/// member can take part.
 fn joint_bootstrap_to_join(own: &Observation) -> Option<&BootstrapIntent> {
     let operation_id = own.supervisor.status()?.fence.as_ref().filter(|fence| fence.start_allowed)?.operation_id;
     let is_for_operation =
@@ -398,38 +418,41 @@ fn joint_bootstrap_to_join(own: &Observation) -> Option<&BootstrapIntent> {
     can_join_joint_bootstrap(own, intent).then_some(intent)
 }
 
-/// Whether this member may take part in what begins from the first moment: it has data, and could join that. It may be
-/// behind: Galera takes the position of whoever is furthest, and where that one is lost before it gave its state, the
-/// others have no primary component ("Failed to establish quorum", `gcs/src/gcs_state_msg.cpp`).
+/// Returns true if the member can take part in a joint bootstrap: it has data and an exact position, and the join rule
+/// allows it to join the announced epoch.
+///
+/// The member may be behind, because Galera adopts the most advanced participant's position. If that participant is
+/// lost before it has donated, the others form no primary component ("Failed to establish quorum",
+/// `gcs/src/gcs_state_msg.cpp`).
 pub fn can_join_joint_bootstrap(own: &Observation, intent: &BootstrapIntent) -> bool {
     let Some(primary) = PrimaryComponent::from_bootstrap_intent(intent) else { return false };
     matches!(check_join(&own.position_status, &own.member_state, &primary), Ok(JoinAllowed::Behind { .. }))
 }
 
-/// What a member does by itself where nobody is primary.
+/// The automatic action for a member that is not in a primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum NonPrimaryDecision {
-    /// Bring the cluster back: this is the member, and this the proof.
+    /// Coordinate a bootstrap, because the proof names this member.
     Bootstrap(BootstrapProof),
-    /// End this life of `mariadbd`, which lives without quorum, and decide anew: others went on, in a group in which
-    /// Galera does not let it in.
+    /// Stop the non-primary `mariadbd` and decide again. The other members formed a primary component under a new group
+    /// name, which Galera will not let this process join.
     Restart(NewerPrimaryMembers),
-    /// Wait.
     Wait(WaitReason),
 }
 
-/// Members that went on without this one.
+/// Names of the members that formed a primary component under a new group name, without this member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewerPrimaryMembers(pub Vec<String>);
 
 impl fmt::Display for NewerPrimaryMembers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} went on without this member, in a group of its own", format_names(&self.0))
+        write!(f, "{} formed a primary component without this member, under a new group name", format_names(&self.0))
     }
 }
 
-/// Decides for the member `me`, which is down, or lives without quorum. Of all members that evaluate the
-/// same facts only one begins: the one that the proof names. In maintenance none does.
+/// Decides what the member `me` does while it is stopped or running without quorum.
+///
+/// Among members that see the same facts, only the one named by the proof bootstraps. In maintenance mode none does.
 pub fn decide_without_primary(
     cluster: &ClusterTopology,
     auto_recovery: AutoRecovery,
@@ -487,7 +510,7 @@ fn decide_without_primary_ignoring_maintenance(
         {
             return NonPrimaryDecision::Restart(NewerPrimaryMembers(primary.members));
         }
-        // Whoever is down has asked for the primary component before.
+        // Only a running member gets here: for a stopped one, `decide_start` has already handled a primary component.
         BootstrapPlan::Healthy(primary) | BootstrapPlan::PrimaryExists { primary, .. } => {
             return NonPrimaryDecision::Wait(WaitReason::AwaitingMerge(primary.members));
         }
@@ -495,7 +518,7 @@ fn decide_without_primary_ignoring_maintenance(
     NonPrimaryDecision::Wait(no_primary_wait(own, reason))
 }
 
-/// Why a person decides when to begin, although it is proven from where.
+/// Returns the reason why an operator must start a proven bootstrap, or `None` if it may run automatically.
 pub fn operator_required_reason(
     auto_recovery: AutoRecovery,
     peers: &[PeerStatus],
@@ -508,7 +531,8 @@ pub fn operator_required_reason(
         .then(|| OperatorRequiredReason::NoEpochHistory(proof.member().to_owned()))
 }
 
-/// Whether this member knows of no incarnation, and so cannot tell whether it was part of the newest.
+/// Returns true if the named member is reachable and has no epoch history, so it cannot tell whether it was in the
+/// latest epoch.
 fn lacks_epoch_history(peers: &[PeerStatus], name: &str) -> bool {
     let observation = peers.iter().filter_map(PeerStatus::observation).find(|o| o.member.name == name);
     observation.is_some_and(|o| o.member_state.epoch_history.is_empty())
@@ -563,14 +587,14 @@ mod tests {
                 down_member(1, 9).with_mariadb_11_8(),
                 vec![reachable(primary_member(0, 9, &[0])), unreachable_peer(2)],
                 "join mysql/0",
-                "on the way up",
+                "upgrading to a newer series",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0]).with_mariadb_11_8()), unreachable_peer(2)],
                 "wait: all donors run MariaDB 11.8",
-                "it was left behind",
+                "every donor runs a newer series",
             ),
             (
                 1,
@@ -580,7 +604,7 @@ mod tests {
                     reachable(primary_member(2, 9, &[0, 2])),
                 ],
                 "join mysql/0",
-                "one donor is of its series",
+                "one donor runs the same series",
             ),
             (
                 1,
@@ -597,14 +621,14 @@ mod tests {
                     reachable(running(2, 9).with(|o| o.process_uptime_secs = Some(1))),
                 ],
                 "wait: mysql/0 still counts 3 members",
-                "and the third has just been started, to join it",
+                "two were killed, and one has just restarted",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0, 1, 2])), reachable(recovering_position(2))],
                 "wait: mysql/0 still counts 3 members",
-                "and the third looks for its position",
+                "two were killed, and one is recovering its position",
             ),
             (
                 1,
@@ -614,42 +638,42 @@ mod tests {
                     reachable(running(2, 9).with(|o| o.process_uptime_secs = Some(60))),
                 ],
                 "join mysql/0",
-                "and the third receives its state there",
+                "the third member is receiving a state transfer",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 10, &[0, 1, 2])), unreachable_peer(2)],
                 "join mysql/0",
-                "the third may be with it",
+                "the unreachable member may be in the component",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0, 1, 2])), reachable(primary_member(2, 10, &[0, 1, 2]))],
                 "join mysql/0",
-                "only this one was killed",
+                "only this member was killed",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0, 1, 2])), reachable(primary_member(2, 7, &[0, 1, 2]))],
                 "wait: the primary component of mysql/0, mysql/2 has applied nothing beyond",
-                "and nothing was committed since: it would get no certification index",
+                "nothing was committed since the crash, so it would get no certification index",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0, 1, 2])), reachable(primary_member(2, 9, &[0, 1, 2]))],
                 "has applied nothing beyond",
-                "a write may wait in flow control for this very member",
+                "a write may wait in flow control for this member",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0, 2])), reachable(primary_member(2, 7, &[0, 2]))],
                 "has applied nothing beyond",
-                "its disk is a copy of mysql/0's, and mysql/2 may write what conflicts",
+                "its disk is a copy of mysql/0's, and mysql/2 may send a conflicting write",
             ),
             (
                 1,
@@ -662,37 +686,37 @@ mod tests {
                 1,
                 down_member(1, 12),
                 vec![reachable(primary_member(0, 9, &[0])), unreachable_peer(2)],
-                "wait: this member stands at",
-                "A2: what it has may be in a queue there",
+                "wait: this member is at",
+                "A2: the cluster may have the rest queued",
             ),
             (
                 1,
                 down_member(1, 9).with_state_uuid(5),
                 vec![reachable(primary_member(0, 9, &[0]))],
-                "refuse to join: OtherHistory",
-                "other data",
+                "refuse to join: StateUuidMismatch",
+                "another cluster's data",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(joining), unreachable_peer(2)],
-                "wait: mysql/0 is primary, and no member",
-                "it just begins",
+                "wait: mysql/0 is primary, but has no Synced member",
+                "the primary component is still starting",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(primary_member(0, 9, &[0])), reachable(primary_member(2, 9, &[2]))],
                 "wait: SplitBrain",
-                "two writers",
+                "split brain",
             ),
-            (0, saved(0), vec![reachable(saved(1)), reachable(saved(2))], "restore the saved view", "all are back"),
+            (0, saved(0), vec![reachable(saved(1)), reachable(saved(2))], "PC recovery: mysql/0", "all are back"),
             (
                 0,
                 empty_member(0),
                 vec![reachable(empty_member(1)), reachable(empty_member(2))],
                 "bootstrap: FirstDeploy",
-                "the very first",
+                "first deploy",
             ),
             (
                 0,
@@ -706,42 +730,42 @@ mod tests {
                 known(1, 9),
                 vec![reachable(known(0, 8)), reachable(known(2, 9))],
                 "bootstrap: EveryMemberSeen",
-                "power loss: the best",
+                "power loss: the most advanced member",
             ),
             (
                 1,
                 down_member(1, 10).with_member_state(Default::default()),
                 vec![reachable(known(0, 8)), reachable(known(2, 9))],
-                "remembers no incarnation",
-                "its memory is lost, so nothing begins there by itself",
+                "has data but no epoch history",
+                "the member state is lost, so no automatic bootstrap",
             ),
             (
                 0,
                 known(0, 8),
                 vec![reachable(known(1, 9)), reachable(known(2, 9))],
-                "mysql/1 brings the cluster back",
+                "mysql/1 will bootstrap the cluster",
                 "power loss: the others wait for it",
             ),
             (
                 2,
                 down_member(2, 9),
                 vec![reachable(with_pair_view(0)), reachable(with_pair_view(1))],
-                "mysql/0, mysql/1 restore",
-                "two of the newest view are back",
+                "mysql/0, mysql/1 are in PC recovery",
+                "the two members of the newest view are back",
             ),
             (
                 2,
                 down_member(2, 9),
                 vec![unreachable_peer(0), unreachable_peer(1)],
                 "not reachable: mysql/0",
-                "the old one comes first: it waits",
+                "a stale member starts first and waits",
             ),
             (
                 1,
                 down_member(1, 9),
                 vec![reachable(non_primary), unreachable_peer(2)],
                 "wait: no primary",
-                "a live one without quorum",
+                "a peer is running without quorum",
             ),
             (
                 0,
@@ -758,9 +782,9 @@ mod tests {
         });
     }
 
-    #[test]
-    // H16, S17: to join is cheap and stays automatic, to begin is not.
+    // Joining stays automatic, but a bootstrap needs the errand.
     // Covers: H16, S17
+    #[test]
     fn auto_recovery_errand_leaves_bootstrap_to_the_operator() {
         let known = |n, seqno| down_member(n, seqno).with_member_state(state_with_epochs(&[(1, 0)]));
         let others = [reachable(known(0, 8)), reachable(known(2, 8))];

@@ -1,4 +1,4 @@
-//! May clients be moved away from a member, and have the proxies done it?
+//! Rules for moving clients off a member: choosing a target, and checking that the proxies have switched.
 
 use std::fmt;
 
@@ -9,23 +9,23 @@ use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::member::Member;
 use crate::types::observation::{Observation, PeerStatus};
 
-/// What is planned can wait for a member that is Synced and takes writes.
+/// Health policy for planned work, which can wait for a member that is Synced and writable.
 pub const STRICT_HEALTH_POLICY: HealthPolicy =
     HealthPolicy { available_when_donor: false, available_when_read_only: false };
 
-/// What a proxy said when it last checked a member.
+/// The state that a proxy reported in its latest health check of a member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProxyStatus {
-    /// Its name.
     pub name: String,
-    /// The index of its writer; none before its first client.
+    /// Instance index of the member that the proxy sends writes to; `None` before its first client connects.
     pub writer_index: Option<u32>,
-    /// Whether it was told to send no new clients to this member.
+    /// True if the agent instructed this proxy to send no new clients to the checked member.
     pub is_draining_member: bool,
 }
 
 impl ProxyStatus {
-    /// From `NAME,IN_ITS_TABLE,IN_ITS_FILE`. HAProxy counts members from 1.
+    /// Parses a proxy's status header, `NAME,WRITER_IN_STICK_TABLE,WRITER_IN_FILE`. The first valid writer number is
+    /// used; HAProxy numbers servers from 1. Returns `None` for a malformed or oversized header.
     pub fn parse(text: &str, is_draining: bool) -> Option<ProxyStatus> {
         let (name, numbers) = text.split_once(',').filter(|_| text.len() <= 200)?;
         let writer_index = numbers.split(',').find_map(|number| number.parse::<u32>().ok()?.checked_sub(1));
@@ -33,24 +33,20 @@ impl ProxyStatus {
     }
 }
 
-/// Why clients stay where they are.
+/// Reason why a switchover cannot proceed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum SwitchoverRefused {
-    /// No other member than this one would take them.
+    /// No other member can take over the clients of the named member.
     LastWriter(String),
-    /// There are two primary components.
     SplitBrain,
-    /// No member has this name.
     UnknownMember(String),
-    /// This member is not reachable.
     Unreachable(String),
-    /// This member is not fit for them.
     Unhealthy(String, HealthState),
-    /// No proxy checks the members.
+    /// No proxy of this release is health-checking the members.
     NoProxy,
-    /// The proxies have had no client yet.
+    /// The proxies have not chosen a writer, because no client has connected yet.
     NoWriter,
-    /// The proxies name different writers.
+    /// The proxies report different writers.
     ProxiesDisagree,
 }
 
@@ -59,19 +55,20 @@ impl fmt::Display for SwitchoverRefused {
         match self {
             SwitchoverRefused::LastWriter(name) => write!(f, "no other member can take the clients of {name}"),
             SwitchoverRefused::SplitBrain => f.write_str("there are two primary components"),
-            SwitchoverRefused::UnknownMember(name) => write!(f, "{name} is no member of this cluster"),
+            SwitchoverRefused::UnknownMember(name) => write!(f, "{name} is not a member of this cluster"),
             SwitchoverRefused::Unreachable(name) => write!(f, "{name} is not reachable"),
-            SwitchoverRefused::Unhealthy(name, reason) => write!(f, "{name} is not fit for clients: {reason}"),
+            SwitchoverRefused::Unhealthy(name, reason) => write!(f, "{name} cannot serve clients: {reason}"),
             SwitchoverRefused::NoProxy => f.write_str("no proxy of this release checks this member"),
             SwitchoverRefused::NoWriter => f.write_str("the proxies have no writer yet. Name one with --to"),
             SwitchoverRefused::ProxiesDisagree => {
-                f.write_str("the proxies name different writers. Try again in some seconds")
+                f.write_str("the proxies disagree on the writer. Try again in a few seconds")
             }
         }
     }
 }
 
-/// The index of the writer that all proxies name.
+/// Returns the instance index of the writer that the proxies agree on, or `None` if none has chosen a writer yet. Fails
+/// if there is no proxy or they disagree.
 pub fn agreed_writer_index(proxies: &[ProxyStatus]) -> Result<Option<u32>, SwitchoverRefused> {
     let mut writers = proxies.iter().filter_map(|proxy| proxy.writer_index);
     match writers.next() {
@@ -81,17 +78,18 @@ pub fn agreed_writer_index(proxies: &[ProxyStatus]) -> Result<Option<u32>, Switc
     }
 }
 
-/// Whether no proxy sends new clients to this member, or would come back to it.
+/// Returns true if every proxy is draining `member` and none still has it as its writer.
 pub fn all_proxies_drained(member: &Member, proxies: &[ProxyStatus]) -> bool {
     proxies.iter().all(|proxy| proxy.is_draining_member && proxy.writer_index != Some(member.index))
 }
 
-/// Whether a proxy was told to send no new clients to the member that heard this.
+/// Returns true if any proxy is draining the member whose agent collected these statuses.
 pub fn any_proxy_draining(proxies: &[ProxyStatus]) -> bool {
     proxies.iter().any(|proxy| proxy.is_draining_member)
 }
 
-/// Whether another will take the clients of a member that stops. One that keeps clients away does, if it must.
+/// Returns true if some peer can take over the clients of a stopping member. A peer that is out of rotation or damped
+/// after a stall counts, because it serves when no other member does.
 pub fn has_failover_target(others: &[PeerStatus]) -> bool {
     let can_take_clients = |observation: &Observation| {
         is_healthy_and_unimpaired(
@@ -102,7 +100,8 @@ pub fn has_failover_target(others: &[PeerStatus]) -> bool {
     check_no_split_brain(others).is_ok() && others.iter().filter_map(PeerStatus::observation).any(can_take_clients)
 }
 
-/// The first other member that can take the clients of this one.
+/// Returns the first healthy, unimpaired member other than `current_writer`. Fails in a split brain or if there is
+/// none.
 pub fn choose_switchover_target<'a>(
     current_writer: &str,
     peers: &'a [PeerStatus],
@@ -119,7 +118,8 @@ pub fn choose_switchover_target<'a>(
         .ok_or_else(|| SwitchoverRefused::LastWriter(current_writer.to_owned()))
 }
 
-/// The member of this name, if it can take clients.
+/// Returns the member called `name` if it can take over clients: it is reachable and healthy, and there is no split
+/// brain.
 pub fn check_switchover_target<'a>(name: &str, peers: &'a [PeerStatus]) -> Result<&'a Member, SwitchoverRefused> {
     check_no_split_brain(peers)?;
     let peer = peers

@@ -1,5 +1,7 @@
-//! What stands in the way from MariaDB 10.11 to 11.8? A member that has gone it comes back only by an SST from one that
-//! has not, so this is asked before the first one goes.
+//! Finds the obstacles to an upgrade from MariaDB 10.11 to 11.8.
+//!
+//! An upgraded member can be rolled back only by an SST from one that still runs 10.11, so the check runs before the
+//! first member is upgraded.
 
 use std::fmt;
 
@@ -11,45 +13,42 @@ use crate::types::datadir::FileState;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
 use crate::types::schema::TableSample;
 
-/// The ways to log in that package `mariadb-11-8` has. A role names none.
+/// Authentication plugins in the `mariadb-11-8` package. The empty name is for roles, which have no plugin.
 const SUPPORTED_AUTH_PLUGINS: [&str; 7] =
     ["", "mysql_native_password", "mysql_old_password", "unix_socket", "ed25519", "parsec", "caching_sha2_password"];
 
-/// What a running server says of itself.
+/// The settings, accounts and tables that the upgrade check queries from a running server.
 #[derive(Debug, Clone, Default)]
 pub struct UpgradeServerInfo {
-    /// `innodb_fast_shutdown`.
     pub innodb_fast_shutdown: u8,
-    /// Each account, and the plugin by which it logs in.
+    /// Each account's name and authentication plugin.
     pub accounts: Vec<(String, String)>,
-    /// The tables `WITH SYSTEM VERSIONING`.
     pub system_versioned_tables: TableSample,
 }
 
-/// What an operator puts right first.
+/// A problem that the operator must fix before upgrading to MariaDB 11.8.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UpgradeBlocker {
-    /// Nothing is known of this member.
     Unreachable(String),
-    /// This member is down, and was not shut down cleanly.
+    /// The named member is stopped and was not shut down cleanly.
     Crashed(String),
-    /// This member does not let the local administrator in, as whom `mariadb-upgrade` and an SST work.
+    /// The named member rejects the local administrator account, which `mariadb-upgrade` and SSTs use.
     AccessDenied(String),
-    /// This member needs a transfer, which no member of 11.8 can give to one of 10.11.
+    /// The named member needs a state transfer, and an 11.8 member cannot donate to a 10.11 member.
     NotSynced(String),
-    /// This member is of 10.11, and all that could give it a transfer are of 11.8: only going on helps.
+    /// The named member runs 10.11 and every donor runs 11.8, so the only fix is to upgrade it too.
     NoCompatibleDonor(String),
-    /// The server of this VM was not asked.
+    /// The local server could not be queried, so its accounts and settings were not checked.
     ServerNotQueried,
-    /// Its next stop leaves the data as a crash does.
+    /// `innodb_fast_shutdown` is 2, so the next stop would require crash recovery.
     UnsafeFastShutdown,
-    /// `my.cnf` has this option.
+    /// `my.cnf` sets an option that was removed in 11.8.
     RemovedOption(&'static str, RemovedOptionEffect),
-    /// 11.8 has read `my.cnf`, and does not take it: this option, where it names one.
+    /// MariaDB 11.8 rejects `my.cnf`. Holds the offending option, if the error names one.
     ConfigRejected(Option<String>),
-    /// This account logs in by this plugin, which 11.8 lacks.
+    /// An account (first field) uses an authentication plugin (second field) that the 11.8 package lacks.
     UnsupportedAuthPlugin(String, String),
-    /// These tables have system versioning. Their current rows end in 2038 on 10.11, and in 2106 on 11.8.
+    /// System-versioned tables exist. The end timestamp of their current rows is in 2038 on 10.11, but in 2106 on 11.8.
     SystemVersionedTables(TableSample),
 }
 
@@ -59,33 +58,32 @@ impl fmt::Display for UpgradeBlocker {
             UpgradeBlocker::Unreachable(member) => write!(f, "{member} is not reachable. Bring it back first"),
             UpgradeBlocker::Crashed(member) => write!(
                 f,
-                "{member} was not shut down cleanly. Let it recover with the server that it has, until it is Synced"
+                "{member} was not shut down cleanly. Let it recover on its current MariaDB version until it is Synced"
             ),
             UpgradeBlocker::AccessDenied(member) => write!(
                 f,
-                "{member} does not let its local administrator in. The upgrade needs that account. This says what to \
-                 do: `galera-ctl diagnose`"
+                "{member} denies access to its local administrator account, which the upgrade needs. For the fix, run \
+                 `galera-ctl diagnose`"
             ),
             UpgradeBlocker::NotSynced(member) => {
-                write!(f, "{member} is not Synced. Let it join first: 11.8 is no donor for 10.11")
+                write!(f, "{member} is not Synced. Let it join first: 11.8 cannot donate to 10.11")
             }
             UpgradeBlocker::NoCompatibleDonor(member) => {
-                write!(f, "{member} cannot join with 10.11, because all donors run 11.8. Go on: deploy 11.8 to it too")
+                write!(f, "{member} cannot join with 10.11, because all donors run 11.8. Deploy 11.8 to it too")
             }
             UpgradeBlocker::ServerNotQueried => f.write_str(
-                "The server of this VM did not answer, so accounts were not checked. Run this on a member that is \
-                 Synced",
+                "The server on this VM did not respond, so accounts were not checked. Run this on a Synced member",
             ),
             UpgradeBlocker::UnsafeFastShutdown => f.write_str(
-                "innodb_fast_shutdown is 2, so a stop leaves the data as a crash does. Set it to 1 on each member",
+                "innodb_fast_shutdown is 2, so a stop would require crash recovery. Set it to 1 on each member",
             ),
             UpgradeBlocker::ConfigRejected(Some(option)) => write!(
                 f,
-                "MariaDB 11.8 does not know the option {option}, or its value. Correct it. If it belongs to a plugin, \
-                 write loose_ before its name"
+                "MariaDB 11.8 rejects the option {option} or its value. Correct it, or prefix it with loose_ if it \
+                 belongs to a plugin"
             ),
             UpgradeBlocker::ConfigRejected(None) => f.write_str(
-                "MariaDB 11.8 does not start with this my.cnf. Look at additional_my_cnf, and at character sets",
+                "MariaDB 11.8 does not start with this my.cnf. Check additional_my_cnf and the character set settings",
             ),
             UpgradeBlocker::RemovedOption(option, fate) => {
                 let effect = if *fate == RemovedOptionEffect::FailsStartup { "does not start with" } else { "ignores" };
@@ -95,19 +93,20 @@ impl fmt::Display for UpgradeBlocker {
             UpgradeBlocker::SystemVersionedTables(tables) => write!(
                 f,
                 "These tables have system versioning: {tables}. 11.8 hides their rows until each member has rebuilt \
-                 them. Stop their clients until the deploy has ended. Then this is no obstacle"
+                 them. Stop their clients until the deploy has finished; the upgrade is then safe"
             ),
-            // Whoever makes accounts chooses these names: no control character reaches the terminal.
+            // Database users choose these names, so escape them to keep control characters off the terminal.
             UpgradeBlocker::UnsupportedAuthPlugin(account, plugin) => write!(
                 f,
-                "The account {account:?} logs in by the plugin {plugin:?}. This release has none of that name for \
-                 11.8. Give the account a password, or drop it"
+                "The account {account:?} uses the authentication plugin {plugin:?}, which this release does not ship \
+                 for 11.8. Give the account a password, or drop it"
             ),
         }
     }
 }
 
-/// All of them. `my_cnf` and `server` are those of one member: the manifest and the accounts are the same for all.
+/// Returns every obstacle to upgrading the cluster to MariaDB 11.8. `my_cnf` and `server` come from a single member,
+/// because the manifest and the accounts are the same on all.
 pub fn find_upgrade_blockers(
     peers: &[PeerStatus],
     my_cnf: &str,
@@ -137,7 +136,7 @@ pub fn find_upgrade_blockers(
     blockers
 }
 
-/// The members that are not known to have 11.8.
+/// Returns the names of the members that are not known to run MariaDB 11.8, including unreachable ones.
 pub fn members_to_upgrade(peers: &[PeerStatus]) -> Vec<String> {
     let needs_upgrade =
         |peer: &&PeerStatus| peer.observation().and_then(|o| o.member.mariadb_series) < Some(ReleaseSeries::V11_8);

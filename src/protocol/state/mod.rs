@@ -1,7 +1,33 @@
-//! What a member remembers outside the data directory, which a full copy wipes; on disk before it acts on it.
+//! The member state: the facts about a member's past that Galera does not keep, and that the join and bootstrap rules
+//! need in order not to lose commits.
 //!
-//! Anybody may read it. It changes by the verbs of [`Memory`] alone, each of which is something that happened; the
-//! supervisor and the model of the protocol call the same ones.
+//! The state is one JSON file on the persistent disk, outside the data directory, which an SST wipes. Only the
+//! supervisor writes it, atomically and with fsync, and always before acting on the change. The agent publishes it in
+//! every observation. All changes go through the methods of [`MemberState`] in `updates.rs`, which the supervisor and
+//! the model checker share. [`crate::supervisor::transitions`] defines the order of the writes.
+//!
+//! The fields of [`MemberStateFields`] answer six questions:
+//!
+//! - Which bootstraps has the cluster had? `epoch_history`, `own_epoch_id`, `bootstrap_intents`, `epoch_history_lost`
+//! - Is a start in progress? `pending_join`, `pending_epoch`, `first_bootstrap_pending`,
+//!   `bootstrap_or_pc_recovery_started`
+//! - Was there a manual bootstrap? `last_started_process`, `last_recorded_*`, `unrecorded_bootstrap_view`
+//! - Can the data be trusted? `last_durable_position`, `unsynced_sst_boot_id`, `torn_data_accepted`,
+//!   `datadir_identity`, `clean_shutdown_position`, `inconsistent`, `diverged`, `diverged_at`
+//! - Could the cluster have continued without this member? `last_primary_view`, `apply_checkpoint`, `left_gracefully`,
+//!   `last_to_leave_position`
+//! - Which other members may have data? `last_known_members`, `absent_member_count`, `gracefully_departed_members`,
+//!   `unrecorded_member_left`, `always_single_node`
+//!
+//! A view or process is *recorded* if the epoch history accounts for the way in which it became primary. "At Synced"
+//! means [`MemberState::record_synced`], which runs for each view in which the member is Synced and has resolved its
+//! epoch history.
+//!
+//! The nil UUID is a sentinel in two places:
+//!
+//! - In `unsynced_sst_boot_id` it matches no boot, so the data counts as possibly torn even without a reboot.
+//! - As the `operation_id` of a stored intent's [`JointBootstrap`] it matches no fence. It marks that this member has
+//!   already started `mariadbd` for that joint bootstrap, and must not do so again.
 
 #[cfg(test)]
 mod tests;
@@ -18,112 +44,140 @@ use crate::types::epoch::{Epoch, EpochHistory};
 use crate::types::joint_view::JointBootstrap;
 use crate::types::process::{ProcessId, ServerProcess};
 
-/// The contents of a [`MemberState`].
+/// The persisted fields of a [`MemberState`]. Abandoning or quarantining the data resets all of them except
+/// `epoch_history`, `bootstrap_intents` and `last_known_members`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MemberStateFields {
-    /// The incarnations that it knows of. Each of them has had a primary component.
+    /// All epochs known to this member, oldest first. Each of them reached a primary component. Extended by a local
+    /// bootstrap, and replaced by the cluster's history when a join starts and at Synced.
     pub epoch_history: EpochHistory,
-    /// The incarnation in which it was last synced.
+    /// ID of the epoch that the local data belongs to, normally the one in which the member was last Synced. The join
+    /// rule checks the member's position against all later epochs.
     pub own_epoch_id: Option<Uuid>,
-    /// The last position that its storage engine is known to have had on disk.
+    /// The latest position known to have reached this member's disk. Saved about every 10 s while Synced, and at a
+    /// clean shutdown. If position recovery finds less, the disk has lost commits.
     pub last_durable_position: Option<Position>,
-    /// A join that began and has not ended in Synced.
+    /// The join in progress. Set before `mariadbd` starts, and cleared once the member has the cluster's full state.
+    /// After a crash it shows that a state transfer may have modified the data directory.
     pub pending_join: Option<PendingJoin>,
-    /// The boot of its VM in which a full copy began to write its data, until that is known to be on disk: in any other
-    /// boot its files may be torn. Nil, which no boot is, where the disk failed to take it.
+    /// Boot ID of the VM when an SST began writing the data directory. Cleared once the supervisor has synced the
+    /// files. If it is still set in another boot, the files may be torn. The nil UUID, which matches no boot, means
+    /// that the fsync failed or the boot ID was unknown.
     #[serde(default)]
     pub unsynced_sst_boot_id: Option<Uuid>,
-    /// A person goes on from data that a copy may have left torn, as that person was told.
+    /// Whether an operator forced the pending epoch knowing that an unsynced SST may have torn the data. Committing
+    /// that epoch clears this flag and `unsynced_sst_boot_id`.
     #[serde(default)]
     pub torn_data_accepted: bool,
-    /// The very first bootstrap began here and has not ended in Synced: nobody was served yet, so it may
-    /// be tried again.
+    /// Whether this member started the first-deploy bootstrap and has not reached Synced since. No client has been
+    /// served yet, so that bootstrap may be retried even though data exists.
     pub first_bootstrap_pending: bool,
-    /// The incarnation that begins here once this member is primary; until then there is none.
+    /// The epoch that this member was asked to bootstrap, saved before the start or promotion. It moves into
+    /// `epoch_history` once the member is, or may have been, primary. Otherwise it is dropped.
     #[serde(default)]
     pub pending_epoch: Option<Epoch>,
-    /// The process that this member's `galera-start` started last. Of any other process it does not know how that came
-    /// to its component.
+    /// The last `mariadbd` that the supervisor started. Cleared before each start and set right after it. Any other
+    /// process may have been bootstrapped or joined manually.
     #[serde(default)]
     pub last_started_process: Option<ProcessId>,
-    /// The process number of the last `mariadbd` whose beginnings are all written down, whoever started it: what the
-    /// error log says of that life is no news.
+    /// PID of the last `mariadbd` whose bootstraps are all in the epoch history, whether or not the supervisor started
+    /// it. Keeps that process's lines in the error log from being taken for a new manual bootstrap.
     #[serde(default)]
     pub last_recorded_pid: Option<i32>,
-    /// A view that somebody made primary by hand and that is not recorded: whatever grew out of it is not explained
-    /// either.
+    /// A view created by a manual `pc.bootstrap` that has no epoch yet. While it is set, all later views count as
+    /// unrecorded too. Cleared when an epoch is recorded, when a join starts, and at Synced.
     #[serde(default)]
     pub unrecorded_bootstrap_view: Option<ViewId>,
-    /// A new incarnation was begun here by order, or a saved view restored, and the view that came of it was
-    /// not settled yet.
+    /// Whether the supervisor started a bootstrap, promotion or PC recovery that has not reached Synced. Set just
+    /// before that action, and cleared at Synced or when the attempt ends. Galera flags a recovered or promoted view
+    /// like a manual `pc.bootstrap`, and this field tells them apart. After a crash it also means that `pending_epoch`
+    /// may have been primary.
     #[serde(default)]
     pub bootstrap_or_pc_recovery_started: bool,
-    /// The last primary view of which the lineage tells how it came about.
+    /// The last primary view that the epoch history accounts for. Its `bootstrap` flag is not a sign of a new manual
+    /// bootstrap.
     #[serde(default)]
     pub last_recorded_view: Option<ViewId>,
-    /// This member's UUID in the group in that view. It is a new one with each connection to a group.
+    /// This member's `wsrep_gcomm_uuid` in the last view that the epoch history accounts for. Galera picks a new UUID
+    /// for each connection to a group, so a match shows that the member has not restarted or reconnected since.
     #[serde(default)]
     pub last_recorded_gcomm_uuid: Option<Uuid>,
-    /// The last primary view that this member was in: Galera removes `gvwstate.dat` on a stop, and a
-    /// member must still be told by its UUID in the group.
+    /// Copy of `gvwstate.dat` for the member's last primary view. Galera deletes the file on a clean stop, but the
+    /// bootstrap rules still need the view's members and this member's gcomm UUID.
     #[serde(default)]
     pub last_primary_view: Option<SavedView>,
-    /// The last primary view of which all that came before it was applied here.
+    /// The last primary view for which this member had applied all earlier write sets, and its position at that point.
+    /// Set at Synced. Shows that the member has every commit of the members that left before that view.
     #[serde(default)]
     pub apply_checkpoint: Option<ApplyCheckpoint>,
-    /// Whether it left the group gracefully since: the others may have gone on without it.
+    /// Whether the member left `last_primary_view` gracefully, in which case the others may have kept quorum and
+    /// committed more. Set before a stop unless the member is known to be non-primary. Cleared by the next primary
+    /// view.
     #[serde(default)]
     pub left_gracefully: bool,
-    /// Where it stood when it left a primary component of which it was the only member.
+    /// The position of the last clean shutdown, if this was the only member of the primary component at the time. The
+    /// `LastToLeave` proof requires it to equal the current position.
     #[serde(default)]
     pub last_to_leave_position: Option<Position>,
-    /// Where it stood when its server was seen to end in order, with all on disk.
+    /// The position of the last clean shutdown, if the supervisor saw `mariadbd` exit successfully. Confirms that the
+    /// seqno in `grastate.dat` reached the disk, even if the error log is lost.
     #[serde(default)]
     pub clean_shutdown_position: Option<Position>,
-    /// The members that said that they leave in order, and were not seen in the component since.
+    /// Names of the peers that announced a graceful leave, so that their absence is not treated as a failure. A name is
+    /// removed at Synced once that peer is back in the component.
     #[serde(default)]
     pub gracefully_departed_members: Vec<String>,
-    /// The beginnings that were announced to it since it was last settled.
+    /// Bootstraps of other members that a coordinator announced, at most one per member. Cleared at Synced. If a
+    /// bootstrapped member is lost before others join it, its intent is the only trace of that epoch.
     #[serde(default)]
     pub bootstrap_intents: Vec<BootstrapIntent>,
-    /// The members, by name and instance id, that were in the component when it was last settled, or are expected
-    /// since.
+    /// The members that may hold cluster data: those in the component when this member was last Synced, plus earlier
+    /// ones that are still in the deployment. Distinguishes a new, empty instance from one that lost its disk or was
+    /// removed.
     #[serde(default)]
     pub last_known_members: Vec<MemberId>,
-    /// How many of these were not in the component then.
+    /// Number of `last_known_members` that were outside the component when this member was last Synced.
     #[serde(default)]
     pub absent_member_count: usize,
-    /// Whether a member left its view before it settled with that one, whose commits may not all be applied here.
+    /// Whether a member may have joined and left the view without being added to `last_known_members`. Its commits may
+    /// not all be applied here, so an empty instance cannot be assumed to be new. Cleared with the next
+    /// `apply_checkpoint`.
     #[serde(default)]
     pub unrecorded_member_left: bool,
-    /// Where the data lay with which it was last settled; none while a join may replace it.
+    /// Identity of the data files when the member was last Synced, used to detect a manually replaced data directory.
+    /// Cleared when a join starts or a local bootstrap is committed.
     #[serde(default)]
     pub datadir_identity: Option<DatadirIdentity>,
-    /// Whether it was settled as the only member that there was to be, and has been alone since: nobody else has ever
-    /// had what it has.
+    /// Whether this member was Synced as the only member of a one-node deployment and has been alone ever since, so
+    /// that no other member can have its data. Cleared by a join or by any larger view.
     #[serde(default)]
     pub always_single_node: bool,
-    /// Whether the others voted it out: its data differs from theirs, and at which position does not tell
-    /// by how much.
+    /// Whether Galera's inconsistency voting evicted this member. Its data differs from the cluster's in a way that its
+    /// position does not show, so it must not join or bootstrap automatically. Cleared at Synced, by a forced
+    /// bootstrap, or with the data.
     #[serde(default)]
     pub inconsistent: bool,
-    /// Whether it saw a primary component that lacks what this member has: the cluster went on without it,
-    /// and whatever its own files say, it is not the one to go on from.
+    /// Whether this member refused to join a primary component that lacks some of its data. The cluster has continued
+    /// without it, so it is no bootstrap candidate even if its seqno is the highest. Cleared at Synced, by a forced
+    /// bootstrap, or with the data.
     #[serde(default)]
     pub diverged: bool,
-    /// Where the primary component stood of which that was seen, where no incarnation tells where both parted.
+    /// The position at which the member was first found to have diverged from the cluster. Keeps the join refused after
+    /// the cluster's seqno has passed this member's, even if no epoch shows the fork. Cleared with `diverged`.
     #[serde(default)]
     pub diverged_at: Option<Position>,
-    /// What it remembered was lost, and no earlier copy told of the past: what it is together with now is not the first
-    /// incarnation.
+    /// Whether the state was rebuilt without a previous copy, so that an empty `epoch_history` does not mean a new
+    /// cluster. Cleared at Synced.
     #[serde(default)]
     pub epoch_history_lost: bool,
-    /// What could not be read, if anything: then nothing is concluded from the rest.
+    /// The error from reading the state file, if that failed. All other fields are then defaults and must not be used
+    /// as evidence.
     #[serde(default)]
     pub read_error: Option<String>,
 }
 
-/// What a member remembers.
+/// The state that a member persists outside its data directory: epoch history, last view and position, and any join or
+/// bootstrap in progress. The fields are read-only; changes go through methods named after events.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct MemberState(MemberStateFields);
@@ -136,42 +190,45 @@ impl Deref for MemberState {
     }
 }
 
-/// A member that this one was together with.
+/// Identifies a member by name and by BOSH instance ID. The ID tells a replacement instance from its predecessor with
+/// the same name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MemberId {
-    /// Its name.
     pub name: String,
-    /// BOSH's instance id.
     pub instance_id: String,
 }
 
-/// What another member is about to begin, told to those that are held by the same order before it does. Whether it came
-/// about is not known until that member is seen, or a member that has heard more.
+/// A coordinator's announcement that a member is about to bootstrap a new epoch. The other fenced members persist it
+/// before the bootstrap starts.
+///
+/// The intent does not show whether the bootstrap happened. Only the bootstrapped member, or a member with a later
+/// epoch history, can confirm that.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct BootstrapIntent {
-    /// The incarnation.
     pub epoch_id: Uuid,
-    /// The member.
     pub bootstrap_member: MemberId,
-    /// The UUID by which its group knows it, where it is to be promoted in place, with all that are in its component.
+    /// The `wsrep_gcomm_uuid` of the member to bootstrap, if it is running and will be promoted in place along with its
+    /// component.
     #[serde(default)]
     pub promoted_gcomm_uuid: Option<Uuid>,
-    /// The past of what it begins, with that.
+    /// The cluster's epoch history, including the announced epoch.
     #[serde(default)]
     pub epoch_history: EpochHistory,
-    /// With whom it begins, where others take part from the first moment.
+    /// Set if other members start together with the bootstrapped one. A nil `operation_id` in it means that this member
+    /// has already been started for this joint bootstrap.
     #[serde(default)]
     pub joint_bootstrap: Option<JointBootstrap>,
 }
 
 impl BootstrapIntent {
-    /// Whether this member's process was started to take part in it.
+    /// Returns whether the local `mariadbd` was started for this intent's joint bootstrap, which is marked by a nil
+    /// operation ID.
     fn was_started_locally(&self) -> bool {
         self.joint_bootstrap.as_ref().is_some_and(|joint| joint.operation_id.is_nil())
     }
 
-    /// Whether this view is what is left of those that began together, where the one that began may be gone: a
-    /// component that somebody else made has others in it.
+    /// Returns whether every member of `view` is a participant of this intent's joint bootstrap. The bootstrapped
+    /// member itself may have left already; an unrelated component would contain other gcomm UUIDs.
     fn includes_all_view_members(&self, view: &SavedView) -> bool {
         let is_participant = |uuid: &Uuid| {
             self.joint_bootstrap
@@ -183,102 +240,97 @@ impl BootstrapIntent {
     }
 }
 
-/// A member had applied all that came before a view.
+/// A record that a member had applied every write set ordered before a primary view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct ApplyCheckpoint {
-    /// The view.
     pub view: ViewId,
-    /// Where the member stood then.
+    /// The member's position once those write sets were applied.
     pub position: Position,
 }
 
-/// A join under way: what was allowed when it began.
+/// A join that passed the join rule and has not completed. Persisted so that the supervisor can tell, after a crash,
+/// whether a state transfer damaged the data.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct PendingJoin {
-    /// The position that the member had; none if it had no data.
+    /// The member's position before the join; `None` if it had no data.
     pub start_position: Option<Position>,
-    /// The newest incarnation of the component that it joins.
+    /// ID of the latest epoch of the component being joined.
     pub target_epoch_id: Option<Uuid>,
-    /// The data as it was when it began; none where nothing told it. While it is the same, nothing was written to it.
+    /// Fingerprint of the data files before the join; `None` if not computed. If it still matches, the join has written
+    /// nothing.
     #[serde(default)]
     pub datadir_fingerprint: Option<DatadirFingerprint>,
-    /// Whether a full copy was seen to write into the data directory: what was there before is gone.
+    /// Whether an SST was seen writing to the data directory, which means that the previous data is gone.
     #[serde(default)]
     pub overwritten_by_sst: bool,
-    /// Whether the process that was started last was seen to get an incremental transfer: no script has touched the
-    /// data.
+    /// Whether the most recently started `mariadbd` was seen receiving an IST, which means that no SST script touched
+    /// the data.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_ist: bool,
-    /// The boot of the VM in which it began.
+    /// Boot ID of the VM when the join started.
     #[serde(default)]
     pub boot_id: Option<Uuid>,
 }
 
-/// The names, sizes and times of all files that hold data, as one number: equal where none of them was touched.
+/// A hash of the data files' names, sizes and mtimes. Equal fingerprints mean that no file was modified.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct DatadirFingerprint(pub u64);
 
-/// The file in which the data lies, and the folder of this memory on the same disk, each as a number that no other one
-/// has: equal as long as the disk is the same and nobody put other files there. Where both differ, the disk was copied
-/// with all that is on it.
+/// File system identities of the InnoDB data file and of the member state directory on the same disk.
+///
+/// If only the data file's identity changes, the data was replaced. If both change, the whole disk was copied, as in a
+/// BOSH disk migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct DatadirIdentity {
-    /// The data.
     pub data_file_id: u64,
-    /// The memory.
     pub state_dir_id: u64,
 }
 
 impl DatadirIdentity {
-    /// Whether other data lies there now, beside the same memory.
+    /// Returns whether `current` shows different data files next to the same member state directory.
     pub fn is_replaced_by(self, current: DatadirIdentity) -> bool {
         self.state_dir_id == current.state_dir_id && self.data_file_id != current.data_file_id
     }
 }
 
-/// What a clean stop left behind.
+/// The outcome of a shutdown that left a valid position in `grastate.dat`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct CleanShutdown {
-    /// Where it stands.
     pub position: Position,
-    /// Whether it was the only member of a primary component.
+    /// Whether this was the only member of the primary component when it stopped.
     pub was_last_member: bool,
-    /// Whether the server was seen to end by itself, without an error: all of that is on disk.
+    /// Whether `mariadbd` exited successfully without being killed, so that all data up to `position` is on disk.
     pub exited_cleanly: bool,
 }
 
-/// What is known once a member is Synced in a primary component.
+/// The facts that the supervisor collects from a Synced member for [`MemberState::record_synced`].
 #[derive(Debug, Clone)]
 pub struct SyncedSnapshot {
-    /// Where this member stands.
     pub position: Position,
-    /// The boot in which a full copy wrote its data, where the log tells of one.
+    /// Boot ID of the VM when an SST wrote the data directory; `None` if the error log shows no SST.
     pub sst_boot_id: Option<Uuid>,
-    /// The view, where Galera saved one.
+    /// Contents of `gvwstate.dat`.
     pub view: Option<SavedView>,
-    /// This member's UUID in the group.
     pub gcomm_uuid: Option<Uuid>,
-    /// The process number of its `mariadbd`.
     pub pid: Option<i32>,
-    /// The view before which all is known to be applied, if that was asked of one, and where it stood after that.
+    /// Set if a causal read confirmed that all write sets before a view are applied.
     pub apply_checkpoint: Option<ApplyCheckpoint>,
-    /// Who is in the component.
+    /// The members of the current primary component.
     pub members: Vec<MemberId>,
-    /// The instance ids that are expected.
+    /// BOSH instance IDs of all members in the deployment.
     pub expected_instance_ids: Vec<String>,
-    /// Where its data lies.
     pub datadir_identity: Option<DatadirIdentity>,
 }
 
-/// What is read.
 impl MemberStateFields {
-    /// Whether its data may be torn by a full copy that was not on disk when the VM went down, in this boot of it.
+    /// Returns whether the data files may be torn, because an SST from a boot other than `boot_id` was never synced to
+    /// disk or its fsync failed.
     pub fn sst_data_may_be_torn(&self, boot_id: Option<Uuid>) -> bool {
         self.unsynced_sst_boot_id.is_some() && self.unsynced_sst_boot_id != boot_id
     }
 
-    /// Whether the member remembers ever having been in a cluster.
+    /// Returns whether the state shows that this member has been in a cluster. An unreadable state counts as yes.
     pub fn has_been_in_cluster(&self) -> bool {
         self.read_error.is_some()
             || !self.epoch_history.is_empty()
@@ -286,25 +338,28 @@ impl MemberStateFields {
             || self.pending_join.is_some()
     }
 
-    /// Whether what it remembers tells which incarnations there were: only then it is a witness of what did not happen.
+    /// Returns whether the epoch history is readable and not empty. Only then can this member's history be used as
+    /// evidence that no later bootstrap happened.
     pub fn has_reliable_epoch_history(&self) -> bool {
         self.read_error.is_none() && !self.epoch_history.is_empty()
     }
 
-    /// Whether this member's `galera-start` started this process.
+    /// Returns whether `process` is the last `mariadbd` that this member's supervisor started.
     pub fn supervisor_started(&self, process: &ServerProcess) -> bool {
         self.last_started_process == Some(process.id())
     }
 
-    /// Whether it is written down, or known from here, how this process came to its component.
+    /// Returns whether the `mariadbd` with this PID cannot hide a manual bootstrap: the supervisor started it, or its
+    /// bootstraps are already in the epoch history.
     pub fn is_pid_recorded(&self, pid: i32) -> bool {
         self.last_started_process.is_some_and(|started| started.pid == pid) || self.last_recorded_pid == Some(pid)
     }
 
-    /// Whether the lineage tells how a primary view came about in which this member is known by this UUID. A view that
-    /// grew out of one that was explained is, by Galera's own arithmetic; one that somebody made primary with
-    /// `pc.bootstrap` is not, nor is any in which this member is by another connection to a group: it came there by a
-    /// join that was judged, or by somebody's hand.
+    /// Returns whether the epoch history accounts for the running member's current primary view.
+    ///
+    /// A view that follows a recorded view on the same group connection (`gcomm_uuid`) is accounted for, because
+    /// Galera's quorum rule links the two. A view made primary with `pc.bootstrap`, or reached on a new connection, is
+    /// accounted for only if the supervisor itself started that bootstrap, PC recovery or join.
     pub fn knows_origin_of_current_view(
         &self,
         process: Option<&ServerProcess>,
@@ -313,11 +368,11 @@ impl MemberStateFields {
     ) -> bool {
         let started_by_supervisor = process.is_some_and(|p| self.supervisor_started(p));
         let same_connection = gcomm_uuid.is_some() && self.last_recorded_gcomm_uuid == gcomm_uuid;
-        // A memory that was written before this was kept tells it by the view.
+        // State files from before `last_recorded_gcomm_uuid` existed have the UUID only in the last view.
         let matches_last_view = self.last_recorded_gcomm_uuid.is_none()
             && gcomm_uuid.is_some_and(|uuid| self.last_primary_view.as_ref().is_some_and(|v| v.my_uuid == uuid));
-        // Who joined is in the second view of a group at least, and is alone in a later one where all others left in
-        // order. What somebody begins alone is the first.
+        // A joiner never sees a group's first view, and is alone only if all others have since left gracefully. A
+        // single-member view with sequence number 1 is therefore a bootstrap.
         let is_joined_view = view.is_none_or(|v| v.members.len() > 1 || v.seq > 1);
         match view.map_or(self.unrecorded_bootstrap_view.is_some(), |v| self.stems_from_unrecorded_bootstrap(v)) {
             true => started_by_supervisor && view.is_none_or(|v| self.is_own_bootstrap_or_pc_recovery(v)),
@@ -330,18 +385,19 @@ impl MemberStateFields {
         }
     }
 
-    /// Whether this view, or one that it grew out of, was made primary by hand, and nobody has recorded that.
+    /// Returns whether `view`, or a view before it, was made primary by a `pc.bootstrap` that has no epoch yet.
     pub fn stems_from_unrecorded_bootstrap(&self, view: &SavedView) -> bool {
         self.is_unrecorded_pc_bootstrap(view) || self.unrecorded_bootstrap_view.is_some()
     }
 
-    /// Whether this view is what was begun from here: by an order, or as the restore of the view before it, to which
-    /// Galera gives the same sign as to `pc.bootstrap`. A member that restores explains no promotion that somebody does
-    /// beside it.
+    /// Returns whether `view` results from a bootstrap, promotion or PC recovery that this supervisor started.
+    ///
+    /// Galera flags a recovered view in the same way as a `pc.bootstrap`. PC recovery only accounts for a view with the
+    /// same members as the last one, so a concurrent manual promotion is still detected.
     fn is_own_bootstrap_or_pc_recovery(&self, view: &SavedView) -> bool {
         let contains_all = |view: &SavedView, other: &SavedView| other.members.iter().all(|m| view.contains_member(*m));
         let same_members = |last: &SavedView| contains_all(view, last) && contains_all(last, view);
-        // What followed a promotion by hand is no restore, though the view is the last one by then.
+        // After a manual promotion, `last_primary_view` is the promoted view, so equal members prove nothing.
         let pc_recovered = self.unrecorded_bootstrap_view.is_none()
             && self
                 .last_primary_view
@@ -350,11 +406,14 @@ impl MemberStateFields {
         self.bootstrap_or_pc_recovery_started && (self.pending_epoch.is_some() || pc_recovered)
     }
 
-    /// The beginning that was announced, where this view is what came of it: who was to be promoted is in it, and this
-    /// member was promoted with it, or was started for that and came a moment later. Whoever was promoted may leave
-    /// again before this member has asked it.
+    /// Returns the announced bootstrap that produced `view`, if any. This identifies the epoch even if the bootstrapped
+    /// member leaves before it can be polled.
+    ///
+    /// A promotion matches if the promoted member is in the view, and this member was either promoted with it or
+    /// started to join it. A joint bootstrap matches if the view contains only its participants.
     fn find_intent_for_view(&self, view: &SavedView) -> Option<&BootstrapIntent> {
-        // Until that process runs, the view from before may still be there, and has that member too.
+        // Until the new process runs, `gvwstate.dat` may hold the previous view, which also contains the promoted
+        // member.
         let started_for =
             |intent: &BootstrapIntent| intent.was_started_locally() && self.last_started_process.is_some();
         let promoted = |intent: &BootstrapIntent| {
@@ -368,19 +427,19 @@ impl MemberStateFields {
         self.bootstrap_intents.iter().find(matches_view)
     }
 
-    /// Whether this view was made primary with `pc.bootstrap`, and nobody has recorded that.
+    /// Returns whether `view` itself was made primary with `pc.bootstrap` and is not the last recorded view.
     fn is_unrecorded_pc_bootstrap(&self, view: &SavedView) -> bool {
         view.bootstrap && self.last_recorded_view != Some(view.id())
     }
 
-    /// Whether a stopped member came by its last primary view in a way that is known: it was begun or joined from here,
-    /// or was settled in.
+    /// Returns whether a stopped member's saved view is accounted for: the supervisor bootstrapped, recovered or joined
+    /// it, or recorded it earlier.
     pub fn knows_origin_of_saved_view(&self, view: &SavedView) -> bool {
         if self.stems_from_unrecorded_bootstrap(view) {
             return self.is_own_bootstrap_or_pc_recovery(view);
         }
         let joined = self.pending_join.is_some() && view.members.len() > 1;
-        // A memory that was written before this was kept tells it by the view.
+        // State files from before `last_recorded_gcomm_uuid` existed have the UUID only in the last view.
         let matches_last_view = self.last_recorded_gcomm_uuid.is_none()
             && self.last_primary_view.as_ref().is_some_and(|v| v.my_uuid == view.my_uuid);
         self.bootstrap_or_pc_recovery_started
@@ -390,16 +449,16 @@ impl MemberStateFields {
             || self.last_recorded_gcomm_uuid == Some(view.my_uuid)
     }
 
-    /// The lineage of the component that this member is in, being primary: what began here is part of it from the
-    /// moment at which it is.
+    /// Returns the epoch history with the pending epoch appended. For a member that has just become primary, this is
+    /// the history of its component.
     pub fn epoch_history_with_pending(&self) -> EpochHistory {
         self.pending_epoch
             .iter()
             .fold(self.epoch_history.clone(), |epoch_history, pending| epoch_history.with_epoch(pending.clone()))
     }
 
-    /// The incarnation to which data at this position belongs. What was applied during a join came
-    /// from the component that was joined, even if the member never became Synced there.
+    /// Returns the ID of the epoch that local data at `position` belongs to. If the position changed during a pending
+    /// join, the data came from the joined component, even if the member never reached Synced.
     pub fn epoch_id_at(&self, position: Position) -> Option<Uuid> {
         match &self.pending_join {
             Some(join) if join.start_position != Some(position) => join.target_epoch_id.or(self.own_epoch_id),
@@ -407,8 +466,8 @@ impl MemberStateFields {
         }
     }
 
-    /// The furthest position that this member is known to have had: it, or the cluster that it was part of, had
-    /// committed so much.
+    /// Returns the highest position that this member is known to have reached: its last durable position or the start
+    /// position of its pending join.
     pub fn highest_known_position(&self) -> Option<Position> {
         let from = self.pending_join.as_ref().and_then(|join| join.start_position);
         match (self.last_durable_position, from) {
@@ -419,14 +478,15 @@ impl MemberStateFields {
         }
     }
 
-    /// A position that this member had, and that what was found on its disk does not reach.
+    /// Returns the member's highest known position if it is ahead of `found`, the position recovered from disk. `Some`
+    /// means that the disk has lost commits.
     pub fn known_position_ahead_of(&self, found: Position) -> Option<Position> {
         self.highest_known_position()
             .filter(|known| known.state_uuid() == found.state_uuid() && known.seqno() > found.seqno())
     }
 }
 
-/// Situations write what they want to be remembered.
+/// Lets tests build an arbitrary member state.
 #[cfg(any(test, feature = "testing"))]
 impl From<MemberStateFields> for MemberState {
     fn from(fields: MemberStateFields) -> MemberState {

@@ -1,3 +1,5 @@
+//! Tests for the member state's queries and updates.
+
 use galera::table_test::check_all_rows;
 
 use super::*;
@@ -12,7 +14,7 @@ fn any_persisted_state_means_member_has_been_in_cluster() {
         fields.has_been_in_cluster()
     };
     assert!(!known(|_| {}), "a new disk");
-    assert!(known(|r| r.read_error = Some("torn".into())), "what it was cannot be told");
+    assert!(known(|r| r.read_error = Some("torn".into())), "an unreadable state may have had a history");
     assert!(known(|r| r.epoch_history = epoch_history(&[(1, 0)])));
     assert!(known(|r| r.last_durable_position = Some(position_at(7))));
 }
@@ -27,11 +29,11 @@ fn data_received_during_join_belongs_to_joined_epoch() {
         ..MemberStateFields::default()
     });
     state.record_join_start(Some(position_at(7)), &epoch_history(&[(1, 0), (2, 7)]), None, None);
-    assert_eq!(state.epoch_id_at(position_at(7)), id(1), "nothing came yet");
-    assert_eq!(state.epoch_id_at(position_at(11)), id(2), "it caught up by IST, and was killed");
+    assert_eq!(state.epoch_id_at(position_at(7)), id(1), "nothing was received yet");
+    assert_eq!(state.epoch_id_at(position_at(11)), id(2), "killed after catching up by IST");
     assert_eq!(state.epoch_history.epochs().len(), 2);
     state.record_join_start(Some(position_at(11)), &epoch_history(&[(1, 0), (2, 7)]), None, None);
-    assert_eq!(state.epoch_id_at(position_at(11)), id(2), "and once more");
+    assert_eq!(state.epoch_id_at(position_at(11)), id(2), "a second join keeps the epoch");
     state.record_join_start(None, &epoch_history(&[(1, 0), (2, 7), (3, 20)]), None, None);
     assert_eq!(
         state.pending_join.as_ref().unwrap().start_position,
@@ -48,11 +50,11 @@ fn torn_sst_marker_is_cleared_only_when_operator_accepts_it() {
     };
     let next = || epoch_history(&[(1, 0)]).latest().cloned().unwrap();
     check_all_rows(
-        [(true, None, "a person"), (false, Some(Uuid::NIL), "a proof, or a promotion")],
+        [(true, None, "forced by an operator"), (false, Some(Uuid::NIL), "proven bootstrap or promotion")],
         |(torn_data_accepted, sst_boot_id, case)| {
             let mut state = torn();
             state.set_pending_epoch(next(), EpochHistory::default(), torn_data_accepted);
-            assert_eq!(state.unsynced_sst_boot_id, Some(Uuid::NIL), "{case}: it has not begun");
+            assert_eq!(state.unsynced_sst_boot_id, Some(Uuid::NIL), "{case}: the epoch is still pending");
             state.commit_pending_epoch_in_view(None, None);
             assert_eq!(state.unsynced_sst_boot_id, sst_boot_id, "{case}");
         },
@@ -66,24 +68,24 @@ fn restarted_sst_records_current_boot_id() {
     state.record_join_start(None, &epoch_history(&[(1, 0)]), None, first_boot);
     state.record_sst_overwrite(first_boot);
     state.record_join_start(None, &epoch_history(&[(1, 0)]), None, second_boot);
-    assert!(state.pending_join.as_ref().unwrap().overwritten_by_sst, "what it had is gone");
+    assert!(state.pending_join.as_ref().unwrap().overwritten_by_sst, "the old data is gone");
     state.record_sst_overwrite(second_boot);
     state.record_join_start(Some(position_at(9)), &epoch_history(&[(1, 0)]), None, second_boot);
     assert!(
         !state.pending_join.as_ref().unwrap().overwritten_by_sst,
-        "the copy was complete, and what followed it broke off"
+        "the SST completed, and the join failed afterwards"
     );
     state.complete_join();
     assert_eq!(state.unsynced_sst_boot_id, second_boot);
     state.record_sst_overwrite(first_boot);
-    assert_eq!(state.unsynced_sst_boot_id, second_boot, "no join, no copy");
+    assert_eq!(state.unsynced_sst_boot_id, second_boot, "an SST is not recorded without a pending join");
     state.clear_unsynced_sst();
     assert_eq!(state.unsynced_sst_boot_id, None);
 }
 
-#[test]
-// A12: what was applied before one view says nothing of the next one, whatever its size.
+// A checkpoint for one view proves nothing about the next view, even one of the same size.
 // Covers: A12
+#[test]
 fn apply_checkpoint_is_recorded_only_for_the_queried_view() {
     let (queried, next) = (fixtures::saved_view(0, 7, &[0, 1, 2]), fixtures::saved_view(0, 9, &[0, 1, 3]));
     let (queried, next) = (queried.content().unwrap(), next.content().unwrap());
@@ -102,14 +104,14 @@ fn apply_checkpoint_is_recorded_only_for_the_queried_view() {
             datadir_identity: None,
         };
         state.record_synced(epoch_history(&[(1, 0)]), snapshot);
-        // Where it stood after it was asked, not where it was last looked at.
+        // The checkpoint keeps its own position (7), not the snapshot's (9).
         let claims = state.apply_checkpoint.map(|c| (c.view, c.position)) == Some((current.id(), position_at(7)));
         assert_eq!((claims, state.unrecorded_member_left), (caught_up, !caught_up));
     }
 }
 
+// A position from `grastate.dat` is kept after the file is rewritten. Only reaching Synced can lower it.
 #[test]
-// What Galera's file claimed outlives the file, and nothing takes it back but a component that the member settles in.
 fn known_position_is_kept_when_disk_is_behind() {
     let mut state: MemberState =
         MemberStateFields { last_durable_position: Some(position_at(30)), ..MemberStateFields::default() }.into();
@@ -142,7 +144,7 @@ fn joining_a_forked_history_replaces_own_epoch_history() {
 
 type StateChange = fn(&mut MemberState);
 
-/// What a member of the first incarnation remembers after this.
+/// Returns the state of a member in epoch 1 after `change`.
 fn state_after(change: impl FnOnce(&mut MemberState)) -> MemberState {
     let mut state = state_with_epochs(&[(1, 0)]);
     change(&mut state);
@@ -169,7 +171,7 @@ fn member_ids(members: &[u32]) -> Vec<MemberId> {
     members.iter().map(|n| MemberId { name: member(*n).name, instance_id: member(*n).id }).collect()
 }
 
-/// `mysql/1` is to begin the second incarnation, together with `mysql/0`.
+/// An intent for `mysql/1` to bootstrap epoch 2 jointly with `mysql/0`.
 fn joint_bootstrap_intent() -> BootstrapIntent {
     let participants = [0, 1].map(|n| JointViewMember { member: member(n).name, gcomm_uuid: gcomm_uuid(n) }).to_vec();
     let (joint, bootstrap_member) = (
@@ -185,7 +187,7 @@ fn joint_bootstrap_intent() -> BootstrapIntent {
     }
 }
 
-/// `mysql/1` lives, and is to be promoted to the second incarnation.
+/// An intent to promote the running `mysql/1`, creating epoch 2.
 fn promotion_intent() -> BootstrapIntent {
     let joint =
         Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: String::new(), view_members: Vec::new() });
@@ -202,7 +204,7 @@ fn receive_intent_while_running(state: &mut MemberState) {
     state.record_bootstrap_intent(promotion_intent());
 }
 
-/// It settles at 9, sees these members, and is in a view of those.
+/// Records Synced at seqno 9, with the given reachable members, view members and configured members.
 fn sync_with_members(state: &mut MemberState, reachable: &[u32], in_view: &[u32], expected: &[u32]) {
     let (view, members) = (Some(saved_view(7, in_view)), member_ids(reachable));
     let expected_instance_ids = expected.iter().map(|n| member(*n).id).collect();
@@ -223,7 +225,8 @@ fn sync_with_members(state: &mut MemberState, reachable: &[u32], in_view: &[u32]
 
 #[test]
 fn datadir_counts_as_replaced_only_if_state_dir_is_unchanged() {
-    let rows = [(1, 1, false, "untouched"), (2, 1, true, "other files"), (2, 2, false, "the whole disk was copied")];
+    let rows =
+        [(1, 1, false, "untouched"), (2, 1, true, "replaced data files"), (2, 2, false, "the whole disk was copied")];
     check_all_rows(rows, |(data_file_id, state_dir_id, replaced, case)| {
         assert_eq!(
             DatadirIdentity { data_file_id: 1, state_dir_id: 1 }
@@ -240,8 +243,8 @@ fn pending_join_explains_any_view_except_a_first_single_member_view() {
     let mut state = state_after(set_pending_join);
     state.set_started_process(process.id());
     let rows = [
-        (saved_view(1, &[0]), false, "begun by hand"),
-        (saved_view(1, &[0, 1]), true, "in company"),
+        (saved_view(1, &[0]), false, "manual bootstrap"),
+        (saved_view(1, &[0, 1]), true, "first view with another member"),
         (saved_view(3, &[0]), true, "the others left"),
     ];
     check_all_rows(rows, |(view, known, case)| {
@@ -252,14 +255,14 @@ fn pending_join_explains_any_view_except_a_first_single_member_view() {
 #[test]
 fn any_recorded_origin_explains_a_saved_view() {
     let rows: [(StateChange, &[u32], bool, &str); 8] = [
-        (|_| (), &[0, 1], false, "nothing tells"),
-        (|m| m.prepare_server_start(true), &[0], true, "begun from here"),
-        (set_pending_join, &[0, 1], true, "joined from here"),
-        (set_pending_join, &[0], false, "nobody joins alone"),
-        (|m| m.last_recorded_view = Some(saved_view(7, &[0]).id()), &[0], true, "settled in it"),
-        (|m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(0)), &[0], true, "settled on the same connection"),
-        (|m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(5)), &[0], false, "on another one"),
-        (|m| m.record_primary_view(saved_view(6, &[0])), &[0], true, "an older memory tells it by the view"),
+        (|_| (), &[0, 1], false, "no evidence"),
+        (|m| m.prepare_server_start(true), &[0], true, "bootstrapped by the supervisor"),
+        (set_pending_join, &[0, 1], true, "joined by the supervisor"),
+        (set_pending_join, &[0], false, "a join cannot explain a single-member view"),
+        (|m| m.last_recorded_view = Some(saved_view(7, &[0]).id()), &[0], true, "the view was recorded"),
+        (|m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(0)), &[0], true, "recorded on the same group connection"),
+        (|m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(5)), &[0], false, "recorded on another group connection"),
+        (|m| m.record_primary_view(saved_view(6, &[0])), &[0], true, "an older state file has only the view"),
     ];
     check_all_rows(rows, |(before, members, known, case)| {
         assert_eq!(state_after(before).knows_origin_of_saved_view(&saved_view(7, members)), known, "{case}")
@@ -269,9 +272,9 @@ fn any_recorded_origin_explains_a_saved_view() {
 #[test]
 fn join_start_position_counts_as_known_position() {
     let rows = [
-        (position_at(12), position_at(12), "further"),
-        (position_at(5), position_at(9), "never back"),
-        (position_with_other_state_uuid(12), position_at(9), "not comparable"),
+        (position_at(12), position_at(12), "the join started from a later position"),
+        (position_at(5), position_at(9), "the join started from an earlier position"),
+        (position_with_other_state_uuid(12), position_at(9), "another state UUID"),
     ];
     check_all_rows(rows, |(from, highest, case)| {
         let mut state = state_after(|m| m.set_durable_position(position_at(9)));
@@ -283,10 +286,15 @@ fn join_start_position_counts_as_known_position() {
 #[test]
 fn clean_shutdown_never_lowers_durable_position() {
     let rows: [(StateChange, _, _, _); 4] = [
-        (|_| (), position_at(12), position_at(12), "further"),
-        (|_| (), position_at(5), position_at(9), "it never caught up, and does not forget what it had"),
-        (|_| (), position_with_other_state_uuid(5), position_with_other_state_uuid(5), "another history counts anew"),
-        (set_pending_join, position_at(12), position_at(9), "what a join brought is not settled"),
+        (|_| (), position_at(12), position_at(12), "a later position"),
+        (|_| (), position_at(5), position_at(9), "the member never caught up"),
+        (
+            |_| (),
+            position_with_other_state_uuid(5),
+            position_with_other_state_uuid(5),
+            "another state UUID replaces the position",
+        ),
+        (set_pending_join, position_at(12), position_at(9), "data from a pending join does not count"),
     ];
     check_all_rows(rows, |(before, position, last, case)| {
         let mut state = state_after(before);
@@ -303,41 +311,47 @@ fn clean_shutdown_never_lowers_durable_position() {
 #[test]
 fn joined_view_is_recorded_only_after_a_join_or_bootstrap_intent() {
     let rows: [(StateChange, _, _, _, _); 11] = [
-        (set_pending_join, saved_view(7, &[0, 1]), true, 1, "by its join"),
-        (set_pending_join, saved_view(7, &[0]), false, 1, "by nobody"),
-        (set_pending_join, promoted_view(&[0, 1]), false, 1, "by somebody's hand"),
-        (|_| (), saved_view(7, &[0, 1]), false, 1, "no join was judged"),
+        (set_pending_join, saved_view(7, &[0, 1]), true, 1, "entered by a join"),
+        (set_pending_join, saved_view(7, &[0]), false, 1, "alone in the view"),
+        (set_pending_join, promoted_view(&[0, 1]), false, 1, "manual promotion"),
+        (|_| (), saved_view(7, &[0, 1]), false, 1, "no pending join"),
         (
             |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
             saved_view(1, &[0, 1]),
             true,
             2,
-            "they began together",
+            "joint bootstrap",
         ),
         (
             |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
             saved_view(2, &[0]),
             true,
             2,
-            "and who began is gone",
+            "the bootstrapped member has left",
         ),
         (
             |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
             saved_view(2, &[0, 2]),
             false,
             1,
-            "a component of others",
+            "an unrelated component",
         ),
-        (start_for_promotion, saved_view(8, &[0, 1]), true, 2, "it came after the promotion"),
+        (start_for_promotion, saved_view(8, &[0, 1]), true, 2, "joined after the promotion"),
         (
             |m| m.prepare_joint_bootstrap_start(&promotion_intent()),
             saved_view(6, &[0, 1]),
             false,
             1,
-            "it was not started: its view from before",
+            "not started yet, so the view is the old one",
         ),
-        (start_for_promotion, saved_view(8, &[0, 2]), false, 1, "others have taken it in"),
-        (receive_intent_while_running, saved_view(8, &[0, 1]), false, 1, "it was only told, and Galera merged them"),
+        (start_for_promotion, saved_view(8, &[0, 2]), false, 1, "the view lacks the promoted member"),
+        (
+            receive_intent_while_running,
+            saved_view(8, &[0, 1]),
+            false,
+            1,
+            "not started for the intent, merged by Galera",
+        ),
     ];
     check_all_rows(rows, |(before, view, known, epoch, case)| {
         let mut state = state_after(before);
@@ -366,8 +380,8 @@ fn joint_bootstrap_operation_is_single_use() {
 fn sync_drops_a_durable_position_that_the_cluster_lacks() {
     let rows = [
         (position_at(5), Some(position_at(5)), "9 may not be on disk yet"),
-        (position_at(12), None, "given up"),
-        (position_with_other_state_uuid(5), None, "replaced"),
+        (position_at(12), None, "commits that the cluster lacks were discarded"),
+        (position_with_other_state_uuid(5), None, "another state UUID"),
     ];
     check_all_rows(rows, |(before, last, case)| {
         let mut state = state_after(|m| m.set_durable_position(before));
@@ -380,17 +394,17 @@ fn sync_drops_a_durable_position_that_the_cluster_lacks() {
 fn single_node_flag_holds_until_another_member_joins() {
     let rows = [
         (false, vec![0], vec![0], vec![0], true, "a cluster of one"),
-        (false, vec![0], vec![0], vec![0, 1], false, "the other one is only away"),
-        (true, vec![0], vec![0], vec![0, 1], true, "scaled up, and nobody has come yet"),
-        (true, vec![0], vec![0, 1], vec![0, 1], false, "somebody has come, unseen"),
-        (true, vec![0, 1], vec![0], vec![0, 1], false, "or before Galera's file tells"),
+        (false, vec![0], vec![0], vec![0, 1], false, "the other member is only down"),
+        (true, vec![0], vec![0], vec![0, 1], true, "scaled up, and no member has joined yet"),
+        (true, vec![0], vec![0, 1], vec![0, 1], false, "a member is in the view but was not polled"),
+        (true, vec![0, 1], vec![0], vec![0, 1], false, "a member joined but is not in gvwstate.dat yet"),
     ];
     check_all_rows(rows, |(before, seen, in_view, expected, single_node, case)| {
         let mut state = state_after(|m| m.always_single_node = before);
         sync_with_members(&mut state, &seen, &in_view, &expected);
         assert_eq!(state.always_single_node, single_node, "{case}");
         state.record_primary_view(saved_view(8, &[0, 1]));
-        assert!(!state.always_single_node, "{case}: a view with another one ends it");
+        assert!(!state.always_single_node, "{case}: a larger view clears the flag");
     });
 }
 
@@ -401,17 +415,17 @@ fn sync_keeps_absent_members_and_clears_bootstrap_blockers() {
     state.mark_inconsistent();
     state.mark_diverged(Some(position_at(5)));
     sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2]);
-    assert_eq!(state.gracefully_departed_members, ["mysql/2"], "1 is back");
-    assert_eq!(state.last_known_members, member_ids(&[0, 1, 2]), "3 is expected no more");
+    assert_eq!(state.gracefully_departed_members, ["mysql/2"], "mysql/1 is back");
+    assert_eq!(state.last_known_members, member_ids(&[0, 1, 2]), "mysql/3 was removed from the deployment");
     assert_eq!((state.inconsistent, state.diverged, state.diverged_at), (false, false, None));
 }
 
 #[test]
 fn member_that_leaves_before_being_recorded_is_flagged() {
     let rows: [(&[u32], &[u32], bool, &str); 3] = [
-        (&[0, 1], &[0, 1], true, "it came and went"),
-        (&[0, 1, 2], &[0, 1], false, "it is known"),
-        (&[0, 1], &[0, 1, 2], false, "the view still tells of it"),
+        (&[0, 1], &[0, 1], true, "an unknown member joined and left"),
+        (&[0, 1, 2], &[0, 1], false, "the departed member is known"),
+        (&[0, 1], &[0, 1, 2], false, "the member is still in the view"),
     ];
     check_all_rows(rows, |(known_members, next_members, lost, case)| {
         let mut state = state_after(|m| m.last_known_members = member_ids(known_members));
@@ -423,7 +437,7 @@ fn member_that_leaves_before_being_recorded_is_flagged() {
     let mut state = state_after(|m| m.last_known_members = member_ids(&[0, 1, 2]));
     sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2, 3]);
     [saved_view(8, &[0, 1, 3]), saved_view(9, &[0, 1])].into_iter().for_each(|view| state.record_primary_view(view));
-    assert!(state.unrecorded_member_left, "it is not taken for a companion that is away");
+    assert!(state.unrecorded_member_left, "the new member is not mistaken for a known absent one");
 }
 
 #[test]
@@ -456,9 +470,9 @@ fn cluster_facts_survive_abandon_and_rebuild() {
     assert_eq!(
         *MemberState::rebuild(Some(&all)),
         MemberStateFields { left_gracefully: true, ..history_fields },
-        "no claim to be the last one"
+        "a rebuilt state does not claim to be the last to leave"
     );
     assert!(MemberState::rebuild(None).epoch_history_lost);
     all.forget_local_data();
-    assert_eq!(*all, cluster_fields, "it stays a witness");
+    assert_eq!(*all, cluster_fields, "the facts about the cluster are kept");
 }

@@ -1,4 +1,5 @@
-//! The verbs: what happens to a member, and what it remembers of that.
+//! All changes to the [`MemberState`], one method per event. The methods only change the value in memory;
+//! [`crate::supervisor::transitions`] decides when it is written to disk.
 
 use galera::gvwstate::SavedView;
 use galera::position::Position;
@@ -13,35 +14,36 @@ use crate::types::joint_view::JointBootstrap;
 use crate::types::process::ProcessId;
 
 impl MemberState {
-    /// It cannot be read.
+    /// Returns the placeholder for a state file that could not be read.
     pub fn unreadable(error: String) -> MemberState {
         MemberState(MemberStateFields { read_error: Some(error), ..MemberStateFields::default() })
     }
 
-    /// The very first cluster is to begin here.
+    /// Records that this member is about to run the first-deploy bootstrap.
     pub fn begin_first_bootstrap(&mut self) {
         self.0.first_bootstrap_pending = true;
     }
 
-    /// A process was started, in a component that it is to make by itself, or to join.
+    /// Records that the supervisor is about to start `mariadbd`. `forms_component` is true for a bootstrap or PC
+    /// recovery, and false for a join.
     pub fn prepare_server_start(&mut self, forms_component: bool) {
-        // Galera marks a restored view like one that somebody made primary by hand; this one is ours.
+        // Galera flags a recovered view like a manual `pc.bootstrap`. This field shows that the supervisor caused it.
         self.0.bootstrap_or_pc_recovery_started = forms_component;
         self.0.last_started_process = None;
         self.0.pending_join.iter_mut().for_each(|join| join.is_ist = false);
-        // With another process it is promoted by none of these orders any more: a view that is restored has the same
-        // members.
+        // Earlier intents do not apply to the new process. A recovered view has the same members, and would otherwise
+        // be mistaken for the announced promotion or joint bootstrap.
         self.0
             .bootstrap_intents
             .iter_mut()
             .for_each(|intent| (intent.promoted_gcomm_uuid, intent.joint_bootstrap) = (None, None));
     }
 
-    /// A process was started that is to be primary together with the member whose beginning was announced. That it is,
-    /// the view tells which comes of it.
+    /// Records that the supervisor is about to start `mariadbd` as a participant in the joint bootstrap of `intent`.
+    /// The epoch is adopted later, when a matching view appears.
     pub fn prepare_joint_bootstrap_start(&mut self, intent: &BootstrapIntent) {
         self.prepare_server_start(false);
-        // By that order once: should it lead nowhere, this member joins what the others made of it.
+        // The nil operation ID marks the intent as used. If this start fails, the member joins normally instead.
         let joint = intent.joint_bootstrap.clone().map(|joint| JointBootstrap { operation_id: Uuid::NIL, ..joint });
         self.record_bootstrap_intent(BootstrapIntent { joint_bootstrap: joint, ..intent.clone() });
         if let Some(join) = &mut self.0.pending_join {
@@ -49,48 +51,51 @@ impl MemberState {
         }
     }
 
-    /// The process that was started.
+    /// Records the `mariadbd` process that the supervisor has just started.
     pub fn set_started_process(&mut self, process: ProcessId) {
         self.0.last_started_process = Some(process);
     }
 
-    /// A new incarnation is to begin here, as soon as this member is primary, and to go on from this past. What it was
-    /// before that is over then.
-    /// `as_it_is`: its data may be torn, and a person was told so.
+    /// Records the epoch that this member is about to bootstrap, and replaces the epoch history with the one that the
+    /// new epoch extends.
+    ///
+    /// `torn_data_accepted` means that the operator forced the bootstrap knowing that the data may be torn.
     pub fn set_pending_epoch(&mut self, epoch: Epoch, epoch_history: EpochHistory, torn_data_accepted: bool) {
         (self.0.pending_epoch, self.0.epoch_history) = (Some(epoch), epoch_history);
         (self.0.bootstrap_or_pc_recovery_started, self.0.torn_data_accepted) = (false, torn_data_accepted);
     }
 
-    /// It is asked of Galera to make this member's component primary.
+    /// Records that the supervisor is about to set `pc.bootstrap`. From then on the pending epoch may become primary at
+    /// any time.
     pub fn mark_promotion_requested(&mut self) {
         self.0.bootstrap_or_pc_recovery_started = true;
     }
 
-    /// The data of a join that broke off was found to be what it was, and looking at it has touched it.
+    /// Updates the pending join's fingerprint after position recovery, which modifies files, found that the interrupted
+    /// join had left the data unchanged.
     pub fn update_join_fingerprint(&mut self, fingerprint: DatadirFingerprint) {
         if let Some(join) = &mut self.0.pending_join {
             join.datadir_fingerprint = Some(fingerprint);
         }
     }
 
-    /// Another member is about to begin, alone at first: should it be lost before anybody joins it, this is all that
-    /// tells.
+    /// Records that another member is about to bootstrap. If that member is lost before any other joins it, this is the
+    /// only evidence of the new epoch.
     pub fn record_bootstrap_intent(&mut self, intent: BootstrapIntent) {
-        // Whoever is ordered anew has not begun by the order before, or remembers it: one for each member is enough,
-        // however often a recovery is tried.
+        // One intent per member is enough, however often the bootstrap is retried: that member either never started the
+        // earlier epoch, or has it in its own history.
         self.0.bootstrap_intents.retain(|existing| existing.bootstrap_member != intent.bootstrap_member);
         self.0.bootstrap_intents.push(intent);
     }
 
-    /// Nothing came of the view that it was offered.
+    /// Drops the pending epoch and this member's participation after a joint bootstrap whose view never formed.
     pub fn abandon_joint_bootstrap(&mut self) {
         self.clear_pending_epoch();
         self.clear_joint_bootstrap_membership();
     }
 
-    /// Galera's file may still have its name in a view that it was offered: what somebody begins by hand under that
-    /// name is not what was announced.
+    /// Forgets the joint bootstraps that this member was started for. `gvwstate.dat` may still hold its gcomm UUID from
+    /// the synthetic view, and a manual bootstrap under that UUID must not be mistaken for the announced epoch.
     pub fn clear_joint_bootstrap_membership(&mut self) {
         self.0
             .bootstrap_intents
@@ -99,16 +104,16 @@ impl MemberState {
             .for_each(|intent| intent.joint_bootstrap = None);
     }
 
-    /// The order to begin is over, and this member was never primary by it: there is no such incarnation.
+    /// Drops the pending epoch, if any, and ends the current bootstrap or PC recovery attempt.
     pub fn clear_pending_epoch(&mut self) {
         (self.0.pending_epoch, self.0.bootstrap_or_pc_recovery_started) = (None, false);
     }
 
-    /// Somebody began a component with this member by hand, and the process that it did so with ended before that was
-    /// written down.
+    /// Appends an epoch for a manual bootstrap that was discovered only after its `mariadbd` (`pid`) had exited.
     pub fn record_manual_bootstrap(&mut self, epoch: Epoch, pid: Option<i32>, saved_view: Option<&SavedView>) {
         self.0.own_epoch_id = Some(epoch.id);
-        // What it has more than before a join that broke off did not come by that. The doubts about its files stay.
+        // Commits beyond an interrupted join's start position belong to this epoch. Keep the pending join, because the
+        // files may still be damaged.
         self.0.pending_join.iter_mut().for_each(|join| join.target_epoch_id = Some(epoch.id));
         (self.0.last_recorded_pid, self.0.unrecorded_bootstrap_view) = (pid, None);
         if let Some(view) = saved_view {
@@ -117,13 +122,14 @@ impl MemberState {
         self.0.epoch_history = self.0.epoch_history.with_epoch(epoch);
     }
 
-    /// How this process began its component is known. Where the power takes the next one's lines from the log, it is
-    /// the last one there once more, and must not pass for a later one.
+    /// Records that the bootstrap of process `pid` is accounted for. A power failure can drop the next process's lines
+    /// from the error log, and this bootstrap must then not look like a new one.
     pub fn mark_pid_recorded(&mut self, pid: Option<i32>) {
         self.0.last_recorded_pid = pid.or(self.0.last_recorded_pid);
     }
 
-    /// This member is primary by its own beginning, in a view in which it is known by this UUID.
+    /// Commits the pending epoch, if any, now that the member is primary. `view` and `gcomm_uuid` become the last
+    /// recorded ones.
     pub fn commit_pending_epoch_in_view(&mut self, view: Option<&SavedView>, gcomm_uuid: Option<Uuid>) {
         if self.0.pending_epoch.is_some() {
             (self.0.last_recorded_view, self.0.last_recorded_gcomm_uuid) = (view.map(SavedView::id), gcomm_uuid);
@@ -131,10 +137,13 @@ impl MemberState {
         }
     }
 
-    /// Its server has ended, and it is known where it stands. It was begun, and may have been primary for a moment that
-    /// nobody saw: then there is such an incarnation. An order that was not begun is over, and so is a restore.
+    /// Commits or drops the pending epoch after `mariadbd` has exited or a promotion has ended. Also ends a PC recovery
+    /// attempt.
+    ///
+    /// If the bootstrap was started, the epoch is committed, because the member may have been primary between two
+    /// probes. Otherwise it is dropped.
     pub fn resolve_pending_epoch(&mut self, saved_view: Option<&SavedView>) {
-        // It may be a later view than the last one that was seen here.
+        // `gvwstate.dat` may hold a later view than the last probe saw.
         if let Some(view) = saved_view {
             self.record_primary_view(view.clone());
         }
@@ -144,23 +153,25 @@ impl MemberState {
         self.clear_pending_epoch();
     }
 
-    /// This member is primary by its own beginning, or was for a moment.
+    /// Moves the pending epoch into the epoch history, because the member is or may have been primary in it.
     pub fn commit_pending_epoch(&mut self) {
         let Some(epoch) = self.0.pending_epoch.take() else { return };
         (self.0.own_epoch_id, self.0.unrecorded_bootstrap_view) = (Some(epoch.id), None);
         self.0.epoch_history = self.0.epoch_history.with_epoch(epoch);
-        // Whatever data that is, it is the cluster's now.
+        // The local data now defines the cluster's state, whatever its origin.
         (self.0.pending_join, self.0.datadir_identity) = (None, None);
         self.0.bootstrap_or_pc_recovery_started = true;
-        // From now on the cluster has what it has.
+        // That includes possibly torn data, if the operator accepted it.
         if std::mem::take(&mut self.0.torn_data_accepted) {
             self.clear_unsynced_sst();
         }
         self.clear_bootstrap_blockers();
     }
 
-    /// A join of a component with this lineage begins, from here; none where the position is not known. From
-    /// now on the data may be replaced, and this says that it was judged.
+    /// Records a join that has passed the join rule, and adopts the epoch history of the component being joined. Must
+    /// be on disk before a state transfer can modify the data.
+    ///
+    /// `from` is the member's current position, or `None` if it is unknown or there is no data.
     pub fn record_join_start(
         &mut self,
         from: Option<Position>,
@@ -170,10 +181,10 @@ impl MemberState {
     ) {
         let fields = &mut self.0;
         fields.unrecorded_bootstrap_view = None;
-        // What an earlier join brought stays part of what was joined then.
+        // Data received during an earlier, unfinished join belongs to that join's epoch.
         fields.own_epoch_id = from.and_then(|position| fields.epoch_id_at(position)).or(fields.own_epoch_id);
         let previous_join = fields.pending_join.take();
-        // Where it is known where the data stands, an earlier copy was complete, and what broke off came after it.
+        // A known position means that an earlier SST completed, and the join failed only afterwards.
         let overwritten_by_sst = from.is_none() && previous_join.as_ref().is_some_and(|join| join.overwritten_by_sst);
         let start_position = from.or(previous_join.and_then(|join| join.start_position));
         let target_epoch_id = epoch_history.latest().map(|epoch| epoch.id);
@@ -186,19 +197,18 @@ impl MemberState {
             boot_id,
         });
         if !epoch_history.is_empty() {
-            // The join was judged: what this member has is of the past that both lineages have in common.
+            // The join rule passed, so the local data belongs to the part that both histories share.
             let own = fields.own_epoch_id.filter(|id| epoch_history.contains(*id));
             fields.own_epoch_id =
                 own.or_else(|| epoch_history.common_prefix(&fields.epoch_history).last().map(|epoch| epoch.id));
-            // Whoever has transactions of an incarnation must know how it began, and what is received from
-            // now on is of this one.
+            // Adopt the history now: a member must know an epoch before it receives any of that epoch's transactions.
             fields.epoch_history = epoch_history.clone();
         }
         (fields.pending_epoch, fields.datadir_identity, fields.always_single_node) = (None, None, false);
     }
 
-    /// A full copy was seen to write into the data directory, in this boot of the VM. Nobody syncs what the scripts of
-    /// a copy write, but the storage engine its own files.
+    /// Records that an SST wrote to the data directory during the pending join, in boot `boot_id` (stored as the nil
+    /// UUID if unknown). SST scripts do not fsync, and InnoDB syncs only its own files.
     pub fn record_sst_overwrite(&mut self, boot_id: Option<Uuid>) {
         if let Some(join) = &mut self.0.pending_join {
             join.overwritten_by_sst = true;
@@ -206,26 +216,27 @@ impl MemberState {
         }
     }
 
-    /// The same where the log tells of a copy, and of the boot in which it wrote.
+    /// Records an SST if the error log showed one. `boot_id` is the boot in which it ran, or `None` if there was no
+    /// SST.
     pub fn record_sst_if_logged(&mut self, boot_id: Option<Uuid>) {
         if boot_id.is_some() {
             self.record_sst_overwrite(boot_id);
         }
     }
 
-    /// Its state comes as an incremental transfer, which the server applies like any other commit.
+    /// Records that the pending join uses IST, which the server applies like normal commits.
     pub fn record_ist_start(&mut self) {
         self.0.pending_join.iter_mut().for_each(|join| join.is_ist = true);
     }
 
-    /// Galera found this member to be ahead of the component that it joined, and zeroed what told its position: that is
-    /// no transfer that broke off.
+    /// Drops the pending join after Galera rejected this member as being ahead of the cluster. Galera zeroes
+    /// `grastate.dat` in that case, which must not be mistaken for an interrupted transfer.
     pub fn clear_pending_join(&mut self) {
         self.0.pending_join = None;
     }
 
-    /// A component that is joined has this member among its own: whatever becomes of the others before it is settled,
-    /// it came there by its join.
+    /// Records that a joining member has entered `view`. The view then counts as reached by a checked join, even if the
+    /// other members disappear before this one is Synced.
     pub fn record_joined_view(&mut self, view: &SavedView) {
         if self.find_intent_for_view(view).is_some() {
             self.record_primary_view(view.clone());
@@ -234,24 +245,28 @@ impl MemberState {
         }
     }
 
-    /// All that was copied is on disk; or a person goes on from it, whatever it is.
+    /// Records that the files written by an SST are synced to disk, or that an operator accepted them as they are.
     pub fn clear_unsynced_sst(&mut self) {
         self.0.unsynced_sst_boot_id = None;
     }
 
-    /// The disk failed to take what was copied. The kernel tells that once, and counts it as written from then on.
+    /// Permanently marks the SST data as possibly torn after a failed fsync. The kernel reports the error once and then
+    /// treats the pages as written, so a later successful fsync proves nothing.
     pub fn record_sst_fsync_failure(&mut self) {
         self.0.unsynced_sst_boot_id = Some(Uuid::NIL);
     }
 
-    /// The join that was under way brought this member into its component: from now on it takes part.
+    /// Ends the pending join once the member has the cluster's full state. Its data now belongs to the joined epoch.
     pub fn complete_join(&mut self) {
         if let Some(epoch) = self.0.pending_join.take().and_then(|join| join.target_epoch_id) {
             self.0.own_epoch_id = Some(epoch);
         }
     }
 
-    /// This member was in this primary view, and has not left it: Galera removes its file when it does.
+    /// Records that the member is or was in the primary view `view`, and has not left it gracefully.
+    ///
+    /// If the view results from an announced bootstrap, the member adopts that epoch. If it results from a
+    /// `pc.bootstrap` that nothing accounts for, it is saved as `unrecorded_bootstrap_view`.
     pub fn record_primary_view(&mut self, view: SavedView) {
         if self.is_unrecorded_pc_bootstrap(&view) || !view.bootstrap && self.find_intent_for_view(&view).is_some() {
             let matching_intent = self.find_intent_for_view(&view).cloned();
@@ -273,7 +288,8 @@ impl MemberState {
         self.0.left_gracefully = false;
     }
 
-    /// All that follows Synced is known: this past of its component is this member's own.
+    /// Records that the member is Synced in a primary component with the given epoch history. Clears the pending join,
+    /// pending epoch, bootstrap intents and divergence flags, and refreshes the view and member list.
     pub fn record_synced(&mut self, epoch_history: EpochHistory, snapshot: SyncedSnapshot) {
         self.record_sst_if_logged(snapshot.sst_boot_id);
         let SyncedSnapshot {
@@ -294,7 +310,7 @@ impl MemberState {
         (fields.last_recorded_pid, fields.unrecorded_bootstrap_view) = (pid, None);
         fields.own_epoch_id = epoch_history.latest().map(|epoch| epoch.id);
         fields.epoch_history = epoch_history;
-        // Never forward here: what is committed at this moment is not known to be on disk yet.
+        // Only clear the durable position here, never advance it: the current position may not be on disk yet.
         if fields.last_durable_position.is_some_and(|last| last.state_uuid() != position.state_uuid())
             || fields.known_position_ahead_of(position).is_some()
         {
@@ -308,7 +324,7 @@ impl MemberState {
         (fields.pending_join, fields.first_bootstrap_pending, fields.epoch_history_lost, fields.read_error) =
             (None, false, false, None);
         fields.gracefully_departed_members.retain(|name| !members.iter().any(|m| m.name == *name));
-        // Whoever is expected no more was left behind by a primary component: it has all that it needs.
+        // Forget absent members that were removed from the deployment: the primary component does not need their data.
         let absent = std::mem::take(&mut fields.last_known_members)
             .into_iter()
             .filter(|known| expected_instance_ids.contains(&known.instance_id));
@@ -317,7 +333,7 @@ impl MemberState {
         fields.absent_member_count = absent.len();
         fields.last_known_members = members.into_iter().chain(absent).collect();
         if let Some(view) = view {
-            // Of another view it says nothing: what came between both may still wait to be applied.
+            // A checkpoint for another view is useless: write sets between the two views may not be applied yet.
             let applied = apply_checkpoint.filter(|applied| applied.view == view.id());
             self.record_primary_view(view);
             if applied.is_some() {
@@ -327,27 +343,30 @@ impl MemberState {
         self.clear_bootstrap_blockers();
     }
 
-    /// Its storage engine had this on disk a moment ago, in a component whose past is known.
+    /// Records a position that InnoDB has flushed to disk. Call this only in a component whose epoch history is
+    /// recorded.
     pub fn set_durable_position(&mut self, position: Position) {
         self.0.last_durable_position = Some(position);
     }
 
-    /// It leaves a component with quorum, or one of which nothing is known: the others may go on without it.
+    /// Records that the member is about to leave a component that has, or may have, quorum. The others may then commit
+    /// without it.
     pub fn record_graceful_leave(&mut self) {
         self.0.left_gracefully = true;
     }
 
-    /// Somebody stopped it in order behind its supervisor's back: the others may have gone on.
+    /// Records a clean shutdown that the supervisor did not initiate. It counts as a graceful leave of the last primary
+    /// view.
     pub fn record_external_shutdown(&mut self) {
         self.0.left_gracefully = self.0.last_primary_view.is_some();
     }
 
-    /// It has stopped, and Galera's file says where.
+    /// Records the position in `grastate.dat` after a clean shutdown.
     pub fn record_clean_shutdown(&mut self, shutdown: CleanShutdown) {
         let fields = &mut self.0;
         fields.last_to_leave_position = shutdown.was_last_member.then_some(shutdown.position);
         fields.clean_shutdown_position = shutdown.exited_cleanly.then_some(shutdown.position);
-        // Only forward: a member that never caught up does not forget what it had.
+        // Never move the durable position back: a member that did not catch up must remember what it once had.
         let last = fields.last_durable_position;
         let is_newer = last
             .is_none_or(|p| p.state_uuid() != shutdown.position.state_uuid() || p.seqno() < shutdown.position.seqno());
@@ -356,20 +375,21 @@ impl MemberState {
         }
     }
 
-    /// It had all up to here, of the history that it is on, whatever its disk kept of that.
+    /// Raises the last durable position to one that the member is known to have had, even if its disk has since lost
+    /// those commits.
     pub fn raise_durable_position(&mut self, position: Position) {
         if self.known_position_ahead_of(position).is_none() {
             self.0.last_durable_position = Some(position);
         }
     }
 
-    /// The others voted it out.
+    /// Records that Galera's inconsistency voting evicted this member.
     pub fn mark_inconsistent(&mut self) {
         self.0.inconsistent = true;
     }
 
-    /// A primary component was seen that lacks what this member has; where no incarnation tells at which position
-    /// both parted, where that component stood.
+    /// Records that a primary component lacks some of this member's data. Only the first known `diverged_at` is kept.
+    /// Does nothing if the state is unreadable.
     pub fn mark_diverged(&mut self, diverged_at: Option<Position>) {
         if self.0.read_error.is_none() {
             self.0.diverged = true;
@@ -377,14 +397,15 @@ impl MemberState {
         }
     }
 
-    /// Another member has left in order.
+    /// Records that the named peer announced a graceful leave.
     pub fn record_peer_departure(&mut self, member: &str) {
         if !self.0.gracefully_departed_members.iter().any(|d| d == member) {
             self.0.gracefully_departed_members.push(member.to_owned());
         }
     }
 
-    /// Its data was given up, or set aside. Of the cluster it still knows.
+    /// Resets everything that describes the local data, after it was abandoned or quarantined. Keeps the facts about
+    /// the cluster: epoch history, bootstrap intents and known members.
     pub fn forget_local_data(&mut self) {
         let before = std::mem::take(&mut self.0);
         self.0 = MemberStateFields {
@@ -395,8 +416,8 @@ impl MemberState {
         };
     }
 
-    /// Its data was replaced by that of a backup, on a person's word; the newest of these incarnations begins there.
-    /// `process` is the last one in the error log.
+    /// Resets the state for data restored from a backup. The latest epoch of `epoch_history` belongs to the restored
+    /// data. `pid` is the last process in the error log, whose lines describe the old data.
     pub fn reset_for_backup_restore(&mut self, epoch_history: EpochHistory, pid: Option<i32>) {
         self.forget_local_data();
         self.0.last_recorded_pid = pid;
@@ -404,9 +425,11 @@ impl MemberState {
         self.0.epoch_history = epoch_history;
     }
 
-    /// Anew, for one that cannot be read: what an earlier copy of it told of the past is still so. Of how it left, or
-    /// was left, nothing is known any more, and whether it ever heard of a later bootstrap neither; so whoever comes
-    /// with data is told from it by an incarnation that begins before everything.
+    /// Builds a replacement for an unreadable state from its previous copy, if there is one.
+    ///
+    /// Keeps only the facts that stay true when they are out of date. The member is assumed to have left gracefully, so
+    /// the cluster may have continued without it. Without a previous copy, `epoch_history_lost` is set: unless a peer
+    /// supplies the history, the next epoch starts at seqno 0, and any returning member with data counts as diverged.
     pub fn rebuild(previous: Option<&MemberStateFields>) -> MemberState {
         let epoch_history_lost = previous.is_none_or(|before| before.epoch_history_lost);
         let previous = previous.cloned().unwrap_or_default();
@@ -414,7 +437,7 @@ impl MemberState {
             epoch_history: previous.epoch_history,
             own_epoch_id: previous.own_epoch_id,
             last_durable_position: previous.last_durable_position,
-            // Of the process and the connection to a group that these name, they stay true.
+            // These refer to one specific process or group connection, and stay true for it.
             last_started_process: previous.last_started_process,
             last_recorded_pid: previous.last_recorded_pid,
             last_recorded_view: previous.last_recorded_view,
@@ -430,8 +453,8 @@ impl MemberState {
         })
     }
 
-    /// Whatever kept it from being the one to go on from is over: the cluster goes on from it, or it has the cluster's
-    /// own data.
+    /// Clears the flags that disqualify this member from bootstrapping. Called once its data is the cluster's data,
+    /// after its own bootstrap or at Synced.
     fn clear_bootstrap_blockers(&mut self) {
         (self.0.inconsistent, self.0.diverged, self.0.diverged_at) = (false, false, None);
     }

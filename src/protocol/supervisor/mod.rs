@@ -1,3 +1,10 @@
+//! The supervisor's logic, without I/O.
+//!
+//! - [`transitions`]: the disk writes and `mariadbd` actions that each event causes, and their order.
+//! - [`running`]: timers and watchdogs while `mariadbd` runs.
+//! - [`stopped`]: timers and backoff while `mariadbd` is down.
+//! - [`status`]: the status messages that the supervisor publishes.
+
 pub mod running;
 pub mod status;
 pub mod stopped;

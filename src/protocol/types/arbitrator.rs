@@ -1,34 +1,32 @@
+//! The status of a Galera arbitrator (`garbd`), as reported by its agent.
+
 use galera::garbd_log::GarbdComponent;
 use serde::{Deserialize, Serialize};
 
-/// What an arbitrator's agent says.
+/// The status that an arbitrator's agent reports about its `garbd`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArbitratorStatus {
-    /// Its instance name.
     pub name: String,
-    /// Its instance id.
+    /// BOSH instance ID.
     pub id: String,
-    /// The component that garbd is in; none where it does not run, or has not found one yet.
+    /// The component that `garbd` is in; `None` if it is not running or has not found one yet.
     pub component: Option<GarbdComponent>,
-    /// The name of its group, where garbd runs.
+    /// The Galera group name that `garbd` uses; `None` if it is not running.
     pub group_name: Option<String>,
-    /// What it does, and why.
+    /// Human-readable description of what the arbitrator is doing and why.
     pub detail: String,
 }
 
-/// What came of asking an expected arbitrator.
+/// The result of polling an arbitrator's agent: its status, or the reason why it is unreachable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ArbitratorPoll {
-    /// The arbitrator.
     pub name: String,
-    /// What it said.
     pub status: Option<ArbitratorStatus>,
-    /// Why there is no answer.
     pub unreachable_reason: Option<String>,
 }
 
 impl ArbitratorPoll {
-    /// Whether it says that it votes with members in a primary component.
+    /// Returns whether the arbitrator reports that it is voting in a primary component with data members.
     pub fn is_voting(&self) -> bool {
         self.status.as_ref().and_then(|s| s.component).is_some_and(GarbdComponent::is_voting)
     }

@@ -1,11 +1,13 @@
+//! The job property that controls automatic bootstraps.
+
 use serde::{Deserialize, Serialize};
 
-/// Whether members bring the cluster back by themselves where that is proven; property of the job.
+/// The setting that decides whether supervisors bootstrap the cluster automatically after an outage.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AutoRecovery {
-    /// On any proof.
+    /// Bootstrap automatically whenever a proof shows that no commit can be lost.
     Provable,
-    /// Never: the errand does.
+    /// Never bootstrap automatically; an operator runs the bootstrap errand.
     Errand,
 }

@@ -1,55 +1,55 @@
-//! What a member has in store for the next failure. Its agent measures that; no decision of a member rests on it.
+//! Measurements for forecasting the cost of a member's next failure, such as whether IST will be possible. The agent
+//! collects them for diagnostics only; no join, leave or bootstrap decision uses them.
 
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-/// A member should be able to be away for so long without an SST: BOSH recreates a VM in less. Writes are counted over
-/// the same time.
+/// The downtime that a member should survive without needing an SST. BOSH recreates a VM in less. Also the window over
+/// which the write rate is measured.
 pub const TARGET_IST_WINDOW: Duration = Duration::from_secs(30 * 60);
 
-/// Each is none while it is not known.
+/// A member's durability setting, gcache size, write rate and data size. Each field is `None` until it has been
+/// measured.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Capacity {
-    /// Whether a commit is on disk before it is acknowledged, by `innodb_flush_log_at_trx_commit` as it is now.
+    /// Whether commits are flushed before they are acknowledged, according to the current
+    /// `innodb_flush_log_at_trx_commit`.
     pub flushes_log_at_commit: Option<bool>,
-    /// The size of the cache from which an IST is given.
     pub gcache_bytes: Option<u64>,
-    /// What went into that cache lately.
     pub write_rate: Option<WriteRate>,
-    /// The size of a full copy.
+    /// Size of the data directory, which is the amount that an SST must transfer.
     pub datadir_bytes: Option<u64>,
 }
 
-/// Write-sets of all members, as one member has counted them.
+/// The bytes of write sets, local and received, that a member counted during a time window.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteRate {
-    /// So many bytes.
     pub bytes: u64,
-    /// Within so many seconds.
     pub window_secs: u64,
 }
 
 impl WriteRate {
-    /// Whether it was counted for long enough to tell of hours.
+    /// Returns whether the measurement is long enough (25 minutes) to extrapolate to hours.
     pub fn has_full_window(self) -> bool {
         self.window_secs >= TARGET_IST_WINDOW.as_secs() * 5 / 6
     }
 
-    /// For how many seconds a cache of this size lasts at that pace; none where nothing was written.
+    /// Returns the seconds of writes that a gcache of this size holds at this rate; `None` if nothing was written.
     pub fn secs_to_fill_gcache(self, gcache_bytes: u64) -> Option<u64> {
         gcache_bytes.saturating_mul(self.window_secs).checked_div(self.bytes)
     }
 }
 
-/// Readings of the server's count of bytes, over the last [`TARGET_IST_WINDOW`].
+/// Computes the write rate from samples of the server's write set byte counters over the last [`TARGET_IST_WINDOW`].
 #[derive(Debug, Default)]
 pub struct WriteRateMeter(VecDeque<(Instant, u64)>);
 
 impl WriteRateMeter {
-    /// Takes one more. A count that fell began anew (a restart, `FLUSH STATUS`), and so does the measuring.
+    /// Adds a sample and returns the current rate, or `None` until the samples span a second. A lower count than before
+    /// (after a restart or `FLUSH STATUS`) restarts the measurement.
     pub fn record_sample(&mut self, now: Instant, total_bytes: u64) -> Option<WriteRate> {
         self.0.retain(|(at, _)| now.duration_since(*at) <= TARGET_IST_WINDOW);
         if self.0.back().is_some_and(|(_, last)| *last > total_bytes) {
@@ -71,11 +71,11 @@ mod tests {
     fn write_rate_is_measured_over_half_an_hour() {
         let mut meter = WriteRateMeter::default();
         for (at, count, expected, case) in [
-            (0, 100, None, "one reading tells no pace"),
-            (10, 150, Some((50, 10)), "two do"),
+            (0, 100, None, "one sample gives no rate"),
+            (10, 150, Some((50, 10)), "two samples give a rate"),
             (1800, 900, Some((800, 1800)), "half an hour"),
-            (1801, 900, Some((750, 1791)), "what is older is forgotten"),
-            (1810, 200, None, "the count began anew"),
+            (1801, 900, Some((750, 1791)), "older samples are dropped"),
+            (1810, 200, None, "the counter was reset"),
             (1820, 200, Some((0, 10)), "nothing was written"),
         ] {
             assert_eq!(

@@ -1,28 +1,27 @@
+//! The contents of a member's data directory, as far as they can be read without running `mariadbd`.
+
 use galera::grastate::Grastate;
 use galera::gvwstate::SavedView;
 use galera::position::Position;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-/// How data is named that was kept aside because it was not known that the cluster had all of it.
-pub const QUARANTINE_PREFIX: &str = "kept-";
-/// How data is named that a person gave up.
+/// Name prefix of a data directory that was quarantined because the cluster might lack some of its commits.
+pub const QUARANTINE_PREFIX: &str = "quarantined-";
+/// Name prefix of a data directory that an operator abandoned.
 pub const ABANDONED_PREFIX: &str = "abandoned-";
 
-/// A file that may be there or not.
+/// The result of reading and parsing a file that may not exist.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "is", content = "content", rename_all = "snake_case")]
+#[serde(tag = "type", content = "content", rename_all = "snake_case")]
 pub enum FileState<T> {
-    /// There is none.
     Absent,
-    /// There is one, and it says nothing; why.
+    /// The file exists but cannot be read or parsed. Holds the error.
     Corrupt(String),
-    /// What it says.
     Present(T),
 }
 
 impl<T> FileState<T> {
-    /// What the file says, if it says anything.
     pub fn content(&self) -> Option<&T> {
         match self {
             FileState::Present(value) => Some(value),
@@ -31,30 +30,28 @@ impl<T> FileState<T> {
     }
 }
 
-/// What lies in the data directory.
+/// A summary of the data directory: whether it holds data, and the contents of Galera's state files.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DatadirState {
-    /// Why the data directory cannot be read, if so.
     pub read_error: Option<String>,
-    /// Whether the data directory was initialised.
     pub initialized: bool,
-    /// Whether there are databases that somebody made.
+    /// Whether the directory contains databases other than the system ones.
     pub has_user_databases: bool,
-    /// `grastate.dat`.
     pub grastate: FileState<Grastate>,
-    /// `gvwstate.dat`.
+    /// Contents of `gvwstate.dat`.
     pub saved_view: FileState<SavedView>,
-    /// The history in the preamble of `galera.cache`.
+    /// The state UUID in the preamble of `galera.cache`.
     pub gcache_state_uuid: Option<Uuid>,
 }
 
 impl DatadirState {
-    /// Whether a DDL is applied here: Galera takes the history out of its file for so long.
+    /// Returns whether a running member is applying a DDL statement. Galera zeroes the UUID in `grastate.dat` for that
+    /// time.
     pub fn is_ddl_in_progress(&self) -> bool {
         self.grastate.content().is_some_and(|state| state.uuid.is_nil())
     }
 
-    /// Whether there is, or may be, data here that a cluster once had. Every doubt counts as data.
+    /// Returns whether the directory may hold cluster data. Unreadable or corrupt files count as data.
     pub fn has_data(&self) -> bool {
         let grastate_has_data = match &self.grastate {
             FileState::Absent => false,
@@ -64,7 +61,7 @@ impl DatadirState {
         self.read_error.is_some() || grastate_has_data || self.has_user_databases || self.gcache_state_uuid.is_some()
     }
 
-    /// Whether Galera's file says that this member left in order at this position.
+    /// Returns whether `grastate.dat` shows a clean shutdown at `position`.
     pub fn is_clean_shutdown_at(&self, position: Position) -> bool {
         self.grastate.content().and_then(Grastate::clean_shutdown_position) == Some(position)
     }

@@ -1,8 +1,20 @@
-//! The lineage: which incarnations this cluster has had, and who began them where.
+//! Epochs: the record of every bootstrap of the cluster, used to detect members whose data has diverged.
 //!
-//! Galera cannot tell a member that missed a bootstrap behind its own position from one that is only
-//! behind: it takes it back by IST, reports it Synced, and the data differs for ever. So we keep the
-//! list of incarnations outside the data directory and compare it before any join.
+//! A Galera bootstrap keeps the state UUID and continues from the bootstrapped member's seqno. Suppose that A has
+//! committed up to 103 and is down, and B is bootstrapped at 100. B's new transactions reuse 101 to 103. When A
+//! returns, Galera takes it for a member that is merely behind, sends it an IST from 104 and reports it Synced. The
+//! data then differs permanently.
+//!
+//! Each bootstrap or promotion therefore creates an [`Epoch`] with the seqno at which it started. PC recovery does not,
+//! because it re-forms the same component. Every member keeps the [`EpochHistory`], and the ID of the epoch that its
+//! own data belongs to, in its [member state](crate::state).
+//!
+//! **Join invariant:** a member at seqno `n` may join only if every epoch after its own, with the same state UUID, has
+//! `start_seqno >= n`. [`EpochHistory::extra_commits`] checks this. In the example, A finds an epoch that started at
+//! 100, so it has 3 commits that the cluster lacks, and refuses to join.
+//!
+//! Histories only grow at the end, and are compared by epoch ID. If neither of two histories is a prefix of the other,
+//! they come from independent bootstraps and are never merged.
 
 use std::fmt;
 
@@ -10,48 +22,48 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-/// One bootstrap, and the history that went on from it.
+/// One bootstrap of the cluster, and the period from then until the next bootstrap.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Epoch {
-    /// 1 for the first; one more than the incarnation before.
+    /// Position in the epoch history, starting at 1. Not unique: two independent bootstraps can have the same number.
     pub number: u32,
-    /// What makes this bootstrap different from any other of the same number.
+    /// Unique ID of this bootstrap. Epoch histories are compared by this field alone.
     pub id: Uuid,
-    /// The history's UUID.
+    /// Galera's cluster state UUID during this epoch.
     pub state_uuid: Uuid,
-    /// The last transaction that was there when it began.
+    /// Seqno of the last transaction that the bootstrapped member had. Higher seqnos from earlier epochs are not part
+    /// of the cluster's data.
     pub start_seqno: u64,
-    /// The member that was bootstrapped.
     pub bootstrapped_member: String,
-    /// When, in UTC.
+    /// Time of the bootstrap, in UTC.
     pub created_at: String,
-    /// The proof on which it was begun, in words.
+    /// Human-readable justification for the bootstrap: its proof, or a note that it was manual.
     pub proof: String,
-    /// What a person knowingly left out when it was forced: members, and what may be lost with each.
+    /// Members that an operator excluded when forcing this bootstrap, with the data that may be lost on each.
     #[serde(default)]
     pub excluded: Vec<ExcludedMember>,
-    /// The name by which its members know each other (`wsrep_cluster_name`), where that is not the cluster's
-    /// own: Galera lets nobody of another name in.
+    /// The `wsrep_cluster_name` used in this epoch; `None` for the configured name. Galera rejects members with a
+    /// different name, so a forced bootstrap changes it to keep the excluded members out.
     #[serde(default)]
     pub group_name: Option<String>,
-    /// The backup that it goes on from, where a person went back to one: what others committed since is given up.
+    /// Name of the backup that this epoch started from, if an operator restored one. Commits made after that backup
+    /// were discarded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub restored_backup: Option<String>,
-    /// Where the members stood whose data that person gave up.
+    /// The members' positions before a backup restore, which identify the data that the operator chose to discard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub discarded_positions: Vec<Position>,
-    /// Another member than the restored one that had all of that data.
+    /// After a backup restore, a member other than the restored one that had all of the discarded data.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub member_with_discarded_data: Option<String>,
 }
 
-/// A member that a person left out, and what may be lost with it. Written as `MEMBER: STAKE`.
+/// A member that an operator excluded from a forced bootstrap. Serialized as `MEMBER: POSSIBLE LOSS`.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub struct ExcludedMember {
-    /// Its name.
     pub member: String,
-    /// What may be lost, in words; nothing where that is not known.
+    /// Human-readable description of the commits that may exist only on this member; empty if unknown.
     pub possible_loss: String,
 }
 
@@ -77,50 +89,49 @@ impl fmt::Display for ExcludedMember {
     }
 }
 
-/// All of them, as a sentence has them.
+/// Formats excluded members as a semicolon-separated list for messages.
 pub fn format_excluded(excluded: &[ExcludedMember]) -> String {
     excluded.iter().map(ExcludedMember::to_string).collect::<Vec<_>>().join("; ")
 }
 
-/// All incarnations, oldest first. Empty where this member knows none.
+/// The cluster's epochs (one per bootstrap), oldest first. Empty if the member knows of none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct EpochHistory(Vec<Epoch>);
 
 impl Epoch {
-    /// Whether a person left this member out of it.
+    /// Returns whether an operator excluded `member` when forcing this epoch's bootstrap.
     pub fn excludes(&self, member: &str) -> bool {
         self.excluded.iter().any(|excluded| excluded.member == member)
     }
 }
 
 impl EpochHistory {
-    /// Whether nothing is known.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The incarnations, oldest first.
+    /// Returns the epochs, oldest first.
     pub fn epochs(&self) -> &[Epoch] {
         &self.0
     }
 
-    /// The newest incarnation.
     pub fn latest(&self) -> Option<&Epoch> {
         self.0.last()
     }
 
-    /// The last incarnation for which a person went back to a backup.
+    /// Returns the latest epoch that started from a restored backup.
     pub fn last_backup_restore(&self) -> Option<&Epoch> {
         self.0.iter().rfind(|epoch| epoch.restored_backup.is_some())
     }
 
-    /// The name of the newest incarnation's group, where it is not the cluster's own.
+    /// Returns the latest epoch's `wsrep_cluster_name`, or `None` if it uses the configured name.
     pub fn group_name(&self) -> Option<&str> {
         self.latest().and_then(|i| i.group_name.as_deref())
     }
 
-    /// The incarnation that goes on from this past, begun by this member after this transaction.
+    /// Builds, but does not append, the epoch that follows this history when `member` is bootstrapped at `start_seqno`.
+    /// It inherits the group name; the caller fills in `created_at` and `proof`.
     pub fn next_epoch(&self, id: Uuid, state_uuid: Uuid, start_seqno: u64, member: &str) -> Epoch {
         Epoch {
             number: self.latest().map_or(1, |i| i.number + 1),
@@ -138,24 +149,23 @@ impl EpochHistory {
         }
     }
 
-    /// This lineage and one incarnation more.
+    /// Returns a copy of this history with `epoch` appended.
     pub fn with_epoch(&self, epoch: Epoch) -> EpochHistory {
         let mut longer = self.clone();
         longer.0.push(epoch);
         longer
     }
 
-    /// Whether this lineage is the other one, or goes on from it.
+    /// Returns whether `other` is a prefix of this history or equal to it.
     pub fn extends(&self, other: &EpochHistory) -> bool {
         self.common_prefix(other).len() == other.0.len()
     }
 
-    /// Whether an incarnation of this id is in it.
     pub fn contains(&self, id: Uuid) -> bool {
         self.index_of(id).is_some()
     }
 
-    /// The incarnations that both have in common, oldest first; after them they part.
+    /// Returns the leading epochs that both histories share, compared by ID.
     pub fn common_prefix(&self, other: &EpochHistory) -> &[Epoch] {
         let common = self.0.iter().zip(&other.0).take_while(|(a, b)| a.id == b.id).count();
         self.0.get(..common).unwrap_or_default()
@@ -165,12 +175,12 @@ impl EpochHistory {
         self.0.iter().position(|i| i.id == id)
     }
 
-    /// How many transactions a member has that are not part of this lineage: 0 when every incarnation
-    /// newer than the member's own began at or after its last position.
+    /// Counts the commits that a member at `position` has and that a cluster with this epoch history lacks. There are
+    /// none if every epoch after the member's own started at or after its position.
     ///
-    /// `own` is the incarnation in which the member was last synced, if it remembers one, and
-    /// `own_lineage` the list it remembers; a member that remembers nothing is taken to have been in the
-    /// first incarnation of its history only.
+    /// `own_epoch_id` and `own_epochs` come from the member's state. A member without an epoch ID is assumed to have
+    /// been only in the first epoch with its state UUID, which is the cautious choice. Epochs with another state UUID
+    /// are ignored, because their seqnos are not comparable.
     pub fn extra_commits(
         &self,
         position: Position,
@@ -179,10 +189,10 @@ impl EpochHistory {
     ) -> ExtraCommits {
         let has_same_state_uuid = |epoch: &&Epoch| epoch.state_uuid == position.state_uuid();
         let first_newer = match own_epoch_id.map(|id| self.index_of(id)) {
-            // Synced last in an incarnation that this lineage has.
+            // The member's epoch is part of this history.
             Some(Some(index)) => index + 1,
-            // Synced last in an incarnation that this lineage lacks: a fork. What both have in common
-            // ends where the lists part, and so does what the member may keep.
+            // The member's epoch is not in this history, so the two have forked. Everything that the member committed
+            // after the start of its own branch is extra.
             Some(None) => {
                 let common = self.common_prefix(own_epochs).len();
                 let fork_start = own_epochs.0.get(common).filter(has_same_state_uuid).map(|epoch| epoch.start_seqno);
@@ -206,12 +216,13 @@ impl EpochHistory {
     }
 }
 
-/// Members remember pasts of which none goes on from the other: they were begun apart.
+/// Error for epoch histories of which neither is a prefix of the other, because their members were bootstrapped
+/// independently.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ForkedHistory;
 
-/// The one past that all of these tell of, each as far as it knows: the longest, where it goes on from every other. Two
-/// branches are never mixed, whichever of them is longer.
+/// Returns the longest of the given epoch histories, provided that it extends all the others. Fails if any two have
+/// forked; the longer branch is not preferred.
 pub fn merge_epoch_histories<'a>(
     histories: impl IntoIterator<Item = &'a EpochHistory>,
 ) -> Result<EpochHistory, ForkedHistory> {
@@ -224,24 +235,25 @@ pub fn merge_epoch_histories<'a>(
     Ok(longest.cloned().unwrap_or_default())
 }
 
-/// A group name of its own for the incarnation of this id. What was left out of a forced bootstrap may be
-/// alive where nobody looks; once the network heals, Galera would merge it by itself, and overwrite what only
-/// it has. No longer than the 32 characters that Galera takes.
+/// Returns a unique `wsrep_cluster_name` for the epoch `id` of a forced bootstrap, within Galera's limit of 32
+/// characters.
+///
+/// An excluded member may still be running behind a network partition. With the old name, Galera would merge it
+/// automatically when the network heals, and overwrite the commits that only it has.
 pub fn isolated_group_name(cluster: &str, id: Uuid) -> String {
     let id = id.to_string();
     format!("{}~{}", cluster.chars().take(25).collect::<String>(), id.chars().take(6).collect::<String>())
 }
 
-/// Whether a member has transactions that a lineage lacks.
+/// The result of checking a member's position against the cluster's epoch history.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ExtraCommits {
-    /// Nothing of the member's history is missing from the lineage.
+    /// The epoch history shows no commit on the member that the cluster lacks.
     None,
-    /// The member has transactions that the lineage lacks.
+    /// The member has commits that the cluster lacks.
     Present {
-        /// How many.
         count: u64,
-        /// The last seqno that both share.
+        /// The last seqno that the member and the cluster have in common.
         diverged_at: u64,
     },
 }
@@ -261,21 +273,15 @@ mod tests {
         let id = Uuid::from_u128;
         let has = |count, diverged_at| ExtraCommits::Present { count, diverged_at };
         let rows = [
-            (90, Some(1), epoch_history(&[(1, 0)]), ExtraCommits::None, "behind the bootstrap that it missed"),
-            (100, Some(1), epoch_history(&[(1, 0)]), ExtraCommits::None, "exactly where the next one began"),
-            (103, Some(1), epoch_history(&[(1, 0)]), has(3, 100), "three more than the next one had"),
-            (103, Some(2), epoch_history(&[(1, 0), (2, 100)]), ExtraCommits::None, "was there for the second"),
-            (300, Some(2), epoch_history(&[(1, 0), (2, 100)]), has(50, 250), "missed the third"),
-            (999, Some(3), three.clone(), ExtraCommits::None, "was there for all"),
-            (90, None, EpochHistory::default(), ExtraCommits::None, "remembers nothing, and is behind all of them"),
-            (103, None, EpochHistory::default(), has(3, 100), "remembers nothing, and is ahead of one"),
-            (
-                103,
-                Some(9),
-                epoch_history(&[(1, 0), (9, 101)]),
-                has(2, 101),
-                "another bootstrap of its own, with writes",
-            ),
+            (90, Some(1), epoch_history(&[(1, 0)]), ExtraCommits::None, "behind the start of the epoch that it missed"),
+            (100, Some(1), epoch_history(&[(1, 0)]), ExtraCommits::None, "exactly at the start of the next epoch"),
+            (103, Some(1), epoch_history(&[(1, 0)]), has(3, 100), "three commits past the next epoch's start"),
+            (103, Some(2), epoch_history(&[(1, 0), (2, 100)]), ExtraCommits::None, "took part in epoch 2"),
+            (300, Some(2), epoch_history(&[(1, 0), (2, 100)]), has(50, 250), "missed epoch 3"),
+            (999, Some(3), three.clone(), ExtraCommits::None, "took part in all epochs"),
+            (90, None, EpochHistory::default(), ExtraCommits::None, "no epoch history, behind all later epochs"),
+            (103, None, EpochHistory::default(), has(3, 100), "no epoch history, ahead of epoch 2's start"),
+            (103, Some(9), epoch_history(&[(1, 0), (9, 101)]), has(2, 101), "forked history, with writes"),
             (
                 100,
                 Some(9),
@@ -289,9 +295,8 @@ mod tests {
         });
     }
 
-    #[test]
-    // A8: of two branches neither the longer one nor the first one counts.
     // Covers: A8
+    #[test]
     fn forked_histories_are_never_merged() {
         let merge = |all: &[&[(u128, u64)]]| {
             let histories: Vec<EpochHistory> = all.iter().map(|epochs| epoch_history(epochs)).collect();
@@ -299,12 +304,16 @@ mod tests {
         };
         type EpochSpecs = &'static [(u128, u64)];
         let cases: [(&[EpochSpecs], Result<usize, ForkedHistory>, &str); 6] = [
-            (&[], Ok(0), "nobody knows any"),
-            (&[&[(1, 0)], &[(1, 0), (2, 5)]], Ok(2), "one goes on from the other"),
-            (&[&[(1, 0), (2, 5)], &[], &[(1, 0)]], Ok(2), "in any order, beside one that knows nothing"),
-            (&[&[(1, 0), (2, 5)], &[(1, 0), (9, 5)]], Err(ForkedHistory), "as long as each other"),
-            (&[&[(1, 0), (2, 5)], &[(1, 0), (9, 5), (10, 7)]], Err(ForkedHistory), "the longer one is no better"),
-            (&[&[(1, 0), (2, 5)], &[(1, 0)], &[(1, 0), (9, 5)]], Err(ForkedHistory), "beside what both have in common"),
+            (&[], Ok(0), "no histories"),
+            (&[&[(1, 0)], &[(1, 0), (2, 5)]], Ok(2), "one extends the other"),
+            (&[&[(1, 0), (2, 5)], &[], &[(1, 0)]], Ok(2), "any order, including an empty history"),
+            (&[&[(1, 0), (2, 5)], &[(1, 0), (9, 5)]], Err(ForkedHistory), "branches of equal length"),
+            (&[&[(1, 0), (2, 5)], &[(1, 0), (9, 5), (10, 7)]], Err(ForkedHistory), "the longer branch does not win"),
+            (
+                &[&[(1, 0), (2, 5)], &[(1, 0)], &[(1, 0), (9, 5)]],
+                Err(ForkedHistory),
+                "two branches and their common prefix",
+            ),
         ];
         check_all_rows(cases, |(epochs, expected, case)| {
             assert_eq!(merge(epochs), expected, "{case}");
@@ -328,10 +337,10 @@ mod tests {
         let history = history.with_epoch(isolated);
         assert_eq!((history.group_name(), history.contains(Uuid::from_u128(3))), (Some("apart"), true));
         assert_eq!(isolated_group_name("galera", STATE_UUID), format!("galera~{}", &STATE_UUID.to_string()[..6]));
-        assert_eq!(isolated_group_name(&"g".repeat(40), STATE_UUID).len(), 32, "Galera takes no longer one");
+        assert_eq!(isolated_group_name(&"g".repeat(40), STATE_UUID).len(), 32, "Galera's length limit");
         let own = history
             .with_epoch(Epoch { group_name: None, ..history.next_epoch(Uuid::from_u128(4), STATE_UUID, 9, "mysql/0") });
-        assert_eq!(own.group_name(), None, "only the newest counts");
+        assert_eq!(own.group_name(), None, "only the latest epoch counts");
     }
 
     #[test]

@@ -1,9 +1,15 @@
-//! Holds and orders: how an errand takes members in hand without racing their supervisors.
+//! Fences: the lease that lets a coordinator control a member without racing that member's supervisor.
 //!
-//! A hold is a promise of the member: "I do not start `mariadbd` except by this order". It has an
-//! owner and an end, survives restarts of supervisor and VM, and is the fence without which nothing is
-//! bootstrapped (H14). An order is one-shot: a bootstrap under it is consumed before `mariadbd` starts,
-//! so that no retry and no restart can bootstrap twice (H12).
+//! A fenced supervisor starts `mariadbd` only when the fence's owner asks it to. A stopped member's position therefore
+//! stays fixed while the coordinator evaluates a bootstrap proof, which is why a bootstrap requires fences.
+//!
+//! - A fence belongs to one operation, such as one run of the bootstrap errand, identified by its operation ID. A
+//!   member accepts one fence at a time, so two coordinators cannot control the same member.
+//! - A fence is persisted, and survives restarts of the supervisor and the VM.
+//! - A fence expires unless it is renewed, so a dead coordinator cannot block a member forever. An expired fence cannot
+//!   be renewed.
+//! - An operation can bootstrap a member only once. The fence is marked as consumed on disk before `mariadbd` starts,
+//!   so neither a repeated request nor a restart can bootstrap twice.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -15,80 +21,79 @@ use serde::{Deserialize, Serialize};
 use super::epoch::{EpochHistory, ExcludedMember};
 use super::joint_view::JointBootstrap;
 
-/// The longest that a hold may be asked for, in seconds.
+/// The longest lifetime that can be requested for a fence.
 pub const MAX_FENCE_SECS: u64 = 3600;
 
-/// The order under which the routes for clients of Cloud Foundry's galera-agent act, the same on all members: those
-/// clients know of none.
+/// The fixed operation ID for requests to the routes that emulate Cloud Foundry's galera-agent, whose clients send
+/// none. The same on all members.
 pub const CF_COMPAT_OPERATION_ID: Uuid = Uuid::from_u128(0x6d61_7269_6164_4220_8000_0000_0000_0001);
-/// Who holds then. The hold ends seconds after the client's last request.
+/// The fence owner shown for the Cloud Foundry compatibility routes. That fence expires a few seconds after the
+/// client's last request.
 pub const CF_COMPAT_OWNER: &str = "a client of /stop_mysql";
 
-/// A granted hold.
+/// A time-limited lock on a member. While it lasts, the supervisor starts `mariadbd` only at the request of the
+/// operation that owns it.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Fence {
-    /// The order that holds; one per run of an errand.
+    /// ID of the operation that owns the fence. Each run of an errand has its own.
     pub operation_id: Uuid,
-    /// Who, in words: `bootstrap errand on mysql/1`.
+    /// Human-readable owner, such as `bootstrap errand on mysql/1`.
     pub owner: String,
-    /// Whether that one brings the cluster back, so that others who would do the same follow it.
+    /// Whether the owner is coordinating a bootstrap. Other would-be coordinators then wait for its outcome instead of
+    /// competing.
     #[serde(default)]
     pub is_coordinator: bool,
-    /// Why, in words.
     pub reason: String,
-    /// When it ends, in seconds from the moment of asking; renewed by asking again.
+    /// Lifetime of the fence, counted from the last grant or renewal. In a status, the time remaining.
     pub ttl_secs: u64,
-    /// Whether the order has bootstrapped this member: it never does so twice.
+    /// Whether this operation has already bootstrapped or promoted the member. Set by [`consume_start`], and kept on
+    /// renewal. Reset only if a joint bootstrap is known never to have formed its view.
     #[serde(default)]
     pub bootstrap_consumed: bool,
-    /// Whether the order let this member start, by bootstrap or by join.
+    /// Whether the owner has allowed the member to start, to bootstrap or to join. A stop request from the owner clears
+    /// it.
     #[serde(default)]
     pub start_allowed: bool,
 }
 
-/// A hold, and when it was asked for.
+/// A granted fence and the time from which its TTL counts.
 #[derive(Debug, Clone)]
 pub struct ActiveFence {
-    /// As it was granted.
     pub fence: Fence,
-    /// When.
     pub requested_at: Instant,
 }
 
 impl ActiveFence {
-    /// When its time is over.
     pub fn expires_at(&self) -> Instant {
         self.requested_at + Duration::from_secs(self.fence.ttl_secs.min(MAX_FENCE_SECS))
     }
 
-    /// It with the seconds that it has left; none once its time is over.
+    /// Returns the fence with `ttl_secs` set to the time remaining, or `None` if it has expired.
     pub fn remaining_at(&self, now: Instant) -> Option<Fence> {
         let ttl_secs = self.fence.ttl_secs.saturating_sub(now.saturating_duration_since(self.requested_at).as_secs());
         (now < self.expires_at()).then(|| Fence { ttl_secs, ..self.fence.clone() })
     }
 }
 
-/// How an order ended, kept for those who follow it.
+/// The result of an operation that fenced this member, kept for other errands that were waiting for it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperationOutcome {
-    /// The order.
     pub operation_id: Uuid,
-    /// The exit code that its errand ended with.
     pub exit_code: u8,
-    /// The errand's last sentence.
+    /// The operation's final message to the operator.
     pub message: String,
 }
 
-/// Why a hold or an order was refused.
+/// The reason why a fence, or a request made under a fence, was refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum FenceRefused {
-    /// Another order holds this member.
+    /// Another operation has fenced the member. Holds that fence.
     FencedByOther(Fence),
-    /// The order does not hold this member (any more).
+    /// The requesting operation has no fence on the member, or its fence has expired.
     NotFenced,
-    /// This order bootstrapped this member before.
+    /// The operation has already used its one bootstrap of this member.
     AlreadyBootstrapped,
-    /// The duration makes no sense.
+    /// The requested TTL is not between 1 and [`MAX_FENCE_SECS`] seconds.
     InvalidTtl(u64),
 }
 
@@ -98,25 +103,27 @@ impl fmt::Display for FenceRefused {
             FenceRefused::FencedByOther(fence) => {
                 write!(
                     f,
-                    "held by {} (order {}) for {} s more: {}",
+                    "fenced by {} (operation {}) for another {} s: {}",
                     fence.owner, fence.operation_id, fence.ttl_secs, fence.reason
                 )
             }
             FenceRefused::NotFenced => {
-                f.write_str("not held by this order: hold the member first, or the hold has ended")
+                f.write_str("not fenced by this operation: the fence was never granted or has expired")
             }
             FenceRefused::AlreadyBootstrapped => {
-                f.write_str("this order bootstrapped this member before; an order does so once")
+                f.write_str("this operation has already bootstrapped this member and cannot do so again")
             }
             FenceRefused::InvalidTtl(seconds) => {
-                write!(f, "seconds: expected 1 to {MAX_FENCE_SECS}, found {seconds}")
+                write!(f, "lease_secs: expected 1 to {MAX_FENCE_SECS}, found {seconds}")
             }
         }
     }
 }
 
-/// Asks for a hold, given the one there is (with the seconds that it has left; none once it ended).
-/// Asking again under the same order renews it and keeps what it has done.
+/// Grants the `requested` fence unless another operation has one. `current` is the unexpired fence, if any.
+///
+/// A repeated request from the same operation renews the fence. `bootstrap_consumed` and `start_allowed` are never
+/// taken from the request.
 pub fn grant_fence(current: Option<&Fence>, requested: Fence) -> Result<Fence, FenceRefused> {
     if !(1..=MAX_FENCE_SECS).contains(&requested.ttl_secs) {
         return Err(FenceRefused::InvalidTtl(requested.ttl_secs));
@@ -134,7 +141,7 @@ pub fn grant_fence(current: Option<&Fence>, requested: Fence) -> Result<Fence, F
     }
 }
 
-/// Ends a hold. Ending one that is not there is already so, not an error.
+/// Checks that `operation_id` may release the current fence. Succeeds if there is no fence, so releasing is idempotent.
 pub fn release_fence(current: Option<&Fence>, operation_id: Uuid) -> Result<(), FenceRefused> {
     match current {
         Some(existing) if existing.operation_id != operation_id => Err(FenceRefused::FencedByOther(existing.clone())),
@@ -142,47 +149,49 @@ pub fn release_fence(current: Option<&Fence>, operation_id: Uuid) -> Result<(), 
     }
 }
 
-/// Renews the hold that there is. One that has ended is not granted anew: the member may serve clients by now.
+/// Renews an existing fence. Fails if it has expired, because the member may have started and served clients since.
 pub fn renew_fence(current: Option<&Fence>, requested: Fence) -> Result<Fence, FenceRefused> {
     if current.is_none() { Err(FenceRefused::NotFenced) } else { grant_fence(current, requested) }
 }
 
-/// How an order starts a member.
+/// The kind of start that a fence's owner requests from a member.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum RequestedStartMode {
-    /// Join the primary component.
+    /// Join the existing primary component.
     Join,
-    /// Begin a new incarnation here, `mariadbd` being down.
+    /// Start the stopped `mariadbd` to bootstrap a new epoch.
     Bootstrap,
-    /// Begin a new incarnation here, in place: `mariadbd` lives without quorum.
+    /// Create a new epoch by setting `pc.bootstrap` on the running, non-primary `mariadbd`.
     Promote,
 }
 
-/// From where an ordered incarnation begins, and why that is allowed.
+/// The coordinator's parameters for bootstrapping or promoting a member: the new epoch's ID, its start position and the
+/// proof.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct BootstrapRequest {
-    /// What makes this beginning different from any other: the incarnation's.
     pub epoch_id: Uuid,
-    /// Where the member must stand; none where a person begins a new history with data that has no position.
+    /// The position that the member must be at, or it refuses the request. `None` if an operator forces a new state
+    /// UUID for data that has no position.
     #[serde(default)]
     pub expected_position: Option<Position>,
-    /// The proof in words, for the lineage.
+    /// Human-readable proof, stored in the new epoch.
     pub proof: String,
-    /// Whether a person named the member: then a position that is only a bound is gone on from too.
+    /// Whether an operator forced the bootstrap of this member. If so, an upper bound is accepted in place of an exact
+    /// position.
     pub forced: bool,
-    /// What that person left out knowingly.
+    /// The members whose data the operator agreed to leave out.
     pub excluded: Vec<ExcludedMember>,
-    /// The incarnations that it goes on from, as those tell them that were seen.
+    /// The epoch history that the new epoch extends, merged from the reachable members.
     pub epochs: EpochHistory,
-    /// With whom it begins, where others take part from the first moment.
+    /// Set if other members start together with the bootstrapped one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub joint_bootstrap: Option<JointBootstrap>,
 }
 
-/// Marks the hold as used for a start. The caller writes the result to disk *before* it starts
-/// `mariadbd`.
+/// Returns the fence updated for a requested start, or an error if the operation does not own the fence or has already
+/// bootstrapped the member. The caller must persist the result *before* starting `mariadbd`.
 pub fn consume_start(
     current: Option<&Fence>,
     operation_id: Uuid,
@@ -231,12 +240,12 @@ mod tests {
             release_fence(Some(&granted), Uuid::from_u128(1)).is_ok()
                 && release_fence(None, Uuid::from_u128(1)).is_ok()
         );
-        assert!(grant_fence(None, fence(2)).is_ok(), "an ended hold is no hold");
+        assert!(grant_fence(None, fence(2)).is_ok(), "an expired fence does not block a new one");
         assert!(renew_fence(Some(&granted), fence(1)).is_ok());
         assert_eq!(
             renew_fence(None, fence(1)),
             Err(FenceRefused::NotFenced),
-            "nor is it renewed: the member may serve by now"
+            "an expired fence is not renewed: the member may be serving again"
         );
     }
 
@@ -253,7 +262,7 @@ mod tests {
         }
         assert!(
             consume_start(Some(&renewed), granted.operation_id, RequestedStartMode::Join).is_ok(),
-            "a join may be tried again"
+            "a join can be retried"
         );
         assert_eq!(
             consume_start(None, granted.operation_id, RequestedStartMode::Bootstrap),
@@ -287,8 +296,8 @@ mod tests {
         });
     }
 
+    // With the old group name, Galera would merge an excluded member and overwrite its data.
     #[test]
-    // Under the old name Galera would merge what was left out, and overwrite it.
     fn forced_bootstrap_records_exclusions_and_isolates_group() {
         let force = ForcedBootstrap {
             node: "mysql/0".into(),
@@ -296,7 +305,10 @@ mod tests {
             ..ForcedBootstrap::default()
         };
         check_all_rows(
-            [(unreachable_peer(2), true, "one is left out"), (reachable(down_member(2, 9)), false, "it is proven")],
+            [
+                (unreachable_peer(2), true, "one member is excluded"),
+                (reachable(down_member(2, 9)), false, "a proof exists"),
+            ],
             |(third, is_isolated, case)| {
                 let peers = [reachable(down_member(0, 9)), reachable(down_member(1, 9)), third];
                 let proof = prove_forced(

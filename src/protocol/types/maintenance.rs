@@ -1,23 +1,22 @@
-//! What members keep of maintenance: one notice for each scope, numbered, so that whoever was away can tell
-//! the newer word from the older.
+//! The maintenance mode records that each member stores: one per scope (the cluster or a member). Revision numbers let
+//! a member that was down find out which record is newer.
 
 use std::fmt;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// How far ahead a maintenance may be set to end, in seconds.
+/// The furthest in the future that the end of a maintenance period may be set.
 pub const MAX_MAINTENANCE_SECS: u64 = 31 * 24 * 3600;
-/// No clock and no person gets there; a notice beyond could never be replaced.
+/// Upper limit for revisions, unreachable in normal use. Without it, a record with the largest revision could never be
+/// replaced.
 const MAX_REVISION: u64 = 1 << 40;
 
-/// What a maintenance covers.
+/// The part of the cluster that maintenance mode applies to.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "String", into = "String")]
 pub enum MaintenanceScope {
-    /// All members.
     Cluster,
-    /// The member of this name.
     Member(String),
 }
 
@@ -28,7 +27,7 @@ impl From<String> for MaintenanceScope {
 }
 
 impl MaintenanceScope {
-    /// The command that ends a maintenance of this scope.
+    /// Returns the shell command that turns maintenance mode off for this scope.
     pub fn end_command(&self) -> String {
         match self {
             MaintenanceScope::Cluster => "/var/vcap/jobs/maintenance/bin/run off".into(),
@@ -55,38 +54,34 @@ impl From<MaintenanceScope> for String {
     }
 }
 
-/// What a notice says. Between two of the same epoch, which two persons wrote at the same moment, the greater
-/// one holds everywhere: ON before OFF.
+/// Maintenance mode on or off, with who set it and when. The variant order matters: if two operators write the same
+/// revision concurrently, the greater value wins on every member, so `On` beats `Off`.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case", deny_unknown_fields)]
+#[serde(tag = "type", rename_all = "snake_case", deny_unknown_fields)]
 pub enum MaintenanceSetting {
-    /// It is over.
     Off {
-        /// Who ended it, in words.
         ended_by: String,
-        /// When, in seconds since the epoch.
+        /// Unix time in seconds.
         ended_at: u64,
     },
-    /// It is on, until somebody ends it.
     On {
-        /// Who works on the cluster.
+        /// The operator who is doing the maintenance.
         owner: String,
-        /// Why.
         reason: String,
-        /// When it began, in seconds since the epoch.
+        /// Start of the maintenance, as Unix time in seconds.
         since: u64,
-        /// When it should be over; then it ends by itself only if all is well.
+        /// Planned end, as Unix time in seconds. After that, maintenance mode ends automatically only if the cluster is
+        /// healthy.
         until: u64,
     },
 }
 
-/// Something that was under way when maintenance was forced on, and that is left to a person.
+/// An operation that was in progress on a member when maintenance mode was forced on, and that the operator must
+/// finish.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct UnfinishedOperation {
-    /// The member.
     pub member: String,
-    /// What it was at.
     pub description: String,
 }
 
@@ -96,28 +91,26 @@ impl fmt::Display for UnfinishedOperation {
     }
 }
 
-/// The last word on one scope.
+/// The maintenance mode setting for one scope. Records are ordered by revision first, and the greater record wins a
+/// merge.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct MaintenanceRecord {
-    /// Grows with every change: the newer word holds.
+    /// Incremented with every change to this scope's setting.
     pub revision: u64,
-    /// The word.
     #[serde(flatten)]
     pub setting: MaintenanceSetting,
-    /// What it covers.
     pub scope: MaintenanceScope,
-    /// What was left undone when it was forced on, and is still.
+    /// Operations that were in progress when maintenance mode was forced on and are still unfinished.
     #[serde(default)]
     pub unfinished: Vec<UnfinishedOperation>,
 }
 
 impl MaintenanceRecord {
-    /// Whether it says ON.
     pub fn is_on(&self) -> bool {
         matches!(self.setting, MaintenanceSetting::On { .. })
     }
 
-    /// Who says so.
+    /// Returns the operator who turned maintenance mode on or off.
     pub fn owner(&self) -> &str {
         match &self.setting {
             MaintenanceSetting::On { owner, .. } => owner,
@@ -125,17 +118,17 @@ impl MaintenanceRecord {
         }
     }
 
-    /// Whether it should have ended by now.
+    /// Returns whether maintenance mode is on and its planned end has passed. `now` is Unix time in seconds.
     pub fn is_expired(&self, now: u64) -> bool {
         matches!(self.setting, MaintenanceSetting::On { until, .. } if until <= now)
     }
 
-    /// What is wrong with a notice that somebody sends, if anything.
+    /// Validates a record received over the API, and returns the first problem found. `now` is Unix time in seconds.
     pub fn validation_error(&self, now: u64) -> Option<String> {
         let text = |name: &str, text: &str, max_chars: usize| {
             let length = text.chars().count();
             if text.trim().is_empty() {
-                Some(format!("{name}: expected some words, found none"))
+                Some(format!("{name}: must not be empty"))
             } else if length > max_chars {
                 Some(format!("{name}: expected at most {max_chars} characters, found {length}"))
             } else {
@@ -143,20 +136,20 @@ impl MaintenanceRecord {
             }
         };
         if !(1..MAX_REVISION).contains(&self.revision) {
-            return Some(format!("epoch: expected 1 to {MAX_REVISION}, found {}", self.revision));
+            return Some(format!("revision: expected 1 to {MAX_REVISION}, found {}", self.revision));
         }
         let unfinished_error = self
             .unfinished
             .iter()
-            .find_map(|u| text("undone", &u.member, 200).or(text("undone", &u.description, 4000)));
+            .find_map(|u| text("unfinished", &u.member, 200).or(text("unfinished", &u.description, 4000)));
         unfinished_error.or_else(|| match &self.setting {
-            MaintenanceSetting::Off { ended_by, .. } => text("by", ended_by, 200),
+            MaintenanceSetting::Off { ended_by, .. } => text("ended_by", ended_by, 200),
             MaintenanceSetting::On { owner, reason, since, until } => {
                 text("owner", owner, 200).or_else(|| text("reason", reason, 1000)).or_else(|| {
                     let duration_secs = until.saturating_sub(*since.max(&now));
                     (until <= since || duration_secs > MAX_MAINTENANCE_SECS).then(|| {
                         format!(
-                            "until: expected a moment after the beginning, at most {} days ahead",
+                            "until: expected a time after the start, at most {} days ahead",
                             MAX_MAINTENANCE_SECS / 86400
                         )
                     })
@@ -183,14 +176,14 @@ impl fmt::Display for MaintenanceRecord {
     }
 }
 
-/// Seconds since the epoch as people read them, in UTC.
+/// Formats Unix seconds as an RFC 3339 timestamp in UTC.
 pub fn format_unix_secs(seconds: u64) -> String {
-    /// The last second of the year 9999; the library takes none beyond.
+    /// The last second of the year 9999, the latest time that `humantime` can format.
     const MAX_UNIX_SECS: u64 = 253_402_300_799;
     humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(seconds.min(MAX_UNIX_SECS))).to_string()
 }
 
-/// The notices that a member has: the last word on each scope.
+/// The latest maintenance record that a member knows for each scope.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(from = "Vec<MaintenanceRecord>", into = "Vec<MaintenanceRecord>")]
 pub struct MaintenanceRecords(Vec<MaintenanceRecord>);
@@ -208,22 +201,20 @@ impl From<MaintenanceRecords> for Vec<MaintenanceRecord> {
 }
 
 impl MaintenanceRecords {
-    /// All of them, in the order of their scopes.
+    /// Iterates over the records, sorted by scope.
     pub fn iter(&self) -> impl Iterator<Item = &MaintenanceRecord> {
         self.0.iter()
     }
 
-    /// The last word on this scope.
     pub fn for_scope(&self, scope: &MaintenanceScope) -> Option<&MaintenanceRecord> {
         self.0.iter().find(|record| record.scope == *scope)
     }
 
-    /// What this scope's next notice must be numbered.
     pub fn next_revision(&self, scope: &MaintenanceScope) -> u64 {
         self.for_scope(scope).map_or(1, |record| record.revision.saturating_add(1))
     }
 
-    /// The same with this notice, unless there is a newer word on its scope.
+    /// Adds `record`, unless a newer record for its scope is already present.
     #[must_use]
     pub fn with_record(mut self, record: MaintenanceRecord) -> MaintenanceRecords {
         match self.0.iter_mut().find(|n| n.scope == record.scope) {
@@ -235,13 +226,14 @@ impl MaintenanceRecords {
         self
     }
 
-    /// The last words that either knows. In whatever order members hear of each other, they end up the same.
+    /// Merges two sets of maintenance records, keeping the newer one for each scope. The result does not depend on the
+    /// order of merges, so all members converge.
     #[must_use]
     pub fn merged_with(self, other: &MaintenanceRecords) -> MaintenanceRecords {
         other.0.iter().cloned().fold(self, MaintenanceRecords::with_record)
     }
 
-    /// The same, of the scopes that there are in this cluster.
+    /// Drops the records of members that are no longer in the deployment.
     #[must_use]
     pub fn retain_members(mut self, is_member: impl Fn(&str) -> bool) -> MaintenanceRecords {
         self.0.retain(|record| match &record.scope {
@@ -252,23 +244,22 @@ impl MaintenanceRecords {
     }
 }
 
-/// What a member keeps of maintenance. No file is no notice: it was never switched on.
+/// The maintenance records read from a member's disk. A missing file means that maintenance mode was never turned on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LocalMaintenance {
-    /// Its notices.
     pub records: MaintenanceRecords,
-    /// Why they cannot be read, if so. What they said is not known, so they count as ON.
+    /// Set if the records cannot be read. Maintenance mode is then treated as on.
     pub read_error: Option<String>,
-    /// When they were read, in seconds since the epoch.
     pub read_at_unix_secs: u64,
 }
 
-/// What maintenance means to a supervisor at this moment.
+/// The supervisor's local exceptions to maintenance mode: an override, or the cooldown after it ends.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MaintenanceGateStatus {
-    /// By whom this member was let start all the same: by name, for one time.
+    /// The owner of a one-time maintenance override that allows this member to start.
     pub override_owner: Option<String>,
-    /// How often it still looks before it does anything by itself, because maintenance has just ended.
+    /// Number of peer polls that the supervisor still waits, after maintenance mode has ended, before it acts
+    /// automatically.
     pub cooldown_polls_left: u8,
 }
 
@@ -310,11 +301,11 @@ mod tests {
         let on = |revision| maintenance_on_record(MaintenanceScope::Cluster, revision);
         let off = |revision| maintenance_off_record(MaintenanceScope::Cluster, revision);
         let rows = [
-            (on(1), off(2), false, "it was away when maintenance ended"),
-            (off(2), on(1), false, "the other one was"),
+            (on(1), off(2), false, "this member missed the end of maintenance"),
+            (off(2), on(1), false, "the peer missed the end of maintenance"),
             (off(2), on(3), true, "switched on again"),
-            (off(2), on(2), true, "two persons at once"),
-            (on(2), off(2), true, "two persons at once"),
+            (off(2), on(2), true, "concurrent changes"),
+            (on(2), off(2), true, "concurrent changes"),
         ];
         check_all_rows(rows, |(known, received, expected, case)| {
             let both = MaintenanceRecords::from(vec![known, received]);
@@ -352,7 +343,7 @@ mod tests {
             ],
             ["alice"; 2]
         );
-        assert!(error_after(|owner, _, _| owner.clear()).is_some_and(|f| f.contains("owner: expected some words")));
+        assert!(error_after(|owner, _, _| owner.clear()).is_some_and(|f| f.contains("owner: must not be empty")));
         assert!(error_after(|_, reason, _| *reason = " ".into()).is_some_and(|f| f.contains("reason")));
         assert!(error_after(|_, reason, _| reason.push('\n')).is_some_and(|f| f.contains("one line")));
         assert!(error_after(|_, reason, _| *reason = "x".repeat(1001)).is_some_and(|f| f.contains("at most 1000")));
@@ -382,12 +373,12 @@ mod tests {
             maintenance_off_record(MaintenanceScope::Cluster, 2),
         ]);
         let json = serde_json::to_value(&records).unwrap();
-        assert_eq!((&json[0]["scope"], &json[0]["is"]), (&"cluster".into(), &"off".into()));
+        assert_eq!((&json[0]["scope"], &json[0]["type"]), (&"cluster".into(), &"off".into()));
         assert_eq!((&json[1]["scope"], &json[1]["owner"]), (&"mysql/1".into(), &"alice".into()));
         assert_eq!(serde_json::from_value::<MaintenanceRecords>(json.clone()).unwrap(), records);
         let mut more = json;
         more[1]["untill"] = 5.into();
-        assert!(serde_json::from_value::<MaintenanceRecords>(more).is_err(), "a misspelt key changes nothing silently");
+        assert!(serde_json::from_value::<MaintenanceRecords>(more).is_err(), "a misspelled key is rejected");
     }
 
     #[test]

@@ -1,52 +1,48 @@
-//! The members that a deployment expects, as the BOSH link lists them.
+//! The configured members and arbitrators of the cluster, as listed in the BOSH links.
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-/// One expected member. A member knows itself by [`Member::name`] and [`Member::id`], never by its
-/// address, which may be a DNS name.
+/// A configured cluster member. Members are identified by [`Member::name`] and [`Member::id`], never by address, which
+/// may be a DNS name.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Member {
-    /// Instance group and index, `mysql/0`: what people call it.
+    /// BOSH instance group and index, such as `mysql/0`.
     pub name: String,
-    /// BOSH's instance id: what it is.
+    /// BOSH instance ID. Unlike the name, it changes if the instance is deleted and created again.
     pub id: String,
-    /// BOSH's index; breaks ties.
+    /// BOSH instance index, used to break ties between members.
     pub index: u32,
-    /// Availability zone.
     #[serde(default)]
     pub az: Option<String>,
     /// IP address or DNS name.
     pub address: String,
-    /// `spec.bootstrap`: the one member that may begin the very first cluster. Says nothing about
-    /// who has data.
+    /// BOSH's `spec.bootstrap`, which marks the one member that may bootstrap on the first deploy. It does not indicate
+    /// which member has data.
     pub bootstrap: bool,
 }
 
-/// The cluster as it is meant to be.
+/// The cluster's name, members and arbitrators according to the deployment manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterTopology {
-    /// `wsrep_cluster_name`.
+    /// The configured `wsrep_cluster_name`.
     pub name: String,
-    /// Every expected member.
     pub members: Vec<Member>,
-    /// Every expected arbitrator: it votes, and has no data.
     #[serde(default)]
     pub arbitrators: Vec<Arbitrator>,
 }
 
-/// An expected arbitrator.
+/// A configured Galera arbitrator (`garbd`), which counts toward quorum but stores no data.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Arbitrator {
-    /// `arbitrator/0`.
+    /// BOSH instance group and index, such as `arbitrator/0`.
     pub name: String,
-    /// BOSH's instance id.
+    /// BOSH instance ID.
     pub id: String,
-    /// Availability zone.
     #[serde(default)]
     pub az: Option<String>,
     /// IP address or DNS name.
@@ -54,7 +50,7 @@ pub struct Arbitrator {
 }
 
 impl Arbitrator {
-    /// To be asked as members are: by an address.
+    /// Converts the arbitrator to a [`Member`], so that its agent can be polled with the same client.
     pub fn as_member(&self) -> Member {
         let (name, id, address) = (self.name.clone(), self.id.clone(), self.address.clone());
         Member { name, id, index: 0, az: None, address, bootstrap: false }
@@ -62,18 +58,17 @@ impl Arbitrator {
 }
 
 impl ClusterTopology {
-    /// The member of this name.
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|m| m.name == name)
     }
 
-    /// The names of members and arbitrators, each with its availability zone.
+    /// Iterates over the names of all members and arbitrators, each with its availability zone.
     pub fn names_with_az(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
         let members = self.members.iter().map(|m| (m.name.as_str(), m.az.as_deref()));
         members.chain(self.arbitrators.iter().map(|a| (a.name.as_str(), a.az.as_deref())))
     }
 
-    /// The availability zones, each with its members and arbitrators.
+    /// Groups the names of members and arbitrators by availability zone. Instances without a zone are left out.
     pub fn members_by_az(&self) -> BTreeMap<String, Vec<String>> {
         let mut zones: BTreeMap<String, Vec<String>> = BTreeMap::new();
         for (name, zone) in self.names_with_az().filter_map(|(name, zone)| Some((name, zone?))) {
@@ -82,7 +77,8 @@ impl ClusterTopology {
         zones
     }
 
-    /// What is wrong with the list, if anything: names and ids must tell members apart.
+    /// Checks that there is at least one member, that names and IDs are unique, and that at most one member is the
+    /// bootstrap instance. Returns the first problem found.
     pub fn validation_error(&self) -> Option<String> {
         if self.members.is_empty() {
             return Some("cluster.members: expected at least one member, found none".into());
@@ -90,10 +86,10 @@ impl ClusterTopology {
         for (index, member) in self.members.iter().enumerate() {
             let earlier = self.members.iter().take(index);
             if earlier.clone().any(|m| m.name == member.name) {
-                return Some(format!("cluster.members[{index}].name: {:?} is there twice", member.name));
+                return Some(format!("cluster.members[{index}].name: {:?} is listed twice", member.name));
             }
             if earlier.clone().any(|m| m.id == member.id) {
-                return Some(format!("cluster.members[{index}].id: {:?} is there twice", member.id));
+                return Some(format!("cluster.members[{index}].id: {:?} is listed twice", member.id));
             }
         }
         let bootstrap_count = self.members.iter().filter(|m| m.bootstrap).count();
@@ -102,7 +98,7 @@ impl ClusterTopology {
     }
 }
 
-/// Names in one line, for sentences: `mysql/0, mysql/2`.
+/// Joins names with commas for a message: `mysql/0, mysql/2`.
 pub fn join_names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     names.into_iter().collect::<Vec<_>>().join(", ")
 }
@@ -118,11 +114,19 @@ mod tests {
     fn validation_requires_unique_members_and_at_most_one_bootstrap_instance() {
         let rows = [
             (vec![member(0), member(1)], None, "as BOSH lists them"),
-            (vec![member(1), member(2)], None, "nobody is designated"),
-            (vec![], Some("cluster.members"), "nobody at all"),
-            (vec![member(0), Member { name: member(0).name, ..member(1) }], Some("cluster.members[1].name"), "twice"),
-            (vec![member(0), Member { id: member(0).id, ..member(1) }], Some("cluster.members[1].id"), "twice"),
-            (vec![member(0), Member { bootstrap: true, ..member(1) }], Some("cluster.members"), "two would begin"),
+            (vec![member(1), member(2)], None, "no bootstrap instance"),
+            (vec![], Some("cluster.members"), "no members"),
+            (
+                vec![member(0), Member { name: member(0).name, ..member(1) }],
+                Some("cluster.members[1].name"),
+                "duplicate",
+            ),
+            (vec![member(0), Member { id: member(0).id, ..member(1) }], Some("cluster.members[1].id"), "duplicate"),
+            (
+                vec![member(0), Member { bootstrap: true, ..member(1) }],
+                Some("cluster.members"),
+                "two bootstrap instances",
+            ),
         ];
         check_all_rows(rows, |(members, key, case)| {
             let error = ClusterTopology { members, ..cluster_of_size(0) }.validation_error();

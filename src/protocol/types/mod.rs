@@ -1,3 +1,10 @@
+//! Data types shared by the rules, the supervisor, the coordinator and the agent API.
+//!
+//! - Protocol concepts: [`epoch`], [`fence`], [`joint_view`], [`maintenance`].
+//! - Configuration: [`member`], [`auto_recovery`].
+//! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process`], [`schema`],
+//!   [`capacity`], [`journal_stats`] and [`arbitrator`].
+
 pub mod arbitrator;
 pub mod auto_recovery;
 pub mod capacity;

@@ -1,46 +1,44 @@
+//! A member's Galera position (state UUID and seqno) with its source, or the reason why it is unknown.
+
 use std::fmt;
 
 use galera::position::Position;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-/// Where a member stands.
+/// A member's Galera position, or the reason why it has none.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum PositionStatus {
-    /// At this position.
     Known {
-        /// The position.
         position: Position,
-        /// How it is known.
         source: PositionSource,
     },
-    /// It never had data of a cluster.
+    /// The member has never held cluster data.
     Empty,
-    /// Not known.
     Unknown {
-        /// Why.
         reason: UnknownPositionReason,
-        /// The details, for a person.
+        /// Explanation for the operator.
         detail: String,
-        /// What it committed goes no further than this, by two witnesses: it can be told what is lost with
-        /// its data, although nothing may begin from it without a person's word.
+        /// A position that the member's commits do not exceed, confirmed by two sources. It is enough to report the
+        /// possible loss, but a bootstrap from it must be forced by an operator.
         #[serde(default)]
         upper_bound: Option<Position>,
     },
 }
 
-/// How a position is known.
+/// The source from which a member's position was read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PositionSource {
-    /// `wsrep_last_committed` of a live server.
+    /// `wsrep_last_committed` of the running server.
     LiveSql,
-    /// `grastate.dat` after a clean stop, `mariadbd` being down.
+    /// `grastate.dat` after a clean shutdown, while `mariadbd` is down.
     CleanShutdown,
-    /// `--wsrep-recover`, `mariadbd` being down.
+    /// The output of `mariadbd --wsrep-recover`, while the server is down.
     WsrepRecover,
-    /// `--wsrep_start_position` of a `mariadbd` that has not opened SQL: nothing was applied since (K6).
+    /// The `--wsrep_start_position` argument of a `mariadbd` that does not accept SQL yet and has applied nothing since
+    /// it started.
     StartArgument,
 }
 
@@ -55,150 +53,139 @@ impl fmt::Display for PositionSource {
     }
 }
 
-/// Why a position is not known.
+/// The reason why a member's position is unknown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum UnknownPositionReason {
-    /// Nobody has looked yet: the supervisor does not run, or is still at it.
+    /// Position recovery has not run yet or is still running.
     NotRecoveredYet,
-    /// A full copy was writing into the data directory: what was there before is gone, and this is a mixture.
+    /// An SST was interrupted. The previous data is gone, and the data directory holds a mix of old and new files.
     SstInterrupted,
-    /// A join broke off, and nothing tells whether it has touched the data: what the member had may still be there.
+    /// A join was interrupted, and it is unknown whether it modified the data. The previous data may be intact.
     JoinInterrupted,
-    /// There is data, and nothing tells its position: crash in a DDL, an abort by Galera, a lost file.
+    /// The member has data but no recorded position, for example after a crash during DDL, a Galera abort or a lost
+    /// file.
     NoPosition,
-    /// The witnesses of the history disagree.
+    /// The sources for the member's state UUID, such as InnoDB and `grastate.dat`, disagree.
     StateUuidConflict,
-    /// The member remembers a cluster, and its data directory is empty: what it had is gone.
+    /// The data directory is empty, although the member state shows that the member was in a cluster.
     DatadirEmptied,
-    /// The others voted it out: its data differs from theirs.
+    /// Galera's inconsistency voting evicted the member, so its data differs from the cluster's.
     Inconsistent,
-    /// A full copy was not known to be on disk when the VM went down: its files may be torn. It has served with them.
+    /// The VM went down before the files from an SST were synced to disk, so they may be torn. The member may have
+    /// served clients from them.
     SstNotSynced,
-    /// The data is not what the member had when it was last Synced: somebody has put it there since.
+    /// The data directory was replaced manually since the member was last Synced.
     DatadirReplaced,
-    /// Looking failed.
+    /// Inspecting the data directory or running `--wsrep-recover` failed.
     RecoveryFailed,
 }
 
-/// What is told of a position that is not known. It travels as the sentence that it is in `words`.
+/// The operator-facing explanation of an unknown position. Its text is sent as `detail` in [`PositionStatus::Unknown`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UnknownPositionDetail<'a> {
-    /// The data directory cannot be read: why.
     DatadirUnreadable(&'a str),
-    /// The data directory is empty, and the member remembers a cluster.
     DatadirEmptied,
-    /// What the member remembers cannot be read: why.
     MemberStateUnreadable(&'a str),
-    /// A full copy was interrupted.
     SstInterrupted,
-    /// The storage engine knows no position.
     NoPosition,
-    /// Voted out; the data is kept, and goes to this.
+    /// The member was evicted as inconsistent. Holds the position of its data, if known.
     Inconsistent(Option<Position>),
-    /// A join broke off, and a full copy may have written over the data, which goes to this.
+    /// A join was interrupted, and an SST may have overwritten the data. Holds InnoDB's position.
     JoinInterrupted(Position),
-    /// A full copy was not on disk yet when the VM went down; the data goes to this, or why nothing tells.
+    /// The VM went down before an SST was synced to disk. Holds InnoDB's position, or the error from recovering it.
     SstNotSynced(Result<Position, &'a str>),
-    /// Somebody has put this data there since the member was last Synced; it goes to this.
+    /// The data directory was replaced since the member was last Synced. Holds the position of the new data.
     DatadirReplaced(Position),
-    /// `grastate.dat` knows no history, and the data goes to this.
+    /// `grastate.dat` is missing or has a nil state UUID. Holds InnoDB's position.
     NilStateUuid(Position),
-    /// The storage engine says this, and nothing confirms the history.
+    /// InnoDB reports this position, but no Galera file confirms its state UUID.
     StateUuidUnconfirmed(Position),
-    /// One witness says this position, another knows that history.
+    /// One source reports this position, and another reports this different state UUID.
     StateUuidConflict(Position, Uuid),
-    /// Nobody has looked yet.
     NotRecoveredYet,
-    /// Its supervisor has just begun.
     SupervisorJustStarted,
-    /// `mariadbd` has run since somebody looked.
     ServerRanSinceRecovery,
-    /// `mariadbd` runs, and tells none.
     ServerReportsNoPosition,
-    /// `wsrep_on` is OFF.
     WsrepOff,
-    /// What the server says of itself.
+    /// The server is in a wsrep state without a usable position. Holds `wsrep_local_state_comment`.
     ServerLocalState(&'a str),
-    /// It is receiving a state transfer.
     ReceivingStateTransfer,
-    /// `mariadbd` was started without a position, and has not opened SQL.
     StartedWithoutPosition,
 }
 
 impl fmt::Display for UnknownPositionDetail<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         const TORN_SST_TEXT: &str =
-            "a full copy (SST) into this member was not on disk yet when its VM went down, and its files may be torn";
+            "the VM went down before an SST to this member was synced to disk, so its files may be torn";
         match self {
             UnknownPositionDetail::DatadirUnreadable(reason) => write!(f, "data directory: {reason}"),
-            UnknownPositionDetail::DatadirEmptied => f.write_str(
-                "the data directory is empty, although this member remembers a cluster: what it had is gone",
-            ),
+            UnknownPositionDetail::DatadirEmptied => {
+                f.write_str("the data directory is empty, although this member was in a cluster: its data is lost")
+            }
             UnknownPositionDetail::MemberStateUnreadable(damage) => {
-                write!(f, "what this member remembers cannot be read ({damage})")
+                write!(f, "the member state cannot be read ({damage})")
             }
             UnknownPositionDetail::SstInterrupted => {
-                f.write_str("a full copy (SST) into this member was interrupted; its data directory may be incomplete")
+                f.write_str("an SST to this member was interrupted; its data directory may be incomplete")
             }
             UnknownPositionDetail::NoPosition => {
-                f.write_str("there is data, and the storage engine knows no position for it")
+                f.write_str("the member has data, but the storage engine has no position for it")
             }
             UnknownPositionDetail::Inconsistent(kept) => {
-                f.write_str("the others voted this member out, because its data differs from theirs")?;
-                kept.map_or(Ok(()), |position| write!(f, "; its data is kept, and goes to {position}"))
+                f.write_str("the cluster voted this member out as inconsistent")?;
+                kept.map_or(Ok(()), |position| write!(f, "; its data is kept and is at {position}"))
             }
             UnknownPositionDetail::JoinInterrupted(position) => write!(
                 f,
-                "a join of this member broke off, and a full copy (SST) may have written over its data; what the \
-                 storage engine has goes to {position}"
+                "a join was interrupted, and an SST may have overwritten this member's data; the \
+                 storage engine is at {position}"
             ),
             UnknownPositionDetail::DatadirReplaced(position) => write!(
                 f,
-                "this is not the data that this member had when it was last Synced: somebody has put it there since; \
-                 it goes to {position}"
+                "the data directory was replaced since this member was last Synced; \
+                 the new data is at {position}"
             ),
             UnknownPositionDetail::SstNotSynced(Ok(position)) => {
-                write!(f, "{TORN_SST_TEXT}; what the storage engine has goes to {position}")
+                write!(f, "{TORN_SST_TEXT}; the storage engine is at {position}")
             }
             UnknownPositionDetail::SstNotSynced(Err(reason)) => {
-                write!(f, "{TORN_SST_TEXT}, and the storage engine tells no position: {reason}")
+                write!(f, "{TORN_SST_TEXT}, and the storage engine reports no position: {reason}")
             }
             UnknownPositionDetail::NilStateUuid(position) => write!(
                 f,
-                "grastate.dat knows no history (a crash in a DDL, an abort by Galera, or the file is lost); what the \
-                 storage engine has goes to {position}"
+                "grastate.dat has no state UUID (a crash during DDL, a Galera abort or a lost file); the \
+                 storage engine is at {position}"
             ),
             UnknownPositionDetail::StateUuidUnconfirmed(position) => write!(
                 f,
-                "the storage engine says {position}, and neither grastate.dat nor galera.cache confirms that history"
+                "the storage engine reports {position}, but neither grastate.dat nor galera.cache confirms its UUID"
             ),
             UnknownPositionDetail::StateUuidConflict(position, other) => {
-                write!(f, "one witness says {position}, another knows the history {other}")
+                write!(f, "conflicting state UUIDs: one source reports {position}, another {other}")
             }
-            UnknownPositionDetail::SupervisorJustStarted => f.write_str("galera-start has just begun"),
+            UnknownPositionDetail::SupervisorJustStarted => f.write_str("galera-start has just started"),
             UnknownPositionDetail::ServerRanSinceRecovery => {
-                f.write_str("mariadbd has run since its position was found")
+                f.write_str("mariadbd has run since its position was recovered")
             }
-            UnknownPositionDetail::ServerReportsNoPosition => f.write_str("the server tells no position"),
+            UnknownPositionDetail::ServerReportsNoPosition => f.write_str("the server reports no position"),
             UnknownPositionDetail::NotRecoveredYet => f.write_str("not recovered yet"),
-            UnknownPositionDetail::WsrepOff => f.write_str("with wsrep_on = OFF the server tells none"),
-            UnknownPositionDetail::ServerLocalState(comment) => write!(f, "the server says {comment}"),
+            UnknownPositionDetail::WsrepOff => f.write_str("the server reports no position while wsrep_on = OFF"),
+            UnknownPositionDetail::ServerLocalState(comment) => write!(f, "the server reports {comment}"),
             UnknownPositionDetail::ReceivingStateTransfer => f.write_str("it is receiving a state transfer"),
             UnknownPositionDetail::StartedWithoutPosition => {
-                f.write_str("mariadbd runs, has not opened SQL, and was started without a position")
+                f.write_str("mariadbd was started without a position and does not accept SQL yet")
             }
         }
     }
 }
 
 impl PositionStatus {
-    /// Unknown, with the reason.
     pub fn unknown(reason: UnknownPositionReason, detail: impl ToString) -> PositionStatus {
         PositionStatus::Unknown { reason, detail: detail.to_string(), upper_bound: None }
     }
 
-    /// The position, if known.
+    /// Returns the position if it is known exactly.
     pub fn position(&self) -> Option<Position> {
         match self {
             PositionStatus::Known { position, .. } => Some(*position),
@@ -206,7 +193,8 @@ impl PositionStatus {
         }
     }
 
-    /// What the member committed goes no further than this.
+    /// Returns a position that the member's commits do not exceed: the exact position, or the upper bound of an unknown
+    /// one.
     pub fn upper_bound(&self) -> Option<Position> {
         match self {
             PositionStatus::Known { position, .. } => Some(*position),
@@ -215,7 +203,7 @@ impl PositionStatus {
         }
     }
 
-    /// Whether the member may have had data that is not there any more.
+    /// Returns whether the data directory is empty, so that any data that the member once had is gone.
     pub fn may_have_lost_all_data(&self) -> bool {
         matches!(
             self,
@@ -223,7 +211,7 @@ impl PositionStatus {
         )
     }
 
-    /// Whether its position could not be found for a reason that may be over in a moment: it is looked for again.
+    /// Returns whether position recovery failed for a reason that may be temporary, and should be retried.
     pub fn is_recovery_retryable(&self) -> bool {
         matches!(
             self,
@@ -232,17 +220,15 @@ impl PositionStatus {
         )
     }
 
-    /// Whether a full copy that broke off has written over what the member had: nothing of that is left to be lost.
+    /// Returns whether an interrupted SST has overwritten the member's data, so that nothing is left to lose.
     pub fn is_partial_sst(&self) -> bool {
         matches!(self, PositionStatus::Unknown { reason: UnknownPositionReason::SstInterrupted, .. })
     }
 
-    /// The same, and what the member committed goes no further than this.
+    /// Sets the upper bound of an unknown position. Other variants are returned unchanged.
     pub(crate) fn with_upper_bound(self, upper_bound: Option<Position>) -> PositionStatus {
         match self {
-            PositionStatus::Unknown { reason, detail, .. } => {
-                PositionStatus::Unknown { reason, detail, upper_bound: upper_bound }
-            }
+            PositionStatus::Unknown { reason, detail, .. } => PositionStatus::Unknown { reason, detail, upper_bound },
             known => known,
         }
     }

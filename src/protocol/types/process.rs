@@ -1,65 +1,63 @@
+//! Facts about the `mariadbd` process: its identity, its command line and its recent crashes.
+
 use galera::position::Position;
 use serde::{Deserialize, Serialize};
 
-/// A running `mariadbd`.
+/// A running `mariadbd`, as found in `/proc`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerProcess {
-    /// Process id.
     pub pid: i32,
-    /// When it was started, in the kernel's clock ticks since boot.
+    /// Process start time, in clock ticks since boot.
     pub start_ticks: u64,
-    /// Whether it has `--wsrep-new-cluster`.
+    /// Whether the command line contains `--wsrep-new-cluster`.
     pub has_new_cluster_flag: bool,
-    /// Whether it only works on data at rest (`--wsrep-recover`, `--bootstrap`), and joins no group.
+    /// Whether the process only works on the local data (`--wsrep-recover`, `--bootstrap`) and joins no cluster.
     pub is_offline_run: bool,
-    /// `--wsrep_start_position`, if it has one with a known position.
+    /// The `--wsrep_start_position` argument; `None` if it is absent or not a valid position.
     pub start_position: Option<Position>,
-    /// The name of its group (`--wsrep-cluster-name`), where it was given one.
+    /// The `--wsrep-cluster-name` argument, if present.
     #[serde(default)]
     pub group_name: Option<String>,
-    /// Whether a state transfer script runs under it.
+    /// Whether a state transfer script is running as a descendant of this process.
     pub has_sst_script: bool,
 }
 
-/// How `mariadbd` ended lately, from the journal.
+/// Recent crashes of `mariadbd`, counted from the supervisor's journal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CrashStats {
-    /// How often it died by itself since it was last Synced, or stopped by somebody.
+    /// Number of crashes since the member was last Synced or deliberately stopped.
     pub consecutive: u32,
-    /// How it last ended, in words.
+    /// Human-readable description of the last exit.
     pub last_exit: Option<String>,
-    /// Whether its last death was by SIGKILL.
     #[serde(default)]
     pub last_was_sigkill: bool,
-    /// How often it died within the last hour, also where it was Synced in between.
+    /// Number of crashes in the last hour, even if the member was Synced between them.
     #[serde(default)]
     pub last_hour_count: u32,
-    /// How many seconds lie between the first and the last of these.
+    /// Seconds between the first and the last crash of the last hour.
     #[serde(default)]
     pub last_hour_span_secs: u64,
-    /// How often it died since the agent began.
+    /// Number of crashes since the agent started.
     #[serde(default)]
     pub total: u64,
 }
 
 impl CrashStats {
-    /// Whether these are no accident: it dies at each start, which is tried more and more rarely from now on.
+    /// Returns whether `mariadbd` has crashed three or more times in a row, the point at which restart backoff begins.
     pub fn is_crash_loop(&self) -> bool {
         self.consecutive > 2
     }
 }
 
-/// What tells one process from any other on its VM.
+/// Identifies a process on one VM. The start time guards against PID reuse.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProcessId {
-    /// Process id.
     pub pid: i32,
-    /// When it was started, in the kernel's clock ticks since boot.
+    /// Process start time, in clock ticks since boot.
     pub start_ticks: u64,
 }
 
 impl ServerProcess {
-    /// What tells this process from any other.
     pub fn id(&self) -> ProcessId {
         ProcessId { pid: self.pid, start_ticks: self.start_ticks }
     }

@@ -1,5 +1,5 @@
-//! Have the members the same tables? Galera ignores a DDL that fails on one member (`wsrep_ignore_apply_errors`), and
-//! only that one's log tells of it, for a while.
+//! Schema summaries for detecting members whose table definitions differ. Galera ignores a DDL statement that fails on
+//! one member (`wsrep_ignore_apply_errors`), and the only trace is in that member's log until it is rotated.
 
 use std::fmt;
 
@@ -7,42 +7,42 @@ use serde::{Deserialize, Serialize};
 
 use crate::format::format_names;
 
-/// The columns and indexes of all InnoDB tables that clients made on a member.
+/// A fingerprint of the columns and indexes of a member's user InnoDB tables, and the seqno range for which it is
+/// valid.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SchemaSummary {
-    /// All of them as one word.
     pub fingerprint: String,
-    /// The server's version: another one may tell the same column in other words.
+    /// Fingerprints are comparable only within one server version, because versions may describe the same column
+    /// differently.
     pub server_version: String,
-    /// The first seqno at which they are known to have been so.
+    /// The first seqno at which the schema is known to have had this fingerprint.
     pub first_seqno: u64,
-    /// The last one; before `from` while there is none.
+    /// The last seqno at which the schema is known to have had this fingerprint. Below `first_seqno` while the range is
+    /// empty.
     pub last_seqno: u64,
-    /// Tables that do not suit Galera.
     #[serde(default)]
     pub unsupported_tables: UnsupportedTables,
 }
 
-/// Tables of clients that Galera replicates badly, or not at all.
+/// User tables that Galera replicates badly or not at all.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnsupportedTables {
-    /// Those of InnoDB without a primary key. A report would mask a field with "key" in its name.
+    /// InnoDB tables without a primary key. The field name avoids "key", which incident reports would redact as a
+    /// secret.
     pub without_pk: TableSample,
-    /// Those of other engines.
     pub not_innodb: TableSample,
 }
 
-/// Some tables. There may be thousands, and an observation is sent each second.
+/// A count of tables and the first few names. The full list can have thousands of entries, too many for an observation
+/// that is sent every second.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TableSample {
-    /// How many.
     pub count: usize,
-    /// The first few, as `schema/table`.
+    /// Up to three names, as `schema/table`.
     pub first_names: Vec<String>,
 }
 
 impl TableSample {
-    /// Of all their names.
     pub fn from_names(mut names: Vec<String>) -> TableSample {
         names.sort();
         TableSample { count: names.len(), first_names: names.into_iter().take(3).collect() }
@@ -60,7 +60,8 @@ impl fmt::Display for TableSample {
 }
 
 impl SchemaSummary {
-    /// Members apply a DDL at different times, and at the same seqno: only there are they compared.
+    /// Returns whether two members had different schemas at the same seqno. Members apply a DDL at different times, so
+    /// summaries are compared only if their seqno ranges overlap.
     pub(crate) fn conflicts_with(&self, other: &SchemaSummary) -> bool {
         self.server_version == other.server_version
             && self.first_seqno.max(other.first_seqno) <= self.last_seqno.min(other.last_seqno)

@@ -1,4 +1,4 @@
-//! The lines of a log, and of what was rotated away from it, that lie in a window of time.
+//! Extracts the lines within a time range from a log and its rotated files, with SQL statements redacted.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Seek, SeekFrom};
@@ -9,14 +9,14 @@ use galera::log_markers::strip_client_query;
 use galera::timestamp::Timestamp;
 
 use super::{CHUNK_BYTES, ChunkEmitter, CollectionStopped, ReportScope};
-use crate::output::ReportGap;
 
-/// A longer line is cut.
+/// Log lines are truncated to this length.
 const MAX_LINE_BYTES: u64 = 16 * 1024;
-/// So much of a compressed log is read at most.
+/// Limit on the data read from one compressed log, after decompression.
 const MAX_DECOMPRESSED_BYTES: u64 = 512 * 1024 * 1024;
 
-/// Tells the lines of a log in the window, at most so many bytes: where that is not enough, the newest.
+/// Emits the lines of a log and its rotated files that fall within the scope's time range. If they exceed `max_bytes`,
+/// the newest are kept.
 pub(super) fn collect_log(
     emitter: &mut ChunkEmitter,
     name: &str,
@@ -25,7 +25,7 @@ pub(super) fn collect_log(
     max_bytes: u64,
 ) -> Result<(), CollectionStopped> {
     let mut remaining_bytes = max_bytes;
-    // Newest first: what does not fit is the oldest.
+    // Allocate the byte budget from the newest file to the oldest.
     let mut parts: Vec<(PathBuf, u64, u64)> = Vec::new();
     let mut truncated = false;
     for (file, compressed) in list_rotated_files(path) {
@@ -33,10 +33,10 @@ pub(super) fn collect_log(
         match changed {
             Ok(changed) if changed < scope.from => continue,
             Ok(_) => {}
-            // One that nothing was ever written into; the server always writes.
+            // Other logs may simply never have been written. Only the server's error log must exist.
             Err(e) if e.kind() == io::ErrorKind::NotFound && !name.ends_with(".err.log") => continue,
             Err(e) if e.kind() == io::ErrorKind::NotFound => {
-                emitter.emit_missing(name, &ReportGap::FileMissing.to_string())?;
+                emitter.emit_missing(name, "no such file")?;
                 continue;
             }
             Err(e) => {
@@ -61,7 +61,7 @@ pub(super) fn collect_log(
         }
     }
     if truncated {
-        emitter.emit_missing(name, &ReportGap::LogTruncated(&max_bytes).to_string())?;
+        emitter.emit_missing(name, &format!("truncated to the newest {max_bytes} bytes of the time range"))?;
     }
     for (file, begin, end) in parts.into_iter().rev() {
         let compressed = file.extension().is_some_and(|e| e == "gz");
@@ -78,7 +78,7 @@ pub(super) fn collect_log(
     Ok(())
 }
 
-/// The log itself and what was rotated away from it, newest first; whether it is compressed.
+/// Returns the log and its rotated files, newest first, each with a flag that is true if the file is gzipped.
 fn list_rotated_files(path: &Path) -> Vec<(PathBuf, bool)> {
     const MAX_ROTATIONS: u32 = 14;
     let mut files = vec![(path.to_owned(), false)];
@@ -94,7 +94,8 @@ fn list_rotated_files(path: &Path) -> Vec<(PathBuf, bool)> {
     files
 }
 
-/// From which byte to which the window goes. Logs grow in time, so this is looked for by halves.
+/// Returns the start and end offsets of the scope's time range in a log file. Uses binary search, because logs are in
+/// time order.
 fn find_byte_range(path: &Path, scope: &ReportScope) -> io::Result<(u64, u64)> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
@@ -103,30 +104,30 @@ fn find_byte_range(path: &Path, scope: &ReportScope) -> io::Result<(u64, u64)> {
     Ok((from, to))
 }
 
-/// The byte at which the first line begins whose time is this or later; the length where there is none.
+/// Returns the offset of the first line whose timestamp is at or after `timestamp`, or `length` if there is none.
 fn find_offset_at_or_after(file: &mut File, length: u64, timestamp: Timestamp) -> io::Result<u64> {
     let (mut low, mut high) = (0, length);
     while low < high {
         let middle = low + (high - low) / 2;
         match next_timestamped_line(file, middle, high)? {
-            // All the rest has no time of its own: it belongs to what is before.
+            // No timestamp in the upper half: those lines continue an earlier entry.
             None => high = middle,
             Some((offset, at)) if at < timestamp => low = offset + 1,
             Some(_) => high = middle,
         }
     }
-    // The line itself begins at or after `low`.
+    // The line we want is the first timestamped one at or after `low`.
     Ok(next_timestamped_line(file, low, length)?.map_or(length, |(offset, _)| offset))
 }
 
-/// The first line with a time that begins at or after this byte, and before that one.
+/// Returns the offset and time of the first timestamped line that starts in the byte range `from..before`.
 fn next_timestamped_line(file: &mut File, from: u64, before: u64) -> io::Result<Option<(u64, Timestamp)>> {
     let start = from.saturating_sub(1);
     file.seek(SeekFrom::Start(start))?;
     let mut reader = BufReader::with_capacity(CHUNK_BYTES, file);
     let (mut at, mut line) = (start, Vec::new());
     if from > 0 {
-        // What is left of the line before; nothing but its end, if a line begins exactly here.
+        // Skip the rest of the previous line, which is only its newline if a line starts exactly at `from`.
         at += u64::try_from(reader.read_until(b'\n', &mut line)?).unwrap_or_default();
     }
     while at < before {
@@ -143,7 +144,7 @@ fn next_timestamped_line(file: &mut File, from: u64, before: u64) -> io::Result<
     Ok(None)
 }
 
-/// The time of a line of a log, or of a journal.
+/// Parses the timestamp of a text log line or a JSON journal line.
 fn line_timestamp(line: &str) -> Option<Timestamp> {
     match line.strip_prefix("{\"at\":\"") {
         Some(rest) => Timestamp::parse(rest.split('"').next()?),
@@ -192,15 +193,15 @@ fn emit_gzipped_log(
         }),
     );
     if result.is_ok() && remaining_bytes < MAX_LINE_BYTES {
-        return Ok(emitter.emit_missing(name, &ReportGap::FileTruncated(path).to_string()));
+        return Ok(emitter.emit_missing(name, &format!("{} was truncated", path.display())));
     }
     Ok(result)
 }
 
-/// Lines of bytes that may be no text, each cut where it is too long.
+/// Reads log lines and redacts the SQL statements in them. Tolerates invalid UTF-8, and truncates overlong lines.
 struct RedactingLineReader<R> {
     reader: BufReader<R>,
-    /// Within the statement that a crash printed.
+    /// True while skipping the continuation lines of a redacted statement.
     in_statement: bool,
 }
 
@@ -208,15 +209,15 @@ impl<R: Read> RedactingLineReader<R> {
     fn next_redacted_line(&mut self) -> Option<String> {
         loop {
             let line = self.read_raw_line()?;
-            // A server that crashes prints the statement that it was at, of however many lines, and that may hold data.
+            // A crashing server prints its current statement, which can span many lines and contain user data.
             if line.starts_with("Query (") {
                 self.in_statement = true;
-                return Some("Query: (left out: it may hold data)".into());
+                return Some("Query: (omitted: it may contain data)".into());
             }
-            // The server tells the statement of a DDL that failed, and the password of a user may be in it.
+            // The server logs the text of a failed DDL statement, which can contain a user's password.
             if let Some((before, statement)) = split_failed_ddl(&line) {
                 self.in_statement = !STATEMENT_TERMINATORS.iter().any(|end| statement.contains(end));
-                return Some(format!("{before} Query: (left out: it may hold data)"));
+                return Some(format!("{before} Query: (omitted: it may contain data)"));
             }
             self.in_statement &= !line.starts_with("Connection ID (thread ID)") && line_timestamp(&line).is_none();
             if !self.in_statement {
@@ -225,7 +226,8 @@ impl<R: Read> RedactingLineReader<R> {
         }
     }
 
-    /// The rest of a line that is too long is left out: nobody could tell what it belongs to.
+    /// Reads one line without its newline. The rest of an overlong line is discarded, because it could not be redacted
+    /// or masked without its context.
     fn read_raw_line(&mut self) -> Option<String> {
         let mut line = Vec::new();
         let read = self.reader.by_ref().take(MAX_LINE_BYTES).read_until(b'\n', &mut line).ok()?;
@@ -241,11 +243,12 @@ impl<R: Read> RedactingLineReader<R> {
     }
 }
 
-/// What stands behind the statement of a DDL: as Galera tells that it ignores its failure, and as the applier told it
-/// before.
+/// Text that follows a failed DDL statement in the error log: in Galera's "Ignoring error" warning, and in the
+/// applier's error that precedes it.
 const STATEMENT_TERMINATORS: [&str; 2] = ["', Error_code: ", "', Internal MariaDB error code: "];
 
-/// What is before the statement of a DDL that failed, and the statement.
+/// Splits a log line about a failed DDL into the text before the statement and the statement itself. Returns `None` for
+/// any other line.
 fn split_failed_ddl(line: &str) -> Option<(&str, &str)> {
     let before = strip_client_query(line);
     (before.len() < line.len() && before.contains(" on query.")).then(|| line.split_at(before.len()))
@@ -307,10 +310,7 @@ mod tests {
             text.ends_with(&log_entry(50)) && text.len() <= 91 && missing[0].contains("newest 90 bytes"),
             "{text} {missing:?}"
         );
-        assert_eq!(
-            collect_range(&dir.path().join("none.log"), "2020-11-21", "2026-11-22", 9).1,
-            ["there is no such file"]
-        );
+        assert_eq!(collect_range(&dir.path().join("none.log"), "2020-11-21", "2026-11-22", 9).1, ["no such file"]);
     }
 
     // Covers: C4
@@ -341,7 +341,7 @@ mod tests {
         let redacted: Vec<String> = std::iter::from_fn(|| lines.next_redacted_line()).collect();
         assert!(redacted.iter().all(|line| !line.contains("secret")), "{redacted:?}");
         let whole = redacted.iter().filter(|line| !line.starts_with('x')).map(String::as_str);
-        let expected = ["a line", "Query: (left out: it may hold data)", "Connection ID (thread ID): 9", "the last"];
+        let expected = ["a line", "Query: (omitted: it may contain data)", "Connection ID (thread ID): 9", "the last"];
         assert_eq!(whole.collect::<Vec<_>>(), expected);
     }
 }

@@ -1,72 +1,69 @@
-//! Masks secrets. By the name of what holds them, by form (private keys, addresses with a password), and
-//! by heart: those that this member knows are masked wherever they appear.
+//! Masks secrets in report text. A secret is recognized by the name it is assigned to, by its form (a private key, a
+//! URL with a password), or by being one of this member's known passwords.
 
 use serde_json::Value;
 
-/// What stands in place of a secret.
+/// Replacement text for a masked secret.
 pub const MASK: &str = "(masked)";
-/// A name with one of these in it holds a secret.
+/// A value is treated as secret if its name contains one of these substrings, ignoring case.
 const SECRET_NAME_PARTS: [&str; 5] = ["passw", "secret", "key", "token", "auth"];
-/// A shorter secret would mask half of a report; its name masks it.
+/// Known secrets shorter than this are masked only by name, because they would match too much unrelated text.
 const MIN_SECRET_CHARS: usize = 5;
 
-/// Masks texts.
+/// Masks passwords, tokens and private keys in text, configuration files, JSON and command lines.
 #[derive(Debug, Clone, Default)]
 pub struct SecretMasker {
     known_secrets: Vec<String>,
 }
 
-/// Where in a text of several lines the masking is.
+/// Masking state that carries over from one line to the next: whether a PEM private key is still open.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct MultilineMaskState {
     in_private_key: bool,
 }
 
 impl SecretMasker {
-    /// Masking that knows these secrets.
+    /// Creates a masker that also masks each of `secrets` wherever it appears.
     pub fn from_secrets<'a>(secrets: impl Iterator<Item = &'a str>) -> SecretMasker {
         let mut known_secrets: Vec<String> = Vec::new();
         for secret in secrets.filter(|s| s.chars().count() >= MIN_SECRET_CHARS) {
             known_secrets.push(secret.to_owned());
-            // As JSON writes it.
+            // Also match the JSON-escaped form.
             let quoted = serde_json::to_string(secret).unwrap_or_default();
             known_secrets.extend(quoted.get(1..quoted.len().saturating_sub(1)).map(str::to_owned));
         }
-        // The longest first: one may be the beginning of another.
+        // Longest first, because one secret may be a prefix of another.
         known_secrets.sort_by_key(|secret| std::cmp::Reverse(secret.len()));
         known_secrets.dedup();
         SecretMasker { known_secrets }
     }
 
-    /// The beginning of a text.
     pub fn initial_state(&self) -> MultilineMaskState {
         MultilineMaskState::default()
     }
 
-    /// The next line of a text.
+    /// Masks one line of a multi-line text. `state` tracks private keys that span lines.
     pub fn mask_next_line(&self, state: &mut MultilineMaskState, line: &str) -> String {
         let line = strip_private_keys(state, line);
         self.mask_named_values(&self.mask_known_secrets(&line), false)
     }
 
-    /// A line by itself.
     pub fn mask_line(&self, line: &str) -> String {
         self.mask_next_line(&mut MultilineMaskState::default(), line)
     }
 
-    /// A text of several lines.
     pub fn mask_text(&self, text: &str) -> String {
         let mut state = MultilineMaskState::default();
         text.lines().map(|line| self.mask_next_line(&mut state, line) + "\n").collect()
     }
 
-    /// A configuration file: there, a value goes to the end of its line.
+    /// Masks a configuration file, in which a secret value extends to the end of its line.
     pub fn mask_config_file(&self, text: &str) -> String {
         let mut state = MultilineMaskState::default();
         let mut out = String::with_capacity(text.len());
         for line in text.lines() {
             let line = self.mask_known_secrets(&strip_private_keys(&mut state, line));
-            // A value of many options is a line of its own.
+            // `wsrep_provider_options` has many options on one line, so mask only the secret ones.
             let to_end_of_line = !line.contains("provider_options") && !line.contains("provider-options");
             out.push_str(&self.mask_named_values(&line, to_end_of_line));
             out.push('\n');
@@ -74,7 +71,7 @@ impl SecretMasker {
         out
     }
 
-    /// JSON: by the names of its members, and every text in it like a line.
+    /// Masks the values of JSON fields with secret names, and any secrets within the other strings.
     pub fn mask_json(&self, value: Value) -> Value {
         match value {
             Value::Object(members) => members
@@ -94,7 +91,7 @@ impl SecretMasker {
         }
     }
 
-    /// The words of a command line.
+    /// Joins a process's arguments into one line, masking the values of secret options and MariaDB's `-pPASSWORD`.
     pub fn mask_command_line(&self, words: &[String]) -> String {
         let mut hidden = false;
         let database =
@@ -124,7 +121,8 @@ impl SecretMasker {
         line
     }
 
-    /// `name = value`, `name: value`, `"name":"value"`, `IDENTIFIED BY 'value'`, `//user:value@`.
+    /// Masks secret values in the forms `name = value`, `name: value`, `"name":"value"`, `IDENTIFIED BY 'value'` and
+    /// `//user:value@`.
     fn mask_named_values(&self, line: &str, to_end_of_line: bool) -> String {
         let mut out = String::with_capacity(line.len());
         let mut rest = line;
@@ -163,7 +161,7 @@ fn is_secret_name(name: &str) -> bool {
     SECRET_NAME_PARTS.iter().any(|part| name.contains(part))
 }
 
-/// From where to where the value goes that follows a name, counted from the end of the name.
+/// Returns the byte range of the value assigned with `=` or `:` in `after`, the text that follows a name.
 fn assigned_value_range(after: &str) -> Option<(usize, usize)> {
     let skipped = |text: &str, chars: &[char]| text.len() - text.trim_start_matches(chars).len();
     let mut from = skipped(after, &['"', '\'', '`', ' ', '\\']);
@@ -183,7 +181,7 @@ fn assigned_value_range(after: &str) -> Option<(usize, usize)> {
     };
     let opening = value.find(quote)? + 1;
     let (sign, text) = value.split_at_checked(opening)?;
-    // A quote that is itself within quotes is closed by one like it.
+    // An escaped opening quote, as in nested JSON, is closed by a quote with the same escaping.
     let end = if sign.len() > quote.len_utf8() {
         find_escaped_closing_quote(text, sign)
     } else {
@@ -192,7 +190,7 @@ fn assigned_value_range(after: &str) -> Option<(usize, usize)> {
     Some((from, from + opening + end))
 }
 
-/// How far a quoted text goes, its closing quote included; to the end where it is not closed.
+/// Returns the offset just past the first unescaped `quote` in `text`, or the text's length if there is none.
 fn find_closing_quote(text: &str, quote: char) -> usize {
     let mut escaped = false;
     for (at, c) in text.char_indices() {
@@ -205,7 +203,7 @@ fn find_closing_quote(text: &str, quote: char) -> usize {
     text.len()
 }
 
-/// The same for a quote with backslashes before it.
+/// Like [`find_closing_quote`], for a string delimited by `sign`, a quote preceded by backslashes.
 fn find_escaped_closing_quote(text: &str, sign: &str) -> usize {
     let ends = text.match_indices(sign).find(|(at, _)| !text.get(..*at).is_some_and(|before| before.ends_with('\\')));
     ends.map_or(text.len(), |(at, sign)| at + sign.len())
@@ -216,37 +214,36 @@ fn identified_by_range(word: &str, after: &str) -> Option<(usize, usize)> {
     by.then(|| sql_string_range(after, password_prefix_len(after)))?
 }
 
-/// `PASSWORD('value')`.
+/// Returns the byte range of the quoted argument in `PASSWORD('value')`, given the text after the function name.
 fn parenthesized_value_range(after: &str) -> Option<(usize, usize)> {
     after.trim_start().starts_with('(').then(|| sql_string_range(after, password_prefix_len(after)))?
 }
 
-/// The text of SQL in quotes that begins at this byte.
+/// Returns the byte range of the SQL string literal that starts at offset `from`, including its quotes.
 fn sql_string_range(after: &str, from: usize) -> Option<(usize, usize)> {
     let value = after.get(from..)?;
     let quote = value.chars().next().filter(|c| matches!(c, '"' | '\''))?;
     let mut end = 0;
-    // SQL doubles a quote that is part of the text.
+    // SQL escapes a quote by doubling it.
     while value.get(end..)?.starts_with(quote) {
         end += 1 + find_closing_quote(value.get(end + 1..)?, quote);
     }
     Some((from, from + end))
 }
 
-/// How far the word `PASSWORD` and a bracket go at the beginning of a text, and the space around them: SQL writes them
-/// before a password, or its hash.
+/// Returns the length of the leading `PASSWORD`, `(` and whitespace that SQL puts before a quoted password or hash.
 fn password_prefix_len(text: &str) -> usize {
     const WORD: &str = "password";
     let begin = text.trim_start();
-    let behind = match begin.get(..WORD.len()) {
+    let after_word = match begin.get(..WORD.len()) {
         Some(word) if word.eq_ignore_ascii_case(WORD) => begin.get(WORD.len()..).unwrap_or_default().trim_start(),
         _ => begin,
     };
-    let inside = behind.strip_prefix('(').map_or(behind, str::trim_start);
+    let inside = after_word.strip_prefix('(').map_or(after_word, str::trim_start);
     text.len() - if inside.starts_with(['"', '\'']) { inside.len() } else { begin.len() }
 }
 
-/// `//user:password@`, the word being what comes before `:`.
+/// Returns the byte range of the password in a URL's `//user:password@`, given the text after the user name.
 fn url_password_range(after: &str) -> Option<(usize, usize)> {
     let value = after.strip_prefix(':')?;
     let end = value.find(|c: char| c.is_whitespace() || matches!(c, '/' | '@'))?;
@@ -260,7 +257,7 @@ fn mask_whole_value(value: Value) -> Value {
     }
 }
 
-/// The line without private keys, which may lie in one line or in many.
+/// Replaces PEM private keys in `line` with a placeholder. `state` tracks a key that spans several lines.
 fn strip_private_keys(state: &mut MultilineMaskState, line: &str) -> String {
     const END: &str = "PRIVATE KEY-----";
     let mut out = String::with_capacity(line.len());
@@ -294,7 +291,7 @@ mod tests {
 
     #[test]
     fn secrets_are_masked_by_name_pattern_and_known_value() {
-        let masker = SecretMasker::from_secrets(["by-heart\"1", "tiny"].into_iter());
+        let masker = SecretMasker::from_secrets(["known-value\"1", "tiny"].into_iter());
         for (line, expected) in [
             ("password = p1", "password = (masked)"),
             ("--password=p1 --port=3306", "--password=(masked) --port=3306"),
@@ -321,7 +318,7 @@ mod tests {
                 "see http://me:p1@host/x and tcp://10.0.0.1:4567",
                 "see http://me:(masked)@host/x and tcp://10.0.0.1:4567",
             ),
-            ("x by-heart\"1 y by-heart\\\"1", "x (masked) y (masked)"),
+            ("x known-value\"1 y known-value\\\"1", "x (masked) y (masked)"),
             ("Master_Password: 'a b' and more", "Master_Password: (masked) and more"),
             ("WSREP: Member 0.0 (mysql/0) synced with group.", "WSREP: Member 0.0 (mysql/0) synced with group."),
             ("view: 746e46f3-8f76-11e7-9c1c-a220eabab4ba:7 tiny", "view: 746e46f3-8f76-11e7-9c1c-a220eabab4ba:7 tiny"),
@@ -335,16 +332,16 @@ mod tests {
     }
 
     #[test]
-    fn a_configuration_is_masked_to_the_end_of_the_line() {
+    fn config_value_is_masked_to_end_of_line() {
         let text = "[mysqld]\nport = 1\nserver_password = a b; c\nwsrep_provider_options = socket.ssl_key=/k;gcs.x=2\n-----BEGIN PRIVATE KEY-----\nMIIE\n-----END PRIVATE KEY-----\n-----BEGIN CERTIFICATE-----\nMIID\n-----END CERTIFICATE-----\n";
         let expected = "[mysqld]\nport = 1\nserver_password = (masked)\nwsrep_provider_options = socket.ssl_key=(masked);gcs.x=2\n(a private key, masked)\n\n\n-----BEGIN CERTIFICATE-----\nMIID\n-----END CERTIFICATE-----\n";
         assert_eq!(SecretMasker::default().mask_config_file(text), expected);
     }
 
     #[test]
-    fn json_is_masked_by_its_names() {
-        let value = serde_json::json!({"agents": {"password": "p", "port": 1, "tls": {"private_key": ["k"], "ca": "/x"}}, "users": [{"name": "a", "password": "q"}], "said": "password=z", "auth": null});
-        let expected = serde_json::json!({"agents": {"password": MASK, "port": 1, "tls": {"private_key": MASK, "ca": "/x"}}, "users": [{"name": "a", "password": MASK}], "said": "password=(masked)", "auth": null});
+    fn json_is_masked_by_field_name() {
+        let value = serde_json::json!({"agents": {"password": "p", "port": 1, "tls": {"private_key": ["k"], "ca": "/x"}}, "users": [{"name": "a", "password": "q"}], "message": "password=z", "auth": null});
+        let expected = serde_json::json!({"agents": {"password": MASK, "port": 1, "tls": {"private_key": MASK, "ca": "/x"}}, "users": [{"name": "a", "password": MASK}], "message": "password=(masked)", "auth": null});
         assert_eq!(SecretMasker::default().mask_json(value), expected);
     }
 

@@ -1,6 +1,9 @@
-//! This member's part of an incident report: facts of its VM, piece by piece, so that nobody holds them all
-//! at once. Secrets are masked here, before anything leaves the VM; of the data directory there are names
-//! and sizes, and the two small files in which Galera keeps its state.
+//! Collects the local member's part of an incident report, as a stream of chunks so that memory use stays small.
+//!
+//! Secrets are masked here, before anything leaves the VM. From the data directory the report has only file names and
+//! sizes, `grastate.dat` and `gvwstate.dat`.
+//!
+//! `logs` extracts log lines, `vm_info` collects facts about the VM, and `masking` masks secrets.
 
 mod logs;
 mod masking;
@@ -15,70 +18,59 @@ use host::sql;
 use serde::{Deserialize, Serialize};
 
 pub use self::masking::SecretMasker;
-use super::output::ReportGap;
 
-/// What is wanted.
+/// Time range and size limit of an incident report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct ReportScope {
-    /// From when.
     pub from: Timestamp,
-    /// Until when.
     pub to: Timestamp,
-    /// How many bytes one member may send.
+    /// Size limit for each member's part of the report.
     pub max_bytes: u64,
 }
 
-/// How large one member's part may be at most, whatever is asked for.
+/// Hard limit on the size of one member's part of a report, regardless of the requested size.
 pub const MAX_MEMBER_REPORT_BYTES: u64 = 64 * 1024 * 1024;
-/// How far back a report goes where nobody says.
+/// Time range that a report covers, back from now, unless the operator specifies one.
 pub const DEFAULT_REPORT_WINDOW: Duration = Duration::from_secs(2 * 3600);
-/// A piece of text is about so long at most, in bytes.
+/// Approximate maximum size of a text chunk.
 const CHUNK_BYTES: usize = 16 * 1024;
 
-/// A piece of a report.
+/// One message in the stream in which an agent sends its member's part of a report.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum ReportChunk {
-    /// More of this file.
+    /// Text to append to a file of the report.
     Text {
-        /// The file's name in the report.
+        /// Path relative to the member's directory in the report.
         file: String,
-        /// Its next lines.
         text: String,
     },
-    /// What could not be had.
-    Missing {
-        /// What.
-        file: String,
-        /// Why.
-        reason: String,
-    },
-    /// All was told.
+    /// A file that could not be collected, or was truncated.
+    Missing { file: String, reason: String },
+    /// Marks the stream as complete.
     End,
 }
 
-/// Nobody takes pieces any more, or time or size are used up.
+/// Error that ends a report collection early: the receiver is gone, or the time or size limit was reached.
 #[derive(Debug)]
 pub struct CollectionStopped;
 
-/// Takes pieces.
+/// Callback that receives report chunks, and returns an error to stop the collection.
 pub type ChunkSink<'a> = &'a mut dyn FnMut(ReportChunk) -> Result<(), CollectionStopped>;
 
-/// What a part is made of.
+/// Collects the local member's state files, logs, configuration and server status for an incident report.
 #[derive(Debug)]
 pub struct MemberReportCollector<'a> {
-    /// The member's configuration.
     pub config: &'a MemberConfig,
-    /// What was last observed, as JSON; the rest is looked at now.
+    /// The member's latest observation, as JSON. Everything else is read during the collection.
     pub observation: Option<serde_json::Value>,
-    /// Directories of rendered configuration besides the member's own.
+    /// Directories of rendered job configuration to include, in addition to the `mariadb` job's own.
     pub config_dirs: Vec<PathBuf>,
-    /// What is wanted.
     pub scope: ReportScope,
 }
 
 impl MemberReportCollector<'_> {
-    /// Tells everything, what matters most first. What may hang comes last.
+    /// Sends the member's part of the report to `sink`: the most important files first, and steps that can hang last.
     pub fn stream_to(&self, sink: ChunkSink) -> Result<(), CollectionStopped> {
         let mut emitter = ChunkEmitter {
             masker: self.build_masker(),
@@ -88,10 +80,10 @@ impl MemberReportCollector<'_> {
         let result = self.collect_all(&mut emitter);
         match result {
             Ok(()) => (emitter.sink)(ReportChunk::End),
-            // The reader learns that there was more, if it still listens.
+            // The size limit was reached. Report the truncation if the receiver is still there.
             Err(CollectionStopped) if emitter.remaining_bytes == 0 => {
-                let reason = ReportGap::MemberReportTruncated(self.scope.max_bytes).to_string();
-                (emitter.sink)(ReportChunk::Missing { file: "the rest".into(), reason })?;
+                let reason = format!("this member's report was truncated at {} bytes", self.scope.max_bytes);
+                (emitter.sink)(ReportChunk::Missing { file: "remaining files".into(), reason })?;
                 (emitter.sink)(ReportChunk::End)
             }
             Err(CollectionStopped) => Err(CollectionStopped),
@@ -103,7 +95,7 @@ impl MemberReportCollector<'_> {
         if let Some(observation) = &self.observation {
             emitter.emit_json("observation.json", observation.clone())?;
         }
-        for name in ["memory.json", "maintenance.json", "hold.json", "outcome.json"] {
+        for name in ["member-state.json", "maintenance.json", "fence.json", "outcome.json"] {
             emitter.emit_small_file(name, &state.join(name), true)?;
         }
         for name in ["grastate.dat", "gvwstate.dat"] {
@@ -135,7 +127,7 @@ impl MemberReportCollector<'_> {
         self.collect_sql_status(emitter)
     }
 
-    /// All secrets of this member that are known by heart: they are masked wherever they appear.
+    /// Builds a masker that knows this member's database user and agent passwords.
     fn build_masker(&self) -> SecretMasker {
         let seed = config::load::<SeedConfig>(&self.config.paths.seed_file);
         let users = seed.as_ref().map(|s| s.users.as_slice()).unwrap_or_default();
@@ -153,7 +145,7 @@ impl MemberReportCollector<'_> {
         let (status, variables, connections) = match queried {
             Ok(answers) => answers,
             Err(e) => {
-                return emitter.emit_missing("sql", &ReportGap::SqlUnavailable(&sql::to_readable_error(e)).to_string());
+                return emitter.emit_missing("sql", &format!("cannot query the server: {}", sql::to_readable_error(e)));
             }
         };
         let options = variables.iter().find(|(name, _)| name == "wsrep_provider_options").map(|(_, v)| v.clone());
@@ -165,7 +157,7 @@ impl MemberReportCollector<'_> {
     }
 }
 
-/// Hands pieces over, masked and counted.
+/// Masks report content, enforces the size limit, and passes the chunks to the sink.
 pub(super) struct ChunkEmitter<'a> {
     masker: SecretMasker,
     remaining_bytes: u64,
@@ -204,7 +196,8 @@ impl ChunkEmitter<'_> {
         if text.is_empty() { Ok(()) } else { self.emit_text(file, text) }
     }
 
-    /// Names and values of the server. A number, or a word that switches, is no secret, whatever its name.
+    /// Emits server variables as `name = value` lines. Numbers and keywords such as `ON` are never masked, whatever the
+    /// variable's name.
     fn emit_variables(&mut self, file: &str, pairs: Vec<(String, String)>) -> Result<(), CollectionStopped> {
         let plain = |value: &str| {
             value.parse::<f64>().is_ok()
@@ -213,7 +206,7 @@ impl ChunkEmitter<'_> {
         let mut text = String::new();
         for (name, value) in pairs {
             let line = format!("{name} = {value}");
-            // The provider's options are one long value.
+            // Split `wsrep_provider_options`, which is one long value, into one option per line.
             let line = if plain(&value) { line } else { self.masker.mask_line(&line).replace("; ", ";\n    ") };
             text.push_str(&line);
             text.push('\n');
@@ -221,7 +214,7 @@ impl ChunkEmitter<'_> {
         self.emit_text(file, text)
     }
 
-    /// A file of a few kilobytes as a whole.
+    /// Emits a small file, masked as JSON or as configuration. If `optional` is set, a missing file is not reported.
     fn emit_small_file(&mut self, name: &str, path: &Path, optional: bool) -> Result<(), CollectionStopped> {
         const MAX_FILE_BYTES: u64 = 256 * 1024;
         match vm_info::read_truncated(path, MAX_FILE_BYTES) {

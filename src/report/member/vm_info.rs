@@ -1,4 +1,4 @@
-//! Facts of the VM: processes, sockets, disks, kernel, versions, configuration.
+//! Collects facts about the VM for an incident report: processes, sockets, disks, kernel, versions and configuration.
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -36,7 +36,7 @@ fn collect_processes(emitter: &mut ChunkEmitter) -> Result<(), CollectionStopped
     emitter.emit_lines("processes.txt", std::iter::once(head).chain(lines))
 }
 
-/// TCP sockets as /proc shows them, addresses made readable.
+/// Lists the TCP sockets from `/proc/net`, with decoded states and addresses.
 fn list_tcp_sockets() -> Vec<String> {
     const TCP_STATES: [&str; 12] = [
         "?",
@@ -52,7 +52,7 @@ fn list_tcp_sockets() -> Vec<String> {
         "LISTEN",
         "CLOSING",
     ];
-    /// A server with many clients has many sockets.
+    /// Limit per address family, because a busy server can have very many sockets.
     const MAX_SOCKETS: usize = 2000;
     let mut lines = vec!["state        local                          remote".to_owned()];
     for file in ["/proc/net/tcp", "/proc/net/tcp6"] {
@@ -73,7 +73,7 @@ fn decode_endpoint(hex: &str) -> Option<String> {
     let words: Vec<u32> = (0..address.len() / 8)
         .filter_map(|at| u32::from_str_radix(address.get(at * 8..at * 8 + 8)?, 16).ok())
         .collect();
-    // Each word is in the machine's own order.
+    // The kernel prints each 32-bit word in native byte order.
     let bytes: Vec<u8> = words.iter().flat_map(|word| word.to_ne_bytes()).collect();
     if let Ok(ipv4) = <[u8; 4]>::try_from(bytes.as_slice()) {
         return Some(format!("{}:{port}", std::net::Ipv4Addr::from(ipv4)));
@@ -106,7 +106,8 @@ fn list_disk_usage(config: &MemberConfig) -> Vec<String> {
     lines
 }
 
-/// Names and sizes of what Galera left behind, and of the largest files; never a content.
+/// Lists the name, size and modification time of Galera, InnoDB, SST and core files in the data directory. Never reads
+/// their contents.
 fn collect_datadir_listing(emitter: &mut ChunkEmitter, dir: &Path) -> Result<(), CollectionStopped> {
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
@@ -142,17 +143,17 @@ fn collect_datadir_listing(emitter: &mut ChunkEmitter, dir: &Path) -> Result<(),
     emitter.emit_lines("data-directory.txt", lines.into_iter())
 }
 
-/// What the kernel says of memory and disks, as far as this user may read it.
+/// Collects load, memory and pressure statistics, and relevant kernel messages if this user may read them.
 fn collect_kernel_info(emitter: &mut ChunkEmitter) -> Result<(), CollectionStopped> {
     let mut lines = Vec::new();
     for (name, path) in [
         ("load", "/proc/loadavg"),
         ("up", "/proc/uptime"),
         ("memory", "/proc/meminfo"),
-        ("pressure of cpu", "/proc/pressure/cpu"),
-        ("pressure of io", "/proc/pressure/io"),
-        ("pressure of memory", "/proc/pressure/memory"),
-        ("killed for want of memory", "/proc/vmstat"),
+        ("cpu pressure", "/proc/pressure/cpu"),
+        ("io pressure", "/proc/pressure/io"),
+        ("memory pressure", "/proc/pressure/memory"),
+        ("OOM kills", "/proc/vmstat"),
     ] {
         let text = fs::read_to_string(path).unwrap_or_default();
         let kept = text.lines().filter(|l| path != "/proc/vmstat" || l.starts_with("oom_kill"));
@@ -199,7 +200,7 @@ fn read_kernel_messages() -> io::Result<Vec<String>> {
                     }
                 }
             }
-            // A record that was overwritten meanwhile.
+            // `EPIPE` means that the ring buffer overwrote a record before it was read.
             Err(e) if e.raw_os_error() == Some(nix::libc::EPIPE) => {}
             Err(e) if e.kind() == io::ErrorKind::WouldBlock => break,
             Err(e) => return Err(e),
@@ -226,7 +227,7 @@ pub(super) fn collect_versions(emitter: &mut ChunkEmitter, config: &MemberConfig
     emitter.emit_lines("versions.txt", lines.into_iter())
 }
 
-/// The rendered configuration in this directory, masked.
+/// Emits a job's rendered configuration files from `dir`, with secrets masked.
 pub(super) fn collect_config_files(emitter: &mut ChunkEmitter, dir: &Path) -> Result<(), CollectionStopped> {
     let job = dir.parent().and_then(Path::file_name).map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
     for (path, name) in list_files(dir) {
@@ -235,7 +236,7 @@ pub(super) fn collect_config_files(emitter: &mut ChunkEmitter, dir: &Path) -> Re
     Ok(())
 }
 
-/// The files of a directory and of those in it.
+/// Lists the files in `dir` and its direct subdirectories, each with its path relative to `dir`.
 fn list_files(dir: &Path) -> Vec<(PathBuf, String)> {
     let mut files = Vec::new();
     let names = |dir: &Path| {
@@ -255,7 +256,7 @@ fn list_files(dir: &Path) -> Vec<(PathBuf, String)> {
     files
 }
 
-/// A file as text, as far as it is not larger than that.
+/// Reads at most `max_bytes` of a file, replacing invalid UTF-8.
 pub(super) fn read_truncated(path: &Path, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
     File::open(path)?.take(max_bytes).read_to_end(&mut bytes)?;

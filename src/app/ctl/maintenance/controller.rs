@@ -1,4 +1,4 @@
-//! Switching maintenance on and off, on every member that can be told.
+//! Turns maintenance mode on and off by sending a maintenance record to every member's agent.
 
 use std::time::{Duration, Instant};
 
@@ -9,10 +9,10 @@ use host::agent_api::client::{AgentClient, describe_error, is_unreachable};
 use host::agent_api::routes::{self, AcceptedResponse, MaintenanceBody, MaintenanceOverrideBody};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
-use host::say;
+use host::print_line;
 use protocol::exit::ProgramExit;
 use protocol::maintenance::{
-    ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed, operations_in_progress,
+    ActionInitiator, COOLDOWN_POLLS, ClusterMaintenance, GatedAction, check_action_allowed, operations_in_progress,
 };
 use protocol::member_table;
 use protocol::text::wrap_indented;
@@ -24,17 +24,17 @@ use protocol::types::member::{Member, join_names};
 use protocol::types::observation::PeerStatus;
 
 use super::output::lists::{self, MemberAcknowledgement};
-use super::output::{MaintenanceChangeRefused, MaintenanceMessage};
+use super::output::{self, MaintenanceChangeRefused};
 use super::{print_refusal, print_usage_error};
 
-/// How long members that are not reached are told again.
+/// Time for which sending records to an unreachable member is retried.
 const BROADCAST_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause before that.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// Ends that are so close are the same: BOSH runs the errand on all instances at once.
+/// End times within this many seconds count as equal, because BOSH runs the errand on all instances at about the same
+/// time and each computes its own.
 const END_TIME_TOLERANCE_SECS: u64 = 60;
 
-/// What is to be switched on.
+/// An operator's request to turn maintenance mode on.
 pub(super) struct EnableMaintenanceRequest {
     pub(super) scope: MaintenanceScope,
     pub(super) owner: String,
@@ -44,7 +44,7 @@ pub(super) struct EnableMaintenanceRequest {
     pub(super) replace: bool,
 }
 
-/// Asks all members, and tells them.
+/// Reads and changes maintenance mode across the cluster through the members' agents.
 pub(super) struct MaintenanceController<'a> {
     config: &'a MemberConfig,
     client: AgentClient,
@@ -64,12 +64,12 @@ impl<'a> MaintenanceController<'a> {
         self.client.poll_members(&self.members())
     }
 
-    /// What is wrong with a member's name, if anything.
+    /// Returns a usage error if `scope` names a member that is not in the cluster.
     fn unknown_member_error(&self, scope: &MaintenanceScope) -> Option<String> {
         match scope {
             MaintenanceScope::Member(name) if self.config.cluster.member(name).is_none() => {
                 let names: Vec<&str> = self.config.cluster.members.iter().map(|m| m.name.as_str()).collect();
-                Some(format!("--member: there is no member {name:?}; there are {}", names.join(", ")))
+                Some(format!("--member: there is no member {name:?}; the members are {}", names.join(", ")))
             }
             _ => None,
         }
@@ -77,7 +77,7 @@ impl<'a> MaintenanceController<'a> {
 
     pub(super) fn print_status(&self) -> ProgramExit {
         let peers = self.poll_members();
-        say!("{}", lists::render_maintenance_status(&self.config.cluster, &peers));
+        print_line!("{}", lists::render_maintenance_status(&self.config.cluster, &peers));
         ProgramExit::Done
     }
 
@@ -98,23 +98,26 @@ impl<'a> MaintenanceController<'a> {
         if let Some(reason) = request.ownership_conflict(current, &maintenance).filter(|_| !request.replace) {
             return Ok(print_refusal(&reason));
         }
-        // What is on already leaves nothing half done by being on.
+        // Updating a maintenance that is already on interrupts no operation.
         let in_flight = if current.is_some() { Vec::new() } else { operations_in_progress(&peers, &request.scope) };
         if !in_flight.is_empty() && !request.force {
-            say!("{}", MaintenanceMessage::OperationsInProgress(&in_flight));
+            print_line!("Operations in progress:\n{}", lists::render_unfinished_operations(&in_flight));
             return Ok(print_refusal(&MaintenanceChangeRefused::OperationInProgress));
         }
-        let epoch = maintenance.records().next_revision(&request.scope);
+        let revision = maintenance.records().next_revision(&request.scope);
         let same = current.filter(|n| request.matches_record(n)).cloned();
-        let record = same.unwrap_or_else(|| request.to_record(current, epoch, now, &in_flight));
+        let record = same.unwrap_or_else(|| request.to_record(current, revision, now, &in_flight));
         let acks = self.broadcast_records(
             &peers,
             &maintenance.records().clone().with_record(record.clone()),
             request.replace,
         )?;
-        say!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
+        print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
         if !in_flight.is_empty() {
-            say!("{}", MaintenanceMessage::OperationsLeftUnfinished(&in_flight));
+            print_line!(
+                "You must finish these manually; status lists them until the member is healthy:\n{}",
+                lists::render_unfinished_operations(&in_flight)
+            );
         }
         Ok(exit_code_for_acks(&acks))
     }
@@ -131,19 +134,23 @@ impl<'a> MaintenanceController<'a> {
         let current = maintenance.records().for_scope(&scope);
         let discard_unreadable = scope == MaintenanceScope::Cluster && !maintenance.read_errors().is_empty();
         if !current.is_some_and(MaintenanceRecord::is_on) && !discard_unreadable {
-            // Members that were away may not have heard of it.
+            // Resend the records anyway: members that were down may have missed the end of the maintenance.
             let acks = self.broadcast_records(&peers, maintenance.records(), false)?;
             let other = maintenance.records().iter().find(|n| n.is_on());
-            say!(
+            print_line!(
                 "{}\n{}",
-                wrap_indented("", &MaintenanceMessage::NotEnabled(&scope, current, other).to_string()),
+                wrap_indented("", &output::not_enabled_message(&scope, current, other)),
                 lists::render_acknowledgements(&acks)
             );
             return Ok(exit_code_for_acks(&acks));
         }
         let diagnosis = diagnose(&self.config.cluster, &peers);
         let planned = predict_deferred_actions(&self.config.cluster, self.config.auto_recovery, &peers, &scope);
-        say!("{}\n{diagnosis}\n{}", member_table::render_member_table(&peers), lists::render_planned_actions(&planned));
+        print_line!(
+            "{}\n{diagnosis}\n{}",
+            member_table::render_member_table(&peers),
+            lists::render_planned_actions(&planned)
+        );
         if let (Err(reason), false) = (check_maintenance_exit(&scope, &diagnosis, &planned), force) {
             return Ok(print_refusal(&MaintenanceChangeRefused::NotReady(&reason)));
         }
@@ -166,8 +173,8 @@ impl<'a> MaintenanceController<'a> {
             &maintenance.records().clone().with_record(record.clone()),
             discard_unreadable,
         )?;
-        say!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
-        say!("{}", MaintenanceMessage::RecoveryResumes);
+        print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
+        print_line!("Automatic recovery resumes after {COOLDOWN_POLLS} more checks on each member.");
         Ok(exit_code_for_acks(&acks))
     }
 
@@ -175,16 +182,16 @@ impl<'a> MaintenanceController<'a> {
         if let Some(reason) = self.unknown_member_error(&MaintenanceScope::Member(name.to_owned())) {
             return Ok(print_usage_error(&reason));
         }
-        let member = self.config.cluster.member(name).context("the member is expected")?;
+        let member = self.config.cluster.member(name).context("look up the member")?;
         let peers = self.poll_members();
         let observations = peers.iter().filter_map(PeerStatus::observation);
         if observations.clone().any(|observation| {
             observation.member.name == name && observation.process.as_ref().is_some_and(|p| !p.is_offline_run)
         }) {
-            say!("{}", MaintenanceMessage::AlreadyRunning(name));
+            print_line!("{name} is already running; no override is needed.");
             return Ok(ProgramExit::Done);
         }
-        // A permit that nobody needs would be used in the next maintenance.
+        // Do not grant an unnecessary override: it could be consumed during the next maintenance.
         if peers.iter().all(|v| v.observation().is_some())
             && check_action_allowed(
                 GatedAction::Start,
@@ -194,7 +201,10 @@ impl<'a> MaintenanceController<'a> {
             )
             .is_ok()
         {
-            say!("{}", wrap_indented("", &MaintenanceMessage::OverrideNotNeeded(name).to_string()));
+            let message = format!(
+                "Maintenance is not on, so it is not keeping {name} from starting. See galera-start.log there."
+            );
+            print_line!("{}", wrap_indented("", &message));
             return Ok(ProgramExit::Done);
         }
         let body = MaintenanceOverrideBody {
@@ -203,11 +213,12 @@ impl<'a> MaintenanceController<'a> {
             lease_secs: MAX_FENCE_SECS,
         };
         let reply = self.client.send_command(member, routes::MAINTENANCE_OVERRIDE, &body)?;
-        say!("{}", wrap_indented("", &MaintenanceMessage::OverrideGranted(&reply).to_string()));
+        let message = format!("{reply}. Follow its progress in galera-start.log or with `galera-ctl status`.");
+        print_line!("{}", wrap_indented("", &message));
         Ok(ProgramExit::Done)
     }
 
-    /// Tells all members, all at once; those that are not reached again and again, for a while.
+    /// Sends `records` to all members in parallel, retrying unreachable ones for up to `BROADCAST_TIMEOUT`.
     fn broadcast_records(
         &self,
         peers: &[PeerStatus],
@@ -218,11 +229,12 @@ impl<'a> MaintenanceController<'a> {
             peers.iter().filter(|v| v.observation().is_none()).map(|v| v.member.name.as_str()).collect();
         if !unreachable.is_empty() {
             let timeout_secs = BROADCAST_TIMEOUT.as_secs();
-            let waiting = MaintenanceMessage::RetryingUnreachable(&join_names(unreachable), timeout_secs).to_string();
+            let waiting =
+                format!("not reachable: {}; retrying for up to {timeout_secs} s ...", join_names(unreachable));
             eprintln!("{}", wrap_indented("", &waiting));
         }
         let started_at = Instant::now();
-        // Of an instance that is gone a notice may be left, which no agent takes.
+        // Drop leftover records of deleted instances, which the agents would reject.
         let records = records.clone().retain_members(|name| self.config.cluster.member(name).is_some());
         let body = MaintenanceBody { records, replace_unreadable };
         let send = |member: &Member| self.client.post::<_, AcceptedResponse>(member, routes::MAINTENANCE, &body);
@@ -246,12 +258,12 @@ impl<'a> MaintenanceController<'a> {
                     })
                 })
                 .collect();
-            handles.into_iter().map(|a| a.join().ok().context("tell a member")).collect()
+            handles.into_iter().map(|a| a.join().ok().context("send the records to a member")).collect()
         })
     }
 }
 
-/// Where nobody is seen, nothing is known of what is on, and nobody can be told.
+/// Returns a refusal if no agent is reachable, since maintenance mode can then be neither read nor changed.
 fn all_unreachable_error(peers: &[PeerStatus]) -> Option<String> {
     let unreachable: Vec<String> =
         peers.iter().filter_map(|v| Some(format!("{}: {}", v.member.name, v.unreachable_reason()?))).collect();
@@ -263,7 +275,7 @@ fn exit_code_for_acks(acks: &[MemberAcknowledgement]) -> ProgramExit {
 }
 
 impl EnableMaintenanceRequest {
-    /// Why it is not for this owner to switch on, if so.
+    /// Returns a refusal if another owner has turned maintenance mode on, or a member's records are unreadable.
     fn ownership_conflict(
         &self,
         current: Option<&MaintenanceRecord>,
@@ -276,7 +288,7 @@ impl EnableMaintenanceRequest {
         })
     }
 
-    /// The notice, in place of one that is on, if any. The same owner's goes on from when it began.
+    /// Builds the record that replaces `current`. Keeps the start time if the owner is unchanged.
     fn to_record(
         &self,
         current: Option<&MaintenanceRecord>,
@@ -298,7 +310,7 @@ impl EnableMaintenanceRequest {
         MaintenanceRecord { revision, setting: state, scope: self.scope.clone(), unfinished }
     }
 
-    /// Whether this notice says it already.
+    /// Returns whether `current` already has this request's owner, reason and (approximate) end time.
     fn matches_record(&self, current: &MaintenanceRecord) -> bool {
         matches!(&current.setting, MaintenanceSetting::On { owner, reason, until, .. }
             if *owner == self.owner && *reason == self.reason && until.abs_diff(self.until_unix_secs) <= END_TIME_TOLERANCE_SECS)

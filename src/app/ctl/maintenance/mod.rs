@@ -1,9 +1,8 @@
-//! `galera-ctl maintenance`, which the errand `maintenance` runs too: switches it on and off on all members, and
-//! tells how it is. It asks and tells the agents; what is allowed meanwhile is answered in
-//! [`crate::cluster::maintenance`].
+//! `galera-ctl maintenance`, also run by the `maintenance` errand: turns maintenance mode on or off on all members, and
+//! shows its status. [`protocol::maintenance`] decides which actions are allowed while it is on.
 //!
-//! BOSH runs an errand on all instances at once. Whoever comes second finds the notice of the first, and sends
-//! the same again: two at the same moment write the same word.
+//! BOSH runs an errand on all instances at once, so the commands are idempotent: a later run finds the first run's
+//! record and resends it, and simultaneous runs write equivalent records.
 
 mod controller;
 pub mod output;
@@ -17,7 +16,7 @@ use galera::timestamp::Timestamp;
 use host::cli::{self, print_error};
 use host::clock::unix_time_secs;
 use host::config::{self, Config, MemberConfig};
-use host::say;
+use host::print_line;
 use protocol::exit::ProgramExit;
 use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
@@ -25,16 +24,16 @@ use serde::Deserialize;
 
 use self::controller::{EnableMaintenanceRequest, MaintenanceController};
 
-/// Where no end is given.
+/// Duration of a maintenance if neither `--for` nor `--until` is given.
 const DEFAULT_DURATION: Duration = Duration::from_secs(2 * 3600);
 
-/// Switch maintenance on or off, and tell how it is.
+/// Turn maintenance mode on or off, or show its status.
 ///
-/// In maintenance nothing is begun by itself: no start or restart of mariadbd, no recovery, no bootstrap. What runs
-/// goes on, and BOSH's own stop and drain work.
+/// In maintenance mode, mariadbd is never started, restarted, recovered or bootstrapped automatically. Running servers
+/// keep running, and BOSH stop and drain still work.
 #[derive(Args)]
 pub struct MaintenanceArgs {
-    /// What to do where no command is given: the errand's maintenance.yml
+    /// The maintenance errand's maintenance.yml, which selects the action if no subcommand is given
     #[arg(long, value_name = "FILE")]
     properties: Option<PathBuf>,
     #[command(subcommand)]
@@ -43,68 +42,68 @@ pub struct MaintenanceArgs {
 
 #[derive(Subcommand)]
 enum MaintenanceSubcommand {
-    /// Switch it on; again by the same owner changes the reason or the end
+    /// Turn maintenance mode on; the same owner can repeat this to change the reason or end time
     On(MaintenanceOnArgs),
-    /// Switch it off, after a look at what would happen by itself then
+    /// Turn maintenance mode off, after checking which automatic actions would follow
     Off(MaintenanceOffArgs),
-    /// Who is in maintenance, why, until when, and what is left undone
+    /// Show what is in maintenance mode, why, until when, and any unfinished operations
     Status,
-    /// Let one member start once, although maintenance is on
+    /// Allow one member to start once while maintenance mode is on
     Start(MaintenanceStartArgs),
 }
 
 #[derive(Args)]
 struct MaintenanceOnArgs {
-    /// Only this member; otherwise the whole cluster
+    /// Turn maintenance mode on for this member only, instead of the whole cluster
     #[arg(long, value_name = "INSTANCE")]
     member: Option<String>,
-    /// Why, for whoever meets it
+    /// Reason for the maintenance, shown to other operators in status output
     #[arg(long)]
     reason: String,
-    /// Who works on it; the user that runs this, if not given
+    /// Person responsible for the maintenance; defaults to the current user
     #[arg(long)]
     owner: Option<String>,
-    /// For how long, such as 30m or 2h; 2h if not given
+    /// Expected duration of the maintenance, such as 30m or 2h; defaults to 2h
     #[arg(long = "for", value_name = "DURATION", value_parser = cli::parse_duration)]
     duration: Option<Duration>,
-    /// Until when, in UTC: 2026-11-21T08:30 or 2026-11-21T08:30:15Z
-    #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp, conflicts_with = "host::config::deserialize_duration")]
+    /// Expected end of the maintenance, in UTC: 2026-11-21T08:30 or 2026-11-21T08:30:15Z
+    #[arg(long, value_name = "TIME", value_parser = cli::parse_timestamp, conflicts_with = "duration")]
     until: Option<Timestamp>,
-    /// Also in the middle of something, which is then left undone
+    /// Turn maintenance mode on even if that leaves a running operation unfinished
     #[arg(long)]
     force: bool,
-    /// In place of another owner's
+    /// Replace another owner's maintenance, or unreadable maintenance records
     #[arg(long)]
     replace: bool,
 }
 
 #[derive(Args)]
 struct MaintenanceOffArgs {
-    /// Only this member; otherwise the whole cluster
+    /// End the maintenance of this member, instead of the cluster-wide one
     #[arg(long, value_name = "INSTANCE")]
     member: Option<String>,
-    /// Who ends it; the user that runs this, if not given
+    /// Person ending the maintenance; defaults to the current user
     #[arg(long)]
     owner: Option<String>,
-    /// Also where not all is well, or something would happen by itself
+    /// End maintenance mode even if the cluster is unhealthy or an automatic start or recovery would follow
     #[arg(long)]
     force: bool,
 }
 
 #[derive(Args)]
 struct MaintenanceStartArgs {
-    /// The member; the one of this VM if not given
+    /// Member that may start; defaults to the member on this VM
     #[arg(long, value_name = "INSTANCE")]
     member: Option<String>,
-    /// Why, for the journal
+    /// Reason for allowing the start, recorded in the journal
     #[arg(long, default_value = "no reason given")]
     reason: String,
-    /// Who lets it; the user that runs this, if not given
+    /// Person allowing the start; defaults to the current user
     #[arg(long)]
     owner: Option<String>,
 }
 
-/// `maintenance.yml`: what the errand does where nobody passes arguments, which BOSH never does.
+/// The contents of `maintenance.yml`, which replaces command-line arguments because BOSH passes none to an errand.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct MaintenanceErrandConfig {
@@ -134,7 +133,7 @@ impl Config for MaintenanceErrandConfig {
             return Some(format!("for: expected a duration such as 30m or 2h, found {:?}: {e}", self.duration));
         }
         (self.mode == MaintenanceErrandMode::On && self.reason.is_none())
-            .then(|| "reason: expected one, for mode on".into())
+            .then(|| "reason: required if mode is on".into())
     }
 }
 
@@ -160,7 +159,6 @@ impl MaintenanceErrandConfig {
 }
 
 impl MaintenanceArgs {
-    /// Does what was asked.
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let command = match (self.command, self.properties) {
             (Some(command), _) => command,
@@ -198,7 +196,7 @@ impl MaintenanceArgs {
     }
 }
 
-/// Who asks: as given, or the user that a person is on this VM.
+/// Returns `owner` if given, or else the operator's login name (the invoking user under sudo).
 fn owner_or_current_user(owner: Option<String>) -> String {
     let user =
         || ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok().filter(|v| !v.is_empty()));
@@ -206,7 +204,7 @@ fn owner_or_current_user(owner: Option<String>) -> String {
 }
 
 fn print_refusal(reason: &impl std::fmt::Display) -> ProgramExit {
-    say!("{}", format::refusal_message(reason));
+    print_line!("{}", format::refusal_message(reason));
     ProgramExit::Refused
 }
 

@@ -1,4 +1,4 @@
-//! What an operator may choose for a member that keeps its data.
+//! The screen on which `galera-ctl rejoin` lists the operator's options for a member that refuses to join.
 
 use std::fmt;
 use std::path::Path;
@@ -6,21 +6,18 @@ use std::path::Path;
 use protocol::shell_commands::REJOIN_COMMAND;
 use protocol::types::member::ClusterTopology;
 
-/// The choices, each with its commands.
+/// Displays the operator's options for a member that refuses to join, each with its commands.
 pub struct RejoinChoices<'a> {
-    /// All members.
     pub cluster: &'a ClusterTopology,
-    /// This member.
     pub local_member: &'a str,
-    /// The name of its data.
+    /// Identifies the member's data in `--abandon-data`; normally its position.
     pub data_id: &'a str,
-    /// Whether an errand asked, which takes properties and no arguments.
+    /// Whether the command runs as a BOSH errand, which takes manifest properties instead of arguments.
     pub from_errand: bool,
-    /// Whether the others voted it out.
+    /// Whether Galera's inconsistency voting evicted this member.
     pub inconsistent: bool,
-    /// Whether it carried out what they failed at.
+    /// Whether this member lost the vote over a write set that succeeded here and failed on the other members.
     pub applied_failed_writeset: bool,
-    /// How its data is read afterwards.
     pub salvage: SalvageInstructions<'a>,
 }
 
@@ -30,59 +27,60 @@ impl fmt::Display for RejoinChoices<'_> {
         let others = || cluster.members.iter().filter(|m| m.name != *local_name).map(|m| m.name.as_str());
         let accept: String = others().map(|name| format!(" --accept-missing {name}")).collect();
         let stop: Vec<String> = others().map(|name| format!("bosh stop --skip-drain {name}")).collect();
-        writeln!(f, "An operator chooses; nothing is done automatically:")?;
-        writeln!(f, "1. Give it up, and keep it aside. The member gets a copy of the cluster's data:")?;
+        writeln!(f, "An operator must choose; nothing is done automatically:")?;
+        writeln!(f, "1. Abandon and quarantine this member's data. The member rejoins by SST:")?;
         if self.from_errand {
             writeln!(
                 f,
-                "     rejoin.instance: {local_name}\n     rejoin.abandon_position: {data_id}\n     (properties; then deploy, and \
-                 run this errand again)"
+                "     rejoin.instance: {local_name}\n     rejoin.abandon_data: {data_id}\n     \
+                 (set these properties, deploy, and run this errand again)"
             )?;
             writeln!(f, "   or on that VM:")?;
         }
         writeln!(f, "     {REJOIN_COMMAND} \\\n       --abandon-data={data_id}")?;
-        writeln!(f, "2. Salvage what only it has: first 1, then read the copy that was kept, and")?;
-        writeln!(f, "   write what is missed, on the VM of this member as root:")?;
+        writeln!(f, "2. Salvage the data that only this member has: do 1, dump the quarantined")?;
+        writeln!(f, "   copy, and reapply the missing changes. To dump it, run as root on its VM:")?;
         writeln!(f, "{salvage}")?;
         if self.inconsistent {
-            writeln!(f, "Compare before you give it up: the vote counts members, and tells not who is")?;
-            writeln!(f, "right. One that was outvoted may be the only one that has a table, or a row;")?;
-            writeln!(f, "then what it has is written into the others by 2. Neither the members nor the")?;
-            write!(f, "errand bootstrap from it.")?;
+            writeln!(f, "Compare the data before abandoning it: the vote shows the majority, not who")?;
+            writeln!(f, "is right. An outvoted member may have the only copy of a table or row; if so,")?;
+            writeln!(f, "use 2 to write it back to the cluster. Neither the members nor the errand")?;
+            write!(f, "will bootstrap from this member.")?;
             if self.applied_failed_writeset {
-                writeln!(f, "\nIts log says that it carried out what the others failed at: look what they")?;
-                writeln!(f, "failed with (\"initiates vote\" in mariadb.err.log). Where their disks were full,")?;
-                write!(f, "say, it has what clients were told is committed, and they do not.")?;
+                writeln!(f, "\nThis member applied a write set that failed on the others. Check their error")?;
+                writeln!(f, "(\"initiates vote\" in mariadb.err.log). If, for example, their disks were")?;
+                write!(f, "full, only this member has a commit that was acknowledged to a client.")?;
             }
             return Ok(());
         }
-        writeln!(f, "3. Go on from this member, and give up what the others committed since; it is")?;
-        writeln!(f, "   kept on them:")?;
+        writeln!(f, "3. Bootstrap from this member, abandoning what the others have committed since")?;
+        writeln!(f, "   (that data stays on their disks):")?;
         writeln!(f, "     {}", stop.join("\n     "))?;
         writeln!(f, "     /var/vcap/jobs/bootstrap/bin/run --node {local_name}{accept}")?;
-        write!(f, "     then start the others, and 1 on each of them")
+        write!(f, "     then start the others, and do 1 on each of them")
     }
 }
 
-/// The commands that dump data which was set aside.
+/// Displays the shell commands that dump a quarantined data directory with a temporary `mariadbd`.
 ///
-/// The server is waited for as long as it lives, and ended: two on one directory would break it. Its socket is in a
-/// folder of its own, and what talks to it is its own user: what anybody else put there is not taken for it. The server
-/// is that user from the beginning: before it gives root up, it opens a file in the data directory, through a link. The
-/// dump has hashes of passwords.
+/// The commands are written to be safe when run as root:
+/// - They wait for the server while it is alive and stop it afterwards, since two servers would corrupt the directory.
+/// - The socket is in a private directory and the client runs as the MariaDB user, so a socket planted by another user
+///   is never trusted.
+/// - The server starts as that user. Started as root, it would open a file in the data directory, following symlinks,
+///   before dropping privileges.
+/// - `umask 077` protects the dump, which contains password hashes.
 pub struct SalvageInstructions<'a> {
-    /// `mariadbd`.
     pub mariadbd_path: &'a Path,
-    /// Its user.
+    /// Unix user that `mariadbd` runs as.
     pub user: &'a str,
-    /// The folder of the data.
     pub quarantine_dir: &'a str,
 }
 
 impl SalvageInstructions<'_> {
-    /// The same for a member that has joined since.
+    /// Renders the dump commands with a heading, for a member that has already rejoined.
     pub fn render_after_rejoin(&self) -> String {
-        format!("What was set aside is read without Galera, as root:\n{self}")
+        format!("To dump the quarantined data without Galera, run as root:\n{self}")
     }
 }
 

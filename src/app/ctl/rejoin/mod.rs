@@ -1,4 +1,5 @@
-//! `rejoin`: what giving this member's data up would lose, the other choices, and the decision (Q11).
+//! `galera-ctl rejoin`: shows what abandoning this member's data would lose and lists the alternatives. Given an
+//! operator's explicit decision, abandons the data so that the member rejoins by SST.
 
 mod choices;
 pub mod output;
@@ -17,71 +18,72 @@ use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::datadir::DataDir;
 use host::mariadbd::last_run_markers;
 use host::observe::{self, free_disk_bytes};
-use host::{backup_status, say};
-use node::operation_error::OperationError;
+use host::{backup_status, print_line};
 use protocol::exit::ProgramExit;
 use protocol::format;
 use protocol::rules::join::{DataLoss, check_abandon, check_join};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::text::wrap_indented;
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 use serde::Deserialize;
 
 use self::choices::{RejoinChoices, SalvageInstructions};
-use self::output::{RejoinMessage, RejoinRefused};
+use self::output::RejoinRefused;
 
-/// Pause between two questions whether `mariadbd` has ended.
+/// Interval between abandon requests while the supervisor is still stopping `mariadbd`.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
-/// The decision of a person, or none.
+/// Options of `galera-ctl rejoin`.
 #[derive(Debug, Clone, Args)]
 pub struct RejoinArgs {
-    /// The decision: this member's data is moved aside, and whatever only it has is not in the cluster. With a
-    /// position, only where that is what it has
+    /// Quarantine this member's data and rejoin by SST; commits that only this member has will not be in the cluster.
+    /// If POSITION is given, refuse unless the member is at that position
     #[arg(long, value_name = "POSITION", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     abandon_data: Option<String>,
-    /// Delete the data instead of keeping it aside, where there is no room for both
+    /// Delete the data instead of quarantining it, if the disk has no room for two copies
     #[arg(long, requires = "abandon_data")]
     delete: bool,
-    /// Where no decision is given: a file that names one instance, and the position given up
+    /// The rejoin errand's decision.yml, which names the instance and position to abandon; ignored with --abandon-data
     #[arg(long, value_name = "FILE")]
     decision: Option<PathBuf>,
 }
 
-/// `decision.yml` of job `rejoin`. An errand takes no arguments, and its properties stay in the manifest; so the
-/// decision names the instance and the position that is given up, and means nothing once that is gone.
+/// The contents of the `rejoin` errand's `decision.yml`.
+///
+/// Errands take no arguments, and their properties stay in the manifest. The decision therefore names both the instance
+/// and the position to abandon, so that it has no effect once that data is gone.
 #[derive(Debug, Clone, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct RejoinErrandConfig {
     #[serde(default)]
     instance: Option<String>,
     #[serde(default)]
-    abandon_position: Option<String>,
+    abandon_data: Option<String>,
     delete: bool,
 }
 
 impl Config for RejoinErrandConfig {
     fn validation_error(&self) -> Option<String> {
-        (self.abandon_position.is_some() && self.instance.is_none())
-            .then(|| "abandon_position: whose? instance is not given".into())
+        (self.abandon_data.is_some() && self.instance.is_none())
+            .then(|| "abandon_data: instance must also be set".into())
     }
 }
 
-/// What is to be done here.
+/// The action that `galera-ctl rejoin` takes on this member.
 #[derive(Debug, PartialEq, Eq)]
 enum RejoinAction {
-    /// Nothing: tell.
+    /// Only print the operator's options.
     ShowChoices,
-    /// It is given up.
     Abandon {
-        /// Without keeping it.
+        /// Delete the data instead of quarantining it.
         delete: bool,
     },
 }
 
 impl RejoinArgs {
-    /// Says what is at stake; with the decision, carries it out.
+    /// Prints what abandoning the data would lose, and abandons it if the operator has decided to.
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         let observation = observe::observe_local_member(config)?;
         let data_id = local_data_id(&observation);
@@ -104,9 +106,9 @@ impl RejoinArgs {
         };
         let from_errand = self.decision.is_some() && self.abandon_data.is_none();
         if observation.wsrep.as_ref().is_some_and(|w| w.is_primary()) {
-            say!("{}", RejoinMessage::AlreadyInPrimary(&config.instance));
+            print_line!("{} is in the primary component; there is nothing to rejoin.", config.instance);
             if let Some(quarantine_dir) = observation.quarantined_dirs.last() {
-                say!("{}", salvage_instructions(config, quarantine_dir).render_after_rejoin());
+                print_line!("{}", salvage_instructions(config, quarantine_dir).render_after_rejoin());
             }
             return Ok(ProgramExit::Done);
         }
@@ -114,28 +116,32 @@ impl RejoinArgs {
         let primaries = find_primary_components(others.iter().filter_map(|v| v.observation()));
         let loss = match check_abandon(&observation, &primaries) {
             Ok(loss) => loss,
-            // An errand runs everywhere; where nothing was asked for, this is no failure.
+            // The errand runs on every instance, so this is not a failure unless the decision names this one.
             Err(reason) if from_errand && action == RejoinAction::ShowChoices => {
-                print_wrapped(&RejoinMessage::CannotJoinNow(&config.instance, &reason));
+                print_wrapped(&format!("{} cannot rejoin now: {reason}.", config.instance));
                 return Ok(ProgramExit::Done);
             }
             Err(reason) => return Ok(print_refusal(&reason)),
         };
-        print_wrapped(&RejoinMessage::CurrentPosition(&config.instance, &observation.position_status));
+        print_wrapped(&format!("Position of {}: {}.", config.instance, observation.position_status));
         if loss == DataLoss::NoData {
-            say!("{}", RejoinMessage::NoData);
+            print_line!("This member has no data and will join automatically.");
             return Ok(ProgramExit::Done);
         }
-        print_wrapped(&RejoinMessage::DataLoss(&loss));
+        print_wrapped(&format!("At stake: {loss}."));
         if action == RejoinAction::ShowChoices && can_join_automatically(&observation, &primaries) {
-            print_wrapped(if observation.crashes.is_crash_loop() {
-                &RejoinMessage::CrashLoop
+            print_wrapped(&if observation.crashes.is_crash_loop() {
+                format!(
+                    "mariadbd crashes at every start. If its data is the cause, replace the data by SST: \
+                     `{ABANDON_DATA_COMMAND}`"
+                )
             } else {
-                &RejoinMessage::JoinsAutomatically
+                "This member will join automatically; no data needs to be abandoned.".to_owned()
             });
             return Ok(ProgramExit::Done);
         }
-        // The store may be a disk of this VM, of which only an agent's observation tells.
+        // The backup repository may be on this VM's disk. Only the agent's observation includes the backup status, so
+        // add it here.
         let host = HostStatus {
             backup_status: backup_status::read_backup_status(&config.paths.run_dir),
             ..HostStatus::default()
@@ -160,12 +166,13 @@ impl RejoinArgs {
     }
 }
 
-/// Where nothing is known of the data that a person may give up.
+/// The data ID of a member for which neither a position nor a last primary view is known.
 const UNKNOWN_DATA_ID: &str = "unknown";
 
-/// The name of the data that a person may give up: where it stands. Where that is not known, the last primary view that
-/// it was in, by this member's UUID there: it is another one as soon as the member has been in the cluster again, so
-/// that a decision that stays in the manifest is never taken for one about later data.
+/// Returns the ID by which an operator names the data to abandon: the member's position.
+///
+/// If the position is unknown, the ID uses the member's gcomm UUID in its last primary view. That UUID changes when the
+/// member rejoins, so a decision left in the manifest never matches later data.
 fn local_data_id(observation: &Observation) -> String {
     match (observation.position_status.position(), observation.last_primary_view()) {
         (Some(position), _) => position.to_string(),
@@ -174,7 +181,7 @@ fn local_data_id(observation: &Observation) -> String {
     }
 }
 
-/// Whether the others found that its data differs. Who of them is right is not known.
+/// Returns whether this member lost an inconsistency vote. The vote does not show which side has the correct data.
 fn is_inconsistent(observation: &Observation) -> bool {
     matches!(&observation.position_status, PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, .. })
         || observation.is_inconsistent()
@@ -184,7 +191,8 @@ fn can_join_automatically(observation: &Observation, primaries: &PrimaryComponen
     matches!(primaries, PrimaryComponents::One(primary) if check_join(&observation.position_status, &observation.member_state, primary).is_ok())
 }
 
-/// What the decision of an errand means on this instance.
+/// Returns the action that the errand's decision implies for this instance. Fails if the decision names this instance
+/// but a different position.
 fn action_from_errand_config(
     decision: &RejoinErrandConfig,
     name: &str,
@@ -192,21 +200,21 @@ fn action_from_errand_config(
     data_id: &str,
 ) -> Result<RejoinAction, String> {
     let is_this_instance = decision.instance.as_ref().is_some_and(|given| given == name || given == id);
-    match &decision.abandon_position {
+    match &decision.abandon_data {
         Some(given) if is_this_instance && given == data_id => Ok(RejoinAction::Abandon { delete: decision.delete }),
         Some(given) if is_this_instance => Err(RejoinRefused::StaleDecision(name, data_id, given).to_string()),
         Some(_) | None => Ok(RejoinAction::ShowChoices),
     }
 }
 
-/// Whether there is room for the copy of the cluster's data beside what is kept; told too.
+/// Prints the data size and the free space. Returns whether an SST fits next to the quarantined data.
 fn report_and_check_disk_space(config: &MemberConfig) -> Result<bool> {
     let (size, free) = (
         DataDir::new(&config.mariadb.data_dir).size_bytes()?,
         free_disk_bytes(&config.paths.state_dir).unwrap_or_default(),
     );
-    say!("{}", RejoinMessage::DiskSpace(size, free));
-    // A copy of the cluster's data is about as large as this one.
+    print_line!("This member's data takes {} MiB; {} MiB are free for the SST.", size >> 20, free >> 20);
+    // Assume that the SST is about as large as the local data, plus 10%.
     Ok(free > size + size / 10)
 }
 
@@ -216,7 +224,7 @@ fn print_choices(config: &MemberConfig, from_errand: bool, data_id: &str, observ
     let applied_failed_writeset =
         inconsistent && last_run_markers(config).iter().any(LogMarker::lost_vote_after_success);
     let (cluster, local_name) = (&config.cluster, config.instance.as_str());
-    say!(
+    print_line!(
         "{}",
         RejoinChoices {
             cluster,
@@ -240,12 +248,12 @@ fn abandon_data(config: &MemberConfig, observation: &Observation, quarantine: bo
     loop {
         match send_request(&config.paths.run_dir, &ControlRequest::AbandonData { expected_position, quarantine })? {
             ControlReply::Done { message } => {
-                print_wrapped(&RejoinMessage::DataAbandoned(&message));
+                print_wrapped(&format!("Abandoned: {message}. The member is joining now; see galera-start.log."));
                 return Ok(ProgramExit::Done);
             }
-            // While it ran, nothing told where its data goes to; what is given up is still all of it.
             ControlReply::Refused { reason } => {
-                // While it ran, less was known of where its data goes to; what is given up is all of it still.
+                // Stopping mariadbd can reveal a more precise position. The operator abandoned all of the data, so
+                // retry with the new position.
                 let found = if stop_announced {
                     observe::observe_local_member(config)?.position_status.upper_bound()
                 } else {
@@ -257,26 +265,26 @@ fn abandon_data(config: &MemberConfig, observation: &Observation, quarantine: bo
                 expected_position = found;
             }
             ControlReply::InProgress { message } if Instant::now() >= deadline => {
-                bail!("{}", OperationError::ServerStopTimedOut(&message))
+                bail!("timed out waiting for mariadbd to stop: {message}")
             }
             ControlReply::InProgress { .. } => {
                 if !stop_announced {
-                    print_wrapped(&RejoinMessage::StoppingServer);
+                    print_wrapped(&"Stopping mariadbd first; it is not part of the cluster.");
                     stop_announced = true;
                 }
                 std::thread::sleep(POLL_INTERVAL);
             }
-            other => bail!("{}", OperationError::UnexpectedReply(&other)),
+            other => bail!("unexpected reply from galera-start: {other:?}"),
         }
     }
 }
 
 fn print_wrapped(message: &impl ToString) {
-    say!("{}", wrap_indented("", &message.to_string()));
+    print_line!("{}", wrap_indented("", &message.to_string()));
 }
 
 fn print_refusal(reason: &impl Display) -> ProgramExit {
-    say!("{}", format::refusal_message(reason));
+    print_line!("{}", format::refusal_message(reason));
     ProgramExit::Refused
 }
 
@@ -291,16 +299,16 @@ mod tests {
     fn errand_decision_applies_only_to_the_named_instance_and_position() {
         let decision = |instance: Option<&str>, position: Option<&str>| RejoinErrandConfig {
             instance: instance.map(str::to_owned),
-            abandon_position: position.map(str::to_owned),
+            abandon_data: position.map(str::to_owned),
             delete: false,
         };
         let abandoned = Some(RejoinAction::Abandon { delete: false });
         let rows = [
-            (decision(None, None), Some(RejoinAction::ShowChoices), "nothing was decided"),
-            (decision(Some("mysql/2"), None), Some(RejoinAction::ShowChoices), "named, and not decided"),
-            (decision(Some("mysql/1"), Some("u:9")), Some(RejoinAction::ShowChoices), "another one is named"),
-            (decision(Some("mysql/2"), Some("u:9")), abandoned, "this one, and what it has"),
-            (decision(Some("id-2"), Some("u:8")), None, "it has something else by now: never again without a look"),
+            (decision(None, None), Some(RejoinAction::ShowChoices), "no decision"),
+            (decision(Some("mysql/2"), None), Some(RejoinAction::ShowChoices), "instance without a position"),
+            (decision(Some("mysql/1"), Some("u:9")), Some(RejoinAction::ShowChoices), "decision for another instance"),
+            (decision(Some("mysql/2"), Some("u:9")), abandoned, "this instance at its current position"),
+            (decision(Some("id-2"), Some("u:8")), None, "stale position is refused"),
         ];
         check_all_rows(rows, |(given, expected, case)| {
             assert_eq!(action_from_errand_config(&given, "mysql/2", "id-2", "u:9").ok(), expected, "{case}");

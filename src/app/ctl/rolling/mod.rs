@@ -1,7 +1,8 @@
-//! Planned work on one member at a time. It rests on leases alone: where the command ends early, the member starts and
-//! takes clients by the usual rules.
+//! Rolling operations, which work on one member at a time: [`restart`] and [`schema`] changes.
+//!
+//! The fence and the client drain are both leases. If the command dies, they expire and the member starts and takes
+//! clients under the normal rules.
 
-pub mod output;
 pub mod restart;
 pub mod schema;
 
@@ -13,20 +14,21 @@ use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain::{with_lease_renewal, with_members_draining};
 use host::agent_api::routes::{self, FenceBody, UnfenceBody};
 use host::config::MemberConfig;
+use host::print_line;
 use host::random::random_uuid;
-use host::say;
 use protocol::coordinator::{FENCE_LEASE, JoinProgress};
+use protocol::rules::health::HealthState;
 use protocol::rules::rolling_precheck::{RollingWorkRefused, check_rolling_work};
+use protocol::rules::switchover::SwitchoverRefused;
 use protocol::text::wrap_indented;
 use protocol::types::member::Member;
 use protocol::types::observation::PeerStatus;
 
-use self::output::{ROLLING_FENCE_REASON, RollingMessage};
 use super::switchover::{DrainGraceArgs, poll_members};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The turn of one member.
+/// One member's step in a rolling restart or schema change.
 struct RollingMemberOperation<'a> {
     config: &'a MemberConfig,
     client: AgentClient,
@@ -48,14 +50,15 @@ impl<'a> RollingMemberOperation<'a> {
         check_rolling_work(&self.member.name, self.operation_id, peers, self.config.cluster.arbitrators.len())
     }
 
-    /// Does the work while the member is held, and its clients are elsewhere, but for so many sessions.
+    /// Runs `work` while the member is fenced and its clients are drained. `work` receives the number of sessions that
+    /// were still active after the grace period.
     fn run_fenced_and_drained<T>(&self, grace: DrainGraceArgs, work: impl FnOnce(usize) -> Result<T>) -> Result<T> {
         let recheck = || self.check_preconditions(&poll_members(self.config)).map_err(|blocker| anyhow!("{blocker}"));
         let while_fenced = || {
             recheck()?;
             with_members_draining(&self.client, &[self.member], || {
                 let active_sessions = grace.drain_clients(self.config, self.member)?;
-                // That took seconds.
+                // Draining takes seconds, so confirm that the fence and the preconditions still hold.
                 self.fence_member(true)?;
                 recheck()?;
                 work(active_sessions)
@@ -63,7 +66,7 @@ impl<'a> RollingMemberOperation<'a> {
         };
         let result =
             self.fence_member(false).and_then(|()| with_lease_renewal(|| drop(self.fence_member(true)), while_fenced));
-        // A hold that is not released ends by itself.
+        // Ignore errors: an unreleased fence expires.
         let _ = self.client.send_durable_command(
             self.member,
             routes::UNFENCE,
@@ -73,20 +76,19 @@ impl<'a> RollingMemberOperation<'a> {
     }
 
     fn fence_member(&self, is_renewal: bool) -> Result<()> {
-        let (owner, reason) =
-            (RollingMessage::FenceOwner(&self.config.instance).to_string(), ROLLING_FENCE_REASON.into());
         let body = FenceBody {
             operation_id: self.operation_id,
-            owner,
+            owner: format!("galera-ctl on {}", self.config.instance),
             is_coordinator: false,
-            reason,
+            reason: "planned work on one member".into(),
             lease_secs: FENCE_LEASE.as_secs(),
             is_renewal,
         };
         self.client.send_durable_command(self.member, routes::FENCE, &body).map(drop)
     }
 
-    /// Waits until no doubt is left, for as long as the member comes further.
+    /// Waits until the preconditions for rolling work hold again. Fails if the member crashes or makes no progress for
+    /// `timeouts.drain`.
     fn wait_until_healthy(&self) -> Result<()> {
         let (started_at, name) = (Instant::now(), &self.member.name);
         let (mut progress, mut initial_crashes, mut last_reported) = (JoinProgress::new(Duration::ZERO), None, None);
@@ -97,16 +99,15 @@ impl<'a> RollingMemberOperation<'a> {
             {
                 ensure!(
                     observation.crashes.total <= *initial_crashes.get_or_insert(observation.crashes.total),
-                    "{}",
-                    RollingMessage::Crashed(name)
+                    "mariadbd crashed on {name}. Read mariadb.err.log there"
                 );
-                // The work of one that is Synced is no progress: another member is waited for then.
+                // Once this member is Synced, the wait is for another member, so its own activity is not progress.
                 if !observation.wsrep.as_ref().is_some_and(|w| w.is_synced()) {
                     progress = progress.on_observation(observation, started_at.elapsed());
                 }
             }
             let Err(blocker) = self.check_preconditions(&peers) else {
-                say!("{}", RollingMessage::SyncedAgain(name));
+                print_line!("{name} is Synced again.");
                 return Ok(());
             };
             ensure!(
@@ -114,10 +115,21 @@ impl<'a> RollingMemberOperation<'a> {
                 "{blocker}"
             );
             if last_reported.as_ref() != Some(&blocker) {
-                say!("{}", wrap_indented("", &RollingMessage::Waiting(&blocker).to_string()));
+                print_line!("{}", wrap_indented("", &waiting_message(&blocker)));
                 last_reported = Some(blocker);
             }
             std::thread::sleep(POLL_INTERVAL);
         }
+    }
+}
+
+fn waiting_message(blocker: &RollingWorkRefused) -> String {
+    match blocker {
+        // Every restarted server passes through this state. The usual text would suggest that the cluster has no
+        // primary component.
+        RollingWorkRefused::SwitchoverRefused(SwitchoverRefused::Unhealthy(name, HealthState::WaitingForPrimary)) => {
+            format!("Waiting: {name} has started, and has not joined the others yet.")
+        }
+        _ => format!("Waiting: {blocker}."),
     }
 }

@@ -1,4 +1,4 @@
-//! `restart`: `mariadbd` of each member, one after the other.
+//! `galera-ctl restart`: a rolling restart of `mariadbd` on all members.
 
 use std::time::Instant;
 
@@ -7,20 +7,20 @@ use clap::Args;
 use host::agent_api::client::AgentClient;
 use host::agent_api::{commands, proxy_drain};
 use host::config::MemberConfig;
-use host::say;
+use host::print_line;
 use protocol::coordinator::{FENCE_LEASE, MemberCommand};
 use protocol::exit::ProgramExit;
+use protocol::format::format_names;
 use protocol::rules::switchover::agreed_writer_index;
 use protocol::types::observation::PeerStatus;
 
-use super::output::RollingMessage;
 use super::{POLL_INTERVAL, RollingMemberOperation};
 use crate::ctl::switchover::{DrainGraceArgs, poll_members, print_refusal};
 
-/// How all members are restarted.
+/// Options of `galera-ctl restart`.
 #[derive(Debug, Clone, Copy, Args)]
 pub struct RollingRestartArgs {
-    /// Check the cluster and show the order; change nothing
+    /// Check the cluster and show the restart order, without restarting anything
     #[arg(long)]
     dry_run: bool,
     #[command(flatten)]
@@ -28,7 +28,6 @@ pub struct RollingRestartArgs {
 }
 
 impl RollingRestartArgs {
-    /// Carries it out.
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let mut operations = config
             .cluster
@@ -40,33 +39,40 @@ impl RollingRestartArgs {
         if let Err(blocker) = operations.iter().try_for_each(|operation| operation.check_preconditions(&peers)) {
             return Ok(print_refusal(&blocker));
         }
-        // The writer last, so that its clients move once.
+        // Restart the writer last, so that its clients move only once.
         let writer = agreed_writer_index(&proxy_drain::fetch_proxy_statuses(
             &AgentClient::from_config(config),
             config.self_and_peers()?.0,
         )?);
         operations.sort_by_key(|operation| writer == Ok(Some(operation.member.index)));
         let mut remaining: Vec<String> = operations.iter().map(|operation| operation.member.name.clone()).collect();
-        say!("{}", RollingMessage::RestartOrder(&remaining));
+        print_line!("Restart order: {}.", format_names(&remaining));
         if self.dry_run {
             return Ok(ProgramExit::Done);
         }
         for operation in &operations {
             remaining.retain(|name| *name != operation.member.name);
-            // Once it is released it starts by itself, by the rule for joining.
+            // Once the fence is released, the supervisor restarts mariadbd under the normal join rule.
             let result = operation
                 .run_fenced_and_drained(self.grace, |_| stop_member(operation))
                 .and_then(|()| operation.wait_until_healthy());
-            result.with_context(|| RollingMessage::RestartAborted(&operation.member.name, &remaining).to_string())?;
+            result.with_context(|| restart_aborted_message(&operation.member.name, &remaining))?;
         }
-        say!("{}", RollingMessage::AllRestarted);
+        print_line!("All members were restarted.");
         Ok(ProgramExit::Done)
+    }
+}
+
+fn restart_aborted_message(member: &str, remaining: &[String]) -> String {
+    match remaining {
+        [] => format!("rolling restart aborted at {member}, the last member"),
+        _ => format!("rolling restart aborted at {member} (not restarted: {})", format_names(remaining)),
     }
 }
 
 fn stop_member(operation: &RollingMemberOperation) -> Result<()> {
     let (started_at, name) = (Instant::now(), &operation.member.name);
-    say!("{}", RollingMessage::Stopping(name));
+    print_line!("Stopping {name}.");
     commands::send_member_command(&operation.client, operation.operation_id, operation.member, &MemberCommand::Stop)?;
     while !operation
         .client
@@ -77,8 +83,7 @@ fn stop_member(operation: &RollingMemberOperation) -> Result<()> {
     {
         ensure!(
             started_at.elapsed() < operation.config.timeouts.stop + FENCE_LEASE,
-            "{}",
-            RollingMessage::StopTimedOut(name)
+            "{name} did not stop in time. Read galera-start.log there"
         );
         std::thread::sleep(POLL_INTERVAL);
     }

@@ -1,4 +1,5 @@
-//! `schema change`: a rolling schema upgrade (RSU). The statement goes over this VM's socket, and through no agent.
+//! `galera-ctl schema change`: a rolling schema upgrade (RSU) of the local member. The statement is sent over the local
+//! MariaDB socket, never through an agent.
 
 use std::time::Duration;
 
@@ -7,51 +8,57 @@ use clap::Subcommand;
 use host::agent_api::proxy_drain::wait_for_proxy_statuses;
 use host::cli::print_error;
 use host::config::MemberConfig;
-use host::{client_drain, say, sql};
+use host::{client_drain, print_line, sql};
 use protocol::exit::ProgramExit;
+use protocol::format::format_names;
 use protocol::rules::rolling_precheck::{check_clients_can_drain, is_rsu_safe};
 
 use super::RollingMemberOperation;
-use super::output::RollingMessage;
 use crate::ctl::switchover::{DrainGraceArgs, poll_members, print_refusal};
 
-/// How long the statement waits for its table. Short: a commit that comes meanwhile waits for the end of the statement,
-/// since RSU pauses Galera, and holds the table all the while.
+/// Maximum wait for the table's metadata lock. Kept short because RSU pauses Galera: a transaction that commits
+/// meanwhile waits for the statement while still holding the table.
 const LOCK_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often clients are moved and the statement is run, where a session holds the table.
+/// Maximum number of attempts to drain clients and run the statement while another session holds the table.
 const MAX_ATTEMPTS: u32 = 3;
 
-/// What is done with the tables of this member.
+/// Subcommands of `galera-ctl schema`.
 #[derive(Debug, Clone, Subcommand)]
 pub enum SchemaSubcommand {
-    /// Change a table on this member alone, while the others serve (RSU)
+    /// Change a table on this member only (RSU), while the other members serve clients
     Change {
-        /// One ALTER TABLE, CREATE INDEX or DROP INDEX, with DATABASE.TABLE
+        /// A single ALTER TABLE, CREATE INDEX or DROP INDEX statement that names its table as DATABASE.TABLE
         statement: String,
-        /// You have checked that rows of the old and the new table fit each other
+        /// Confirm that rows can replicate in both directions between the old and new table definitions
         #[arg(long)]
         compatible: bool,
-        /// How long transactions have.
+        /// Grace period for running transactions
         #[command(flatten)]
         grace: DrainGraceArgs,
     },
 }
 
 impl SchemaSubcommand {
-    /// Carries it out.
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
         let SchemaSubcommand::Change { statement, compatible, grace } = self;
         let ((local, others), server) = (config.self_and_peers()?, &config.mariadb);
         if !is_rsu_safe(&statement) {
-            return Ok(print_refusal(&RollingMessage::StatementNotRsuSafe));
+            return Ok(print_refusal(
+                &"the statement must be one ALTER TABLE, CREATE INDEX or DROP INDEX, without PARTITION, RENAME, \
+                  TABLESPACE, UNIQUE, PRIMARY or CHECK: members would get different rows",
+            ));
         }
-        // The server would say so only after the clients were moved.
+        // Check this early: the server would reject the statement only after the clients have been drained.
         if !statement.contains('.') {
-            print_error("galera-ctl", RollingMessage::DatabaseNotNamed);
+            print_error("galera-ctl", "the statement must name its table as DATABASE.TABLE");
             return Ok(ProgramExit::Usage);
         }
         if !compatible {
-            return Ok(print_refusal(&RollingMessage::CompatibilityNotConfirmed));
+            return Ok(print_refusal(
+                &"table definitions will differ between members for a while, and a member that cannot apply a row is \
+                  evicted as inconsistent. Adding a non-unique index is safe. So is adding a last column with a \
+                  default, while no client uses it. If the old and new row formats are compatible, add --compatible",
+            ));
         }
         let operation = RollingMemberOperation::new(local, config)?;
         if let Err(blocker) = operation.check_preconditions(&poll_members(config)) {
@@ -64,23 +71,41 @@ impl SchemaSubcommand {
             return Ok(print_refusal(&blocker));
         }
         let change = |active_sessions| {
-            // No proxy cuts them while the member stands aside.
-            ensure!(active_sessions == 0, "{}", RollingMessage::SessionsStillActive);
-            say!("{}", RollingMessage::RunningStatement(&local.name));
+            // Proxies do not disconnect the remaining sessions of a draining member.
+            ensure!(
+                active_sessions == 0,
+                "the table was not changed: the active sessions would hang during the change. Retry, or use a longer \
+                 --wait"
+            );
+            print_line!("Running the statement on {}. SHOW PROCESSLIST shows its progress.", local.name);
             sql::run_ddl_with_rsu(&server.socket, &server.admin_user, &statement, LOCK_WAIT_TIMEOUT)
                 .map_err(sql::to_readable_error)
-                .with_context(|| RollingMessage::SchemaChangeFailed(&local.name).to_string())
+                .with_context(|| {
+                    format!(
+                        "the schema change failed on {}; check with SHOW CREATE TABLE whether it was applied",
+                        local.name
+                    )
+                })
         };
         let mut attempts = 1;
         while !operation.run_fenced_and_drained(grace, change)? {
-            ensure!(attempts < MAX_ATTEMPTS, "{}", RollingMessage::TableLockRetriesExhausted(attempts));
+            ensure!(
+                attempts < MAX_ATTEMPTS,
+                "the table was not changed: another session held it in each of {attempts} attempts. \
+                 information_schema.INNODB_TRX on this member lists open transactions. Let them finish, keep clients \
+                 away from this member, and run this again"
+            );
             attempts += 1;
-            say!("{}", RollingMessage::TableLocked(LOCK_WAIT_TIMEOUT, attempts));
+            print_line!(
+                "Another session has held the table for {} s; it is still unchanged. Starting attempt {attempts}.",
+                LOCK_WAIT_TIMEOUT.as_secs()
+            );
             operation.wait_until_healthy()?;
         }
-        say!("{}", RollingMessage::SchemaChanged(&local.name));
+        print_line!("The table was changed on {}.", local.name);
         operation.wait_until_healthy()?;
-        say!("{}", RollingMessage::RemainingMembers(&others.iter().map(|m| m.name.clone()).collect::<Vec<_>>()));
+        let others: Vec<String> = others.iter().map(|m| m.name.clone()).collect();
+        print_line!("The other members need the same command, once each: {}.", format_names(&others));
         Ok(ProgramExit::Done)
     }
 }

@@ -1,4 +1,4 @@
-//! After a restore, or the loss of all disks, the store has backups of more than one history.
+//! Tests with more than one state UUID, as found after a restore or after the loss of all disks.
 
 use diagnostics::diagnosis::advice::OperatorStep;
 use protocol::backup::protection::ClusterBackupStatus;
@@ -13,7 +13,7 @@ use protocol::types::position_status::{PositionSource, PositionStatus};
 
 use super::*;
 
-/// mysql/2 has taken restored data, when the members stood so.
+/// Returns mysql/2 after its data was replaced by a backup. `before` describes the members before the restore.
 fn restored_member(before: [Observation; 3]) -> Observation {
     let (epochs, next) = plan_restore_epoch(&before.map(reachable), "mysql/2", OPERATION_ID, foreign_position());
     down_member(2, 0).with(|observation| {
@@ -93,11 +93,11 @@ fn backup_of_unknown_cluster_is_reported_until_a_restore() {
 fn backup_ahead_of_the_cluster_is_reported() {
     let serves = || primary_member(0, 9, &[0]);
     let rows = [
-        (serves(), position_at(9), 15, false, "the cluster stands there"),
-        (serves(), position_at(10), 15, true, "all went back"),
-        (serves(), position_at(10), 14, false, "it may be later than the look"),
-        (serves(), Position::new(Uuid::from_u128(6), 10).unwrap(), 15, false, "another history"),
-        (down_member(0, 9), position_at(10), 15, false, "another member may have more"),
+        (serves(), position_at(9), 15, false, "the cluster is at the backup position"),
+        (serves(), position_at(10), 15, true, "all disks were rolled back"),
+        (serves(), position_at(10), 14, false, "the backup may be newer than the poll"),
+        (serves(), Position::new(Uuid::from_u128(6), 10).unwrap(), 15, false, "different state UUID"),
+        (down_member(0, 9), position_at(10), 15, false, "another member may be further ahead"),
     ];
     check_all_rows(rows, |(member, position, age_secs, reported, case)| {
         let member = with_backups(member, vec![BackupSummary { age_secs, ..backup_summary("b", position, true) }]);
@@ -113,12 +113,12 @@ fn backup_ahead_of_the_cluster_is_reported() {
 fn interrupted_restore_is_undone_only_from_a_member_with_all_commits() {
     let undone = down_member(1, 9).with_member_state(state_with_epochs(&[(1, 0), (2, 9)]));
     let rows = [
-        (down_member(2, 7), down_member(1, 9), Some(Some("mysql/1")), "it was furthest"),
-        (down_member(2, 9), down_member(1, 9), Some(Some("mysql/1")), "as far as the restored one"),
-        (down_member(2, 10), down_member(1, 9), Some(None), "the restored one was ahead"),
-        (empty_member(2), down_member(1, 9), Some(None), "the restored one told no position"),
-        (down_member(2, 7), down_member(1, 11), Some(None), "that is not the data of then"),
-        (down_member(2, 7), undone, None, "a person has gone on since"),
+        (down_member(2, 7), down_member(1, 9), Some(Some("mysql/1")), "mysql/1 was the most advanced"),
+        (down_member(2, 9), down_member(1, 9), Some(Some("mysql/1")), "mysql/1 was level with the restored member"),
+        (down_member(2, 10), down_member(1, 9), Some(None), "the restored member was ahead"),
+        (empty_member(2), down_member(1, 9), Some(None), "the restored member had no position"),
+        (down_member(2, 7), down_member(1, 11), Some(None), "the data of mysql/1 has changed since"),
+        (down_member(2, 7), undone, None, "an operator has bootstrapped since"),
     ];
     check_all_rows(rows, |(before, second, expected, case)| {
         let third = restored_member([down_member(0, 8), down_member(1, 9), before]);
@@ -178,10 +178,10 @@ fn error_log_from_before_a_restore_is_ignored() {
     );
 }
 
+// Members that do not learn of the restore could form a second cluster with the old data.
 #[test]
-// Those that are not told of the restored cluster would go on with the old data, beside it.
 fn restore_excludes_only_members_the_operator_named() {
-    let taken = || {
+    let restored = || {
         reachable(
             restored_member([down_member(0, 9), down_member(1, 9), down_member(2, 9)])
                 .with(|observation| observation.position_status = stopped_cleanly_at(foreign_position())),
@@ -202,7 +202,7 @@ fn restore_excludes_only_members_the_operator_named() {
         stopped_cleanly_at(Position::new(foreign_position().state_uuid(), foreign_position().seqno() + 1).unwrap());
     let joined = down_member(1, 0).with(|observation| {
         (observation.member_state, observation.position_status) =
-            (taken().observation().unwrap().member_state.clone(), further)
+            (restored().observation().unwrap().member_state.clone(), further)
     });
     let joining = empty_member(1).with(|observation| {
         observation.member_state.record_join_start(None, &joined.member_state.epoch_history, None, None)
@@ -219,36 +219,30 @@ fn restore_excludes_only_members_the_operator_named() {
             reachable(joined),
             &[][..],
             Some(BootstrapRefused::LossNotAccepted(vec![("mysql/1".into(), ahead)])),
-            "it has served",
+            "mysql/1 has served the restored data",
         ),
-        (intact(), reachable(vague), &[], unknown, "it has served, and nothing tells how far"),
-        (intact(), reachable(joining), &[], None, "it has set its data aside, and nothing has come yet"),
-        (intact(), intact(), &[], None, "all are held"),
-        (reachable(empty_member(1)), reachable(empty_member(1)), &[], None, "one has a new disk"),
-        (intact(), unreachable_peer(1), &[], cannot_fence(), "it is lost since the data was taken"),
-        (intact(), unreachable_peer(1), &["mysql/1"], cannot_fence(), "it was named, and was there all the same"),
+        (intact(), reachable(vague), &[], unknown, "mysql/1 has served, and its position is unknown"),
+        (intact(), reachable(joining), &[], None, "mysql/1 has quarantined its data and awaits an SST"),
+        (intact(), intact(), &[], None, "all members are fenced"),
+        (reachable(empty_member(1)), reachable(empty_member(1)), &[], None, "mysql/1 has a new disk"),
+        (intact(), unreachable_peer(1), &[], cannot_fence(), "mysql/1 became unreachable during the restore"),
+        (intact(), unreachable_peer(1), &["mysql/1"], cannot_fence(), "mysql/1 was named, but was reachable at first"),
         (
             intact(),
             reachable(down_member(1, 9).without_supervisor()),
             &[],
             cannot_fence(),
-            "it cannot be held any more",
+            "mysql/1 can no longer be fenced",
         ),
-        (torn(), torn(), &[], None, "it can be told nothing, and begins nothing"),
-        (unreachable_peer(1), unreachable_peer(1), &["mysql/1"], None, "the person named it"),
-        (
-            intact(),
-            intact(),
-            &["mysql/2", "mysql/9"],
-            None,
-            "names of nobody who is missing are no reason to stop here",
-        ),
+        (torn(), torn(), &[], None, "mysql/1 can neither record the epoch nor bootstrap"),
+        (unreachable_peer(1), unreachable_peer(1), &["mysql/1"], None, "the operator named mysql/1"),
+        (intact(), intact(), &["mysql/2", "mysql/9"], None, "naming members that are not missing is harmless"),
         (
             reachable(down_member_in_cluster(4, 1, 9)),
             reachable(down_member_in_cluster(4, 1, 9)),
             &["mysql/3"],
             None,
-            "it misses one that was taken out",
+            "mysql/1 still lists a removed member",
         ),
     ];
     check_all_rows(rows, |(before, now, named, refused, case)| {
@@ -258,14 +252,14 @@ fn restore_excludes_only_members_the_operator_named() {
         };
         let force = forced_bootstrap_for_restore(
             &cluster_of_size(3),
-            &[reachable(down_member(0, 9)), before, taken()],
+            &[reachable(down_member(0, 9)), before, restored()],
             "mysql/2",
             &consent,
         );
         let proof = prove_forced(
             &BootstrapEvidence::new(
                 &cluster_of_size(3),
-                &[reachable(down_member(0, 9)), now, taken()],
+                &[reachable(down_member(0, 9)), now, restored()],
                 FenceCheck::AssumeFenced,
             ),
             &force,

@@ -1,4 +1,4 @@
-//! What a person is asked to do, as values.
+//! Tests of the operator advice as values, independent of its wording.
 
 use protocol::types::maintenance::MaintenanceScope;
 
@@ -17,22 +17,22 @@ fn each_step_appears_once_and_names_the_affected_members() {
         (
             all_reachable([alone(), down_member(1, 9), down_member(2, 9)]),
             vec![fix_step(&[1, 2], false)],
-            "the same of both",
+            "two members share one step",
         ),
         (
             all_reachable([alone(), down_member(1, 9), unsupervised()]),
             vec![fix_step(&[1], false), fix_step(&[2], true)],
-            "only one must be started",
+            "only the unsupervised member must be started",
         ),
         (
             all_reachable([alone().in_unrecorded_component(), down_member(1, 9), down_member(2, 9)]),
             vec![OperatorStep::StartJobs(member_names(&[0]))],
-            "both wait for its record",
+            "both members wait for mysql/0 to record its bootstrap",
         ),
         (
             two_down_and(unsupervised()),
             vec![OperatorStep::StartJobs(member_names(&[2]))],
-            "the errand would refuse without it",
+            "the errand would refuse while a supervisor is not running",
         ),
     ];
     check_all_rows(rows, |(peers, steps, description)| {

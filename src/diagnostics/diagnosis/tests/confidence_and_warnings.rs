@@ -1,4 +1,4 @@
-//! How sure a diagnosis is, what it warns of, and how it travels.
+//! Tests of diagnosis confidence, warnings and JSON serialization.
 
 use galera::grastate::Grastate;
 use galera::log_markers::scan_last_run;
@@ -19,29 +19,42 @@ fn confidence_depends_on_reachable_members() {
     use crate::diagnosis::codes::DiagnosisConfidence::Unconfirmed;
     let busy = primary_of_three(1).with_wsrep(|w| (w.flow_control_active, w.flow_control_requested) = (true, true));
     let rows = [
-        (two_primaries_and(unreachable_peer(2)), Certain, "two say so"),
-        (vec![reachable(primary_of_three(0)), unreachable_peer(1), unreachable_peer(2)], Unconfirmed, "one says so"),
-        (all_reachable([primary_of_three(0), busy, primary_of_three(2)]), Unconfirmed, "one moment"),
+        (two_primaries_and(unreachable_peer(2)), Certain, "two members agree"),
+        (
+            vec![reachable(primary_of_three(0)), unreachable_peer(1), unreachable_peer(2)],
+            Unconfirmed,
+            "only one member is reachable",
+        ),
+        (
+            all_reachable([primary_of_three(0), busy, primary_of_three(2)]),
+            Unconfirmed,
+            "flow control seen in a single poll",
+        ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
             DiagnosisConfidence::Unknown,
-            "whoever is not seen may know better",
+            "an unreachable member may be primary",
         ),
         (
             vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
             DiagnosisConfidence::Unknown,
-            "nobody is seen",
+            "no member is reachable",
         ),
-        (all_reachable([down_member(0, 9), down_member(1, 9), down_member(2, 9)]), Certain, "all are seen"),
+        (
+            all_reachable([down_member(0, 9), down_member(1, 9), down_member(2, 9)]),
+            Certain,
+            "all members are reachable",
+        ),
     ];
     check_all_rows(rows, |(peers, expected, description)| {
         assert_eq!(diagnose(&cluster_of_size(3), &peers).confidence, expected, "{description}");
     });
 }
 
-#[test]
-// R5: a bound may prove who is newest, and a page promises no recovery that members leave to the errand.
+// An upper bound can prove which member is the most advanced. The advice must not promise an automatic recovery that
+// the supervisors leave to the errand.
 // Covers: R5
+#[test]
 fn errand_is_advised_when_auto_recovery_is_errand() {
     let errand = |o: Observation| reachable(o.with(|o| o.member.auto_recovery = Some(AutoRecovery::Errand)));
     let diagnosis = diagnose(
@@ -78,7 +91,8 @@ fn each_condition_raises_its_warning() {
     let crashed = |times| primary_of_three(1).with(|o| o.crashes.last_hour_count = times);
     let ignored = |n, at: &str| {
         let line = format!(
-            "2026-11-21 {at} 43 [Warning] WSREP: Ignoring error 'Temporary file write failure' on query. Default database: ''. Query: 'ALTER TABLE shop.t ADD INDEX ib (b)', Error_code: 1878"
+            "2026-11-21 {at} 43 [Warning] WSREP: Ignoring error 'Temporary file write failure' on query. Default \
+             database: ''. Query: 'ALTER TABLE shop.t ADD INDEX ib (b)', Error_code: 1878"
         );
         primary_of_three(n).with(|o| o.log_findings = scan_last_run(&line))
     };
@@ -103,30 +117,30 @@ fn each_condition_raises_its_warning() {
     };
     let expiring = |days_left| Some(CertificateExpiry { property: "tls.server.certificate".into(), days_left });
     let rows = [
-        (healthy(), None, "nothing"),
+        (healthy(), None, "healthy cluster"),
         (
             all_reachable([0, 1, 2].map(|n| {
                 primary_of_three(n).with_wsrep(|w| (w.cluster_size, w.incoming_addresses) = (4, "a,b,c,".into()))
             })),
             Some(WarningCode::UnexpectedMember),
-            "intruder: garbd of somebody else has a vote",
+            "a foreign garbd has a vote",
         ),
-        (two_primaries_and(unreachable_peer(2)), Some(WarningCode::QuorumAtRisk), "q13: two are left"),
+        (two_primaries_and(unreachable_peer(2)), Some(WarningCode::QuorumAtRisk), "two members are left (Q13)"),
         (all_reachable([primary_member(0, 9, &[0])]), Some(WarningCode::SingleNode), "one member"),
         (
             all_reachable([0, 1].map(|n| primary_of_two(n).with_expected_members(2))),
             Some(WarningCode::EvenSizedCluster),
-            "q13: two members",
+            "two members (Q13)",
         ),
         (
             all_reachable([full(0), full(1), primary_of_three(2)]),
             Some(WarningCode::SeveralDisksFull),
-            "s19: shared storage",
+            "shared storage (S19)",
         ),
         (
             with(0, reachable(primary_of_three(0).with(|o| o.host.free_bytes = Some(100 << 20)))),
             Some(WarningCode::DiskNearlyFull),
-            "low",
+            "little free disk space",
         ),
         (
             with(0, reachable(primary_of_three(0).with(|o| o.host.next_expiring_certificate = expiring(30)))),
@@ -136,22 +150,22 @@ fn each_condition_raises_its_warning() {
         (
             with(0, reachable(primary_of_three(0).with(|o| o.host.next_expiring_certificate = expiring(29)))),
             Some(WarningCode::CertificateExpiring),
-            "and less than that",
+            "a certificate with 29 days left",
         ),
         (
             with(0, reachable(primary_of_three(0).with(|o| o.host.write_latency_ms = Some(999)))),
             None,
-            "a disk that is busy",
+            "disk latency below the threshold",
         ),
         (
             with(0, reachable(primary_of_three(0).with(|o| o.host.write_latency_ms = Some(1000)))),
             Some(WarningCode::SlowDisk),
-            "s2: under load all wait for it",
+            "disk latency at the threshold (S2)",
         ),
         (
             with(0, reachable(primary_of_three(0).with_peer_probes(&[1], PortProbe::NoResponse))),
             Some(WarningCode::PeerLinksDown),
-            "s4: well, and not reached",
+            "a healthy member does not respond to a peer's probe (S4)",
         ),
         (
             all_reachable([
@@ -160,7 +174,7 @@ fn each_condition_raises_its_warning() {
                 primary_of_three(2),
             ]),
             Some(WarningCode::PeerLinksDown),
-            "s4: it listens, and something refuses in its name",
+            "a member listens, but connections to it are rejected (S4)",
         ),
         (
             all_reachable([
@@ -169,7 +183,7 @@ fn each_condition_raises_its_warning() {
                 primary_of_three(2).with_wsrep_state(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent),
             ]),
             None,
-            "one that left the group closes its port: no cut",
+            "an inconsistent member closes its port, which is no broken link",
         ),
         (
             with(
@@ -177,7 +191,7 @@ fn each_condition_raises_its_warning() {
                 reachable(primary_of_three(0).with_wsrep(|w| w.quorum_override_options = vec!["pc.ignore_sb".into()])),
             ),
             Some(WarningCode::PcIgnoreSbSet),
-            "a trap",
+            "pc.ignore_sb is set",
         ),
         (
             with(
@@ -187,12 +201,12 @@ fn each_condition_raises_its_warning() {
                 ),
             ),
             Some(WarningCode::PcIgnoreQuorumSet),
-            "a trap",
+            "pc.ignore_quorum is set",
         ),
         (
             with(0, reachable(primary_of_three(0).with(|o| o.member.version = "1".into()))),
             Some(WarningCode::MixedVersions),
-            "an update",
+            "rolling update",
         ),
         (
             with(
@@ -202,7 +216,7 @@ fn each_condition_raises_its_warning() {
                 })),
             ),
             Some(WarningCode::MembershipConfigMismatch),
-            "s6: a deploy",
+            "deploy in progress (S6)",
         ),
         (
             with(0, reachable(primary_of_three(0).with_wsrep(|w| w.evs_evict_list = STATE_UUID.to_string()))),
@@ -217,7 +231,7 @@ fn each_condition_raises_its_warning() {
                 ),
             ),
             Some(WarningCode::SupervisorNotRunning),
-            "alone",
+            "mariadbd runs without its supervisor",
         ),
         (
             all_reachable([zeroed, down_member(1, 9), down_member(2, 9)]),
@@ -227,11 +241,19 @@ fn each_condition_raises_its_warning() {
         (
             all_reachable([down_member(0, 8).safe_to_bootstrap(), down_member(1, 9), down_member(2, 9)]),
             Some(WarningCode::SafeToBootstrapSuspicious),
-            "safe, and behind",
+            "safe_to_bootstrap on a member that is behind",
         ),
-        (all_reachable([0, 1, 2].map(own_tables)), Some(WarningCode::SchemaMismatch), "t13: whatever the logs say"),
-        (with(1, reachable(crashed(2))), None, "t12: twice is no habit"),
-        (with(1, reachable(crashed(3))), Some(WarningCode::RepeatedCrashes), "t12: and came back each time"),
+        (
+            all_reachable([0, 1, 2].map(own_tables)),
+            Some(WarningCode::SchemaMismatch),
+            "schemas differ although no error was logged (T13)",
+        ),
+        (with(1, reachable(crashed(2))), None, "two crashes are below the threshold (T12)"),
+        (
+            with(1, reachable(crashed(3))),
+            Some(WarningCode::RepeatedCrashes),
+            "three crashes, each followed by a recovery (T12)",
+        ),
         (
             all_reachable([
                 since("11:00", primary_of_three(0)),
@@ -239,12 +261,12 @@ fn each_condition_raises_its_warning() {
                 since("11:00", primary_of_three(2)),
             ]),
             Some(WarningCode::DdlErrorIgnored),
-            "t13: its schema may differ, and nobody votes",
+            "a DDL failed on one member without an inconsistency vote (T13)",
         ),
         (
             all_reachable([0, 1, 2].map(|n| since("11:00", ignored(n, &format!("11:59:0{n}"))))),
             None,
-            "t13: it failed at all of them alike: somebody's mistake",
+            "the DDL failed identically on all members: a user error (T13)",
         ),
         (
             all_reachable([
@@ -253,30 +275,37 @@ fn each_condition_raises_its_warning() {
                 since("11:59:30", primary_of_three(2)),
             ]),
             None,
-            "t13: nobody is left who could tell how it ended elsewhere",
+            "the other members restarted after the DDL (T13)",
         ),
-        (with(1, reachable(regressed)), Some(WarningCode::PositionRegressed), "t9: its disk lost the last 55"),
+        (with(1, reachable(regressed)), Some(WarningCode::PositionRegressed), "the disk lost the last 55 commits (T9)"),
         (
-            with(1, reachable(primary_of_three(1).with(|o| o.quarantined_dirs = vec!["/store/data.kept-1".into()]))),
+            with(
+                1,
+                reachable(primary_of_three(1).with(|o| o.quarantined_dirs = vec!["/store/data.quarantined-1".into()])),
+            ),
             Some(WarningCode::DataQuarantined),
-            "t9: somebody should look into it",
+            "a quarantined data directory exists (T9)",
         ),
         (
             with(1, reachable(primary_of_three(1).with(|o| o.member_state.record_sst_fsync_failure()))),
             Some(WarningCode::SstNotSynced),
-            "the disk failed to take a full copy",
+            "the fsync after an SST failed",
         ),
         (
             with(1, reachable(primary_of_three(1).with_member_state(state_with_epochs(&[(7, 0)])))),
             Some(WarningCode::EpochHistoryMismatch),
-            "another past",
+            "conflicting epoch history",
         ),
         (
             with(1, reachable(primary_of_three(1).with_member_state(state_with_epochs(&[(1, 0), (2, 5)])))),
             None,
-            "the others learn of it soon",
+            "a newer epoch that the peers will learn soon",
         ),
-        (all_reachable([caches(0), caches(1), old]), Some(WarningCode::GcacheTooSmallForIst), "away for too long"),
+        (
+            all_reachable([caches(0), caches(1), old]),
+            Some(WarningCode::GcacheTooSmallForIst),
+            "down for longer than the gcache covers",
+        ),
     ];
     check_all_rows(rows, |(peers, expected, description)| {
         let actual = codes(&cluster_of_size(u32::try_from(peers.len()).unwrap()), &peers);
@@ -296,7 +325,7 @@ fn each_condition_raises_its_warning() {
     assert_eq!(
         zones(["z1", "z2", "z2"]),
         [WarningCode::AzUnreachable, WarningCode::QuorumInOneAz],
-        "s12: a zone is gone"
+        "an AZ is down (S12)"
     );
     assert_eq!(zones(["z1", "z2", "z3"]), [], "no common cause");
     assert!(zones(["z1", "z1", "z1"]).contains(&WarningCode::MembersInOneAz));
@@ -307,7 +336,7 @@ fn diagnosis_serializes_codes_by_name() {
     let diagnosis = diagnose(&cluster_of_size(3), &two_primaries_and(unreachable_peer(2)));
     let json = serde_json::to_value(&diagnosis).unwrap();
     assert_eq!((&json["code"], &json["members"][2]["code"]), (&"Degraded".into(), &"AgentUnreachable".into()));
-    assert_eq!(json["advice"]["commands"], serde_json::json!([]), "what a program may run stands apart");
+    assert_eq!(json["advice"]["commands"], serde_json::json!([]), "commands are listed separately from the text");
     assert!(diagnosis.to_string().lines().all(|l| l.chars().count() <= 80), "{diagnosis}");
 }
 
@@ -317,7 +346,7 @@ fn every_code_is_in_the_runbook() {
     let variants = include_str!("../codes.rs").lines().filter_map(|line| line.strip_prefix("    ")?.strip_suffix(','));
     let codes: Vec<&str> = variants.filter(|v| v.chars().all(char::is_alphanumeric)).collect();
     assert!(codes.len() > 70, "{codes:?}");
-    let confidence_levels = ["Certain", "OneWitness"];
+    let confidence_levels = ["Certain", "Unconfirmed"];
     let missing: Vec<&&str> =
         codes.iter().filter(|code| !confidence_levels.contains(*code) && !runbook.contains(**code)).collect();
     assert!(missing.is_empty(), "{missing:?}");
@@ -334,21 +363,20 @@ fn state_excluding_mysql_2() -> MemberState {
     .into()
 }
 
-#[test]
-// R5
 // Covers: R5
+#[test]
 fn advice_names_members_that_do_not_rejoin_automatically() {
     let ahead = down_member(2, 12).with(|o| o.member_state.mark_diverged(Some(position_at(9))));
     let rows = [
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), down_member(2, 9)]),
             "Automatic: members join once they run",
-            "all do",
+            "all members join automatically",
         ),
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), ahead.clone()]),
-            "Automatic: mysql/2 stays as it is until an operator acts; mysql/1 joins once",
-            "one waits for a person",
+            "Automatic: mysql/2 stays out until an operator acts; mysql/1 joins once",
+            "one member needs an operator",
         ),
         (
             vec![
@@ -356,18 +384,19 @@ fn advice_names_members_that_do_not_rejoin_automatically() {
                 reachable(down_member(1, 9)),
                 unreachable_peer(2),
             ],
-            "Automatic: members join once they run and reach the others; what was left out when mysql/0 was bootstrapped joins only if the cluster lacks nothing of it (mysql/2: all)",
-            "one that is not seen was left out by a person",
+            "Automatic: members join once they run and reach the others; members excluded when mysql/0 was \
+             bootstrapped join only if the cluster has all their commits (mysql/2: all)",
+            "an unreachable member was excluded by a forced bootstrap",
         ),
         (
             two_primaries_and(reachable(ahead)),
-            "Automatic: mysql/2 stays as it is until an operator acts. First",
-            "nobody joins",
+            "Automatic: mysql/2 stays out until an operator acts. First",
+            "no member joins automatically",
         ),
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9).fenced(), down_member(2, 9)]),
-            "If it has died, the holds end within 60 s",
-            "a hold has an end",
+            "If it has crashed, the fences expire within 60 s",
+            "fences expire",
         ),
     ];
     check_all_rows(rows, |(peers, expected, description)| {
@@ -380,7 +409,8 @@ fn advice_names_members_that_do_not_rejoin_automatically() {
 fn inconsistent_member_that_alone_succeeded_is_distinguished() {
     let vote = |vote_result: &str| {
         let line = format!(
-            "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote {vote_result} on {STATE_UUID}:2692 is inconsistent with group. Leaving cluster."
+            "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote {vote_result} on {STATE_UUID}:2692 is inconsistent with group. \
+             Leaving cluster."
         );
         primary_of_three(2)
             .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Inconsistent)
@@ -391,7 +421,7 @@ fn inconsistent_member_that_alone_succeeded_is_distinguished() {
         let member = diagnosis.members.iter().find(|m| m.name == "mysql/2").unwrap();
         assert_eq!(member.code, MemberCode::Inconsistent);
         assert_eq!(
-            member.message().contains("It carried out what the others failed at"),
+            member.message().contains("A statement succeeded here but failed on the others"),
             succeeded_alone,
             "{}",
             member.message()
@@ -402,16 +432,16 @@ fn inconsistent_member_that_alone_succeeded_is_distinguished() {
 #[test]
 fn quarantine_warning_includes_the_reason() {
     let quarantined = primary_of_three(1)
-        .with(|o| o.quarantined_dirs = vec!["/store/data.abandoned-1".into(), "/store/data.kept-2".into()]);
+        .with(|o| o.quarantined_dirs = vec!["/store/data.abandoned-1".into(), "/store/data.quarantined-2".into()]);
     let diagnosis =
         diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), quarantined, primary_of_three(2)]));
-    let expected = "an operator gave it up: /store/data.abandoned-1; it was not known that the cluster has all of it: /store/data.kept-2";
+    let expected = "abandoned by an operator: /store/data.abandoned-1; the cluster may lack some of its commits: \
+                    /store/data.quarantined-2";
     assert!(diagnosis.warnings.iter().any(|w| w.to_string().contains(expected)), "{:?}", diagnosis.warnings);
 }
 
-#[test]
-// D9
 // Covers: D9
+#[test]
 fn healthy_with_mismatched_views_needs_second_poll() {
     let healthy =
         diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]));
@@ -436,9 +466,10 @@ fn healthy_with_mismatched_views_needs_second_poll() {
     assert!(
         !diagnose(&cluster_of_size(3), &all_reachable([primary_of_three(0), primary_of_three(1), swapped]))
             .needs_second_poll,
-        "the order says nothing"
+        "the order of the addresses is irrelevant"
     );
-    // Measured: who receives a full copy while the view changes lists the members of the view before.
+    // Observed on a real cluster: a member that receives an SST during a view change lists the previous view's
+    // addresses.
     for peers in [
         all_reachable([
             primary_of_three(0),
@@ -451,6 +482,9 @@ fn healthy_with_mismatched_views_needs_second_poll() {
             primary_of_three(2),
         ]),
     ] {
-        assert!(!diagnose(&cluster_of_size(3), &peers).needs_second_poll, "a list of another size is of another view");
+        assert!(
+            !diagnose(&cluster_of_size(3), &peers).needs_second_poll,
+            "an address list of a different size is outdated and ignored"
+        );
     }
 }

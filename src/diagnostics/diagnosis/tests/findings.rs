@@ -1,4 +1,4 @@
-//! Situations that look alike, and what tells their findings apart.
+//! Tests that similar situations produce the right, distinct findings.
 
 use galera::log_markers::scan_last_run;
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
@@ -24,7 +24,7 @@ pub(super) fn in_one_zone(peers: Vec<PeerStatus>) -> Vec<PeerStatus> {
     with_member_config(peers, |m| m.az = Some("z1".into()))
 }
 
-/// The diagnosis of a cluster of just these members.
+/// Diagnoses a cluster whose configured members are exactly `peers`.
 pub(super) fn diagnose_peers(peers: &[PeerStatus]) -> Diagnosis {
     diagnose(
         &ClusterTopology { members: peers.iter().map(|v| v.member.clone()).collect(), ..cluster_of_size(0) },
@@ -53,13 +53,17 @@ pub(super) fn two_down_and(third: Observation) -> Vec<PeerStatus> {
 fn az_outage_is_suspected_only_with_several_unreachable_members() {
     let no_agent = |member_count, likely_cause| ClusterFinding::NoAgentReachable { member_count, likely_cause };
     assert_cluster_findings([
-        (in_one_zone(vec![unreachable_peer(0), unreachable_peer(1)]), no_agent(2, LikelyCause::AzOutage), "two"),
-        (in_one_zone(vec![unreachable_peer(0)]), no_agent(1, LikelyCause::Unknown), "one"),
+        (
+            in_one_zone(vec![unreachable_peer(0), unreachable_peer(1)]),
+            no_agent(2, LikelyCause::AzOutage),
+            "two members in one AZ",
+        ),
+        (in_one_zone(vec![unreachable_peer(0)]), no_agent(1, LikelyCause::Unknown), "a single member"),
     ]);
 }
 
+// An operator who reads "in progress" waits, so it must be reported only while progress is plausible.
 #[test]
-// A person who is told that something is under way waits.
 fn only_progressing_recovery_is_reported_as_in_progress() {
     use crate::diagnosis::cluster_finding::ClusterFinding::BootstrapInProgress;
     use crate::diagnosis::cluster_finding::ClusterFinding::RecoveryInProgressFenced;
@@ -78,28 +82,29 @@ fn only_progressing_recovery_is_reported_as_in_progress() {
         }))
     };
     let joined = primary_member(2, 9, &[2]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined);
-    let fenced = |order| two_down_and(down_member(2, 9).fenced().with(|o| o.set_fence_operation_id(order)));
+    let fenced =
+        |operation_id| two_down_and(down_member(2, 9).fenced().with(|o| o.set_fence_operation_id(operation_id)));
     assert_cluster_findings([
-        (bootstrapped(joined, 5), BootstrapInProgress("mysql/2".into()), "primary, and not Synced yet"),
-        (bootstrapped(running(2, 9), 599), BootstrapInProgress("mysql/2".into()), "InnoDB may recover so long"),
-        (bootstrapped(running(2, 9), 600), Unknown, "and no longer"),
-        (fenced(OPERATION_ID), RecoveryInProgressFenced { by_cf_client: false }, "an order of ours"),
+        (bootstrapped(joined, 5), BootstrapInProgress("mysql/2".into()), "primary but not Synced yet"),
+        (bootstrapped(running(2, 9), 599), BootstrapInProgress("mysql/2".into()), "InnoDB recovery can take this long"),
+        (bootstrapped(running(2, 9), 600), Unknown, "the bootstrap has exceeded its time limit"),
+        (fenced(OPERATION_ID), RecoveryInProgressFenced { by_cf_client: false }, "fenced by the coordinator"),
         (
             fenced(CF_COMPAT_OPERATION_ID),
             RecoveryInProgressFenced { by_cf_client: true },
-            "one by the compatible routes",
+            "fenced through the Cloud Foundry compatibility API",
         ),
-        (started(StartMode::PcRecovery), RecoveryInProgressStarting(member_names(&[2])), "it restores its view"),
-        (started(StartMode::Join), Unknown, "there is nothing to join, and its group port is closed"),
+        (started(StartMode::PcRecovery), RecoveryInProgressStarting(member_names(&[2])), "PC recovery in progress"),
+        (started(StartMode::Join), Unknown, "no primary component to join, and the Galera port is closed"),
         (
             two_down_and(down_member(2, 9).with_phase(SupervisorPhase::RecoveringPosition)),
             RecoveryInProgressStarting(member_names(&[2])),
-            "it looks for its position",
+            "position recovery in progress",
         ),
         (
             two_down_and(down_member(2, 9).with_recovery_failures(1)),
             RecoveryInProgressStarting(member_names(&[2])),
-            "it looks again in a moment",
+            "position recovery is about to be retried",
         ),
     ]);
 }
@@ -124,11 +129,19 @@ fn finding_names_the_faulty_member_of_a_primary_component() {
         (
             paused(throttling),
             PrimaryWritesStalled(WriteStallCause::FlowControl(member_names(&[2]))),
-            "one asks for the pause",
+            "one member requests flow control",
         ),
-        (paused(down_member(2, 9)), PrimaryWritesStalled(WriteStallCause::Unknown), "nobody who runs admits to it"),
-        (all_reachable([missing_table]), degraded(1, 1, 0), "the only member is not the last one left"),
-        (two_primaries_and(relayed_peer(down_member(2, 9), 0)), degraded(2, 3, 2), "down, whoever passes that on"),
+        (
+            paused(down_member(2, 9)),
+            PrimaryWritesStalled(WriteStallCause::Unknown),
+            "no running member requests flow control",
+        ),
+        (all_reachable([missing_table]), degraded(1, 1, 0), "a single-member cluster is not DegradedToOne"),
+        (
+            two_primaries_and(relayed_peer(down_member(2, 9), 0)),
+            degraded(2, 3, 2),
+            "a stopped member is unhealthy even if its status is relayed",
+        ),
     ]);
 }
 
@@ -136,10 +149,10 @@ fn finding_names_the_faulty_member_of_a_primary_component() {
 #[test]
 fn missing_bootstrap_instance_is_reported_only_if_all_are_empty_and_stopped() {
     let rows = [
-        (reachable(empty_member(2)), true, "all are"),
-        (reachable(down_member(2, 9)), false, "one has data"),
-        (reachable(empty_member(2).with(|o| o.process = running(2, 0).process)), false, "one runs"),
-        (unreachable_peer(2), false, "one is not seen"),
+        (reachable(empty_member(2)), true, "all members are empty and stopped"),
+        (reachable(down_member(2, 9)), false, "one member has data"),
+        (reachable(empty_member(2).with(|o| o.process = running(2, 0).process)), false, "one member is running"),
+        (unreachable_peer(2), false, "one member is unreachable"),
     ];
     check_all_rows(rows, |(third, expected, description)| {
         let diagnosis = diagnose_peers(&with_member_config(
@@ -168,20 +181,20 @@ fn causes_of_missing_primary_are_distinguished() {
         (
             all_reachable([last(0, 8), last(1, 9), last(2, 9)]),
             DivergentHistoriesSafeToBootstrap(member_names(&[1, 2])),
-            "told before any job is started",
+            "reported even before the supervisors are started",
         ),
         (
             waiting(cut_off_from(no_log(), &[0])),
             AllNonPrimaryPartitioned { member_count: 3, has_links_down: true },
-            "only a link tells",
+            "only a port probe shows the partition",
         ),
-        (waiting(no_log()), AllStuckAtStartup { member_count: 3 }, "nothing tells of a cut"),
+        (waiting(no_log()), AllStuckAtStartup { member_count: 3 }, "no evidence of a partition"),
         (
             waiting(cut_off_from(member_waiting_for_primary(2, 9, 3), &[0])),
             AllStuckAtStartup { member_count: 3 },
-            "Galera gets around the cut",
+            "Galera relays around the broken link",
         ),
-        (waiting(running(2, 9).with(|o| o.sql = SqlProbe::TimedOut)), Unknown, "one that hangs may be primary"),
+        (waiting(running(2, 9).with(|o| o.sql = SqlProbe::TimedOut)), Unknown, "a hung member may be primary"),
     ]);
 }
 
@@ -197,11 +210,11 @@ fn member_that_answers_in_any_way_is_not_lost() {
     let by_name =
         |n| reachable(primary_of_three(n).with_wsrep(|w| w.incoming_addresses = "a:3306,b:3306,c:3306".into()));
     assert_third_member_findings([
-        (two_primaries_and(unauthorized_agent(2)), AgentUnreachableBadResponse, "its agent turns us away"),
+        (two_primaries_and(unauthorized_agent(2)), AgentUnreachableBadResponse, "the agent rejects the credentials"),
         (
             two_primaries_and(listens),
             AgentUnreachableServerUp { in_primary_component: false },
-            "its group port answers",
+            "the Galera port is open",
         ),
         (
             vec![witness, reachable(primary_of_two(1)), unreachable_peer(2)],
@@ -211,12 +224,12 @@ fn member_that_answers_in_any_way_is_not_lost() {
         (
             vec![reachable(primary_member(0, 9, &[0, 2])), unreachable_peer(1), unreachable_peer(2)],
             AgentUnreachableServerUp { in_primary_component: true },
-            "Galera lists it",
+            "listed in wsrep_incoming_addresses",
         ),
         (
             vec![by_name(0), by_name(1), unreachable_peer(2)],
             AgentUnreachableServerUp { in_primary_component: true },
-            "nobody else can be the third",
+            "the cluster size implies that it is a member",
         ),
     ]);
 }
@@ -235,9 +248,13 @@ fn donor_is_read_locked_only_if_no_joiner_can_exist() {
             DonorReadLocked { recv_queue: 0 },
             "all others are Synced",
         ),
-        (all_reachable([primary_of_three(0), primary_of_three(1), sends]), Donor, "its script runs"),
-        (all_reachable([primary_of_three(0), joiner, donor()]), Donor, "one joins"),
-        (vec![reachable(primary_of_three(0)), unreachable_peer(1), reachable(donor())], Donor, "one is not seen"),
+        (all_reachable([primary_of_three(0), primary_of_three(1), sends]), Donor, "the SST script is running"),
+        (all_reachable([primary_of_three(0), joiner, donor()]), Donor, "another member is joining"),
+        (
+            vec![reachable(primary_of_three(0)), unreachable_peer(1), reachable(donor())],
+            Donor,
+            "an unreachable member may be the joiner",
+        ),
     ]);
 }
 
@@ -261,21 +278,25 @@ fn startup_failure_causes_are_distinguished() {
         .with(|o| o.member_state.read_error = Some("torn".into()));
     let free = |bytes| two_down_and(down_member(2, 9).with(|o| o.host.free_bytes = Some(bytes)));
     assert_third_member_findings([
-        (handshake_failed(1), TlsFailure(FAILED.into()), "it is alone since"),
+        (handshake_failed(1), TlsFailure(FAILED.into()), "still alone after the failed handshake"),
         (
             handshake_failed(2),
             StuckAtStartup { component_size: Some(2), has_stale_view: false },
-            "it found a peer after all",
+            "connected to a peer despite the failed handshake",
         ),
-        (two_down_and(recovering(1)), StartingPositionRecovery, "it tries again"),
-        (two_down_and(recovering(9)), UnknownPositionRecoveryFailing(recovering(9).position_status), "and again"),
+        (two_down_and(recovering(1)), StartingPositionRecovery, "first retry of position recovery"),
+        (
+            two_down_and(recovering(9)),
+            UnknownPositionRecoveryFailing(recovering(9).position_status),
+            "position recovery keeps failing",
+        ),
         (
             two_down_and(torn),
             MemberDown(MemberSupervision::Unsupervised("not there".into())),
-            "no verdict before somebody looked",
+            "the supervisor has not inspected the data yet",
         ),
-        (free((32 << 20) - 1), DiskFull(DiskFault::DatadirFull((32 << 20) - 1)), "as good as nothing is free"),
-        (free(32 << 20), MemberDown(MemberSupervision::Supervised("waits".into())), "just enough is"),
+        (free((32 << 20) - 1), DiskFull(DiskFault::DatadirFull((32 << 20) - 1)), "free space just below the minimum"),
+        (free(32 << 20), MemberDown(MemberSupervision::Supervised("waits".into())), "free space at the minimum"),
     ]);
 }
 
@@ -296,29 +317,41 @@ fn joiner_that_finds_no_component_is_reported_as_failing() {
     };
     let starts = || running(2, 9).with(|o| o.process_uptime_secs = Some(5));
     assert_third_member_findings([
-        (with_log(starts(), 0, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "its certificate is refused"),
-        (with_log(starts(), 3, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "at each start"),
-        (with_log(down_member(2, 9), 1, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "and between two"),
+        (with_log(starts(), 0, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "its certificate is rejected"),
+        (
+            with_log(starts(), 3, &[STARTED, REFUSED]),
+            TlsFailure(REFUSED.into()),
+            "its certificate is rejected at every start",
+        ),
+        (
+            with_log(down_member(2, 9), 1, &[STARTED, REFUSED]),
+            TlsFailure(REFUSED.into()),
+            "down between two rejected starts",
+        ),
         (
             with_log(down_member(2, 9), 0, &[STARTED, REFUSED]),
             MemberDown(MemberSupervision::Supervised("waits".into())),
-            "it was stopped since",
+            "stopped deliberately after the failure",
         ),
         (
             with_log(down_member(2, 9), 1, &[REFUSED]),
             MemberDown(MemberSupervision::Supervised("waits".into())),
-            "it served for long, and crashed",
+            "crashed after a long run",
         ),
         (
             with_log(starts(), 3, &[STARTED, REFUSED, JOINED]),
             StartingSqlNotOpen { is_joining: true },
-            "another peer let it in",
+            "another peer accepted it",
         ),
-        (with_log(starts(), 2, &[STARTED]), StartingSqlNotOpen { is_joining: true }, "two deaths may be an accident"),
+        (
+            with_log(starts(), 2, &[STARTED]),
+            StartingSqlNotOpen { is_joining: true },
+            "two crashes are not yet a crash loop",
+        ),
         (
             with_log(starts(), 3, &[STARTED]),
             MemberCrashLoop { consecutive_crashes: 3, last_exit: None },
-            "it has no TLS, and its peers have",
+            "crash loop without a TLS error, as if only its peers use TLS",
         ),
     ]);
 }
@@ -338,12 +371,12 @@ fn evidence_names_unhealthy_and_unreachable_members() {
 #[test]
 fn view_age_is_reported_only_for_findings_that_began_with_the_view() {
     let rows = [
-        ([primary_of_two(0), primary_of_two(1), down_member(2, 9)], Some(40), "one fell out of it"),
-        ([primary_of_three(0), primary_of_three(1), down_member(2, 9)], None, "Galera has not noticed yet"),
+        ([primary_of_two(0), primary_of_two(1), down_member(2, 9)], Some(40), "a member left the view"),
+        ([primary_of_three(0), primary_of_three(1), down_member(2, 9)], None, "Galera has not noticed the crash yet"),
         (
             [primary_of_three(0), primary_of_three(1), primary_of_three(2).with_wsrep(|w| w.read_only = true)],
             None,
-            "a variable was set at some time",
+            "read_only was set at an unknown time",
         ),
     ];
     check_all_rows(rows, |(observations, age_secs, description)| {

@@ -1,6 +1,8 @@
-//! What an operator reads, word for word: a page for each code of a cluster, a part of one for each code of a member,
-//! in `spec/golden/pages`. `GOLDEN=write cargo test diagnosis -- --test-threads 1` writes them anew after a change of
-//! words; read what has changed as somebody who was woken.
+//! Golden tests of the operator-facing text in `spec/golden/pages`: a full status page for each cluster code, and an
+//! excerpt for each member code.
+//!
+//! After changing a message, regenerate them with `GOLDEN=write cargo test diagnosis -- --test-threads 1`, and review
+//! the diff from the point of view of an on-call operator.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -12,13 +14,13 @@ use protocol::types::position_status::PositionStatus;
 
 use super::*;
 
-/// The page of a case.
 pub(super) fn render_page(peers: &[PeerStatus]) -> String {
     let peers = with_realistic_details(peers);
     assert_fits_terminal(&diagnose(&cluster_of_size(u32::try_from(peers.len()).unwrap()), &peers), &peers)
 }
 
-/// A case says only what its rule reads. A page shows the rest too, which must fit to it.
+/// Fills in the fields that a test case leaves at their defaults but that the status page shows, so that the page is
+/// consistent.
 pub(super) fn with_realistic_details(peers: &[PeerStatus]) -> Vec<PeerStatus> {
     let mut peers = peers.to_vec();
     for peer in &mut peers {
@@ -34,7 +36,7 @@ pub(super) fn with_realistic_details(peers: &[PeerStatus]) -> Vec<PeerStatus> {
         {
             saved.uuid = Uuid::NIL;
             o.position_status =
-                PositionStatus::unknown(UnknownPositionReason::NoPosition, "its server reports no history");
+                PositionStatus::unknown(UnknownPositionReason::NoPosition, "its server reports no state UUID");
         }
         let SupervisorPoll::Present(supervisor) = &mut o.supervisor else { continue };
         if open && supervisor.phase == SupervisorPhase::Starting {
@@ -62,7 +64,8 @@ fn golden_path(code: &str) -> PathBuf {
     PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../spec/golden/pages").join(format!("{code}.txt"))
 }
 
-/// The first case of a code is the one whose text is kept; of the others this says nothing.
+/// Compares `text` with the golden file for `code`. The file's first line names the one test case that it covers; other
+/// cases with the same code are skipped.
 pub(super) fn assert_matches_golden(code: &str, case: &str, text: &str) {
     let (path, text) = (golden_path(code), format!("{case}\n\n{}\n", text.trim_end()));
     let golden = std::fs::read_to_string(&path).ok();
@@ -89,8 +92,8 @@ fn every_code_has_a_golden_file() {
     let cluster = variants_of("ClusterCode").map(|code| format!("cluster-{code}"));
     let member = variants_of("MemberCode").map(|code| format!("member-{code}"));
     let missing: Vec<String> = cluster.chain(member).filter(|code| !golden_path(code).exists()).collect();
-    assert!(missing.is_empty(), "no case of a table shows {missing:?}");
-    // What no case has any more is compared with nothing.
+    assert!(missing.is_empty(), "no test case produces {missing:?}");
+    // A golden file whose test case was renamed or removed would never be compared.
     let tables = [include_str!("mod.rs"), include_str!("members.rs"), include_str!("status_screen.rs")].concat();
     for golden in std::fs::read_dir(golden_path("any").parent().unwrap()).unwrap().map(|entry| entry.unwrap().path()) {
         let text = std::fs::read_to_string(&golden).unwrap();

@@ -1,4 +1,4 @@
-//! Maintenance beside the diagnosis, and never in its place.
+//! Tests that maintenance mode adds warnings and changes the advice, but never changes the diagnosis code.
 
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
 
@@ -26,10 +26,13 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
     use crate::diagnosis::codes::WarningCode::*;
     let on = || maintenance_on_record(MaintenanceScope::Cluster, 1);
     let for_member_2 = || maintenance_on_record(MaintenanceScope::Member("mysql/2".into()), 1);
-    let undone = |what: &str| {
-        vec![protocol::types::maintenance::UnfinishedOperation { member: "mysql/2".into(), description: what.into() }]
+    let unfinished = |description: &str| {
+        vec![protocol::types::maintenance::UnfinishedOperation {
+            member: "mysql/2".into(),
+            description: description.into(),
+        }]
     };
-    let forced = || MaintenanceRecord { unfinished: undone("it joins"), ..on() };
+    let forced = || MaintenanceRecord { unfinished: unfinished("it joins"), ..on() };
     let out = |n| primary_of_two(n).with_maintenance_records(&[forced()]);
     let everywhere = |n| primary_of_three(n).with_maintenance_records(&[on()]);
     let late = |n: u32| everywhere(n).with(|o| o.maintenance.read_at_unix_secs = 8200);
@@ -40,34 +43,34 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
             all_reachable([0, 1, 2].map(everywhere)),
             Healthy,
             vec![(Maintenance, "of the whole cluster is on, by alice: a new switch")],
-            "all is well",
+            "healthy cluster in maintenance",
         ),
         (
             all_reachable([0, 1, 2].map(|n| primary_of_three(n).with_maintenance_records(&[for_member_2()]))),
             Healthy,
             vec![(Maintenance, "maintenance of mysql/2 is on")],
-            "h2: one member",
+            "one member (H2)",
         ),
         (
             all_reachable([0, 1, 2].map(|n| down_member(n, 9).in_maintenance())),
             AllDownCrashed,
             vec![(Maintenance, "is on")],
-            "the true code stays",
+            "maintenance does not hide the diagnosis code",
         ),
         (
             all_reachable([0, 1, 2].map(late)),
             Healthy,
-            vec![(Maintenance, "is on"), (MaintenanceExpired, "should be over (it is 1970-01-01T02:16:40Z)")],
-            "its time is over",
+            vec![(Maintenance, "is on"), (MaintenanceExpired, "is past its planned end (now 1970-01-01T02:16:40Z)")],
+            "past the planned end",
         ),
         (
             all_reachable([everywhere(0), everywhere(1), primary_of_three(2)]),
             Healthy,
             vec![
                 (Maintenance, "is on"),
-                (MaintenanceInconsistent, "(2 of 3 reachable members say so), and mysql/2 still says off"),
+                (MaintenanceInconsistent, "(2 of 3 reachable members agree), but mysql/2 still reports off"),
             ],
-            "one was away when it was switched on",
+            "one member missed the start of maintenance",
         ),
         (
             all_reachable([
@@ -78,17 +81,14 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
             Healthy,
             vec![(
                 MaintenanceInconsistent,
-                "is off by the newest notice (2 of 3 reachable members say so), and mysql/0 still says on",
+                "is off according to the newest record (2 of 3 reachable members agree), but mysql/0 still reports on",
             )],
-            "one was away when it was switched off",
+            "one member missed the end of maintenance",
         ),
         (
             all_reachable([primary_of_three(0), unreadable, primary_of_three(2)]),
             Healthy,
-            vec![(
-                MaintenanceInconsistent,
-                "what mysql/1 knows of maintenance cannot be read, which counts as on: torn",
-            )],
+            vec![(MaintenanceInconsistent, "the maintenance state of mysql/1 is unreadable, which counts as on: torn")],
             "fails closed",
         ),
         (
@@ -96,16 +96,16 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
             Degraded,
             vec![
                 (Maintenance, "is on"),
-                (MaintenanceInconsistent, "mysql/2 still says off"),
-                (UnfinishedOperation, "mysql/2: not well since maintenance began, when it was so: it joins"),
+                (MaintenanceInconsistent, "mysql/2 still reports off"),
+                (UnfinishedOperation, "mysql/2: unhealthy since maintenance began; state at that time: it joins"),
             ],
-            "m6: forced on in the middle, and the member is not well",
+            "forced on during a join, and the member is still unhealthy (M6)",
         ),
         (
             all_reachable([0, 1, 2].map(|n| primary_of_three(n).with_maintenance_records(&[forced()]))),
             Healthy,
             vec![(Maintenance, "is on")],
-            "it is well again",
+            "the interrupted member is healthy again",
         ),
         (
             vec![
@@ -114,8 +114,8 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
                 reachable(down_member(2, 9).with_maintenance_records(&[forced()]).fenced()),
             ],
             RecoveryInProgress,
-            vec![(Maintenance, "is on"), (UnfinishedOperation, "mysql/2: held by bootstrap errand on mysql/0")],
-            "what it is at now",
+            vec![(Maintenance, "is on"), (UnfinishedOperation, "mysql/2: fenced by bootstrap errand on mysql/0")],
+            "the member's current operation is reported",
         ),
     ];
     check_all_rows(rows, |(peers, code, expected, description)| {
@@ -155,15 +155,19 @@ fn advice_in_maintenance_names_commands_that_work_during_it() {
         ]
     };
     let unreadable = |n| primary_of_two(n).with(|o| o.maintenance.read_error = Some("torn".into()));
-    let run = |what: &str| format!("/var/vcap/jobs/maintenance/bin/run {what}");
+    let run = |args: &str| format!("/var/vcap/jobs/maintenance/bin/run {args}");
     let bootstrap_command = "/var/vcap/jobs/bootstrap/bin/run --node INSTANCE --during-maintenance".to_owned();
     let rows = [
         (
             with_primary(MaintenanceScope::Cluster),
             vec![run("off"), run("start --member mysql/2")],
-            "beside a primary component it is let start",
+            "with a primary component, the member can be started by override",
         ),
-        (with_primary(member()), vec![run("off --member mysql/2"), run("start --member mysql/2")], "of one member"),
+        (
+            with_primary(member()),
+            vec![run("off --member mysql/2"), run("start --member mysql/2")],
+            "maintenance of one member",
+        ),
         (
             vec![reachable(unreadable(0)), reachable(primary_of_two(1)), reachable(down_member(2, 9))],
             vec![run("off"), run("start --member mysql/2")],
@@ -172,7 +176,7 @@ fn advice_in_maintenance_names_commands_that_work_during_it() {
         (
             all_reachable([0, 1, 2].map(|n| down_member(n, 9).in_maintenance())),
             vec![run("off"), bootstrap_command],
-            "nobody is primary",
+            "no member is primary",
         ),
     ];
     check_all_rows(rows, |(peers, named, description)| {

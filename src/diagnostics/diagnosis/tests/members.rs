@@ -1,4 +1,4 @@
-//! The members' own codes.
+//! Table tests of the member diagnosis codes.
 
 use galera::log_markers::scan_last_run;
 use protocol::types::datadir::FileState;
@@ -9,12 +9,12 @@ use protocol::types::process::CrashStats;
 use super::*;
 use crate::diagnosis::codes::MemberCode::*;
 
-/// A log with this line at its end, of a server that began as usual.
+/// Returns a modifier that gives an observation an error log with a normal startup followed by `line`.
 fn with_log_line(line: &'static str) -> impl Fn(Observation) -> Observation {
     move |o| o.with(|o| o.log_findings = scan_last_run(&format!("[Note] Starting MariaDB 1 as process 9\n{line}\n")))
 }
 
-/// Whom nobody answers for, and what these members say of it.
+/// Returns two primary members and an unreachable third, with the given results of the two members' probes of it.
 fn unreachable_with_peer_probes(answers: [PortProbe; 2]) -> Vec<PeerStatus> {
     let [a, b] = answers;
     vec![
@@ -24,7 +24,7 @@ fn unreachable_with_peer_probes(answers: [PortProbe; 2]) -> Vec<PeerStatus> {
     ]
 }
 
-/// Writes that hang behind an ALTER.
+/// Returns a write stall in which an `ALTER TABLE` waits for a metadata lock.
 fn write_stall(behind: Option<&str>) -> WriteStall {
     WriteStall {
         stalled_secs: 31,
@@ -39,9 +39,8 @@ fn uuid(n: u128) -> Uuid {
     Uuid::from_u128(n << 96 | 1)
 }
 
-#[test]
-// S1, S5, S7, S8, S13, S18
 // Covers: S1, S5, S7, S8, S13, S18
+#[test]
 fn member_codes_when_unreachable() {
     use protocol::types::observation::PortProbe::NoResponse;
     use protocol::types::observation::PortProbe::Open;
@@ -51,17 +50,17 @@ fn member_codes_when_unreachable() {
         (
             unreachable_with_peer_probes([NoResponse, NoResponse]),
             MemberLost,
-            "s7 s13: everybody who can be asked agrees",
+            "unreachable from this VM and from all peers (S7, S13)",
         ),
         (
             unreachable_with_peer_probes([NoResponse, Open]),
             ObserverPartitioned,
-            "s5: lost to us, and relayed by a peer",
+            "unreachable from this VM, but reachable from a peer (S5)",
         ),
         (
             vec![reachable(primary_of_three(0)), reachable(primary_of_three(1)), unreachable_peer(2)],
             AgentUnreachable,
-            "s8: the peers are happy with it",
+            "still in the primary component (S8)",
         ),
         (
             vec![
@@ -70,7 +69,7 @@ fn member_codes_when_unreachable() {
                 unreachable_peer(2),
             ],
             MemberLost,
-            "s9: it is the hung one that the view counts, not this one",
+            "the cluster size counts the hung member, not the unreachable one (S9)",
         ),
         (
             vec![
@@ -79,21 +78,21 @@ fn member_codes_when_unreachable() {
                 unreachable_peer(2),
             ],
             AgentUnreachable,
-            "s9: nobody gets a new connection to it, and the old ones hold",
+            "new connections fail, but established ones still work (S9)",
         ),
         (
             vec![reachable(listed(0)), reachable(down_member(1, 9)), unreachable_peer(2)],
             AgentUnreachable,
-            "s8: its address is in the view",
+            "its address is in the view (S8)",
         ),
-        (two_primaries_and(port_open), AgentUnreachable, "s1: no agent, and mariadbd listens"),
-        (two_primaries_and(refusing_peer(2)), AgentUnreachable, "g11: its VM answers, and nothing of ours runs"),
-        (two_primaries_and(unauthorized_agent(2)), AgentUnreachable, "s18: wrong password"),
-        (two_primaries_and(wrong_instance(2)), IdentityMismatch, "s18: stale DNS"),
+        (two_primaries_and(port_open), AgentUnreachable, "the agent is down, but mariadbd listens (S1)"),
+        (two_primaries_and(refusing_peer(2)), AgentUnreachable, "the VM is up, but its jobs are stopped (G11)"),
+        (two_primaries_and(unauthorized_agent(2)), AgentUnreachable, "wrong password (S18)"),
+        (two_primaries_and(wrong_instance(2)), IdentityMismatch, "stale DNS (S18)"),
         (
             vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
             AgentUnreachable,
-            "s11: nobody can be asked about it",
+            "no peer is reachable either (S11)",
         ),
     ];
     check_all_rows(rows, |(peers, expected, description)| {
@@ -109,7 +108,7 @@ fn member_codes_when_unreachable() {
     }
 }
 
-// Covers: K5, K14, S2, S9, S19, Q1
+// Covers: K5, K14, S2, S5, S9, S19, Q1
 #[test]
 fn member_codes_when_running() {
     let closed = |sql: SqlProbe| primary_of_three(2).with(|o| (o.wsrep, o.sql) = (None, sql));
@@ -149,122 +148,130 @@ fn member_codes_when_running() {
     let full =
         primary_of_three(2).with(|o| o.host.datadir_write_error = Some("a small write fails: no space left".into()));
     let rows = [
-        (primary_of_three(2), MemberOk, "well"),
-        (closed(SqlProbe::TooManyConnections), TooManyConnections, "s9: 1040 is not death"),
+        (primary_of_three(2), MemberOk, "healthy member"),
+        (closed(SqlProbe::TooManyConnections), TooManyConnections, "too many connections, but still running (S9)"),
         (
             primary_of_three(2).with(|o| o.sql = SqlProbe::TooManyConnections),
             TooManyConnections,
-            "i3: asked by who was there before",
+            "too many connections, status read over an existing connection (I3)",
         ),
-        (closed(SqlProbe::TimedOut), SqlHung, "s9: hung is not death"),
-        (closed(SqlProbe::AccessDenied), AccessDenied, "1045"),
-        (closed(SqlProbe::Failed { reason: "x".into() }), SqlFailing, "another error"),
-        (closed(SqlProbe::Open { latency_ms: 1 }), WsrepDisabled, "no Galera at all"),
+        (closed(SqlProbe::TimedOut), SqlHung, "hung, but still running (S9)"),
+        (closed(SqlProbe::AccessDenied), AccessDenied, "access denied (error 1045)"),
+        (closed(SqlProbe::Failed { reason: "x".into() }), SqlFailing, "other SQL error"),
+        (closed(SqlProbe::Open { latency_ms: 1 }), WsrepDisabled, "Galera is not loaded"),
         (with(|w| w.wsrep_on = false), WsrepDisabled, "wsrep_on = OFF"),
         (with(|w| w.ready = false), SqlFailing, "wsrep_ready is OFF"),
-        (with(|w| w.read_only = true), ReadOnly, "s2: it answers, and takes no writes"),
-        (with(|w| w.reject_queries = true), RejectingQueries, "s2: it turns clients away"),
-        (with(|w| w.flow_control_requested = true), CausingFlowControl, "s14: it asks all to wait"),
+        (with(|w| w.read_only = true), ReadOnly, "read_only is ON (S2)"),
+        (with(|w| w.reject_queries = true), RejectingQueries, "wsrep_reject_queries is set (S2)"),
+        (with(|w| w.flow_control_requested = true), CausingFlowControl, "requests flow control (S14)"),
         (
             with(|w| (w.flow_control_active, w.local_recv_queue) = (true, 7)),
             CausingFlowControl,
-            "nobody admits, and its queue is the longest",
+            "no member requests flow control, and its queue is the longest",
         ),
-        (with(|w| w.local_recv_queue = 7), MemberOk, "a queue alone holds up nobody"),
-        (donor.clone(), Donor, "it gives its state"),
-        (donor_stalled_for(59), Donor, "t8: it sends nothing at the moment"),
-        (donor_stalled_for(60), DonorStuck, "t8: it has sent nothing for half of the time that it is given"),
+        (with(|w| w.local_recv_queue = 7), MemberOk, "a receive queue without flow control is harmless"),
+        (donor.clone(), Donor, "donor"),
+        (donor_stalled_for(59), Donor, "donor stalled for less than half of the timeout (T8)"),
+        (donor_stalled_for(60), DonorStuck, "donor stalled for half of the timeout (T8)"),
         (
             state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Joining),
             Joining,
-            "t7: IST; Galera calls it non-Primary",
+            "receiving an IST, which Galera reports as non-Primary (T7)",
         ),
-        (donor.with_wsrep(|w| w.desync = true), ManuallyDesynced, "desynced by hand, and forgotten"),
-        (state(WsrepClusterStatus::Primary, WsrepLocalState::Joining), Joining, "it joins"),
-        (state(WsrepClusterStatus::Primary, WsrepLocalState::Joined), Joining, "it catches up"),
-        (state(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent), Inconsistent, "voted out"),
-        (alone(), Disconnected, "in no group"),
+        (donor.with_wsrep(|w| w.desync = true), ManuallyDesynced, "desynced manually"),
+        (state(WsrepClusterStatus::Primary, WsrepLocalState::Joining), Joining, "Joining state"),
+        (state(WsrepClusterStatus::Primary, WsrepLocalState::Joined), Joining, "Joined state, catching up"),
+        (
+            state(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent),
+            Inconsistent,
+            "lost an inconsistency vote",
+        ),
+        (alone(), Disconnected, "disconnected from the cluster"),
         (
             with_log_line("[Warning] WSREP: this node has been evicted out of the cluster, gcomm")(alone()),
             Evicted,
-            "its log says so",
+            "the error log reports an eviction",
         ),
         (
             with_log_line("[ERROR] WSREP: handshake failed, my group: 'a', peer group: 'b'")(alone()),
             ClusterNameMismatch,
-            "another group",
+            "different cluster name",
         ),
         (
             with_log_line("[ERROR] WSREP: SSL handshake error: certificate has expired")(alone()),
             TlsFailure,
-            "an old certificate",
+            "expired certificate",
         ),
-        (non_primary_member(2, 9, 1), MinorityPartitioned, "q1: cut off, and the others go on"),
-        (full, DiskFull, "s19: its disk takes nothing"),
+        (non_primary_member(2, 9, 1), MinorityPartitioned, "partitioned from the primary component (Q1)"),
+        (full, DiskFull, "the data directory is not writable (S19)"),
         (
             primary_of_three(2).with(|o| o.host.tmpdir_write_error = Some("/tmp: a small write fails".into())),
             DiskFull,
-            "t13: nothing to sort in",
+            "the temporary directory is not writable (T13)",
         ),
         (
             primary_of_three(2).with(|o| o.host.logdir_write_error = Some("/log: a small write fails".into())),
             DiskFull,
-            "t5: no room for logs",
+            "the log directory is not writable (T5)",
         ),
-        (stalled(None), WritesStalled, "t6: a DDL waits for a lock, and all writes for it"),
-        (stalled(Some("session 9 (ALTER TABLE)")), WritesStalled, "t6: a long DDL"),
+        (stalled(None), WritesStalled, "a DDL waits for a lock and blocks all writes (T6)"),
+        (stalled(Some("session 9 (ALTER TABLE)")), WritesStalled, "a long-running DDL blocks all writes (T6)"),
         (
             primary_of_three(2).with(|o| o.missing_tables = vec!["ledger/entries".into()]),
             TableMissing,
-            "t14: its file is gone",
+            "a table's data file is missing (T14)",
         ),
-        (primary_of_three(2).with(|o| o.host.free_bytes = Some(4096)), DiskFull, "s19: its disk is full"),
-        (receiving(), SstReceiving, "a transfer of which the kind is not told yet"),
-        (with_progress(), SstReceiving, "c5: how far it has come, and how long it takes"),
-        (stalled_for(59), SstReceiving, "s10: nothing comes at the moment"),
-        (stalled_for(60), SstStuck, "s10: nothing has come for half of the time that it is given"),
+        (primary_of_three(2).with(|o| o.host.free_bytes = Some(4096)), DiskFull, "the persistent disk is full (S19)"),
+        (receiving(), SstReceiving, "state transfer of a kind that is not known yet"),
+        (with_progress(), SstReceiving, "SST with progress and estimated time (C5)"),
+        (stalled_for(59), SstReceiving, "SST stalled for less than half of the timeout (S10)"),
+        (stalled_for(60), SstStuck, "SST stalled for half of the timeout (S10)"),
         (
             with_log_line(
                 "[ERROR] WSREP: State transfer to 0.0 (x) failed: -255. Will never receive state. Need to abort.",
             )(receiving()),
             SstStuck,
-            "its donor failed",
+            "the donor failed",
         ),
         (
             with_log_line("[ERROR] WSREP: Receiving IST failed, node restart required")(running(2, 9)),
             SstStuck,
-            "its IST failed",
+            "the IST failed",
         ),
-        (running(2, 9), Joining, "on its way up"),
-        (running(2, 9).with(|o| o.process.as_mut().unwrap().is_offline_run = true), Starting, "finding its position"),
-        (member_waiting_for_primary(2, 9, 1), StuckAtStartup, "k5: 4567 and no 3306"),
+        (running(2, 9), Joining, "starting to join"),
+        (
+            running(2, 9).with(|o| o.process.as_mut().unwrap().is_offline_run = true),
+            Starting,
+            "recovering its position",
+        ),
+        (member_waiting_for_primary(2, 9, 1), StuckAtStartup, "port 4567 is open, 3306 is not (K5)"),
         (
             member_waiting_for_primary(2, 9, 1).with(|o| o.process_uptime_secs = Some(20)),
             Joining,
-            "k5: the same, and young",
+            "port 4567 is open, 3306 is not, but started recently (K5)",
         ),
         (
             member_waiting_for_primary(2, 9, 1)
                 .with(|o| o.process_uptime_secs = None)
                 .with_phase(SupervisorPhase::Serving),
             StuckAtStartup,
-            "its age is not known: its log decides",
+            "uptime unknown, so the error log decides",
         ),
         (
             member_waiting_for_primary(2, 9, 3)
                 .with(|o| o.log_findings = scan_last_run("New COMPONENT: primary = yes")),
             Joining,
-            "InnoDB recovers in a primary component",
+            "InnoDB recovery in a primary component",
         ),
-        (member_waiting_for_primary(2, 9, 1).with(|o| o.listening_ports.sql = true), Joining, "k5: 3306 is open"),
-        (primary_of_three(2).with_phase(SupervisorPhase::Stopping), Leaving, "it is being stopped"),
+        (member_waiting_for_primary(2, 9, 1).with(|o| o.listening_ports.sql = true), Joining, "port 3306 is open (K5)"),
+        (primary_of_three(2).with_phase(SupervisorPhase::Stopping), Leaving, "being stopped"),
     ];
     check_all_rows(rows, |(third, expected, description)| {
         let peers = two_primaries_and(reachable(third));
         let diagnosis = diagnose(&cluster_of_size(3), &peers);
         assert_third_member_golden(&diagnosis, &peers, description);
         assert_eq!(diagnosis.members[2].code, expected, "{description}: {diagnosis}");
-        assert_eq!(diagnosis.members[2].evidence.is_empty(), expected == MemberOk, "s5: {description}");
+        assert_eq!(diagnosis.members[2].evidence.is_empty(), expected == MemberOk, "{description} (S5)");
     });
 }
 
@@ -316,65 +323,69 @@ fn member_codes_when_down_with_a_primary_component() {
     let reversed =
         with_log_line("[ERROR] WSREP: Reversing history: 12 -> 9, this member has applied 3 more events than the");
     let rows = [
-        (down_member(2, 9), MemberDown, "q9: it rejoins by itself"),
-        (down_member(2, 12), Joining, "a2: three transactions more than the cluster has applied so far"),
+        (down_member(2, 9), MemberDown, "rejoins automatically (Q9)"),
+        (down_member(2, 12), Joining, "three transactions ahead of what the cluster has applied so far (A2)"),
         (
             down_member(2, 12).with(|o| o.member_state.mark_diverged(Some(position_at(9)))),
             AheadOfCluster,
-            "q10: three transactions more than the cluster has, and it was asked",
+            "confirmed to have three transactions that the cluster lacks (Q10)",
         ),
         (
             reversed(down_member(2, 9).with_unknown_position(UnknownPositionReason::NoPosition)),
             AheadOfCluster,
-            "q10: Galera zeroed grastate.dat on its way out",
+            "Galera zeroed grastate.dat when it aborted (Q10)",
         ),
-        (down_member(2, 9).with_state_uuid(5), StateUuidMismatch, "another history"),
+        (down_member(2, 9).with_state_uuid(5), StateUuidMismatch, "different state UUID"),
         (
             down_member(2, 9).with_unknown_position(UnknownPositionReason::NoPosition),
             UnknownPosition,
-            "a crash in a DDL",
+            "crashed during a DDL",
         ),
         (
             down_member(2, 9).with_unknown_position(UnknownPositionReason::SstInterrupted),
             MemberDown,
-            "its transfer is taken up again",
+            "an interrupted SST is retried",
         ),
-        (not_recovered.clone(), MemberDown, "nobody has looked yet"),
+        (not_recovered.clone(), MemberDown, "position not recovered yet"),
         (
             down_member(2, 9).without_supervisor().with(|o| o.member_state.read_error = Some("torn".into())),
             MemberDown,
-            "stopped in order; its memory is torn",
+            "stopped gracefully, with a corrupt member state file",
         ),
-        (empty_member(2), NoData, "a new disk"),
-        (down_member(2, 9).fenced(), Fenced, "an order holds it"),
-        (crash_looping, MemberCrashLoop, "three starts in an hour"),
-        (down_member(2, 3), StaleMember, "h13: older than any IST"),
+        (empty_member(2), NoData, "new disk"),
+        (down_member(2, 9).fenced(), Fenced, "fenced"),
+        (crash_looping, MemberCrashLoop, "three consecutive crashes"),
+        (down_member(2, 3), StaleMember, "too far behind for IST (H13)"),
         (down_member(2, 6), MemberDown, "just within reach of IST"),
         (
             inconsistent(down_member(2, 9).with_unknown_position(UnknownPositionReason::Inconsistent)),
             Inconsistent,
-            "voted out before it ended",
+            "lost an inconsistency vote before it exited",
         ),
-        (inconsistent(not_recovered.clone()), MemberDown, "its log says so, and nobody has looked yet"),
+        (
+            inconsistent(not_recovered.clone()),
+            MemberDown,
+            "the log reports an inconsistency, but the data was not inspected yet",
+        ),
         (
             not_recovered.clone().without_supervisor().with(|o| o.member_state.read_error = Some("torn".into())),
             MemberDown,
-            "galera-start looks first, and rejoin is refused until then",
+            "rejoin is refused until galera-start has inspected the data",
         ),
         (
             down_member(2, 9).with_unknown_position(UnknownPositionReason::Inconsistent),
             Inconsistent,
-            "the same, and its log is gone",
+            "inconsistent, and the error log is gone",
         ),
         (
             with_log_line("[Warning] WSREP: this node has been evicted out of the cluster")(down_member(2, 9)),
             Evicted,
-            "evicted before it ended",
+            "evicted before it exited",
         ),
         (
             down_member(2, 9).with_saved_view(FileState::Corrupt("gvwstate.dat is empty".into())),
             GvwstateUnreadable,
-            "an empty view",
+            "empty gvwstate.dat",
         ),
     ];
     check_all_rows(rows, |(third, expected, description)| {
@@ -393,21 +404,21 @@ fn member_codes_when_down_without_a_primary_component() {
         o.position_status = PositionStatus::Known { position: position_at(3), source: PositionSource::WsrepRecover }
     });
     let rows = [
-        (down_member(2, 9), MemberDown, "as far as the others"),
-        (behind, StaleMember, "h13: behind the others"),
+        (down_member(2, 9), MemberDown, "same position as the others"),
+        (behind, StaleMember, "behind the others (H13)"),
         (
             down_member(2, 9).with_saved_view(saved_view(2, 4, &[0, 1, 2])),
             StaleMember,
-            "k17: as far, and with an older view",
+            "same position, but an older saved view (K17)",
         ),
-        (down_member(2, 9).with(|o| o.position_status = gone), UnknownPosition, "its data is gone"),
+        (down_member(2, 9).with(|o| o.position_status = gone), UnknownPosition, "the data directory was emptied"),
         (
             down_member(2, 9).with_unknown_position(UnknownPositionReason::StateUuidConflict),
             UnknownPosition,
-            "its witnesses disagree",
+            "its position sources disagree on the state UUID",
         ),
-        (non_primary_member(2, 9, 1), NonPrimary, "it lives without quorum"),
-        (running(2, 9), Starting, "on its way up"),
+        (non_primary_member(2, 9, 1), NonPrimary, "running without quorum"),
+        (running(2, 9), Starting, "starting without a primary component"),
     ];
     check_all_rows(rows, |(third, expected, description)| {
         let saved = |n| reachable(down_member(n, 9).with_saved_view(saved_view(n, 5, &[0, 1])));
@@ -418,9 +429,8 @@ fn member_codes_when_down_without_a_primary_component() {
     });
 }
 
-#[test]
-// Q14
 // Covers: Q14
+#[test]
 fn evs_delayed_and_evict_lists_give_flapping_and_evicted() {
     let with_wsrep = |n, change: fn(&mut WsrepStatus)| primary_of_three(n).with_wsrep(change);
     let late = |w: &mut WsrepStatus| w.evs_delayed = format!("{}:tcp://10.0.0.2:4567:6,", uuid(3));
@@ -428,19 +438,19 @@ fn evs_delayed_and_evict_lists_give_flapping_and_evicted() {
     let evicted = |w: &mut WsrepStatus| w.evs_evict_list = format!("{},{}", uuid(9), uuid(3));
     let third = || primary_of_three(2).with_wsrep(|w| w.gcomm_uuid = Some(uuid(3)));
     let rows = [
-        (with_wsrep(0, late), third(), Flapping, "late six times"),
-        (with_wsrep(0, once), third(), MemberOk, "late once"),
+        (with_wsrep(0, late), third(), Flapping, "delayed six times"),
+        (with_wsrep(0, once), third(), MemberOk, "delayed once"),
         (
             with_wsrep(0, evicted),
             third().with_wsrep_state(WsrepClusterStatus::Disconnected, WsrepLocalState::Initialized),
             Evicted,
-            "its UUID is listed",
+            "its UUID is in the evict list",
         ),
         (
             with_wsrep(0, evicted),
             non_primary_member(2, 9, 1),
             MinorityPartitioned,
-            "it is cut off: an evicted one is in no component",
+            "partitioned, not evicted: an evicted member is in no component",
         ),
     ];
     check_all_rows(rows, |(first, third, expected, description)| {

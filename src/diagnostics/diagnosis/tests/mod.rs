@@ -1,4 +1,4 @@
-//! One line a case: what was seen, and what it is called.
+//! Table tests of the cluster diagnosis codes, and helpers shared by the diagnosis tests.
 
 mod advice_steps;
 mod confidence_and_warnings;
@@ -20,11 +20,11 @@ use protocol::types::auto_recovery::AutoRecovery;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SqlProbe, SstProgress, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 
+use super::advice::OperatorStep;
 use super::codes::ClusterCode::*;
 use super::*;
 use crate::status_page::{ColorMode, StatusPage};
 
-/// The code alone.
 pub(super) fn diagnosed_code(cluster: &ClusterTopology, peers: &[PeerStatus]) -> ClusterCode {
     diagnose(cluster, peers).code
 }
@@ -37,12 +37,11 @@ fn primary_of_two(n: u32) -> Observation {
     primary_member(n, 9, &[0, 1])
 }
 
-/// All of these, seen.
 fn all_reachable<const N: usize>(observations: [Observation; N]) -> Vec<PeerStatus> {
     observations.map(reachable).into()
 }
 
-/// Two primary members and this third one.
+/// Returns two members in a primary component of two, followed by `third`.
 fn two_primaries_and(third: PeerStatus) -> Vec<PeerStatus> {
     vec![reachable(primary_of_two(0)), reachable(primary_of_two(1)), third]
 }
@@ -65,15 +64,15 @@ fn unauthorized_agent(n: u32) -> PeerStatus {
     }
 }
 
-/// What must be copied in one piece may be longer than a line.
+/// Returns true if a line exceeds 80 columns. Commands are exempt, because they must be copied in one piece.
 pub(super) fn is_too_wide(line: &&str) -> bool {
     line.chars().count() > 80 && !line.trim().trim_start_matches('`').starts_with("/var/vcap/")
 }
 
-/// Whatever is found, its texts fit a terminal. Returns the page.
+/// Asserts that the diagnosis and its status page fit 80 columns, and returns the page.
 pub(super) fn assert_fits_terminal(diagnosis: &Diagnosis, peers: &[PeerStatus]) -> String {
     let observed_at = std::time::SystemTime::UNIX_EPOCH + std::time::Duration::from_secs(1_700_000_000);
-    let page = StatusPage { cluster: "galera", observer: "mysql/0", observed_at, diagnosis: diagnosis, peers };
+    let page = StatusPage { cluster: "galera", observer: "mysql/0", observed_at, diagnosis, peers };
     let page = page.render(ColorMode::Plain);
     for text in [&diagnosis.to_string(), &page] {
         let wide: Vec<&str> = text.lines().filter(is_too_wide).collect();
@@ -82,7 +81,7 @@ pub(super) fn assert_fits_terminal(diagnosis: &Diagnosis, peers: &[PeerStatus]) 
     page
 }
 
-/// The same, and what it says of the third member is as it is kept.
+/// Asserts that the output fits 80 columns and that the section about `mysql/2` matches its golden file.
 fn assert_third_member_golden(diagnosis: &Diagnosis, peers: &[PeerStatus], description: &str) {
     assert_fits_terminal(diagnosis, peers);
     let (page, code) = (golden::render_page(peers), diagnosis.members[2].code);
@@ -109,9 +108,8 @@ fn assert_cluster_codes(cases: Vec<(Vec<PeerStatus>, ClusterCode, &str)>) {
     });
 }
 
-#[test]
-// S1, S2, S3, S5, S8, S9, S14
 // Covers: S1, S2, S3, S5, S8, S9, S14
+#[test]
 fn cluster_codes_with_a_primary_component() {
     let slow = |w: &mut WsrepStatus| w.flow_control_active = true;
     let closed = |n, sql| primary_of_three(n).with(|o| (o.wsrep, o.sql) = (None, sql));
@@ -131,70 +129,74 @@ fn cluster_codes_with_a_primary_component() {
     };
     let nil = |n| primary_of_three(n).with_wsrep(|w| w.cluster_state_uuid = None);
     assert_cluster_codes(vec![
-        (all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]), Healthy, "healthy-3"),
+        (
+            all_reachable([primary_of_three(0), primary_of_three(1), primary_of_three(2)]),
+            Healthy,
+            "three healthy members",
+        ),
         (all_reachable([primary_member(0, 9, &[0])]), Healthy, "a cluster of one"),
         (
             all_reachable([long_running, primary_of_three(1), primary_of_three(2)]),
             Healthy,
-            "bootstrapped an hour ago: the argument stays",
+            "bootstrapped earlier, --wsrep-new-cluster still on the command line",
         ),
-        (two_primaries_and(reachable(down_member(2, 9))), Degraded, "s3: one down, quorum intact: no recovery"),
-        (two_primaries_and(unreachable_peer(2)), Degraded, "one lost"),
+        (two_primaries_and(reachable(down_member(2, 9))), Degraded, "one down, quorum intact: no recovery (S3)"),
+        (two_primaries_and(unreachable_peer(2)), Degraded, "one member is unreachable"),
         (
             two_primaries_and(reachable(non_primary_member(2, 9, 1))),
             Degraded,
-            "q1: a minority of one, seen from outside",
+            "one member partitioned, observed from the majority (Q1)",
         ),
         (
             vec![reachable(primary_of_three(0)), reachable(primary_of_three(1)), unreachable_peer(2)],
             AgentsUnreachable,
-            "s1 s8: agent down, database up",
+            "agent down, database up (S1, S8)",
         ),
         (
             vec![reachable(primary_of_three(0)), unreachable_peer(1), unauthorized_agent(2)],
             AgentsUnreachable,
-            "s8: one witness, and all are counted",
+            "one reachable member reports a complete primary component (S8)",
         ),
         (
             all_reachable([primary_of_three(0), primary_of_three(1), closed(2, SqlProbe::TooManyConnections)]),
             Degraded,
-            "s9: too many connections",
+            "too many connections (S9)",
         ),
         (
             all_reachable([primary_of_three(0), primary_of_three(1), closed(2, SqlProbe::TimedOut)]),
             Degraded,
-            "s9: hung",
+            "hung (S9)",
         ),
         (
             all_reachable([primary_of_three(0).with_wsrep(slow), primary_of_three(1), closed(2, SqlProbe::TimedOut)]),
             PrimaryWritesStalled,
-            "s2: hung, and it stalls all",
+            "a hung member stalls all writes (S2)",
         ),
         (all_reachable([primary_of_three(0), primary_of_three(1), donor(2)]), Degraded, "a donor"),
         (
             all_reachable([primary_of_three(0), primary_of_three(1), wsrep_off(2)]),
             Degraded,
-            "wsrep_on is OFF at one, which then lists no members",
+            "wsrep_on is OFF on one member, which then lists no addresses",
         ),
         (
             all_reachable([wsrep_off(0), wsrep_off(1), wsrep_off(2)]),
             SplitBrain,
-            "wsrep_on is OFF at all: each keeps its writes",
+            "wsrep_on is OFF on all members, so none replicates its writes",
         ),
         (
             all_reachable([donor(0), donor(1), donor(2)]),
             PrimaryNoUsableMember,
-            "s14: reachable, and nobody takes clients",
+            "all members are reachable, but none accepts clients (S14)",
         ),
         (
             all_reachable([0, 1, 2].map(|n| primary_of_three(n).with_wsrep(|w| w.read_only = true))),
             PrimaryNoUsableMember,
-            "s2: all are read-only",
+            "all are read-only (S2)",
         ),
         (
             vec![reachable(donor(0)), unreachable_peer(1), unreachable_peer(2)],
             Degraded,
-            "whoever is not seen may serve",
+            "an unreachable member may be serving",
         ),
         (
             all_reachable([
@@ -203,7 +205,7 @@ fn cluster_codes_with_a_primary_component() {
                 primary_of_three(2).with_wsrep(|w| w.flow_control_requested = true),
             ]),
             PrimaryWritesStalled,
-            "s2 s14: alive, and not available",
+            "flow control stalls all writes (S2, S14)",
         ),
         (
             all_reachable([
@@ -212,7 +214,7 @@ fn cluster_codes_with_a_primary_component() {
                 primary_of_three(2).with(|o| o.host.datadir_write_error = Some("a small write hangs".into())),
             ]),
             PrimaryWritesStalled,
-            "s19: one full disk can halt all",
+            "one full disk can stall the cluster (S19)",
         ),
         (
             all_reachable([
@@ -221,22 +223,22 @@ fn cluster_codes_with_a_primary_component() {
                 down_member(2, 9),
             ]),
             RecoveryInProgress,
-            "storm 1002: the one that is left in no group is being stopped",
+            "the last, disconnected member is being stopped (chaos test 1002)",
         ),
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9), down_member(2, 9)]),
             DegradedToOne,
-            "q4: one is left",
+            "one member is left (Q4)",
         ),
         (
             vec![reachable(primary_member(0, 9, &[0])), unreachable_peer(1), unreachable_peer(2)],
             DegradedToOne,
-            "one is left, and the others are not seen",
+            "one member is left, and the others are unreachable",
         ),
         (
             all_reachable([primary_member(0, 9, &[0]), primary_member(1, 9, &[1]), down_member(2, 9)]),
             SplitBrain,
-            "h12: two writers, one history",
+            "two primary components with the same state UUID (H12)",
         ),
         (
             all_reachable([
@@ -245,19 +247,23 @@ fn cluster_codes_with_a_primary_component() {
                 down_member(2, 9),
             ]),
             SplitBrain,
-            "h12: two writers, two histories",
+            "two primary components with different state UUIDs (H12)",
         ),
         (
             vec![reachable(primary_member(0, 9, &[0])), reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             SplitBrain,
-            "two writers, and one is not seen",
+            "two primary components, and one member is unreachable",
         ),
-        (all_reachable([nil(0), nil(1), nil(2)]), NilStateUuid, "all crashed in a DDL"),
-        (all_reachable([fresh, down_member(1, 9), down_member(2, 9)]), BootstrapInProgress, "one begins"),
+        (all_reachable([nil(0), nil(1), nil(2)]), NilStateUuid, "all members crashed during a DDL"),
+        (
+            all_reachable([fresh, down_member(1, 9), down_member(2, 9)]),
+            BootstrapInProgress,
+            "one member is bootstrapping",
+        ),
         (
             all_reachable([bootstrapped(as_donor), running(1, 9), down_member(2, 9)]),
             Degraded,
-            "it began, and gives its state to the first that joins",
+            "the bootstrapped member is donor for the first joiner",
         ),
         (
             all_reachable([
@@ -266,17 +272,17 @@ fn cluster_codes_with_a_primary_component() {
                 down_member(2, 9),
             ]),
             SurvivorNonPrimary,
-            "it began, and has lost its quorum since",
+            "the bootstrapped member has since lost quorum",
         ),
         (
             all_reachable([primary_member(0, 9, &[0]), down_member(1, 9).fenced(), down_member(2, 9).fenced()]),
             RecoveryInProgress,
-            "h12: an order is at work",
+            "members are fenced by an operation (H12)",
         ),
         (
             all_reachable([primary_of_three(0).fenced(), primary_of_three(1), primary_of_three(2)]),
             Healthy,
-            "a hold that is not needed any more",
+            "a leftover fence on a healthy cluster",
         ),
         (
             all_reachable([
@@ -287,7 +293,7 @@ fn cluster_codes_with_a_primary_component() {
                 primary_of_three(2),
             ]),
             Healthy,
-            "s6: a deploy is under way, and all is well",
+            "deploy in progress on a healthy cluster (S6)",
         ),
     ]);
 }
@@ -306,7 +312,7 @@ fn cluster_codes_without_primary_and_with_unreachable_members() {
         (
             vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
             NoAgentReachable,
-            "s1 s11: everybody, or only us",
+            "all members are down, or the observer is isolated (S1, S11)",
         ),
         (
             vec![unauthorized_agent(0), unauthorized_agent(1), unauthorized_agent(2)],
@@ -317,32 +323,32 @@ fn cluster_codes_without_primary_and_with_unreachable_members() {
         (
             all_reachable([pop(down_member(0, 9)), down_member(1, 9), down_member(2, 9)]),
             MembershipConfigMismatch,
-            "s6: a deploy is under way",
+            "deploy in progress (S6)",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), wrong_instance(2)],
             MembershipConfigMismatch,
-            "s18: stale DNS",
+            "stale DNS (S18)",
         ),
         (
             vec![reachable(isolated(0)), unreachable_peer(1), unreachable_peer(2)],
             MinorityOnly,
-            "q1 h11: one of three, seen from itself",
+            "one of three, observed from the minority (Q1, H11)",
         ),
         (
             vec![reachable(half(0)), reachable(half(1)), unreachable_peer(2), unreachable_peer(3)],
             MinorityOnly,
-            "q13: 2/2, seen from one half",
+            "2/2 split, observed from one half (Q13)",
         ),
         (
             vec![reachable(non_primary_member(0, 9, 1).with_expected_members(2)), unreachable_peer(1)],
             MinorityOnly,
-            "q13: 1/1, seen from one half",
+            "1/1 split, observed from one half (Q13)",
         ),
         (
             vec![reachable(member_waiting_for_primary(0, 9, 1)), unreachable_peer(1), unreachable_peer(2)],
             MinorityOnly,
-            "it waits at start-up, alone",
+            "one member is stuck at startup, alone",
         ),
         (
             vec![
@@ -351,32 +357,32 @@ fn cluster_codes_without_primary_and_with_unreachable_members() {
                 unreachable_peer(2),
             ],
             NoPrimaryReachable,
-            "all of the last view are seen, and the third was not in it",
+            "all members of the last view are reachable, and the third was not in it",
         ),
         (
             vec![reachable(non_primary_member(0, 9, 3)), unreachable_peer(1), unreachable_peer(2)],
             NoPrimaryReachable,
-            "it is connected to all of them",
+            "one non-primary member is connected to all others",
         ),
         (
             vec![unreachable_peer(0), unreachable_peer(1), reachable(down_member(2, 5))],
             NoPrimaryReachable,
-            "g10: the oldest boots first, the newest are not seen",
+            "the most outdated member boots first, the others are unreachable (G10)",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), unreachable_peer(2)],
             NoPrimaryReachable,
-            "g11: one is not seen",
+            "one member is unreachable (G11)",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), refusing_peer(2)],
             NoPrimaryReachable,
-            "g11: one has no agent",
+            "one member's agent is not running (G11)",
         ),
         (
             vec![reachable(empty_member(0)), unreachable_peer(1), unreachable_peer(2)],
             NoPrimaryReachable,
-            "an empty one that sees nobody",
+            "an empty member reaches no peer",
         ),
     ]);
 }
@@ -394,36 +400,36 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
     };
     let forked = |id| state_with_epochs(&[(1, 0), (id, 5)]);
     assert_cluster_codes(vec![
-        (all_reachable([empty_member(0), empty_member(1), empty_member(2)]), FirstDeploy, "g1: the very first"),
+        (all_reachable([empty_member(0), empty_member(1), empty_member(2)]), FirstDeploy, "first deploy (G1)"),
         (
             vec![reachable(empty_member(0)), refusing_peer(1), refusing_peer(2)],
             NoPrimaryReachable,
-            "q17: BOSH has not started the others yet",
+            "BOSH has not started the others yet (Q17)",
         ),
         (
             all_reachable([empty_member(0), clean(1, 9), clean(2, 9).safe_to_bootstrap()]),
             AllDownClean,
-            "q17: a recreated disk beside stopped peers",
+            "a recreated disk, and cleanly stopped peers (Q17)",
         ),
         (
             all_reachable([clean(0, 8), clean(1, 9), down_member(2, 10).safe_to_bootstrap()]),
             AllDownClean,
-            "an orderly stop, one after the other",
+            "graceful stop, one member at a time",
         ),
         (
             all_reachable([clean(0, 9), clean(1, 9), clean(2, 9)]),
             AllDownClean,
-            "stopped in the same instant: no flag at all",
+            "stopped simultaneously, so no safe_to_bootstrap flag is set",
         ),
         (
             all_reachable([clean(0, 8), down_member(1, 9).safe_to_bootstrap(), down_member(2, 9).safe_to_bootstrap()]),
             DivergentHistories,
-            "two say that they left last",
+            "two members have safe_to_bootstrap set",
         ),
         (
             all_reachable([down_member(0, 9), down_member(1, 9), down_member(2, 9)]),
             AllDownCrashed,
-            "k7: all crashed, -1 and 0 everywhere",
+            "all crashed, with seqno -1 and safe_to_bootstrap 0 (K7)",
         ),
         (all_reachable([down_member(0, 9), down_member(1, 10), down_member(2, 9)]), AllDownCrashed, "one is ahead"),
         (all_reachable([down_member(0, 9), clean(1, 10), down_member(2, 9)]), AllDownMixed, "some crashed"),
@@ -434,14 +440,14 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(2, 9),
             ]),
             NoRecoverablePosition,
-            "one crashed in a DDL",
+            "one member crashed during a DDL",
         ),
         (
             all_reachable(
                 [0, 1, 2].map(|n| down_member(n, 9).with_unknown_position(UnknownPositionReason::NoPosition)),
             ),
             NoRecoverablePosition,
-            "nothing is known of anybody",
+            "no member has a known position",
         ),
         (
             all_reachable([
@@ -450,12 +456,12 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(2, 9),
             ]),
             AllDownCrashed,
-            "one is not looked at yet",
+            "one position is not recovered yet",
         ),
         (
             all_reachable([down_member(0, 9), down_member(1, 900).with_state_uuid(5), down_member(2, 9)]),
             DivergentHistories,
-            "g12: mixed histories",
+            "different state UUIDs (G12)",
         ),
         (
             all_reachable([
@@ -464,7 +470,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(2, 5),
             ]),
             DivergentHistories,
-            "h13: both were bootstrapped after a common past",
+            "two members were bootstrapped separately from a common epoch (H13)",
         ),
         (
             all_reachable([0, 1, 2].map(|n| {
@@ -472,7 +478,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                     .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized)
             })),
             AllNonPrimaryConnected,
-            "k1 q3: all live",
+            "all members are running without quorum (K1, Q3)",
         ),
         (
             all_reachable([
@@ -481,7 +487,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 member_waiting_for_primary(2, 9, 3),
             ]),
             AllStuckAtStartup,
-            "k1: all wait for ever",
+            "all members wait indefinitely at startup (K1)",
         ),
         (
             all_reachable([
@@ -490,7 +496,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 non_primary_member(2, 9, 3),
             ]),
             NonPrimaryMixed,
-            "two wait, one lives",
+            "two are stuck at startup, one is non-primary",
         ),
         (
             all_reachable([
@@ -499,22 +505,22 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(2, 9),
             ]),
             NonPrimaryMixed,
-            "two wait, one is down",
+            "two are stuck at startup, one is down",
         ),
         (
             all_reachable([in_pc_recovery(0), in_pc_recovery(1), in_pc_recovery(2)]),
             RecoveryInProgress,
-            "k12: they restore their view together",
+            "PC recovery on all members (K12)",
         ),
         (
             all_reachable([non_primary_member(0, 10, 1), down_member(1, 9), down_member(2, 9)]),
             SurvivorNonPrimary,
-            "q3: a survivor that is ahead",
+            "a survivor that is ahead (Q3)",
         ),
         (
             all_reachable([non_primary_member(0, 8, 1), down_member(1, 9), down_member(2, 9)]),
             SurvivorNonPrimary,
-            "q3: a survivor that is behind",
+            "a survivor that is behind (Q3)",
         ),
         (
             all_reachable([
@@ -522,13 +528,13 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(1, 9).with_expected_members(2),
             ]),
             SurvivorNonPrimary,
-            "q13: one of two was killed",
+            "one of two was killed (Q13)",
         ),
-        (all_reachable([cut(0, &[1, 2]), cut(1, &[0, 2]), cut(2, &[0, 1])]), AllNonPrimaryPartitioned, "1/1/1"),
+        (all_reachable([cut(0, &[1, 2]), cut(1, &[0, 2]), cut(2, &[0, 1])]), AllNonPrimaryPartitioned, "1/1/1 split"),
         (
             all_reachable([half(0, &[2, 3]), half(1, &[2, 3]), half(2, &[0, 1]), half(3, &[0, 1])]),
             AllNonPrimaryPartitioned,
-            "q13: 2/2, seen from outside",
+            "2/2 split, observed from outside (Q13)",
         ),
         (
             all_reachable([
@@ -536,7 +542,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 cut_off_from(non_primary_member(1, 9, 1).with_expected_members(2), &[0]),
             ]),
             AllNonPrimaryPartitioned,
-            "q13: 1/1, seen from outside",
+            "1/1 split, observed from outside (Q13)",
         ),
         (
             all_reachable([
@@ -545,7 +551,7 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
                 down_member(2, 9),
             ]),
             Unknown,
-            "nothing can be asked of the one that runs",
+            "the only running member denies access to the agent",
         ),
     ]);
 }
@@ -573,7 +579,7 @@ fn stopped_member_is_briefly_still_counted_by_galera() {
         matches!(diagnosis.finding, ClusterFinding::Degraded { primary_size: 3, counts_stopped_member: true, .. }),
         "{diagnosis}"
     );
-    assert_eq!(diagnosis.age_secs, None, "the view is older than what happened");
+    assert_eq!(diagnosis.age_secs, None, "the view predates the crash");
     let later = diagnose(&cluster_of_size(3), &two_primaries_and(reachable(down_member(2, 9))));
     assert!(
         matches!(later.finding, ClusterFinding::Degraded { primary_size: 2, counts_stopped_member: false, .. }),
@@ -593,24 +599,24 @@ fn advice_states_how_the_cluster_recovers() {
         (
             all_reachable([errand(down_member(0, 9)), down_member(1, 9), down_member(2, 9)]),
             "Automatic: nothing, because auto_recovery is `errand`",
-            "h16",
+            "auto_recovery is errand: nothing is automatic (H16)",
         ),
         (
             all_reachable([errand(down_member(0, 9)), down_member(1, 9), down_member(2, 9)]),
             "mysql/0 is bootstrapped, and the others join it: `bosh run-errand bootstrap`",
-            "h16",
+            "auto_recovery is errand: the errand is advised (H16)",
         ),
         (
             all_reachable([0, 1, 2].map(|n| new(down_member(n, 9)))),
-            "remembers no incarnation",
-            "as its supervisor, which waits then",
+            "has data but no epoch history",
+            "without an epoch history the supervisor waits",
         ),
         (
             crashed_at([9, 10, 8]),
             "Automatic: mysql/1 is bootstrapped, and the others join it",
-            "9 against 10, as numbers",
+            "seqnos 9 and 10 are compared as numbers",
         ),
-        (crashed_at([9, 9, 9]), "Automatic: mysql/0 is bootstrapped", "g13: a tie"),
+        (crashed_at([9, 9, 9]), "Automatic: mysql/0 is bootstrapped", "a tie (G13)"),
         (
             all_reachable([alone(8), down_member(1, 9), down_member(2, 9)]),
             "Automatic: mysql/1 is bootstrapped",
@@ -628,26 +634,26 @@ fn advice_states_how_the_cluster_recovers() {
                 down_member(2, 9),
             ]),
             "--node mysql/0 --accept-missing mysql/1",
-            "not known, and a person must decide",
+            "an unknown position needs an operator's decision",
         ),
         (
             all_reachable([0, 1, 2].map(|n| member_waiting_for_primary(n, 9, 3))),
-            "galera-start gives up such a start",
-            "k2 k12: it is looked after",
+            "galera-start aborts the stuck startup",
+            "the supervisors handle a stuck startup (K2, K12)",
         ),
         (
             all_reachable([saved(0), saved(1), saved(2)]),
-            "Automatic: mysql/0, mysql/1, mysql/2 restore their saved view",
-            "k12: nobody is needed",
+            "Automatic: mysql/0, mysql/1, mysql/2 are in PC recovery",
+            "PC recovery needs no operator (K12)",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), reachable(down_member(2, 9))],
-            "Never bootstrap by hand",
-            "g10",
+            "Never bootstrap manually",
+            "one member is unreachable (G10)",
         ),
     ];
-    check_all_rows(rows, |(crashed_at, expected, description)| {
-        let diagnosis = diagnose(&cluster_of_size(3), &crashed_at);
+    check_all_rows(rows, |(peers, expected, description)| {
+        let diagnosis = diagnose(&cluster_of_size(3), &peers);
         assert!(diagnosis.advice.to_string().contains(expected), "{description}: {}", diagnosis.advice);
     });
 }

@@ -1,5 +1,5 @@
-//! The outage that lasted two days: its own log and its own list of ports, through the parsers that the
-//! agent uses. One member's words are all that was kept; its two peers are taken to say the same.
+//! Diagnoses a real two-day outage from its error log and `netstat` output, using the agent's parsers. Only one
+//! member's output was kept, so its two peers are assumed to be identical.
 
 use galera::log_markers::{LogMarkerKind, scan_last_run};
 use protocol::fixtures::*;
@@ -18,7 +18,7 @@ const COMMAND_LINE: &str = "/var/vcap/packages/mariadb/bin/mysqld --pid-file=/va
     --socket=/var/vcap/sys/run/mysql/mysqld.sock --port=3306 \
     --wsrep_start_position=746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756";
 
-/// Which ports have a listener, by `netstat -tulpn`.
+/// Parses the listening ports from the recorded `netstat -tulpn` output.
 fn listening_ports() -> ListeningPorts {
     let listeners = NETSTAT.lines().filter(|l| l.contains(" LISTEN "));
     let ports: Vec<u16> =
@@ -27,7 +27,7 @@ fn listening_ports() -> ListeningPorts {
     ListeningPorts { sql: open(3306), galera: open(4567), ist: open(4568), sst: open(4444) }
 }
 
-/// One of the three, two days later: no pid file was there to look at, and nobody of ours supervised it.
+/// Returns a member as it was two days into the outage, with no PID file and no supervisor.
 fn stuck_member(n: u32) -> Observation {
     let position = COMMAND_LINE.split_once("--wsrep_start_position=").unwrap().1.parse().unwrap();
     let process = ServerProcess { start_position: Some(position), ..running(n, 0).process.unwrap() };
@@ -53,7 +53,7 @@ fn recorded_outage_is_diagnosed_as_all_stuck_at_startup() {
     assert_eq!((diagnosis.code, diagnosis.confidence), (ClusterCode::AllStuckAtStartup, DiagnosisConfidence::Certain));
     assert!(diagnosis.members.iter().all(|m| m.code == MemberCode::StuckAtStartup), "{diagnosis}");
     for fragment in
-        ["Automatic: nothing", "galera-start does not run on mysql/0, mysql/1, mysql/2", "monit start mariadb"]
+        ["Automatic: nothing", "galera-start is not running on mysql/0, mysql/1, mysql/2", "monit start mariadb"]
     {
         assert!(diagnosis.advice.to_string().contains(fragment), "{fragment}: {}", diagnosis.advice);
     }
@@ -64,7 +64,7 @@ fn recorded_outage_is_diagnosed_as_all_stuck_at_startup() {
         "inconsistent to restored view",
         "Received NON-PRIMARY",
         "view# -1: non-Primary, number of nodes: 3",
-        "stands at 746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756 (start argument)",
+        "is at position 746e46f3-8f76-11e7-9c1c-a220eabab4ba:20626756 (start argument)",
     ] {
         assert!(evidence.contains(fragment), "{fragment}: {evidence}");
     }
@@ -116,7 +116,7 @@ fn stale_saved_view_is_reported_as_blocking_pc_recovery() {
     assert!(diagnose(&cluster_of_size(3), &apart.collect::<Vec<_>>()).advice.steps.contains(&kill));
     assert!(
         !diagnose(&cluster_of_size(3), &three).advice.steps.contains(&kill),
-        "the others would go on waiting for it"
+        "the others would keep waiting for the stale member"
     );
     assert!(diagnosis.members[2].message().contains("older than another member's"), "{diagnosis}");
 }

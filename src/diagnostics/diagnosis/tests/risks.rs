@@ -1,4 +1,4 @@
-//! What hurts at the next failure, each beside its healthy neighbour.
+//! Tests of the risk warnings, with a case on each side of every threshold.
 
 use protocol::types::capacity::WriteRate;
 use protocol::types::member::Arbitrator;
@@ -30,34 +30,34 @@ fn risk_warnings_start_at_their_thresholds() {
     };
     let rows = [
         (syncs(true), None),
-        (syncs(false), Some("CommitsNotSynced: innodb_flush_log_at_trx_commit is not 1 at mysql/2.")),
+        (syncs(false), Some("CommitsNotSynced: innodb_flush_log_at_trx_commit is not 1 on mysql/2.")),
         (free(512 << 20), None),
         (free((512 << 20) - 1), Some("EphemeralDiskNearlyFull: less than 512 MiB free for logs or temporary files")),
         (
             primary_of_three(2).with(|o| o.out_of_rotation = true),
-            Some("MemberOut: taken out of service for clients: mysql/2."),
+            Some("MemberOutOfService: taken out of service for clients: mysql/2."),
         ),
         (clock(1029), None),
-        (clock(1030), Some("ClocksApart: the clock of mysql/2 is about 30 s ahead of that of mysql/0.")),
-        (clock(400), Some("ClocksApart: the clock of mysql/0 is about 10 min ahead of that of mysql/2.")),
+        (clock(1030), Some("ClockSkew: the clock of mysql/2 is about 30 s ahead of that of mysql/0.")),
+        (clock(400), Some("ClockSkew: the clock of mysql/0 is about 10 min ahead of that of mysql/2.")),
         (wrote(100, 5), None),
-        (wrote(300, 1800), Some("IstWindowShort: the gcache holds the writes of about 10 min.")),
+        (wrote(300, 1800), Some("IstWindowShort: the gcache holds about 10 min of writes.")),
         (with_downtime(3600, 1800), None),
         (with_downtime(7200, 1499), None),
-        (with_downtime(7200, 1500), Some("IstWindowShort: the gcache holds the writes of about 50 min.")),
+        (with_downtime(7200, 1500), Some("IstWindowShort: the gcache holds about 50 min of writes.")),
         (
             with_downtime(7200, 1800),
-            Some("IstWindowShort: the gcache holds the writes of about 60 min. A member was away for 2 h"),
+            Some("IstWindowShort: the gcache holds about 60 min of writes. A member was down for 2 h"),
         ),
         (swapped((256 << 20) - 1), None),
-        (swapped(256 << 20), Some("ServerInSwap: mariadbd is partly in swap: 256 MiB at mysql/2.")),
+        (swapped(256 << 20), Some("ServerInSwap: mariadbd is partly in swap: 256 MiB on mysql/2.")),
         (
             primary_of_three(2).with(|o| o.journal_stats.oom_kills_last_day = 1),
             Some("OutOfMemory: mysql/2: memory ran out"),
         ),
         (crashed(2, 2), None),
-        (crashed(1, 3), Some("DiesAgainAndAgain: mysql/2: mariadbd died 3 times within the last 24 h.")),
-        (crashed(3, 4), Some("DiesAgainAndAgain: mysql/2: mariadbd died 3 times within 0 s")),
+        (crashed(1, 3), Some("RepeatedCrashes: mysql/2: mariadbd crashed 3 times within the last 24 h.")),
+        (crashed(3, 4), Some("RepeatedCrashes: mysql/2: mariadbd crashed 3 times within 0 s")),
         (with_tables(0, 0), None),
         (with_tables(5, 0), Some("TablesWithoutPrimaryKey: no primary key: x.t0, x.t1, x.t2 and 2 more.")),
         (with_tables(0, 1), Some("TablesNotInnoDb: not InnoDB: x.t0.")),
@@ -83,7 +83,7 @@ fn risk_warnings_start_at_their_thresholds() {
     assert_eq!(
         diagnose(&cluster_of_size(1), &all_reachable([alone])).warnings,
         [ClusterWarning::SingleNode],
-        "nothing is replicated"
+        "table warnings do not apply to a single member"
     );
 }
 
@@ -104,14 +104,14 @@ fn even_size_warning_counts_members_and_arbitrators() {
 #[test]
 fn az_with_half_of_the_votes_raises_warning() {
     let rows = [
-        ("abc", "", None, "one each"),
-        ("aba", "", Some((2, 3)), "most"),
-        ("abca", "", Some((2, 4)), "the other half is no quorum"),
+        ("abc", "", None, "one vote per AZ"),
+        ("aba", "", Some((2, 3)), "majority in one AZ"),
+        ("abca", "", Some((2, 4)), "exactly half in one AZ"),
         ("abcab", "", None, "less than half"),
         ("ab", "c", None, "the arbitrator has a zone of its own"),
-        ("ab", "a", Some((2, 3)), "it has not"),
-        ("ab", "", None, "EvenSizedCluster says it"),
-        ("aaa", "", None, "MembersInOneAz says it"),
+        ("ab", "a", Some((2, 3)), "the arbitrator shares an AZ with a member"),
+        ("ab", "", None, "covered by EvenSizedCluster"),
+        ("aaa", "", None, "covered by MembersInOneAz"),
     ];
     check_all_rows(rows, |(members, arbitrators, votes, description)| {
         let mut cluster = cluster_of_size(members.len() as u32);

@@ -1,4 +1,4 @@
-//! `status` on a screen of 24 rows.
+//! Tests that `galera-ctl status` fits a terminal of 24 rows.
 
 use super::*;
 use crate::status_page::summary::render_status_summary;
@@ -19,21 +19,21 @@ fn status_with_full_advice_fits_one_screen() {
         ]
     };
     let rows = [
-        (each(&|n| primary_member(n, 9, &[0, 1, 2, 3, 4])), "healthy", "five are well"),
+        (each(&|n| primary_member(n, 9, &[0, 1, 2, 3, 4])), "healthy", "five healthy members"),
         (with_faults(serves(0)), "degraded", "three of five have a fault each"),
-        (with_faults(serves(0).in_maintenance()), "maintenance", "the same in maintenance"),
+        (with_faults(serves(0).in_maintenance()), "maintenance", "three of five have a fault, in maintenance mode"),
         (each(&|n| down_member(n, 9 + u64::from(n))), "crashed", "five crashed at five positions"),
-        (each(&|n| member_waiting_for_primary(n, 9, 5)), "wedged", "five wait at start-up"),
-        (each(&cut), "partitioned", "five are cut off from each other"),
+        (each(&|n| member_waiting_for_primary(n, 9, 5)), "wedged", "five are stuck at startup"),
+        (each(&cut), "partitioned", "five are partitioned from each other"),
         (
             each(&|n| primary_member(n, 9, if n < 2 { &[0, 1] } else { &[2, 3, 4] })),
             "split",
-            "two and three take writes",
+            "split brain of two and three members",
         ),
         (
             each(&|n| if n < 3 { down_member(n, 9) } else { down_member(n, 7).with_state_uuid(5) }),
             "divergent",
-            "five of two histories",
+            "five members with two state UUIDs",
         ),
         (
             vec![
@@ -57,10 +57,13 @@ fn status_with_full_advice_fits_one_screen() {
         let diagnosis = diagnose(&cluster_of_size(u32::try_from(peers.len()).unwrap()), &peers);
         let screen = render_status_summary(&peers, &diagnosis, Some(24));
         golden::assert_matches_golden(&format!("status-{name}"), description, &screen);
-        // The terminal folds a command that is wider than it.
+        // The terminal wraps commands that are wider than 80 columns.
         assert!(screen.lines().map(|line| line.chars().count().div_ceil(80)).sum::<usize>() < 24, "{screen}");
         assert_eq!(screen.lines().find(is_too_wide), None);
         assert!(diagnosis.code == Healthy || screen.contains(&diagnosis.advice.render_lines().join("\n")), "{screen}");
-        assert!(render_status_summary(&peers, &diagnosis, None).contains(&diagnosis.to_string()), "a pipe gets all");
+        assert!(
+            render_status_summary(&peers, &diagnosis, None).contains(&diagnosis.to_string()),
+            "piped output is not truncated"
+        );
     });
 }

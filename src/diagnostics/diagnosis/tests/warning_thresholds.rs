@@ -1,4 +1,4 @@
-//! Exactly what is warned of: a warning without a cause teaches people to read none.
+//! Tests that compare the exact list of warnings, because false warnings teach operators to ignore all of them.
 
 use galera::garbd_log::GarbdComponent;
 use protocol::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
@@ -28,21 +28,29 @@ fn warnings_start_at_thresholds_and_name_affected_members() {
     let one_unreachable =
         in_one_zone(vec![reachable(primary_of_three(0)), reachable(primary_of_three(1)), unreachable_peer(2)]);
     let rows = [
-        (free(0), vec![], "one full disk is that member's finding"),
-        (free((512 << 20) - 1), vec![ClusterWarning::DiskNearlyFull(member_names(&[2]))], "too little"),
-        (free(512 << 20), vec![], "just enough"),
-        (expiring, vec![ClusterWarning::CertificateExpiring(soon, member_names(&[2]))], "only who has it"),
-        (refuses(14), vec![], "the peer may have knocked before it listened"),
-        (refuses(15), vec![ClusterWarning::PeerLinksDown(vec![cut])], "not any more"),
+        (free(0), vec![], "a single full disk is a member finding, not a warning"),
+        (
+            free((512 << 20) - 1),
+            vec![ClusterWarning::DiskNearlyFull(member_names(&[2]))],
+            "free space just below the threshold",
+        ),
+        (free(512 << 20), vec![], "free space at the threshold"),
+        (
+            expiring,
+            vec![ClusterWarning::CertificateExpiring(soon, member_names(&[2]))],
+            "names only the member that has the certificate",
+        ),
+        (refuses(14), vec![], "the probe may predate the opening of the port"),
+        (refuses(15), vec![ClusterWarning::PeerLinksDown(vec![cut])], "refused after the startup grace period"),
         (
             in_one_zone(all_reachable([primary_member(0, 9, &[0]).with_expected_members(1)])),
             vec![ClusterWarning::SingleNode],
-            "one cannot be spread",
+            "a single member gets no AZ warning",
         ),
         (
             one_unreachable,
             vec![ClusterWarning::MembersInOneAz("z1".into())],
-            "one that is not seen tells nothing of its zone",
+            "one unreachable member does not indicate an AZ outage",
         ),
     ];
     check_all_rows(rows, |(peers, warnings, description)| {
@@ -63,11 +71,11 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
             id: "a".into(),
             component,
             group_name: None,
-            detail: "why".into(),
+            detail: "reason".into(),
         }),
         unreachable_reason: None,
     };
-    let unreachable = || ArbitratorPoll { name: name(), status: None, unreachable_reason: Some("why".into()) };
+    let unreachable = || ArbitratorPoll { name: name(), status: None, unreachable_reason: Some("reason".into()) };
     let with_arbitrator = |o: Observation, status| o.with(|o| o.arbitrators = vec![status]);
     let counts = |o: Observation| {
         o.with_wsrep(|w| {
@@ -82,7 +90,7 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
             ClusterWarning::ArbitratorAbsent(vec![AbsentArbitrator {
                 name: name(),
                 is_reachable,
-                reason: "why".into(),
+                reason: "reason".into(),
             }]),
         ]
     };
@@ -90,19 +98,23 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
         (
             [with_arbitrator(primary_of_two(0), unreachable()), with_arbitrator(primary_of_two(1), votes)].map(counts),
             vec![],
-            "one sees it vote",
+            "one member reports that the arbitrator votes",
         ),
         (
             [counts(primary_member(0, 9, &[0])), down_member(1, 9)],
             vec![ClusterWarning::QuorumAtRisk],
-            "it and one member are left",
+            "only the arbitrator and one member are left",
         ),
         (
             [with_arbitrator(primary_of_two(0), unreachable()), with_arbitrator(primary_of_two(1), reporting(None))],
             missed(true),
-            "it says itself why not",
+            "the arbitrator reports why it is not voting",
         ),
-        ([with_arbitrator(primary_of_two(0), unreachable()), primary_of_two(1)], missed(false), "nobody reaches it"),
+        (
+            [with_arbitrator(primary_of_two(0), unreachable()), primary_of_two(1)],
+            missed(false),
+            "no member reaches the arbitrator",
+        ),
     ];
     check_all_rows(rows, |(observations, warnings, description)| {
         assert_eq!(

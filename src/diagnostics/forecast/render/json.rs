@@ -1,4 +1,4 @@
-//! A forecast for programs, as `docs/forecast.md` describes it.
+//! JSON form of a forecast, as specified in `docs/forecast.md`.
 
 use serde_json::{Map, Value, json};
 
@@ -6,60 +6,68 @@ use crate::forecast::FailureForecast;
 use crate::forecast::baseline::ForecastUnavailable;
 use crate::forecast::impact::{AutoRecoveryMethod, CommitLossRisk, FailureImpact, ForecastCase, RejoinMethod};
 
-/// The document.
+/// Builds the JSON document for `galera-ctl forecast --json`, with either the forecast or the reason why there is none.
 pub fn render_forecast_json(cluster: &str, result: &Result<FailureForecast, ForecastUnavailable>) -> Value {
     let (forecast, error) =
         (result.as_ref().ok().map(forecast_to_json), result.as_ref().err().map(ToString::to_string));
-    json!({ "schema": 1, "cluster": cluster, "forecast": forecast, "why_not": error })
+    json!({ "schema": 1, "cluster": cluster, "forecast": forecast, "unavailable_reason": error })
 }
 
 fn forecast_to_json(forecast: &FailureForecast) -> Value {
     let transfers = &forecast.transfers;
     json!({
         "voters": forecast.voters,
-        "out": forecast.non_voters,
+        "non_voters": forecast.non_voters,
         "cases": forecast.cases.iter().map(case_to_json).collect::<Vec<_>>(),
-        "ist": { "window_seconds": transfers.ist_window_secs(), "gcache_bytes": transfers.gcache_bytes, "written": transfers.write_volume },
+        "ist": {
+            "window_seconds": transfers.ist_window_secs(),
+            "gcache_bytes": transfers.gcache_bytes,
+            "write_volume": transfers.write_volume,
+        },
         "sst": { "seconds": transfers.sst_duration_secs(), "bytes": transfers.data_bytes, "last": transfers.last_sst },
         "longest_absence_seconds": transfers.longest_downtime_secs,
-        "restart": forecast.rolling_restart.as_ref().map(|restart| json!({ "order": restart.order, "refused_by": restart.first_refused_drain })),
-        "better": forecast.recommendations.iter().map(ToString::to_string).collect::<Vec<_>>(),
+        "restart": forecast.rolling_restart.as_ref().map(|restart| {
+            json!({ "order": restart.order, "refused_by": restart.first_refused_drain })
+        }),
+        "recommendations": forecast.recommendations.iter().map(ToString::to_string).collect::<Vec<_>>(),
     })
 }
 
 fn case_to_json(case: &ForecastCase) -> Value {
     json!({
         "failure": case.failure.kind.as_str(),
-        "of": case.failure.targets,
-        "meanwhile": impact_to_json(&case.during_failure),
-        "only_there": case.primary_in_isolated_az,
-        "repaired": impact_to_json(&case.after_repair),
-        "back": case.rejoins.iter().map(|(name, method)| (name.clone(), rejoin_method_to_json(method))).collect::<Map<_, _>>(),
-        "loss": case.commit_loss.map(loss_to_json),
+        "targets": case.failure.targets,
+        "during_failure": impact_to_json(&case.during_failure),
+        "primary_in_isolated_az": case.primary_in_isolated_az,
+        "after_repair": impact_to_json(&case.after_repair),
+        "rejoins": case.rejoins.iter()
+            .map(|(name, method)| (name.clone(), rejoin_method_to_json(method)))
+            .collect::<Map<_, _>>(),
+        "commit_loss": case.commit_loss.map(loss_to_json),
     })
 }
 
 fn impact_to_json(impact: &FailureImpact) -> Value {
     match impact {
-        FailureImpact::KeepsQuorum => json!({ "is": "goes_on" }),
+        FailureImpact::KeepsQuorum => json!({ "type": "keeps_quorum" }),
         FailureImpact::RecoversAutomatically(method) => {
             let method_name = match method {
                 AutoRecoveryMethod::ComponentMerge => "merge",
-                AutoRecoveryMethod::PcRecovery => "restore",
-                AutoRecoveryMethod::Bootstrap => "proof",
+                AutoRecoveryMethod::PcRecovery => "pc_recovery",
+                AutoRecoveryMethod::Bootstrap => "bootstrap",
             };
-            json!({ "is": "returns", "by": method_name, "seconds": method.estimated_secs() })
+            json!({ "type": "recovers", "method": method_name, "seconds": method.estimated_secs() })
         }
-        FailureImpact::StaysDown(reason) => json!({ "is": "waits", "why": reason.to_string() }),
-        FailureImpact::BootstrapsEmpty => json!({ "is": "starts_empty" }),
+        FailureImpact::StaysDown(reason) => json!({ "type": "blocked", "reason": reason.to_string() }),
+        FailureImpact::BootstrapsEmpty => json!({ "type": "bootstraps_empty" }),
     }
 }
 
 fn rejoin_method_to_json(method: &RejoinMethod) -> Value {
     match method {
-        RejoinMethod::Ist => json!({ "is": "ist" }),
-        RejoinMethod::Sst => json!({ "is": "sst" }),
-        RejoinMethod::Blocked(reason) => json!({ "is": "waits", "why": reason.to_string() }),
+        RejoinMethod::Ist => json!({ "type": "ist" }),
+        RejoinMethod::Sst => json!({ "type": "sst" }),
+        RejoinMethod::Blocked(reason) => json!({ "type": "blocked", "reason": reason.to_string() }),
     }
 }
 
@@ -69,5 +77,5 @@ fn loss_to_json(loss: CommitLossRisk) -> Value {
         CommitLossRisk::NotApplied => "not_applied",
         CommitLossRisk::OnlyCopy => "only_copy",
     };
-    json!({ "is": kind, "why": loss.to_string() })
+    json!({ "type": kind, "reason": loss.to_string() })
 }

@@ -1,4 +1,4 @@
-//! What would happen if: the sentences, the page, and the same for programs.
+//! Renders a failure forecast as text (`text`) or as JSON (`json`).
 
 mod json;
 mod text;

@@ -1,4 +1,4 @@
-//! A forecast on one screen: failures of one kind with the same outcome share a row.
+//! Renders a forecast on one screen. Failures of the same kind with the same outcome share a table row.
 
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::text::{wrap_after_prefix, wrap_indented};
@@ -9,42 +9,37 @@ use crate::forecast::rolling_restart::RollingRestartForecast;
 use crate::forecast::scenario::FailureKind;
 use crate::forecast::transfers::{SST_BYTES_PER_SEC, StateTransferEstimate};
 
-/// The last row of a screen of 40 is the prompt's.
+/// Maximum height of the forecast page: a 40-row terminal minus the prompt.
 const MAX_ROWS: usize = 39;
-/// The width of the first column.
 const SCENARIO_COLUMN_WIDTH: usize = 29;
 
-/// What is said, on a terminal and in a browser.
+/// Text content of a forecast, shared by the terminal and HTML output.
 #[derive(Debug)]
 pub struct ForecastText {
-    /// Who votes.
     pub vote_summary: String,
-    /// The table, its head first.
+    /// Rows of the scenario table, starting with the header.
     pub rows: Vec<[String; 4]>,
-    /// What its cells mean, each after its mark.
+    /// Footnotes of the scenario table, as (marker, text).
     pub notes: Vec<(String, String)>,
-    /// Of IST, SST and BOSH, each after its name.
+    /// Remarks on IST, SST and the BOSH restart order, as (label, text).
     pub transfers: Vec<(&'static str, String)>,
 }
 
 impl ForecastText {
-    /// Above what would make it better.
-    pub const RECOMMENDATIONS_HEADING: &str = "Better, the most effective first";
-    /// The last line.
-    pub const ESTIMATE_DISCLAIMER: &str = "Times are estimates. Add the boot of a VM, and InnoDB's recovery.";
+    pub const RECOMMENDATIONS_HEADING: &str = "Recommendations, most effective first";
+    pub const ESTIMATE_DISCLAIMER: &str = "Times are estimates and exclude VM boot and InnoDB recovery.";
 
-    /// Of this forecast.
     pub fn from_forecast(forecast: &FailureForecast) -> ForecastText {
-        let out = if forecast.non_voters.is_empty() {
+        let missing = if forecast.non_voters.is_empty() {
             String::new()
         } else {
-            format!(" Away: {}.", format_names(&forecast.non_voters))
+            format!(" Not voting: {}.", format_names(&forecast.non_voters))
         };
         let total_votes = forecast.voters.len() + forecast.non_voters.len();
         let (rows, notes) = build_scenario_table(forecast);
         let mut notes: Vec<(String, String)> = (1..).map(|n| format!("[{n}]")).zip(notes).collect();
         if forecast.cases.iter().any(|case| matches!(case.during_failure, FailureImpact::StaysDown(_))) {
-            notes.push(("STOPS:".into(), "until the repair, or until an operator decides to go on without it.".into()));
+            notes.push(("STOPS:".into(), "until the repair, or until an operator forces a bootstrap.".into()));
         }
         let mut transfers = if total_votes > 1 {
             vec![("IST", ist_window_text(&forecast.transfers)), ("SST", sst_duration_text(&forecast.transfers))]
@@ -59,7 +54,7 @@ impl ForecastText {
                 .map(|restart| ("BOSH", restart_order_text(restart))),
         );
         ForecastText {
-            vote_summary: format!("Votes: {} of {total_votes}.{out}", forecast.voters.len()),
+            vote_summary: format!("Votes: {} of {total_votes}.{missing}", forecast.voters.len()),
             rows,
             notes,
             transfers,
@@ -67,7 +62,7 @@ impl ForecastText {
     }
 }
 
-/// The page.
+/// Renders the forecast for a terminal of 80 columns and 40 rows, truncating it if necessary.
 pub fn render_forecast_page(cluster: &str, forecast: &FailureForecast) -> String {
     let content = ForecastText::from_forecast(forecast);
     let recommendations = forecast
@@ -95,10 +90,10 @@ pub fn render_forecast_page(cluster: &str, forecast: &FailureForecast) -> String
         return text;
     }
     let shown = text.lines().filter(|line| !line.is_empty()).take(MAX_ROWS - 1);
-    shown.chain(["Everything: galera-ctl forecast --json"]).collect::<Vec<_>>().join("\n")
+    shown.chain(["Full forecast: galera-ctl forecast --json"]).collect::<Vec<_>>().join("\n")
 }
 
-/// The rows, and the notes to which they point.
+/// Returns the rows of the scenario table and the footnotes that they refer to.
 fn build_scenario_table(forecast: &FailureForecast) -> (Vec<[String; 4]>, Vec<String>) {
     let row = |cells: [&str; 4]| cells.map(String::from);
     let mut rows = vec![row(["what fails", "meanwhile", "after the repair", "commits"])];
@@ -126,7 +121,7 @@ fn build_scenario_table(forecast: &FailureForecast) -> (Vec<[String; 4]>, Vec<St
     (rows, notes)
 }
 
-/// These, of so many of their kind: by their names where there is room.
+/// Labels a group of cases out of `total` of the same kind, naming the affected instances if they fit the column.
 fn scenario_label(kind: FailureKind, group: &[&ForecastCase], total: usize) -> String {
     let (any, some) = match kind {
         FailureKind::VmPowerLoss => ("one VM", "VM"),
@@ -148,9 +143,9 @@ fn scenario_label(kind: FailureKind, group: &[&ForecastCase], total: usize) -> S
 
 fn outage_impact_label(case: &ForecastCase) -> &'static str {
     match case.during_failure {
-        FailureImpact::KeepsQuorum if case.primary_in_isolated_az => "ONLY THERE",
-        FailureImpact::KeepsQuorum => "goes on",
-        FailureImpact::RecoversAutomatically(_) => "returns",
+        FailureImpact::KeepsQuorum if case.primary_in_isolated_az => "IN THAT AZ",
+        FailureImpact::KeepsQuorum => "continues",
+        FailureImpact::RecoversAutomatically(_) => "recovers",
         FailureImpact::StaysDown(_) | FailureImpact::BootstrapsEmpty => "STOPS",
     }
 }
@@ -164,7 +159,7 @@ fn after_repair_label(case: &ForecastCase) -> String {
         FailureImpact::BootstrapsEmpty => "STARTS EMPTY".into(),
         FailureImpact::KeepsQuorum if case.obstacle_after_repair().is_some() => "does not join".into(),
         FailureImpact::KeepsQuorum if case.rejoins.is_empty() => "no transfer needed".into(),
-        FailureImpact::KeepsQuorum if case.rejoins.iter().any(|(_, back)| *back == RejoinMethod::Sst) => {
+        FailureImpact::KeepsQuorum if case.rejoins.iter().any(|(_, method)| *method == RejoinMethod::Sst) => {
             "joins by SST".into()
         }
         FailureImpact::KeepsQuorum => "joins by IST".into(),
@@ -172,9 +167,9 @@ fn after_repair_label(case: &ForecastCase) -> String {
 }
 
 fn restart_order_text(restart: &RollingRestartForecast) -> String {
-    let stops = |member| format!(" The drain of {member} would refuse now: another member is not well.");
+    let stops = |member| format!(" The drain of {member} would refuse now: another member is unhealthy.");
     format!(
-        "It restarts in this order: {}.{}",
+        "Restart order: {}.{}",
         restart.order.join(", "),
         restart.first_refused_drain.as_ref().map(stops).unwrap_or_default()
     )
@@ -187,11 +182,11 @@ fn ist_window_text(transfers: &StateTransferEstimate) -> String {
     };
     let window = match transfers.ist_window_secs().filter(|seconds| *seconds < MONTH_SECS) {
         Some(seconds) => format!("about {}. After that it needs an SST", format_approx_duration(seconds)),
-        None => "a month or more, at this pace".into(),
+        None => "a month or more, at this write rate".into(),
     };
     let bytes = if written.bytes >> 20 == 0 { "less than 1 MiB".into() } else { format_bytes(written.bytes) };
     let (gcache, time) = (format_bytes(gcache), format_approx_duration(written.window_secs));
-    format!("A member may be away for {window}. The gcache has {gcache}. Clients wrote {bytes} in the last {time}.")
+    format!("A member can be down for {window}. The gcache has {gcache}. Clients wrote {bytes} in the last {time}.")
 }
 
 fn sst_duration_text(transfers: &StateTransferEstimate) -> String {

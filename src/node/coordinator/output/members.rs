@@ -1,4 +1,4 @@
-//! What became of the members in a recovery.
+//! Formats the coordinator's outcomes, which identify members by index, as messages with member names and statuses.
 
 use protocol::coordinator::{
     BootstrapFailure, BootstrapRetryReason, JoinFailure, JoinStall, JointBootstrapFailure, NewCluster,
@@ -7,16 +7,14 @@ use protocol::rules::bootstrap::BootstrapMethod;
 use protocol::types::member::ClusterTopology;
 use protocol::types::observation::PeerStatus;
 
-/// Gives names to members, which a recovery knows by their places.
+/// Formats coordinator outcomes for the operator, replacing member indexes with names and current activities.
 pub struct MemberMessageFormatter<'a> {
-    /// Who they are.
     pub cluster: &'a ClusterTopology,
-    /// The latest that was seen of each.
+    /// Most recently polled status of each member.
     pub peers: &'a [PeerStatus],
 }
 
 impl<'a> MemberMessageFormatter<'a> {
-    /// Why a step failed.
     pub fn failure_message(&self, failure: BootstrapFailure) -> String {
         match failure {
             BootstrapFailure::WriteCheckFailed(reason) => reason,
@@ -24,12 +22,15 @@ impl<'a> MemberMessageFormatter<'a> {
                 let up: Vec<String> =
                     members.iter().map(|member| self.activity_by_index(*member)).chain(refused).collect();
                 let seconds = elapsed.as_secs();
-                format!("not down with their positions found, and no further for {seconds} s: {}", up.join("; "))
+                format!("no progress for {seconds} s in stopping members and recovering positions: {}", up.join("; "))
             }
             BootstrapFailure::IntentNotPersisted(member) => {
-                format!("{} has not written down what is to begin, so that nothing does", self.member_name(member))
+                format!(
+                    "{} did not persist the bootstrap intent, so nothing was bootstrapped",
+                    self.member_name(member)
+                )
             }
-            BootstrapFailure::UnusableProof => "the proof names a member that is not held".into(),
+            BootstrapFailure::UnusableProof => "the proof names a member that is not fenced".into(),
             BootstrapFailure::StartStalled(member, reason) => {
                 format!(
                     "waited for {} to be Synced: {}: {}",
@@ -38,20 +39,22 @@ impl<'a> MemberMessageFormatter<'a> {
                     self.activity_by_index(member)
                 )
             }
-            BootstrapFailure::NoSinglePrimary => "after the recovery there is not exactly one primary component".into(),
-            BootstrapFailure::StateUuidMismatch => "after the recovery the members do not agree on one history".into(),
-            BootstrapFailure::NotAllSynced(synced, failure) => {
-                format!("after the recovery {synced} of {failure} members are Synced")
+            BootstrapFailure::NoSinglePrimary => {
+                "after the bootstrap there is not exactly one primary component".into()
+            }
+            BootstrapFailure::StateUuidMismatch => "after the bootstrap the members have different state UUIDs".into(),
+            BootstrapFailure::NotAllSynced(synced, total) => {
+                format!("after the bootstrap {synced} of {total} members are Synced")
             }
         }
     }
 
-    /// The last sentence of a recovery that came about.
+    /// Formats the final message of a successful bootstrap, including any members that did not join.
     pub fn success_message(&self, new_cluster: &NewCluster) -> String {
         let proof = &new_cluster.proof;
-        let position = proof.position().map_or("the beginning of a new history".to_owned(), |p| p.to_string());
+        let position = proof.position().map_or("a new state UUID".to_owned(), |p| p.to_string());
         let notes: String = proof.notes().iter().map(|n| format!(" Note: {n}.")).collect();
-        let excluded: String = proof.excluded_members().iter().map(|l| format!(" Left out: {l}.")).collect();
+        let excluded: String = proof.excluded_members().iter().map(|l| format!(" Excluded: {l}.")).collect();
         let method = match proof.method() {
             BootstrapMethod::Bootstrap => "was bootstrapped",
             BootstrapMethod::Promote => "was promoted in place",
@@ -78,14 +81,14 @@ impl<'a> MemberMessageFormatter<'a> {
             JoinFailure::Refused(reason) => format!("{}: {reason}", self.member_name(member)),
             JoinFailure::Excluded => {
                 format!(
-                    "{}: an operator left it out; its galera-start decides ({})",
+                    "{}: excluded by the operator; its galera-start decides whether to join ({})",
                     self.member_name(member),
                     self.activity_by_index(member)
                 )
             }
             JoinFailure::RepeatedCrashes(times) => {
                 format!(
-                    "{}: its mariadbd died at each of its last {times} starts; it keeps trying",
+                    "{}: mariadbd crashed on each of its last {times} starts; still retrying",
                     self.member_name(member)
                 )
             }
@@ -95,17 +98,17 @@ impl<'a> MemberMessageFormatter<'a> {
         }
     }
 
-    /// What a recovery made, or found, and is no more.
+    /// Formats the reason why a bootstrap attempt has to be repeated.
     pub fn retry_reason_message(&self, retry_reason: &BootstrapRetryReason) -> String {
         match retry_reason {
             BootstrapRetryReason::CommandFailed(reason) => reason.clone(),
             BootstrapRetryReason::PrimaryLost(elapsed) => format!(
-                "for {} s no member has been primary: the component fell while others joined it",
+                "no member has been primary for {} s: the primary component was lost while members were joining",
                 elapsed.as_secs()
             ),
             BootstrapRetryReason::JointBootstrapFailed(reason) => self.joint_failure_message(reason),
             BootstrapRetryReason::ServerExited(member) => {
-                format!("{} was to begin, and its mariadbd has ended", self.member_name(*member))
+                format!("mariadbd exited on {}, the member being bootstrapped", self.member_name(*member))
             }
             BootstrapRetryReason::PromotionTimedOut(member, elapsed) => {
                 format!("{} was not primary {} s after it was promoted", self.member_name(*member), elapsed.as_secs())
@@ -113,28 +116,26 @@ impl<'a> MemberMessageFormatter<'a> {
         }
     }
 
-    /// Why members did not begin together.
     pub fn joint_failure_message(&self, reason: &JointBootstrapFailure) -> String {
         match reason {
             JointBootstrapFailure::CommandFailed(reason) => {
-                format!("the members that were to begin together do not: {reason}")
+                format!("the joint bootstrap failed: {reason}")
             }
-            JointBootstrapFailure::ViewNotFormed(elapsed) => format!(
-                "{} s after their start the members that were to begin together had not found each other",
-                elapsed.as_secs()
-            ),
+            JointBootstrapFailure::ViewNotFormed(elapsed) => {
+                format!("the members of the joint bootstrap did not form a view within {} s", elapsed.as_secs())
+            }
             JointBootstrapFailure::BootstrapMemberStopped => {
-                "the member that was to begin was stopped in the moment in which the others found it".into()
+                "the bootstrap member was stopped just as the other members connected to it".into()
             }
         }
     }
 
-    /// The name of the member at this place.
+    /// Returns the name of the member at index `member` of the configured member list.
     pub fn member_name(&self, member: usize) -> &'a str {
         self.cluster.members.get(member).map_or("a member", |m| m.name.as_str())
     }
 
-    /// What a member was last seen to do, with its name.
+    /// Returns "name: activity" from the member's last polled status, or just the name if it was never polled.
     fn activity_by_index(&self, member: usize) -> String {
         let name = self.member_name(member);
         self.peers
@@ -149,14 +150,14 @@ fn stall_message(stall: JoinStall) -> String {
     format!("no progress for {} s{starts_suffix}", stall.duration.as_secs())
 }
 
-/// What a member is doing, with its name.
+/// Formats a member's name and current activity, or the reason why it is unreachable.
 pub fn describe_member_activity(peer: &PeerStatus) -> String {
     let activity = match peer.observation() {
         None => peer.unreachable_reason().unwrap_or_default(),
         Some(observation) => match (&observation.wsrep, observation.supervisor.status()) {
             (_, Some(supervisor)) => supervisor.detail.clone(),
             (Some(wsrep), None) => format!("{}, without a supervisor", wsrep.local_state_comment),
-            (None, None) => "galera-start does not run".into(),
+            (None, None) => "galera-start is not running".into(),
         },
     };
     format!("{}: {activity}", peer.member.name)

@@ -1,4 +1,4 @@
-//! Single steps of a leader: for whom each waits, for how long, and what comes of it.
+//! Tests of individual coordinator steps: the members each waits for, its timeout, and its outcome.
 
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
@@ -7,7 +7,7 @@ use crate::fixtures::{empty_member, gcomm_uuid, non_primary_member};
 use crate::types::observation::SupervisorPhase;
 
 impl CoordinatorHarness {
-    /// All are held, are seen so, and it has decided.
+    /// Fences all members and runs the coordinator through the bootstrap decision on `peers`.
     fn run_to_decision(mut self, peers: CommandResult) -> CoordinatorHarness {
         self.feed([
             CommandResult::Done,
@@ -21,7 +21,8 @@ impl CoordinatorHarness {
         self
     }
 
-    /// Both others have written down that `mysql/0` begins, and so many messages were obeyed since.
+    /// Has both other members persist the intent to bootstrap `mysql/0`, then acknowledges `acknowledged` more
+    /// commands.
     fn run_past_intent(mut self, acknowledged: usize) -> CoordinatorHarness {
         let persisted = intent_persisted(&self.coordinator, [1, 2]);
         self.feed([CommandResult::Done, CommandResult::Done]);
@@ -31,7 +32,7 @@ impl CoordinatorHarness {
         self
     }
 
-    /// What it does after it saw these at this time, and has renewed its holds.
+    /// Feeds a poll at time `second`, completes any fence renewal, and describes the next command.
     fn feed_poll(&mut self, second: u64, observations: impl IntoIterator<Item = Observation>) -> String {
         self.now_secs = second;
         if self.feed([CommandResult::Polled(observations.into_iter().map(reachable).collect())]) == ["renew"] {
@@ -51,7 +52,7 @@ fn stopped_and_fenced(n: u32) -> Observation {
     down_member(n, 9).fenced()
 }
 
-/// `mysql/0` without quorum, in a component of so many.
+/// Returns `mysql/0` as a fenced non-primary member in a component of `size` members.
 fn live_non_primary(size: u32) -> Observation {
     non_primary_member(0, 9, size).fenced_while_serving()
 }
@@ -99,8 +100,8 @@ fn force_without_third() -> Option<ForcedBootstrap> {
     })
 }
 
+// The fence may have been granted with only the reply lost, so it must be released like the others.
 #[test]
-// Only its answer may have been lost, so it is let go in the end like the others.
 fn member_that_refused_the_fence_is_still_unfenced_at_the_end() {
     let mut harness = CoordinatorHarness::new(force_without_third());
     harness.feed([CommandResult::Done, CommandResult::Done, refusal_result()]);
@@ -113,9 +114,9 @@ fn member_that_refused_the_fence_is_still_unfenced_at_the_end() {
 fn excluded_member_only_needs_to_be_down() {
     let recovering = running(2, 9).with(|o| o.process.as_mut().unwrap().is_offline_run = true);
     let rows = [
-        (reachable(running(2, 9)), vec![0, 1, 2], "it runs"),
-        (unreachable_peer(2), vec![0, 1, 2], "it may run"),
-        (reachable(recovering), vec![0, 1], "where it stands was given up"),
+        (reachable(running(2, 9)), vec![0, 1, 2], "running"),
+        (unreachable_peer(2), vec![0, 1, 2], "possibly running"),
+        (reachable(recovering), vec![0, 1], "its position recovery is not awaited"),
     ];
     check_all_rows(rows, |(third, expected, case)| {
         let coordinator =
@@ -138,11 +139,11 @@ fn stop_is_awaited_while_it_makes_progress() {
     let first = StopMembers::new(&[0], &[reachable(running(0, 9))], &context_at(&cluster, 0)).unwrap();
     let mut stopping = first.on_command_sent(Some("busy".into()));
     for (second, member, resends, case) in [
-        (6, running(0, 9), true, "it has not heard"),
-        (7, running(0, 9), false, "it was told a moment ago"),
-        (20, running(0, 9).with_phase(SupervisorPhase::Stopping), false, "it stops"),
-        (90, recovering(5), false, "it is down, and its storage engine recovers"),
-        (180, recovering(5), false, "the time counts from its last progress"),
+        (6, running(0, 9), true, "the stop command was lost"),
+        (7, running(0, 9), false, "the command was just resent"),
+        (20, running(0, 9).with_phase(SupervisorPhase::Stopping), false, "stopping"),
+        (90, recovering(5), false, "position recovery advances"),
+        (180, recovering(5), false, "the timeout runs from the last progress"),
     ] {
         stopping =
             stopping.on_poll(&[0], &[reachable(member)], &context_at(&cluster, second)).expect(case).expect(case);
@@ -153,12 +154,12 @@ fn stop_is_awaited_while_it_makes_progress() {
     assert_eq!(stopping.on_poll(&[0], &[reachable(recovering(5))], &context_at(&cluster, 191)), Err(timed_out));
 }
 
+// Without the UUID, the other members would mistake the new view for a manual bootstrap.
 #[test]
-// Otherwise they would take its view for one that somebody made by hand.
 fn intent_carries_the_gcomm_uuid_of_the_bootstrap_member() {
     let rows = [
-        (live_non_primary(1), gcomm_uuid(0), vec![], "it lives, and keeps its name in the group"),
-        (stopped_and_fenced(0), GCOMM_UUIDS[0], GCOMM_UUIDS.to_vec(), "all get new ones"),
+        (live_non_primary(1), gcomm_uuid(0), vec![], "a promoted member keeps its gcomm UUID"),
+        (stopped_and_fenced(0), GCOMM_UUIDS[0], GCOMM_UUIDS.to_vec(), "a joint bootstrap assigns new gcomm UUIDs"),
     ];
     check_all_rows(rows, |(first, gcomm_uuid, joint_gcomm_uuids, case)| {
         let observations = [first, stopped_and_fenced(1), stopped_and_fenced(2)];
@@ -188,17 +189,17 @@ fn intent_carries_the_gcomm_uuid_of_the_bootstrap_member() {
 #[test]
 fn survivor_is_promoted_once_the_others_gathered_or_timed_out() {
     let rows = [
-        (1, 3, "Promote 0", "all are in its component"),
-        (9, 2, "look [0]", "one is on its way"),
-        (11, 2, "Promote 0", "it may join afterwards"),
+        (1, 3, "Promote 0", "all members have gathered"),
+        (9, 2, "poll [0]", "one member is still expected"),
+        (11, 2, "Promote 0", "the late member joins after the promotion"),
     ];
     check_all_rows(rows, |(second, size, expected, case)| {
         let mut harness = decided_to_promote().run_past_intent(0);
         assert_eq!(harness.coordinator.bootstrap_sequence().map(BootstrapSequence::bootstrap_member), Some(0));
         assert_eq!(
             harness.feed([refusal_result(), CommandResult::Done]),
-            ["join 2", "look [0]"],
-            "nobody's refusal ends it"
+            ["join 2", "poll [0]"],
+            "a refused join does not abort the promotion"
         );
         assert_eq!(harness.coordinator.awaited_members(), [0]);
         assert_eq!(harness.feed_poll(second, [live_non_primary(size)]), expected, "{case}");
@@ -209,10 +210,10 @@ fn survivor_is_promoted_once_the_others_gathered_or_timed_out() {
 fn promotion_that_galera_keeps_dropping_times_out() {
     let catches_up = primary_member(0, 9, &[0]).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joining);
     let rows = [
-        (promoted(), 59, live_non_primary(3), "look [0, 1, 2]", "its supervisor asks again"),
-        (promoted(), 61, live_non_primary(3), "Fell(NotPromoted(0, 61s))", "in vain"),
-        (promoted(), 61, catches_up, "look [0, 1, 2]", "it is primary, and not Synced yet"),
-        (bootstrapped_alone(), 61, running(0, 9), "look [0]", "a start may take longer"),
+        (promoted(), 59, live_non_primary(3), "poll [0, 1, 2]", "the supervisor repeats pc.bootstrap"),
+        (promoted(), 61, live_non_primary(3), "Retry(PromotionTimedOut(0, 61s))", "timed out"),
+        (promoted(), 61, catches_up, "poll [0, 1, 2]", "primary but not yet Synced"),
+        (bootstrapped_alone(), 61, running(0, 9), "poll [0]", "the timeout does not apply to a start"),
     ];
     check_all_rows(rows, |(mut harness, second, first, expected, case)| {
         assert_eq!(harness.feed_poll(second, [first]), expected, "{case}");
@@ -222,8 +223,8 @@ fn promotion_that_galera_keeps_dropping_times_out() {
 #[test]
 fn lost_fence_aborts_a_bootstrap_but_not_a_promotion() {
     let rows = [
-        (promoted(), live_non_primary(3), "look", vec![0, 1, 2], "one that lives needs nobody"),
-        (bootstrapped_alone(), running(0, 9), "Fell(Refused", vec![], "it is looked anew"),
+        (promoted(), live_non_primary(3), "poll", vec![0, 1, 2], "a promotion needs no other member"),
+        (bootstrapped_alone(), running(0, 9), "Retry(CommandFailed", vec![], "a bootstrap is retried"),
     ];
     check_all_rows(rows, |(mut harness, first, expected, awaited, case)| {
         harness.now_secs = 9;
@@ -241,21 +242,21 @@ fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
             vec![stopped_and_fenced(0), stopped_and_fenced(1)],
             1,
             "alone",
-            "one of three is gone, and has no quorum",
+            "one missing member of three lacks quorum",
         ),
-        (vec![1], vec![stopped_and_fenced(0)], 1, "alone", "nor has one of two"),
-        (vec![1, 2], vec![stopped_and_fenced(0)], 19, "waits", "two of three may have one"),
-        (vec![1, 2], vec![stopped_and_fenced(0)], 21, "gives up", "and are not waited for without end"),
+        (vec![1], vec![stopped_and_fenced(0)], 1, "alone", "one missing member of two lacks quorum"),
+        (vec![1, 2], vec![stopped_and_fenced(0)], 19, "pending", "two missing members of three may have quorum"),
+        (vec![1, 2], vec![stopped_and_fenced(0)], 21, "failed", "the wait for missing members times out"),
         (
             vec![1, 2],
             vec![stopped_and_fenced(1), stopped_and_fenced(2)],
             21,
-            "gives up",
-            "nor is the one that is to begin",
+            "failed",
+            "the wait for the chosen member times out",
         ),
-        (vec![1, 2], vec![stopped_and_fenced(0), running(1, 9)], 21, "waits", "one is seen, and still stops"),
+        (vec![1, 2], vec![stopped_and_fenced(0), running(1, 9)], 21, "pending", "a reachable member is still stopping"),
     ];
-    check_all_rows(rows, |(joint_members, there, second, expected, case)| {
+    check_all_rows(rows, |(joint_members, observations, second, expected, case)| {
         let new_cluster = Box::new(NewCluster {
             joint_members,
             joint_gcomm_uuids: GCOMM_UUIDS.to_vec(),
@@ -267,12 +268,12 @@ fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
             Duration::ZERO,
             (Vec::new(), Duration::ZERO),
         );
-        let peers: Vec<PeerStatus> = there.into_iter().map(reachable).collect();
+        let peers: Vec<PeerStatus> = observations.into_iter().map(reachable).collect();
         let found = match abort.on_poll(&peers, &context_at(&cluster_of_size(3), second)) {
             AbortJointProgress::Aborted(_) => "alone",
-            AbortJointProgress::Pending(_) => "waits",
-            AbortJointProgress::Failed(_) => "gives up",
-            AbortJointProgress::ViewFormed(..) => "found",
+            AbortJointProgress::Pending(_) => "pending",
+            AbortJointProgress::Failed(_) => "failed",
+            AbortJointProgress::ViewFormed(..) => "view formed",
         };
         assert_eq!(found, expected, "{case}");
     });
@@ -282,23 +283,30 @@ fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
 fn members_with_data_join_before_empty_members() {
     let crashing = |n| stopped_and_fenced(n).with(|o| o.crashes.consecutive = 3);
     let rows = [
-        (stopped_and_fenced(0), reachable(stopped_and_fenced(2)), 3, vec![vec![1, 2]], None, "those with data at once"),
+        (
+            stopped_and_fenced(0),
+            reachable(stopped_and_fenced(2)),
+            3,
+            vec![vec![1, 2]],
+            None,
+            "members with data join concurrently",
+        ),
         (
             stopped_and_fenced(0),
             reachable(empty_member(2).fenced()),
             3,
             vec![vec![1], vec![2]],
             None,
-            "a full copy comes after them",
+            "an empty member joins last",
         ),
-        (stopped_and_fenced(0), unreachable_peer(2), 2, vec![vec![1]], Some(JoinFailure::Unreachable), "it is gone"),
+        (stopped_and_fenced(0), unreachable_peer(2), 2, vec![vec![1]], Some(JoinFailure::Unreachable), "unreachable"),
         (
             stopped_and_fenced(0),
             reachable(down_member(2, 9)),
             2,
             vec![vec![1]],
             Some(JoinFailure::Excluded),
-            "not held, it takes no order",
+            "an unfenced member accepts no commands",
         ),
         (
             stopped_and_fenced(0),
@@ -306,9 +314,16 @@ fn members_with_data_join_before_empty_members() {
             3,
             vec![vec![1]],
             Some(JoinFailure::RepeatedCrashes(3)),
-            "nobody waits for one that dies",
+            "a crash-looping member is not awaited",
         ),
-        (crashing(0), reachable(crashing(2)), 3, vec![vec![1, 2]], None, "unless the one that begins did, too"),
+        (
+            crashing(0),
+            reachable(crashing(2)),
+            3,
+            vec![vec![1, 2]],
+            None,
+            "it is awaited if the bootstrapped member crashed too",
+        ),
     ];
     check_all_rows(rows, |(first, third, fenced_count, join_batches, join_failure, case)| {
         let coordinator = Coordinator {
@@ -331,19 +346,26 @@ fn verification_passes_once_all_expected_members_joined() {
     let in_state = |state| synced_member(1).with_wsrep_state(WsrepClusterStatus::Primary, state);
     let other_state_uuid = synced_member(1).with_wsrep(|w| w.cluster_state_uuid = Some(Uuid::from_u128(5)));
     let rows = [
-        (1, synced_member(1), synced_member(2), "write [0, 1, 2]", vec![], "the missing one came by itself"),
-        (59, in_state(WsrepLocalState::Donor), synced_member(2), "look", vec![1], "its donor is Synced in a moment"),
-        (61, in_state(WsrepLocalState::Donor), synced_member(2), "Failed(NotAll(2, 3))", vec![], "or never"),
+        (1, synced_member(1), synced_member(2), "write [0, 1, 2]", vec![], "the missing member joined on its own"),
+        (59, in_state(WsrepLocalState::Donor), synced_member(2), "poll", vec![1], "the donor is about to be Synced"),
+        (
+            61,
+            in_state(WsrepLocalState::Donor),
+            synced_member(2),
+            "Failed(NotAllSynced(2, 3))",
+            vec![],
+            "the donor never becomes Synced",
+        ),
         (
             1,
             in_state(WsrepLocalState::Donor),
             stopped_and_fenced(2),
             "write [0]",
             vec![],
-            "a copy for the missing one may take hours",
+            "an SST to the missing member is not awaited",
         ),
-        (1, in_state(WsrepLocalState::Joining), stopped_and_fenced(2), "look", vec![1], "a joiner is not in it yet"),
-        (61, other_state_uuid, synced_member(2), "Failed(NoHistory)", vec![], "Synced, and of another history"),
+        (1, in_state(WsrepLocalState::Joining), stopped_and_fenced(2), "poll", vec![1], "a joiner is awaited"),
+        (61, other_state_uuid, synced_member(2), "Failed(StateUuidMismatch)", vec![], "Synced with another state UUID"),
     ];
     check_all_rows(rows, |(time, second, third, expected, unsynced, case)| {
         let new_cluster =
@@ -358,8 +380,8 @@ fn verification_passes_once_all_expected_members_joined() {
     });
 }
 
+// The bootstrap is not retried, because the cluster may already be serving clients.
 #[test]
-// It is not begun anew for that: clients may be served by now.
 fn failed_write_check_fails_the_bootstrap() {
     let mut harness =
         CoordinatorHarness::at_step(CoordinatorStep::CheckWrite(vec![0], Box::new(cluster_from_first_member())));

@@ -1,4 +1,5 @@
-//! The evidence, weighed once for all rules.
+//! Facts that all bootstrap rules derive from the evidence: the candidates, the members that may have lost data, the
+//! merged epoch history and the last primary view.
 
 use galera::gvwstate::SavedView;
 use galera::position::{ComparablePositions, Position};
@@ -11,40 +12,40 @@ use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
-/// What the rules conclude from.
+/// The reachable and unreachable members, classified once for use by all bootstrap rules.
 pub(super) struct BootstrapAnalysis<'a> {
     pub(super) evidence: &'a BootstrapEvidence<'a>,
-    /// The members that have data, with how far it goes.
+    /// Reachable members that have data and a known position or upper bound.
     pub(super) candidates: Vec<BootstrapCandidate<'a>>,
-    /// The members of which it is not known where they stand, and why.
+    /// Reachable members whose position is unknown, each with the reason.
     pub(super) unknown_positions: Vec<(String, MemberBlocker)>,
-    /// The members that have no data now, and may have had some before.
+    /// Reachable members whose data directory is empty or was replaced, and that may have had commits before.
     pub(super) emptied: Vec<&'a Observation>,
-    /// The members of which there is no observation, and why.
     pub(super) unreachable: Vec<(String, MemberBlocker)>,
-    /// The one past that all remember.
+    /// The merged epoch history of all reachable members.
     pub(super) epoch_history: EpochHistory,
-    /// The last primary view, where all its members are there.
+    /// The last primary view; `None` unless all of its members are reachable.
     pub(super) last_view: Option<CompleteView<'a>>,
 }
 
-/// A member with data, and how far that goes.
+/// A reachable member that has data, with its position.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct BootstrapCandidate<'a> {
     pub(super) observation: &'a Observation,
     pub(super) position: Position,
-    /// Only a bound: nothing begins from here by itself.
+    /// Whether `position` is only an upper bound. Such a member is never bootstrapped automatically.
     pub(super) is_upper_bound: bool,
 }
 
-/// A primary view all members of which are seen, and were in no other one since.
+/// A primary view whose members are all reachable and have not been in any later primary view.
 pub(super) struct CompleteView<'a> {
     view: &'a SavedView,
     pub(super) members: Vec<&'a Observation>,
 }
 
 impl CompleteView<'_> {
-    /// Whether whoever was not in it has nothing that its members lack: one of them has all that came before it.
+    /// Returns whether a member of this view has applied all commits from before the view. If so, members outside the
+    /// view cannot have additional commits.
     pub(super) fn covers_all_commits(&self) -> bool {
         self.members.iter().any(|o| o.is_caught_up_with(self.view))
     }
@@ -58,7 +59,8 @@ impl<'a> BootstrapAnalysis<'a> {
         let (mut candidates, mut unknown_positions) = (Vec::new(), Vec::new());
         for observation in evidence.reachable.iter().copied() {
             match &observation.position_status {
-                // What came of a promotion by hand that nobody has recorded is of no past that is known.
+                // After an unrecorded manual bootstrap the data belongs to no known epoch, so the position is only a
+                // bound.
                 PositionStatus::Known { position, .. } => {
                     candidates.push(BootstrapCandidate {
                         observation,
@@ -69,7 +71,7 @@ impl<'a> BootstrapAnalysis<'a> {
                 PositionStatus::Unknown { upper_bound: Some(position), .. } => {
                     candidates.push(BootstrapCandidate { observation, position: *position, is_upper_bound: true });
                 }
-                // Into a mixture a full copy was written: nothing is left of what it had.
+                // These members have no data to compare. An interrupted SST has already overwritten the previous data.
                 PositionStatus::Empty
                 | PositionStatus::Unknown {
                     reason: UnknownPositionReason::DatadirEmptied | UnknownPositionReason::SstInterrupted,
@@ -90,14 +92,16 @@ impl<'a> BootstrapAnalysis<'a> {
         })
     }
 
-    /// Whether the last primary view tells that whoever was not in it has nothing that its members lack. That it was
-    /// the last, most must remember: of a later one, which a person forced, an emptied member knows nothing.
+    /// Returns whether the last primary view proves that members outside it have no additional commits.
+    ///
+    /// A majority must have an epoch history to confirm that the view was the last, because an emptied member would not
+    /// know of a later forced bootstrap.
     pub(super) fn last_view_covers_all_commits(&self) -> bool {
         self.evidence.majority_has_epoch_history()
             && self.last_view.as_ref().is_some_and(CompleteView::covers_all_commits)
     }
 
-    /// Of every member that is seen it is known where it stands, or that it has nothing.
+    /// Refuses if a reachable member has data but neither a position nor an upper bound.
     pub(super) fn check_all_positions_known(&self) -> Result<(), BootstrapRefused> {
         if self.unknown_positions.is_empty() {
             Ok(())
@@ -106,7 +110,7 @@ impl<'a> BootstrapAnalysis<'a> {
         }
     }
 
-    /// All of one history, so that they may be compared.
+    /// Returns the candidates in comparable form. Refuses if there are none, or if their state UUIDs differ.
     pub(super) fn comparable_candidates(
         &self,
     ) -> Result<ComparablePositions<BootstrapCandidate<'a>>, BootstrapRefused> {
@@ -122,8 +126,8 @@ impl<'a> BootstrapAnalysis<'a> {
             })
     }
 
-    /// The maximum is the maximum only if nobody went on separately: against this lineage no member may have a
-    /// tail.
+    /// Refuses if a candidate has commits that the merged epoch history does not include. Seqnos of diverged members
+    /// are not comparable, so the highest would not imply the most complete data.
     pub(super) fn check_no_divergence(&self) -> Result<(), BootstrapRefused> {
         self.candidates.iter().try_for_each(|candidate| {
             match extra_commits_at(candidate.observation, candidate.position, &self.epoch_history) {
@@ -140,12 +144,12 @@ impl<'a> BootstrapAnalysis<'a> {
         })
     }
 
-    /// Nor may the cluster have had more than is found on any disk: a server that does not sync each commit, or a disk
-    /// that lies about it, loses some on all members at once.
+    /// Refuses if a member once recorded a position beyond `highest`, the best position now on any disk. A power
+    /// failure can cause this on all members at once if commits are not synced, or if the disks ignore fsync.
     pub(super) fn check_no_regression(&self, highest: Position) -> Result<(), BootstrapRefused> {
         let recorded = |o: &&'a Observation| {
             let recorded = o.member_state.known_position_ahead_of(highest)?;
-            // What it had, and parted with long ago, says nothing about this past.
+            // A position on a branch that the cluster abandoned earlier says nothing about the current history.
             (extra_commits_at(o, recorded, &self.epoch_history) == ExtraCommits::None)
                 .then(|| (o.member.name.clone(), recorded))
         };
@@ -162,18 +166,20 @@ impl<'a> BootstrapAnalysis<'a> {
     }
 }
 
-/// Whether this member has no data, and may have had some. An instance that nobody was ever together with has had none.
+/// Returns whether the member's data directory is empty or replaced and may have held commits. An empty instance that
+/// provably never joined the cluster has lost nothing.
 fn may_have_lost_data(evidence: &BootstrapEvidence, observation: &Observation) -> bool {
     let known =
         |o: &&Observation| o.member_state.last_known_members.iter().any(|c| c.instance_id == observation.member.id);
     let has_last_members = |o: &&Observation| !o.member_state.last_known_members.is_empty();
-    // Who came less than a minute before the end is in no company yet, but in the views.
+    // A member that joined less than a minute before the outage appears in the views, but not yet in
+    // `last_known_members`.
     let owned = |uuid: &Uuid| {
         evidence.reachable.iter().any(|o| o.last_primary_view().is_some_and(|v| v.my_uuid.is_same_member(*uuid)))
     };
     let all_known =
         evidence.reachable.iter().filter_map(|o| o.last_primary_view()).all(|view| view.members.iter().all(owned));
-    // Of whom a companion was together with that is gone, or emptied too, only that one would know.
+    // An unreachable or emptied member could be the only one that ever saw this instance in the cluster.
     let has_state =
         |id: &str| evidence.reachable.iter().any(|o| o.member.id == id && o.member_state.has_reliable_epoch_history());
     let all_have_state =
@@ -187,7 +193,6 @@ fn may_have_lost_data(evidence: &BootstrapEvidence, observation: &Observation) -
     observation.position_status.may_have_lost_all_data() && !never_joined || is_datadir_replaced(observation)
 }
 
-/// Its data is not what it had: of that nothing is known.
 fn is_datadir_replaced(observation: &Observation) -> bool {
     matches!(
         observation.position_status,
@@ -195,9 +200,10 @@ fn is_datadir_replaced(observation: &Observation) -> bool {
     )
 }
 
-/// The last primary view, where all its members are among these and none of them was in another one
-/// since: then nobody can have gone on without them. The view numbers of different bootstraps are not
-/// comparable, so no number is compared; a view of before the newest incarnation was not the last.
+/// Returns the last primary view, if all of its members are reachable and none has been in another one since.
+///
+/// View numbers are not compared, because they are unrelated across bootstraps. A view from before the latest epoch is
+/// rejected, because it cannot be the last.
 fn find_complete_view<'a>(evidence: &BootstrapEvidence<'a>, epoch_history: &EpochHistory) -> Option<CompleteView<'a>> {
     evidence.reachable.iter().filter_map(|o| o.last_primary_view()).find_map(|view| {
         let members: Option<Vec<&Observation>> =
@@ -207,8 +213,8 @@ fn find_complete_view<'a>(evidence: &BootstrapEvidence<'a>, epoch_history: &Epoc
     })
 }
 
-/// The one seen member that had this UUID in the group, whose last primary view is this one, and which
-/// still has what it had then.
+/// Returns the reachable member with the gcomm UUID `uuid`, provided that it is the only one, still has its data, and
+/// has `view` as its last primary view.
 fn find_view_member<'a>(evidence: &BootstrapEvidence<'a>, uuid: Uuid, view: &SavedView) -> Option<&'a Observation> {
     let with_data =
         evidence.reachable.iter().filter(|o| !o.position_status.may_have_lost_all_data() && !is_datadir_replaced(o));

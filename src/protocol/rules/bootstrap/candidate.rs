@@ -1,5 +1,6 @@
-//! Which of the members that are furthest becomes primary: a total order over frozen facts, so that all who
-//! evaluate it name the same one (G13, H12).
+//! Chooses the member to bootstrap among those with the highest seqno, and the bootstrap method.
+//!
+//! The tie-break is a total order, so everyone who evaluates the same observations chooses the same member.
 
 use galera::position::Position;
 
@@ -12,11 +13,12 @@ use crate::rules::primary_component::all_in_one_component;
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionSource, PositionStatus};
 
-/// Chooses among those that are candidates; no member with data may be ahead of the chosen one.
+/// Chooses an eligible member with the highest seqno and builds its proof. Refuses if all members at that seqno are
+/// ineligible.
 ///
-/// Ties: a live member, then one whose `mariadbd` does not die each time, then one that misses no table, then one of
-/// the newest incarnation, then a valid `safe_to_bootstrap`, then the newest saved view, then a clean stop, then the
-/// lowest index. The flag never beats a seqno.
+/// Ties are broken in this order: running non-primary, not in a crash loop, no missing table files, in the latest
+/// epoch, a valid `safe_to_bootstrap`, the newest saved view, a clean shutdown, the lowest index. The
+/// `safe_to_bootstrap` flag never outranks a higher seqno.
 pub(super) fn choose_candidate(
     analysis: &BootstrapAnalysis,
     rule: ProofRule,
@@ -33,7 +35,7 @@ pub(super) fn choose_candidate(
     let newest_view = evidence.reachable.iter().filter_map(|o| o.last_primary_view()).map(|v| v.seq).max();
     let chosen = comparable
         .most_advanced()
-        // A cluster went on without one that is superseded; what it has at the same numbers is something else.
+        // A diverged member has different transactions from the cluster under the same seqnos.
         .filter(|candidate| {
             !candidate.is_upper_bound
                 && !candidate.observation.member_state.diverged
@@ -46,7 +48,7 @@ pub(super) fn choose_candidate(
             let clean =
                 matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. });
             let index = evidence.configured_member(o).map_or(u32::MAX, |m| m.index);
-            // Where its mariadbd cannot live, or a table file is gone, an equal one may have it.
+            // Prefer an equally advanced member whose mariadbd does not crash and whose table files are all present.
             let has_missing_tables = o.supervisor.status().is_some_and(|s| !s.tables_without_files.is_empty());
             (
                 !o.is_non_primary(),
@@ -72,7 +74,7 @@ pub(super) fn choose_candidate(
     })
 }
 
-/// Somebody may be further than whoever could be chosen.
+/// Builds the refusal for the case that no member at the highest seqno may be bootstrapped automatically.
 fn ineligible_member_ahead(candidates: &[BootstrapCandidate], highest: u64) -> BootstrapRefused {
     let ahead = candidates.iter().filter(|candidate| candidate.position.seqno() == highest);
     BootstrapRefused::IneligibleMemberAhead(
@@ -87,15 +89,16 @@ fn ineligible_member_ahead(candidates: &[BootstrapCandidate], highest: u64) -> B
     )
 }
 
-/// In place, where the member lives; otherwise everything that lives is stopped first.
+/// Returns `Promote` if the chosen member's `mariadbd` is running in a group, and otherwise `Bootstrap`, for which all
+/// servers must be stopped.
 pub(super) fn choose_method(
     evidence: &BootstrapEvidence,
     chosen: &Observation,
 ) -> Result<BootstrapMethod, BootstrapRefused> {
     let running: Vec<&Observation> = evidence.reachable.iter().filter(|o| o.may_be_in_group()).copied().collect();
     if chosen.may_be_in_group() {
-        // A promotion promotes the whole component that the member is in; in another one somebody else may
-        // be promoted too, or Galera may be about to merge them.
+        // pc.bootstrap promotes the member's whole component. If there is a second component, it could be promoted too,
+        // or Galera could be about to merge the two.
         return if all_in_one_component(&running) {
             Ok(BootstrapMethod::Promote)
         } else {
@@ -105,7 +108,7 @@ pub(super) fn choose_method(
     require_all_stopped(evidence)
 }
 
-/// With nothing alive any more.
+/// Returns `Bootstrap`, or refuses if fences are required and a `mariadbd` is still running.
 pub(super) fn require_all_stopped(evidence: &BootstrapEvidence) -> Result<BootstrapMethod, BootstrapRefused> {
     let running: Vec<&Observation> = evidence.reachable.iter().filter(|o| o.process.is_some()).copied().collect();
     match evidence.fence_check {

@@ -1,4 +1,5 @@
-//! `EveryMemberSeen`: every expected member is seen, so the maximum is the maximum (G2).
+//! The `EveryMemberSeen` proof: every configured member is reachable, so the highest position found is the highest that
+//! exists.
 
 use super::analysis::{BootstrapAnalysis, BootstrapCandidate};
 use super::candidate::choose_candidate;
@@ -7,10 +8,10 @@ use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, ProofRule};
 use crate::types::position_status::{PositionSource, PositionStatus};
 
-/// Whom to make primary, given that every expected member is seen and where it stands is known.
+/// Chooses the member to bootstrap, provided that all members are reachable and their positions are known.
 ///
-/// A member that is empty now may have been ahead of all others before it lost its disk. It counts as seen
-/// only where the last primary view shows that it was not part of it.
+/// An empty member may have been ahead of all others before it lost its disk. It blocks the proof unless the last
+/// primary view shows that the remaining members have all of its commits.
 pub(super) fn prove_every_member_seen(analysis: &BootstrapAnalysis) -> Result<BootstrapProof, BootstrapRefused> {
     if !analysis.unreachable.is_empty() {
         return Err(BootstrapRefused::Unreachable(analysis.unreachable.clone()));
@@ -29,8 +30,8 @@ pub(super) fn prove_every_member_seen(analysis: &BootstrapAnalysis) -> Result<Bo
     choose_candidate(analysis, ProofRule::EveryMemberSeen, |_| true, notes.collect())
 }
 
-/// Only one can have been alone in the last primary component, and nobody can have gone on beyond it, whatever the
-/// numbers say.
+/// Refuses if several members claim to have left the primary component last, or if a member of the same epoch is ahead
+/// of the one that did. Either case means that the members have diverged.
 fn check_last_to_leave_is_consistent(analysis: &BootstrapAnalysis) -> Result<(), BootstrapRefused> {
     let last: Vec<&BootstrapCandidate> =
         analysis.candidates.iter().filter(|p| was_last_to_leave(analysis, p)).collect();

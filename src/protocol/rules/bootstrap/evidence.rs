@@ -1,4 +1,13 @@
-//! What the rules look at, and the gates that stand before all of them.
+//! The input of the bootstrap rules, and the preconditions that they share.
+//!
+//! The automatic rules for an existing cluster are tried only if:
+//!
+//! - No reachable member is primary, and all have the same cluster name.
+//! - No unreachable member shows a sign of life. It could be primary and serve clients.
+//! - Every reachable member has a supervisor and a readable member state, and is fenced if [`FenceCheck`] requires it.
+//! - No bootstrap intent is unresolved. A coordinator records an intent on the other members before it bootstraps one.
+//!   If the outcome is unknown, that member may have committed on its own, and no view or position of the other members
+//!   would show it.
 
 use std::collections::BTreeSet;
 
@@ -12,16 +21,17 @@ use crate::types::epoch::{self, EpochHistory, ExtraCommits, ForkedHistory};
 use crate::types::member::{ClusterTopology, Member};
 use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 
-/// What keeps the members that are looked at from starting meanwhile.
+/// Whether a bootstrap proof requires the reachable members to be fenced already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FenceCheck {
-    /// Nothing yet: the answer says what would be done once all that are seen are held.
+    /// Skip the fence check, to predict the result before any member is fenced.
     AssumeFenced,
-    /// All that are seen are held by this order; nothing runs but what may be promoted.
+    /// Require every reachable member to be fenced by this operation ID, and any `mariadbd` that is still in a group to
+    /// be non-primary.
     RequireFencedBy(Uuid),
 }
 
-/// The observations that the rules look at. They are frozen facts: whoever evaluates them finds the same.
+/// A snapshot of all members' observations, on which the bootstrap rules are evaluated.
 #[derive(Debug)]
 pub struct BootstrapEvidence<'a> {
     pub(super) cluster: &'a ClusterTopology,
@@ -31,7 +41,6 @@ pub struct BootstrapEvidence<'a> {
 }
 
 impl<'a> BootstrapEvidence<'a> {
-    /// All expected members with what is seen of them.
     pub fn new(
         cluster: &'a ClusterTopology,
         peers: &'a [PeerStatus],
@@ -49,8 +58,8 @@ impl<'a> BootstrapEvidence<'a> {
         self.cluster.member(&observation.member.name)
     }
 
-    /// The members of which there is no observation, and why: the expected ones, and those that were part of the
-    /// cluster and went without leaving it in order.
+    /// Returns the members without an observation, each with the reason: configured members that are unreachable, and
+    /// former members that were removed without leaving gracefully.
     pub(super) fn unreachable_members(&self) -> Vec<(String, MemberBlocker)> {
         let unreachable_reason = |member: &Member| {
             let peer = self.peers.iter().find(|v| v.member.name == member.name);
@@ -63,13 +72,13 @@ impl<'a> BootstrapEvidence<'a> {
         expected.chain(self.unaccounted_members()).collect()
     }
 
-    /// Members that somebody who is seen knows, and that this configuration does not have.
     pub(super) fn unaccounted_members(&self) -> Vec<(String, MemberBlocker)> {
         let members: Vec<(&str, &str)> = self.cluster.members.iter().map(|m| (&*m.name, &*m.id)).collect();
         find_unaccounted_members(&self.reachable, &members)
     }
 
-    /// Nobody may have begun alone, with commits of its own since, of which only those were told that were held then.
+    /// Refuses if a member may have carried out an announced bootstrap, because it could then have commits that no
+    /// other member knows of.
     pub(super) fn check_no_unresolved_intents(&self) -> Result<(), BootstrapRefused> {
         let unresolved = find_unresolved_intents(&self.reachable);
         let reachable = |(name, _): &(String, MemberBlocker)| self.reachable.iter().any(|o| o.member.name == *name);
@@ -81,19 +90,21 @@ impl<'a> BootstrapEvidence<'a> {
         }
     }
 
-    /// Whether so many are more than half of the expected members. Exactly half never is (Q12).
+    /// Returns whether `count` is more than half of the configured members. Exactly half is not a majority.
     pub(super) fn is_majority(&self, count: usize) -> bool {
         2 * count > self.cluster.members.len()
     }
 
-    /// Whether most members are seen and remember which incarnations there were. One that is empty, or new to all of
-    /// this, would not know of a bootstrap that was forced where nobody looks.
+    /// Returns whether a majority of the members is reachable and has a reliable epoch history. Empty and new members
+    /// do not count, because they would not know of a bootstrap forced on an unreachable member.
     pub(super) fn majority_has_epoch_history(&self) -> bool {
         self.is_majority(self.reachable.iter().filter(|o| o.member_state.has_reliable_epoch_history()).count())
     }
 
-    /// Whether this member was the whole cluster until it stopped, and the deployment has grown since: each other one
-    /// is seen with nothing, or nothing runs on its VM. Whoever only does not answer may serve by a person's word.
+    /// Returns whether `last` has always been a single-node cluster and all other members are new.
+    ///
+    /// A member counts as new if it never had data, or if its VM refuses connections on all ports. A timeout is not
+    /// enough: an operator may have bootstrapped that member.
     pub(super) fn is_scale_out_from(&self, last: &Observation) -> bool {
         let is_new = |peer: &PeerStatus| match peer.observation() {
             Some(o) => o.never_had_data() && o.process.is_none(),
@@ -103,7 +114,8 @@ impl<'a> BootstrapEvidence<'a> {
         last.member_state.always_single_node && others().all(|m| self.peers.iter().any(|v| v.member == *m && is_new(v)))
     }
 
-    /// What no rule goes without, a person's neither: nobody is primary, and all are of one cluster.
+    /// Refuses if a primary component exists or a member has a different cluster name. A forced bootstrap cannot
+    /// override this check.
     pub(super) fn check_no_primary_component(&self) -> Result<(), BootstrapRefused> {
         check_none_is_primary(self.reachable.iter().copied())?;
         self.check_no_arbitrator_in_primary()?;
@@ -113,8 +125,8 @@ impl<'a> BootstrapEvidence<'a> {
         )
     }
 
-    /// Whoever is not seen is off, or not there: an agent that answers in whatever way, or a group port that is open,
-    /// is a member that lives.
+    /// Refuses if a member of unknown state shows a sign of life: any response from its agent, an open Galera port, or
+    /// a `mariadbd` that responds to clients.
     pub(super) fn check_unreachable_members_are_down(&self) -> Result<(), BootstrapRefused> {
         let alive: Vec<(String, MemberBlocker)> = self
             .peers
@@ -129,7 +141,8 @@ impl<'a> BootstrapEvidence<'a> {
         if alive.is_empty() { Ok(()) } else { Err(BootstrapRefused::MayBeAlive(alive)) }
     }
 
-    /// What no proof goes without: whoever is looked at can be held, is, and says where it stands.
+    /// Refuses unless every reachable member has a supervisor, reports its wsrep status if serving, is fenced if
+    /// required, and can read its member state.
     pub(super) fn check_members_ready(&self) -> Result<(), BootstrapRefused> {
         refuse_if_any(self.names_matching(|o| o.supervisor.status().is_none()), BootstrapRefused::NoSupervisor)?;
         let silent = |o: &&Observation| {
@@ -149,14 +162,14 @@ impl<'a> BootstrapEvidence<'a> {
         if damaged.is_empty() { Ok(()) } else { Err(BootstrapRefused::PositionUnknown(damaged)) }
     }
 
-    /// All that are seen are held by this order, and nothing runs but what may be promoted.
+    /// Refuses unless every reachable member is fenced by `operation_id` and is either out of the group or non-primary.
     pub(super) fn check_all_fenced_by(&self, operation_id: Uuid) -> Result<(), BootstrapRefused> {
         refuse_if_any(self.names_matching(|o| !is_fenced_by(o, operation_id)), BootstrapRefused::NotFenced)?;
         refuse_if_any(self.names_matching(|o| o.may_be_in_group() && !o.is_non_primary()), BootstrapRefused::Running)
     }
 
-    /// An arbitrator in a primary component proves that there is one, with a member that is not seen. Where all
-    /// members are seen, and none is primary, it only has not noticed yet: it never stands in their way.
+    /// Refuses if an arbitrator reports a primary component while a member is unreachable, since that member may be in
+    /// it. If all members are reachable and none is primary, the arbitrator's report is stale and is ignored.
     fn check_no_arbitrator_in_primary(&self) -> Result<(), BootstrapRefused> {
         let voting = self.reachable.iter().flat_map(|o| &o.arbitrators).filter(|arbitrator| arbitrator.is_voting());
         let names: BTreeSet<String> = voting.map(|arbitrator| arbitrator.name.clone()).collect();
@@ -171,8 +184,10 @@ impl<'a> BootstrapEvidence<'a> {
     }
 }
 
-/// Members that somebody who is seen expects, or was together with, and that are not among these (names and ids). One
-/// that left in order took nothing along; of any other it is not known what it had.
+/// Returns the members that a reachable member expects or has shared a cluster with, but that are missing from
+/// `members` (pairs of name and instance ID).
+///
+/// Members that left gracefully are omitted, because the cluster has all their commits. Any other may have been ahead.
 pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &str)]) -> Vec<(String, MemberBlocker)> {
     let is_configured = |name: &str| members.iter().any(|(known, _)| *known == name);
     let departed =
@@ -188,7 +203,7 @@ pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &s
             add(name, MemberBlocker::NotConfigured);
         }
         let gone = |id: &str| members.iter().all(|(_, known)| *known != id);
-        // By the word of the one that was together with it: what another one heard may be older than that.
+        // Trust only this member's own record of the departure. Another member's record may predate a rejoin.
         let left_gracefully =
             |name: &str| observation.member_state.gracefully_departed_members.iter().any(|d| d == name);
         for known in observation
@@ -197,7 +212,7 @@ pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &s
             .iter()
             .filter(|known| gone(&known.instance_id) && !left_gracefully(&known.name))
         {
-            // Another instance may have its name by now.
+            // A new instance may have taken over the name; use the instance ID in that case.
             let label = if is_configured(&known.name) { &known.instance_id } else { &known.name };
             add(label, MemberBlocker::RemovedWithoutLeaving);
         }
@@ -205,18 +220,19 @@ pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &s
     unaccounted
 }
 
-/// Members that may have begun an incarnation that nobody who is seen has: they were ordered to, as others were told,
-/// and are not seen, or do not remember.
+/// Returns the members that may have bootstrapped an epoch unknown to all reachable members: a coordinator announced
+/// their bootstrap, and they are unreachable or their own state cannot rule it out.
 pub fn find_unresolved_intents(reachable: &[&Observation]) -> Vec<(String, MemberBlocker)> {
     let mut unresolved: Vec<(String, MemberBlocker)> = Vec::new();
-    // In a cluster that nobody has written down yet, to know no incarnation is no sign of a memory that is lost.
+    // If no member has an epoch history yet, an empty history does not indicate lost state.
     let no_epoch_known = !reachable.iter().any(|o| o.member_state.has_reliable_epoch_history());
     for intent in reachable.iter().flat_map(|o| &o.member_state.bootstrap_intents) {
         let epoch_exists = reachable.iter().any(|o| o.member_state.epoch_history.contains(intent.epoch_id));
         let announcer = reachable.iter().find(|o| {
             o.member.name == intent.bootstrap_member.name && o.member.id == intent.bootstrap_member.instance_id
         });
-        // What was only intended has come to nothing: before anything is started, or asked of Galera, it is begun.
+        // A member persists this flag before it starts or promotes mariadbd. Without the flag, the bootstrap never
+        // happened.
         let has_started = |o: &&Observation| {
             o.member_state.bootstrap_or_pc_recovery_started
                 && o.member_state.pending_epoch.as_ref().is_some_and(|b| b.id == intent.epoch_id)
@@ -231,7 +247,6 @@ pub fn find_unresolved_intents(reachable: &[&Observation]) -> Vec<(String, Membe
     unresolved
 }
 
-/// Whether this order holds the member.
 pub(super) fn is_fenced_by(observation: &Observation, operation_id: Uuid) -> bool {
     observation
         .supervisor
@@ -240,21 +255,22 @@ pub(super) fn is_fenced_by(observation: &Observation, operation_id: Uuid) -> boo
         .is_some_and(|fence| fence.operation_id == operation_id)
 }
 
-/// Its server answers clients, and none of them learns what it is.
+/// Returns a blocker if the member's `mariadbd` responds to clients but rejects the agent's probe, so that its wsrep
+/// state is unknown.
 fn serving_clients_blocker(peer: &PeerStatus) -> Option<MemberBlocker> {
     let observation = peer.observation()?;
     let answers = matches!(observation.sql, SqlProbe::TooManyConnections | SqlProbe::AccessDenied);
     (answers && observation.wsrep.is_none()).then_some(MemberBlocker::ServingClients)
 }
 
-/// Whether its server serves or served, and does not say what it is: it may be primary.
+/// Returns whether the member's `mariadbd` is serving but reports no wsrep status. Such a server may be primary.
 pub fn is_running_without_wsrep_status(observation: &Observation) -> bool {
     let runs = observation.process.as_ref().is_some_and(|p| !p.is_offline_run);
     observation.wsrep.is_none() && observation.supervisor.status().map_or(runs, |s| s.phase == SupervisorPhase::Serving)
 }
 
-/// What of this member keeps it from being held, or from saying where it stands. A person may leave it out all the
-/// same.
+/// Returns the reason why a member cannot be fenced or cannot report its position, if any. A forced bootstrap can still
+/// exclude that member.
 pub(super) fn fencing_blocker(observation: &Observation) -> Option<MemberBlocker> {
     if is_running_without_wsrep_status(observation) {
         return Some(MemberBlocker::RunningUnresponsive);
@@ -274,7 +290,7 @@ pub(super) fn fencing_blocker(observation: &Observation) -> Option<MemberBlocker
     }
 }
 
-/// The one past that all that are seen remember.
+/// Merges the epoch histories of the reachable members, and refuses if they have forked.
 pub(super) fn merge_epoch_histories(reachable: &[&Observation]) -> Result<EpochHistory, BootstrapRefused> {
     epoch::merge_epoch_histories(reachable.iter().map(|o| &o.member_state.epoch_history)).map_err(|ForkedHistory| {
         let newest = |o: &&Observation| Some((o.member.name.clone(), o.member_state.epoch_history.latest()?.clone()));
@@ -284,7 +300,7 @@ pub(super) fn merge_epoch_histories(reachable: &[&Observation]) -> Result<EpochH
     })
 }
 
-/// Whether the member's data is of the newest incarnation of this past.
+/// Returns whether the member's data belongs to the latest epoch of `history`.
 pub fn is_in_latest_epoch(observation: &Observation, history: &EpochHistory) -> bool {
     match history.latest() {
         _ if observation.member_state.diverged => false,
@@ -300,7 +316,7 @@ pub fn is_in_latest_epoch(observation: &Observation, history: &EpochHistory) -> 
     }
 }
 
-/// What of this position of a member a past lacks.
+/// Returns the commits that a member at `position` has and that the epoch history `history` does not include.
 pub fn extra_commits_at(observation: &Observation, position: Position, history: &EpochHistory) -> ExtraCommits {
     let state = &observation.member_state;
     history.extra_commits(position, state.epoch_id_at(position), &state.epoch_history)

@@ -1,4 +1,6 @@
-//! `FirstDeploy`: no member has data, and the designated one begins.
+//! The `FirstDeploy` proof: no member has data, so BOSH's bootstrap instance creates the cluster.
+//!
+//! No fence is needed: only one instance has BOSH's bootstrap flag, and the other empty members can only join.
 
 use super::evidence::check_none_is_primary;
 use super::reasons::MemberBlocker;
@@ -9,11 +11,11 @@ use crate::types::member::Member;
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
-/// May this member, by itself, begin the very first cluster (G1, Q17)?
+/// Returns a proof that this member may bootstrap a new, empty cluster.
 ///
-/// Fails closed: a peer whose agent does not answer, or answers with anything but "I am empty", forbids it.
-/// Also one that does not run yet: BOSH starts the designated member first after every stop of the whole
-/// deployment, and if it lost its disk meanwhile, the others are stopped with all the data.
+/// Fails closed: every peer must respond and report that it never had data. A peer whose agent has not started yet also
+/// blocks the proof. After a full stop BOSH starts the bootstrap instance first, and if that instance has lost its
+/// disk, the stopped peers hold all the data.
 pub fn prove_first_deploy(
     me: &Member,
     own: &Observation,
@@ -23,7 +25,7 @@ pub fn prove_first_deploy(
     if !me.bootstrap {
         return Err(BootstrapRefused::NotBootstrapInstance);
     }
-    // A first bootstrap that broke off before anybody was served may be taken up again.
+    // A first bootstrap that was interrupted before it served any client may be retried.
     if own.position_status != PositionStatus::Empty && !own.member_state.first_bootstrap_pending {
         return Err(BootstrapRefused::HasData(me.name.clone()));
     }

@@ -1,5 +1,8 @@
-//! A person's choice is about the members as they were. Once a primary component has been, they have commits that
-//! nobody gave up, and may serve where whoever was named as missing cannot be seen: the choice is used up.
+//! Limits a forced bootstrap to a single use.
+//!
+//! The operator accepts a loss for the members as they were at that time. Once a primary component has existed, members
+//! may have new commits whose loss was never accepted, and an excluded member may be serving clients. A retry must
+//! therefore not reuse the operator's choice.
 
 use galera::uuid::Uuid;
 
@@ -7,25 +10,29 @@ use super::forced::ForcedBootstrap;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::observation::{Observation, PeerStatus};
 
-/// What a run has seen that carries a choice out, and tries again where that breaks off.
+/// Tracks, across the retries of one forced bootstrap, whether a primary component has existed in the meantime.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct ForceExpiry {
-    /// The incarnations that members knew when the chosen one was first seen.
+    /// The epochs known to any member when the chosen member was first reachable; `None` until then.
     known_epoch_ids: Option<Vec<Uuid>>,
     expired: bool,
 }
 
 impl ForceExpiry {
-    /// What is left of the choice after this look; all of it while it is not used up, or a primary component stands.
+    /// Records a poll and returns the part of `force` that is still valid.
+    ///
+    /// The result is `force` itself until it has expired and no primary component remains. After that, only the choice
+    /// made by a backup restore stays valid.
     pub fn remaining_force(&mut self, force: ForcedBootstrap, peers: &[PeerStatus]) -> Option<ForcedBootstrap> {
         let reachable = || peers.iter().filter_map(PeerStatus::observation);
         let (primary_exists, is_serving) = match find_primary_components(reachable()) {
             PrimaryComponents::None => (false, false),
-            // Galera says Primary for some seconds after most members have died; a person may be quicker.
+            // Galera still reports Primary for a few seconds after a majority has crashed. That does not expire the
+            // force.
             PrimaryComponents::One(primary) => (true, primary.quorum_at_risk(peers, |_| true).is_none()),
             PrimaryComponents::Split(_) => (true, true),
         };
-        // It may have been primary between two looks: whoever was started to begin takes that for so.
+        // The chosen member may have been primary between two polls. A new own epoch is taken as evidence of that.
         let has_bootstrapped = reachable().find(|o| o.member.name == force.node).is_some_and(|node| {
             let ids = |o: &Observation| {
                 o.member_state
@@ -43,7 +50,7 @@ impl ForceExpiry {
         if !self.expired || primary_exists {
             return Some(force);
         }
-        // What a restore gave up stays given up.
+        // The decision to replace data with a restored backup does not expire.
         (!force.replaced_by_restore.is_empty()).then(|| ForcedBootstrap {
             node: force.node,
             replaced_by_restore: force.replaced_by_restore,
@@ -78,25 +85,25 @@ mod tests {
         let later = |n| down_member(n, 9).with_member_state(state_with_epochs(&[(1, 0), (2, 9)]));
         let entered = down_member(0, 9).with(|o| o.member_state.own_epoch_id = Some(OPERATION_ID));
         let rows = [
-            (vec![vec![reachable(entered)]], true, "it was in one that no lineage has yet"),
-            (vec![all_down(), all_down()], true, "it was not started, and nobody has served"),
-            (vec![losing_quorum, all_down()], true, "that one had fallen already"),
-            (vec![all_down(), one_primary()], true, "nothing is begun beside that anyway"),
-            (vec![one_primary(), all_down()], false, "the one that was named may serve on"),
+            (vec![vec![reachable(entered)]], true, "own epoch is in no history yet, but predates the force"),
+            (vec![all_down(), all_down()], true, "no member was started"),
+            (vec![losing_quorum, all_down()], true, "the primary component had already lost its majority"),
+            (vec![all_down(), one_primary()], true, "the existing primary component blocks a bootstrap anyway"),
+            (vec![one_primary(), all_down()], false, "the excluded member may still be serving"),
             (
                 vec![all_down(), vec![reachable(later(0)), unreachable_peer(1)]],
                 false,
-                "it may have served, and fallen unseen",
+                "the chosen member may have been primary between polls",
             ),
             (
                 vec![vec![unreachable_peer(0), unreachable_peer(1)], vec![reachable(later(0)), unreachable_peer(1)]],
                 true,
-                "that was before",
+                "the epoch predates the first poll of the chosen member",
             ),
             (
                 vec![all_down(), vec![reachable(down_member(0, 9)), reachable(later(1))]],
                 true,
-                "what that one has was given up",
+                "the new epoch is on the excluded member",
             ),
         ];
         check_all_rows(rows, |(polls, still_valid, case)| {

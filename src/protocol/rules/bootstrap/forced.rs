@@ -1,4 +1,8 @@
-//! What cannot be proven, a person may decide: the member to go on from, and what is left out.
+//! The `Forced` proof: the operator chooses the member to bootstrap and accepts each possible data loss by name.
+//!
+//! Forcing never overrides a visible primary component, and never deletes data. The new epoch records the excluded
+//! members, and the join rule keeps their extra commits on their disks. If any member is excluded, the cluster restarts
+//! under a new Galera group name, so that an excluded member cannot merge into it and bypass the join rule.
 
 use std::cmp::Reverse;
 use std::fmt;
@@ -19,28 +23,28 @@ use crate::types::member::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus, PollResult};
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
-/// A person's choice.
+/// The operator's arguments for a forced bootstrap.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
 pub struct ForcedBootstrap {
-    /// The member to go on from.
+    /// Name of the member to bootstrap.
     pub node: String,
-    /// The members of which something may be lost.
+    /// Members whose commits the operator accepts losing (`--accept-missing`).
     pub accept_missing: Vec<String>,
-    /// The members that may be alive where nobody sees what they are: they may serve clients, and go on doing so.
+    /// Members that the operator excludes although they may be running and serving clients (`--accept-alive`).
     pub accept_alive: Vec<String>,
-    /// The members whose data a restore gives up. None of them is left out: each must be held, and is told of the new
-    /// incarnation, or it would go on with the old data as soon as it misses the restored member.
+    /// Members whose data a backup restore replaces. Each must be fenced and record the new epoch; otherwise it could
+    /// bootstrap the old data when the restored member is unreachable.
     pub replaced_by_restore: Vec<String>,
-    /// Its data has no position, as what a backup restored: a new history begins with it.
+    /// Whether to start a new state UUID, for data without a Galera position such as a restored backup.
     pub new_state_uuid: bool,
 }
 
 impl fmt::Display for ForcedBootstrap {
-    /// The errand's arguments.
+    /// Formats the choice as command-line arguments for the bootstrap errand.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "--node {}", self.node)?;
         if self.new_state_uuid {
-            f.write_str(" --new-history")?;
+            f.write_str(" --new-state-uuid")?;
         }
         self.accept_missing.iter().try_for_each(|name| write!(f, " --accept-missing {name}"))?;
         self.accept_alive.iter().try_for_each(|name| write!(f, " --accept-alive {name}"))
@@ -48,7 +52,7 @@ impl fmt::Display for ForcedBootstrap {
 }
 
 impl ForcedBootstrap {
-    /// What is wrong with the names, whatever the members say.
+    /// Returns an error if `node` or an `accept_alive` name is not a configured member, or if `node` is also excluded.
     pub fn find_invalid_name(&self, cluster: &ClusterTopology) -> Option<ForceRefused> {
         let mut named = [&self.node].into_iter().chain(&self.accept_alive);
         if let Some(unknown_name) = named.find(|name| cluster.member(name).is_none()) {
@@ -57,8 +61,8 @@ impl ForcedBootstrap {
         self.accepts_loss_of(&self.node).then(|| ForceRefused::ChosenMemberExcluded(self.node.clone()))
     }
 
-    /// A name of nobody of whom something may be lost. Whoever was taken out of the deployment is no member any more,
-    /// and is named all the same.
+    /// Returns an error if an `accept_missing` name is unknown. A former member that may still have commits is a valid
+    /// name.
     fn find_unknown_accepted_member(&self, evidence: &BootstrapEvidence) -> Option<ForceRefused> {
         let gone: Vec<(String, MemberBlocker)> =
             evidence.unaccounted_members().into_iter().chain(find_unresolved_intents(&evidence.reachable)).collect();
@@ -67,7 +71,7 @@ impl ForcedBootstrap {
         Some(unknown_member_error(unknown_name, evidence.cluster))
     }
 
-    /// Those whose data is given up, and that cannot be held for it, where there are any.
+    /// Returns an error listing the members that a backup restore replaces but that cannot be fenced, if any.
     pub fn find_unfenceable_restore_members(&self, reachable: &[&Observation]) -> Option<ForceRefused> {
         let can_be_fenced =
             |name: &String| reachable.iter().any(|o| o.member.name == *name && fencing_blocker(o).is_none());
@@ -76,23 +80,23 @@ impl ForcedBootstrap {
         (!unfenceable.is_empty()).then_some(ForceRefused::RestoreMembersNotFenceable(unfenceable))
     }
 
-    /// Whether a recovery by this choice leaves the member alone: a person named it, and it cannot be held, or does not
-    /// say where it stands.
+    /// Returns whether the coordinator should ignore `peer`: the operator excluded it, and it cannot be fenced or
+    /// cannot report its position.
     pub fn skips_member(&self, peer: &PeerStatus) -> bool {
         self.accepts_loss_of(&peer.member.name) && peer.observation().is_some_and(|o| fencing_blocker(o).is_some())
     }
 
-    /// Whether the person named this member as one of which something may be lost.
+    /// Returns whether the operator listed `name` in `--accept-missing` or `--accept-alive`.
     pub fn accepts_loss_of(&self, name: &str) -> bool {
         self.accept_missing.iter().chain(&self.accept_alive).any(|accepted| accepted == name)
     }
 }
 
-/// Whether the person's choice can be carried out. Each member of which something may be lost must be
-/// named; what is left out is kept on it, and the join rule keeps it from being discarded there.
+/// Validates a forced bootstrap and returns its proof. The operator must name every member that may have commits which
+/// the chosen member lacks.
 ///
-/// A member that is named is left out in whatever state it is: whoever waited for it would wait for what that person
-/// has given up.
+/// A named member is excluded whatever its state, because there is no point in waiting for data that the operator has
+/// already written off.
 pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Result<BootstrapProof, BootstrapRefused> {
     if let Some(reason) =
         force.find_invalid_name(evidence.cluster).or_else(|| force.find_unknown_accepted_member(evidence))
@@ -100,7 +104,7 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
         return Err(BootstrapRefused::CannotForce(Box::new(reason)));
     }
     evidence.check_no_primary_component()?;
-    // What can be proven needs no force.
+    // Prefer an automatic proof if it chooses the same member.
     if let Ok(proof) = find_proof(evidence)
         && proof.member() == force.node
     {
@@ -128,13 +132,13 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
         remaining.check_all_fenced_by(operation_id)?;
     }
     let method = match choose_method(&remaining, node) {
-        // A member that lives keeps the name of its group, by which those that are left out could find it.
+        // A promoted server would keep its group name, and the excluded members could merge into its component.
         Ok(BootstrapMethod::Promote) if !losses.is_empty() => require_all_stopped(&remaining)?,
-        // Nor is any promoted where several live apart.
+        // Non-primary members in separate components are stopped as well, instead of promoted.
         Err(BootstrapRefused::Partitioned(_)) => require_all_stopped(&remaining)?,
         method => method?,
     };
-    // Those that are held are told of it before it begins.
+    // The members that can be fenced record the bootstrap intent before the bootstrap.
     let notified_count = evidence
         .reachable
         .iter()
@@ -154,7 +158,8 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
     })
 }
 
-/// Whether this member has had what was restored on `node`: what it has now, no restore gave up.
+/// Returns whether member `name` has already received the backup restored on `node`. If so, its data is newer than the
+/// restore, and the restore does not authorize discarding it.
 fn has_restored_data(evidence: &BootstrapEvidence, node: &Observation, name: &str) -> bool {
     let member = evidence.reachable.iter().find(|o| o.member.name == name);
     member.zip(node.member_state.epoch_history.last_backup_restore()).is_some_and(|(o, restored)| {
@@ -184,7 +189,7 @@ fn unknown_member_error(unknown_name: &str, cluster: &ClusterTopology) -> ForceR
 fn peers_not_skipped(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Vec<PeerStatus> {
     let is_skipped = |v: &PeerStatus| {
         let is_unfenced = || match (evidence.fence_check, v.observation()) {
-            // When the others were taken in hand this one could not be, and by now it may say where it stands.
+            // An excluded member that could not be fenced stays skipped, even if it has become ready since.
             (FenceCheck::RequireFencedBy(operation_id), Some(o)) => !is_fenced_by(o, operation_id),
             _ => false,
         };
@@ -193,7 +198,8 @@ fn peers_not_skipped(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> V
     evidence.peers.iter().filter(|v| !is_skipped(v)).cloned().collect()
 }
 
-/// A member that lives where nobody sees what it is may be primary, with clients of its own.
+/// Refuses if a member of unknown state may be running and is not listed in `--accept-alive`. That member could be
+/// primary and serve clients.
 fn check_live_members_accepted(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Result<(), BootstrapRefused> {
     match evidence.check_unreachable_members_are_down() {
         Err(BootstrapRefused::MayBeAlive(alive)) => {
@@ -204,7 +210,7 @@ fn check_live_members_accepted(evidence: &BootstrapEvidence, force: &ForcedBoots
     }
 }
 
-/// A member that is left out may just restore its saved view with others. Held, it is stopped.
+/// Refuses if an unfenced member is starting `mariadbd`, because PC recovery could make it primary at any moment.
 fn check_no_unfenced_member_starting(
     evidence: &BootstrapEvidence,
     force: &ForcedBootstrap,
@@ -231,7 +237,7 @@ fn validate_chosen_member<'a>(
     let Some(observation) = evidence.reachable.iter().find(|o| o.member.name == *node).copied() else {
         return refuse(ForceRefused::Unreachable(node.clone()));
     };
-    // Of this one a memory that cannot be read is no obstacle: the person knows what it is.
+    // An unreadable member state does not block the chosen member: the operator vouches for its data.
     if let Some(reason) = fencing_blocker(observation).filter(|_| observation.member_state.read_error.is_none()) {
         return refuse(ForceRefused::ChosenMemberNotReady(node.clone(), reason));
     }
@@ -255,8 +261,8 @@ fn validate_chosen_member<'a>(
     }
 }
 
-/// The past that goes on from this member: as the others tell it, unless its own data is of a branch that parted
-/// before.
+/// Returns the epoch history that a forced bootstrap of `node` extends: the merged history of the reachable members, or
+/// the member's own if its data has diverged from that.
 fn epoch_history_for(evidence: &BootstrapEvidence, node: &Observation) -> EpochHistory {
     let contains_node_data = |history: &EpochHistory| {
         node.position_status.upper_bound().is_none_or(|at| extra_commits_at(node, at, history) == ExtraCommits::None)
@@ -267,14 +273,15 @@ fn epoch_history_for(evidence: &BootstrapEvidence, node: &Observation) -> EpochH
         .unwrap_or_else(|| node.member_state.epoch_history.clone())
 }
 
-/// Whether there is a database in its data directory, whatever nobody knows of it.
+/// Returns whether the data directory holds a complete database, with or without a known position.
 fn has_usable_datadir(observation: &Observation) -> bool {
     observation.disk.has_data()
         && !observation.position_status.may_have_lost_all_data()
         && !observation.position_status.is_partial_sst()
 }
 
-/// What of each other member would not be in the cluster that goes on from the chosen position.
+/// Returns the members that may have commits which a cluster bootstrapped at `chosen` would lack, each with the
+/// possible loss.
 fn potential_losses(
     evidence: &BootstrapEvidence,
     chosen: Option<Position>,
@@ -282,8 +289,8 @@ fn potential_losses(
 ) -> Vec<(String, MemberBlocker)> {
     let node = evidence.reachable.iter().find(|o| o.member.name == force.node);
     let history = node.map(|o| &o.member_state.epoch_history);
-    // Where somebody made its last component primary, nobody has recorded: what others have may have been committed
-    // beside.
+    // After an unrecorded manual bootstrap of the chosen member the point of divergence is unknown, so any other member
+    // with data may have extra commits.
     let unrecorded = |other: &Observation| {
         let has_unrecorded_view = node.is_some_and(|o| o.member_state.unrecorded_bootstrap_view.is_some())
             && other.position_status.upper_bound().is_some();
@@ -303,7 +310,7 @@ fn potential_losses(
         Some((m.name.clone(), loss))
     });
     let mut losses: Vec<(String, MemberBlocker)> = losses.chain(evidence.unaccounted_members()).collect();
-    // Whoever may have begun and is no member any more, or does not remember.
+    // Add members that may have bootstrapped and have since been removed or lost their state.
     for (name, reason) in find_unresolved_intents(&evidence.reachable) {
         if name != force.node && losses.iter().all(|(known, _)| *known != name) {
             losses.push((name, reason));
@@ -312,15 +319,15 @@ fn potential_losses(
     losses
 }
 
-/// The choice that leaves out least, for the sentence that says what a person may run: the furthest of those
-/// that are seen, and everything that would have to be accepted; a new history only where no other choice is left.
+/// Suggests the forced bootstrap that excludes the fewest members, preferring the highest seqno among equals. Suggests
+/// a new state UUID only as a last resort, and returns `None` if no choice is advisable.
 pub fn suggest_forced_bootstrap(evidence: &BootstrapEvidence) -> Option<ForcedBootstrap> {
-    // Never beside a server that runs and tells nothing: it may be primary.
+    // A running server without wsrep status may be primary, so suggest nothing.
     if evidence.reachable.iter().any(|o| is_running_without_wsrep_status(o)) {
         return None;
     }
-    // A person went back to a backup: the choice was made, and whoever knows nothing of that has what was given up. Not
-    // where the data that was gone back to is lost since.
+    // After a backup restore, members that do not know its epoch hold data that the operator chose to discard. Suggest
+    // them only if the restored data has been lost since.
     let history = merge_epoch_histories(&evidence.reachable).unwrap_or_default();
     let knows_restore = |o: &Observation| {
         history
@@ -350,7 +357,7 @@ pub fn suggest_forced_bootstrap(evidence: &BootstrapEvidence) -> Option<ForcedBo
         let choices = evidence.reachable.iter().filter_map(|o| choice(o, new_state_uuid));
         choices.min_by_key(|force| (force.accept_missing.len(), Reverse(seqno(force)), index(force)))
     };
-    // It parts from all that anybody has: no answer while somebody's agent or position may be there in a moment.
+    // A new state UUID abandons all existing data. Do not suggest it while an agent or a position may appear shortly.
     let may_answer_soon = |peer: &PeerStatus| match &peer.poll_result {
         PollResult::Ok(o) => {
             o.retries_position_recovery_soon()
@@ -369,7 +376,7 @@ pub fn suggest_forced_bootstrap(evidence: &BootstrapEvidence) -> Option<ForcedBo
     least_loss(false).or_else(new_state_uuid)
 }
 
-/// What of this member would not be in the cluster that goes on from the chosen position.
+/// Returns the data on `other` that a cluster bootstrapped at `chosen` may lack, or `None` if nothing can be lost.
 fn potential_loss_on(
     evidence: &BootstrapEvidence,
     chosen: Option<Position>,
@@ -378,7 +385,7 @@ fn potential_loss_on(
 ) -> Option<MemberBlocker> {
     match (&other.position_status, other.position_status.upper_bound(), chosen) {
         (_, Some(position), Some(chosen)) if position.state_uuid() == chosen.state_uuid() => {
-            // What an earlier bootstrap left out, and what is beyond the chosen one: whichever is more.
+            // Report the larger count: commits excluded by an earlier bootstrap, or commits beyond the chosen position.
             let diverged_count = match extra_commits(position) {
                 ExtraCommits::Present { count, .. } => count,
                 ExtraCommits::None => 0,
@@ -398,7 +405,7 @@ fn potential_loss_on(
 }
 
 fn last_view_covers_all_commits(evidence: &BootstrapEvidence) -> bool {
-    // The last view is not the last one where somebody may have begun another since.
+    // An unresolved bootstrap intent means that a later view may exist.
     evidence.check_no_unresolved_intents().is_ok()
         && BootstrapAnalysis::from_evidence(evidence).is_ok_and(|analysis| analysis.last_view_covers_all_commits())
 }

@@ -1,4 +1,7 @@
-//! `LastToLeave`: the member was alone in the last primary component when it left it.
+//! The `LastToLeave` proof: the member was alone in the last primary component and shut down cleanly.
+//!
+//! Every other member left that component earlier, so none can have later commits, and none could have formed a primary
+//! component afterwards without a bootstrap.
 
 use super::analysis::BootstrapAnalysis;
 use super::candidate::choose_candidate;
@@ -8,13 +11,19 @@ use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionSource, PositionStatus};
 
-/// Galera writes `safe_to_bootstrap: 1` where a member leaves a primary component of which it was the only
-/// member. The flag alone proves nothing (a lost file reads as 1, a forced bootstrap elsewhere leaves it, people
-/// write it): our own supervisor must have seen it leave so, nobody who is seen may be ahead or know of a later
-/// incarnation, and most of the expected members must be seen and remember which incarnations there were. A VM on
-/// which nothing runs remembers nothing: it may have been part of a cluster that a person began since. Not so where
-/// this member was all that there was, and the others are to join it for the first time: BOSH makes their VMs before it
-/// restarts this one.
+/// Returns a proof for the member that was the last to leave the primary component.
+///
+/// Galera writes `safe_to_bootstrap: 1` when the only member of a primary component leaves it. The flag alone proves
+/// nothing: a missing `grastate.dat` reads as 1, a forced bootstrap elsewhere does not clear it, and operators edit it.
+/// The proof therefore also requires that:
+///
+/// - The member's own supervisor saw it leave last, at its current position.
+/// - No reachable member is ahead or knows a later epoch.
+/// - A majority of the members is reachable and has an epoch history. A VM without a running agent does not count,
+///   because an operator may have bootstrapped a cluster on it since.
+///
+/// The majority is waived when a single-node cluster scales out, because BOSH creates the new VMs before it restarts
+/// the existing member.
 pub(super) fn prove_last_to_leave(analysis: &BootstrapAnalysis) -> Result<BootstrapProof, BootstrapRefused> {
     let left_last = |o: &Observation| {
         matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. })

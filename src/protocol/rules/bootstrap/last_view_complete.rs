@@ -1,4 +1,8 @@
-//! `LastViewComplete`: all members of the last primary view are there.
+//! The `LastViewComplete` proof: every member of the last primary view is reachable.
+//!
+//! A new primary component needs more than half of the previous one, so it includes a member of the previous view, and
+//! each member writes its current view to disk. If all members of a view are reachable, and none has been in a later
+//! view or left gracefully, that view was the last. Members outside it cannot have committed since.
 
 use super::analysis::BootstrapAnalysis;
 use super::candidate::choose_candidate;
@@ -7,17 +11,14 @@ use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
 
-/// The next primary component needs more than half of the last one, so it cannot have come about without a
-/// member of it; and each member writes the view that it is in to its disk. Where all members of a view are
-/// seen, and none of them was in a later one or left gracefully, it was the last: whoever is missing was not
-/// part of it, and cannot have gone on.
+/// Returns a proof for the most advanced member of the last primary view, if all members of that view are reachable.
 pub(super) fn prove_last_view_complete(analysis: &BootstrapAnalysis) -> Result<BootstrapProof, BootstrapRefused> {
     let view = analysis.last_view.as_ref().ok_or(BootstrapRefused::ViewIncomplete)?;
-    // A bootstrap that somebody forced begins views of its own; whoever remembers it is asked, so most of all must be.
+    // A forced bootstrap starts an unrelated series of views. Only a majority with epoch history can rule one out.
     if !analysis.evidence.majority_has_epoch_history() {
         return Err(BootstrapRefused::Unreachable(analysis.unreachable.clone()));
     }
-    // Whoever left before the view may have been told of commits that its members had only in memory.
+    // A member that left before this view may have acknowledged commits that the view's members had only in memory.
     let emptied = analysis.emptied.iter().map(|o| (o.member.name.clone(), MemberBlocker::NoData));
     let unknown: Vec<(String, MemberBlocker)> = analysis.unreachable.iter().cloned().chain(emptied).collect();
     if !unknown.is_empty() && !view.covers_all_commits() {

@@ -1,15 +1,47 @@
-//! May a member be bootstrapped, and what is the proof? This is the only place that answers.
+//! Decides whether a member may be bootstrapped, and produces the proof. No other module makes this decision.
 //!
-//! A [`Proof`] can be made by the rules in this folder only; whatever makes a member primary without Galera's
-//! own arithmetic takes one, or an order whose sender had to have one.
+//! A bootstrap (`--wsrep-new-cluster` or `pc.bootstrap`) overrides Galera's quorum, and every other member then adopts
+//! the bootstrapped member's state. Choosing the wrong member loses commits, and bootstrapping while a primary
+//! component exists causes a split brain.
 //!
-//! | rule | holds when |
-//! |---|---|
-//! | [`first_deploy`] | no member has data, and this is the designated first one |
-//! | [`every_member_seen`] | every expected member is seen and fenced: the maximum is the maximum |
-//! | [`last_to_leave`] | this member was alone in the last primary component, and left it |
-//! | [`last_view_complete`] | all members of the last primary view are there, so nobody else went on |
-//! | [`forced`] | a person named the member, and what is knowingly left out; until [`Once`] says that it is used up |
+//! # Invariants
+//!
+//! - **No bootstrap without a proof.** The fields of [`BootstrapProof`] are private, so only the rules in this folder
+//!   can create one. A supervisor bootstraps only with its own proof, or on a [`BootstrapRequest`] that the coordinator
+//!   built from one.
+//! - **No second primary component.** Every rule refuses if a reachable member is primary. Once a cluster exists, the
+//!   rules also refuse if an unreachable member shows any sign of life, unless the operator accepts that risk.
+//! - **No lost commits.** The chosen member has the highest seqno of all reachable members, and none of them has
+//!   diverged from the epoch history. Each rule adds its own argument for why no unreachable or emptied member can be
+//!   ahead. Only `Forced` may leave commits behind, and only on members that the operator names.
+//! - **The evidence stays true until the bootstrap.** The deciding evaluation uses [`FenceCheck::RequireFencedBy`]. A
+//!   fenced member starts `mariadbd` only on the coordinator's command, so its position cannot change afterwards.
+//! - **The choice is deterministic.** The rules are pure functions and break all ties, so everyone who evaluates the
+//!   same observations chooses the same member.
+//!
+//! # Rules
+//!
+//! | Rule | Condition | Why no other member is ahead |
+//! |---|---|---|
+//! | `first_deploy` | All members are empty, and this is BOSH's bootstrap instance | There are no commits yet |
+//! | `every_member_seen` | Every member is reachable and its position is known | All positions were compared |
+//! | `last_to_leave` | The member was alone in the primary component when it shut down | All others left earlier |
+//! | `last_view_complete` | Every member of the last primary view is reachable | A later view needs one of them |
+//! | `forced` | The operator names the member and every possible loss | Not proven: the operator accepts the loss |
+//!
+//! `last_to_leave` and `last_view_complete` argue from Galera's quorum rules, which a bootstrap elsewhere would have
+//! bypassed. Both therefore also need a majority of the members to be reachable and to have an epoch history (except
+//! when a single node scales out). The coordinator records a bootstrap on all fenced members before it happens, and any
+//! two majorities overlap, so one of the reachable members would know of it. A forced bootstrap that fences only a
+//! minority breaks this argument, and its proof carries the warning [`ProofNote::NoMajorityNotified`].
+//!
+//! # Other modules
+//!
+//! - `evidence`: the input of the rules, and their common preconditions.
+//! - `analysis`, `candidate`: facts derived from the evidence, and the choice among the most advanced members.
+//! - `refusal`, `reasons`: the explanations shown when there is no proof.
+//! - `force_expiry`: limits a forced bootstrap to a single use.
+//! - [`plan`]: chooses between waiting, PC recovery and a bootstrap.
 
 mod analysis;
 mod candidate;
@@ -47,7 +79,8 @@ use crate::types::epoch::{
 use crate::types::fence::BootstrapRequest;
 
 impl BootstrapRequest {
-    /// As the proof says; none for the very first deploy, which no order carries out.
+    /// Builds the bootstrap request for `proof`. Returns `None` for `FirstDeploy`, which the supervisor carries out
+    /// without a coordinator.
     pub fn from_proof(proof: &BootstrapProof, epoch_id: Uuid) -> Option<BootstrapRequest> {
         (proof.rule() != ProofRule::FirstDeploy).then(|| BootstrapRequest {
             epoch_id,
@@ -60,8 +93,11 @@ impl BootstrapRequest {
         })
     }
 
-    /// What this member begins by it, in the cluster of this name, and the past from which that goes on; `own` is what
-    /// it remembers of that itself.
+    /// Returns the epoch that `member` starts with this request, and the epoch history that precedes it.
+    ///
+    /// The history merges the request's epochs with `own_epochs`, or is `own_epochs` alone if the two have forked. If
+    /// members are excluded, the epoch gets a new Galera group name derived from `cluster`, so that they cannot merge
+    /// into the new cluster.
     pub fn build_epoch(&self, member: &str, own_epochs: &EpochHistory, cluster: &str) -> (Epoch, EpochHistory) {
         let prior_epochs =
             merge_epoch_histories([own_epochs, &self.epochs]).unwrap_or_else(|ForkedHistory| own_epochs.clone());
@@ -79,7 +115,7 @@ impl BootstrapRequest {
     }
 }
 
-/// That making this member primary loses nothing, or nothing but what a person left out knowingly.
+/// Proof that bootstrapping a given member loses no commits, except any whose loss the operator explicitly accepted.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct BootstrapProof {
     rule: ProofRule,
@@ -91,62 +127,60 @@ pub struct BootstrapProof {
     excluded: Vec<ExcludedMember>,
 }
 
-/// The rules by which a bootstrap is allowed.
+/// The rule that justifies a bootstrap.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum ProofRule {
-    /// No member has data; the designated one begins.
+    /// No member has data, so BOSH's bootstrap instance creates the cluster.
     FirstDeploy,
-    /// Every expected member was seen: the maximum is the maximum.
+    /// Every configured member is reachable, and none is ahead of the chosen member.
     EveryMemberSeen,
-    /// The others left before this member did, in order.
+    /// The chosen member was the last to leave the primary component, and shut down cleanly.
     LastToLeave,
-    /// All members of the last primary view are there: whoever is missing was not part of it.
+    /// Every member of the last primary view is reachable, so no unreachable member can be ahead.
     LastViewComplete,
-    /// A person named the member.
+    /// The operator chose the member and accepted any possible data loss.
     Forced,
 }
 
-/// How the member becomes primary.
+/// The way in which the chosen member forms a new primary component.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum BootstrapMethod {
-    /// `mariadbd` is down on it, and is started with `--wsrep-new-cluster`.
+    /// Start the stopped `mariadbd` as a new cluster, with `--wsrep-new-cluster` or in a joint bootstrap.
     Bootstrap,
-    /// `mariadbd` lives without quorum, and is promoted in place: no restart, a warm buffer pool (H7).
+    /// Promote a running non-primary `mariadbd` with `pc.bootstrap`, which avoids a restart and keeps its buffer pool
+    /// warm.
     Promote,
 }
 
 impl BootstrapProof {
-    /// The rule.
     pub fn rule(&self) -> ProofRule {
         self.rule
     }
 
-    /// The member that may become primary.
+    /// Returns the name of the member to bootstrap.
     pub fn member(&self) -> &str {
         &self.member
     }
 
-    /// Where it stands; none at the very first deploy.
+    /// Returns the chosen member's position; `None` on a first deploy or when a new state UUID is forced.
     pub fn position(&self) -> Option<Position> {
         self.position
     }
 
-    /// How.
     pub fn method(&self) -> BootstrapMethod {
         self.method
     }
 
-    /// The incarnations that the new one goes on from: the member itself may not have heard of all.
+    /// Returns the epoch history that the new epoch extends. The chosen member's own copy may be less complete.
     pub fn epoch_history(&self) -> &EpochHistory {
         &self.epoch_history
     }
 
-    /// What a person should know besides.
     pub fn notes(&self) -> &[ProofNote] {
         &self.notes
     }
 
-    /// What a person knowingly left out, and what may be lost with it.
+    /// Returns the members that a forced bootstrap leaves out, each with the data that may be lost.
     pub fn excluded_members(&self) -> &[ExcludedMember] {
         &self.excluded
     }
@@ -158,7 +192,7 @@ impl fmt::Display for BootstrapProof {
         let at = self.position().map(|p| format!(" at {p}")).unwrap_or_default();
         match self.rule() {
             ProofRule::FirstDeploy => {
-                write!(f, "FirstDeploy: no member has data, and {member} is the designated first")
+                write!(f, "FirstDeploy: no member has data, and {member} is the bootstrap instance")
             }
             ProofRule::EveryMemberSeen => {
                 write!(f, "EveryMemberSeen: all members are reachable, and none is ahead of {member}{at}")
@@ -168,7 +202,7 @@ impl fmt::Display for BootstrapProof {
             }
             ProofRule::LastViewComplete => write!(
                 f,
-                "LastViewComplete: all members of the last primary view are there, so no member went on without them, \
+                "LastViewComplete: all members of the last primary view are reachable, so no later view exists, \
                  and none is ahead of {member}{at}"
             ),
             ProofRule::Forced => write!(f, "Forced: an operator chose {member}{at}"),
@@ -180,7 +214,7 @@ impl fmt::Display for BootstrapProof {
     }
 }
 
-/// Whether this may be done, by proof or by what a person decided.
+/// Returns a bootstrap proof: for the operator's choice if `force` is given, and from the automatic rules otherwise.
 pub fn check_bootstrap(
     evidence: &BootstrapEvidence,
     force: Option<&ForcedBootstrap>,
@@ -188,8 +222,10 @@ pub fn check_bootstrap(
     force.map_or_else(|| find_proof(evidence), |force| prove_forced(evidence, force))
 }
 
-/// The proof that there is, by the first rule that gives one: whom may an errand, or a member by itself,
-/// make primary? Otherwise why not, in the words of the rule that asks for the least knowledge of files.
+/// Returns the first automatic bootstrap proof that holds: `EveryMemberSeen`, `LastToLeave` or `LastViewComplete`.
+///
+/// If none holds, returns the refusal of `EveryMemberSeen`, which is the easiest to understand, unless
+/// `LastViewComplete` failed with the more specific [`BootstrapRefused::NotCaughtUp`].
 pub fn find_proof(evidence: &BootstrapEvidence) -> Result<BootstrapProof, BootstrapRefused> {
     evidence.check_no_primary_component()?;
     evidence.check_unreachable_members_are_down()?;

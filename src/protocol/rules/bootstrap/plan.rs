@@ -1,5 +1,7 @@
-//! What brings a cluster back that has no primary component, given what is seen: the same answer for the
-//! members themselves, the errand, and whoever only asks. Cheapest first.
+//! Chooses how to recover a cluster that has no primary component.
+//!
+//! The options are tried from least to most disruptive: PC recovery, waiting for busy members or for Galera to merge
+//! components, and finally a bootstrap. Supervisors, the errand and the status commands all use this one function.
 
 use std::fmt;
 
@@ -14,42 +16,37 @@ use crate::types::member::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
-/// So many seconds Galera's view must have been the same before several live members count as left without
-/// quorum: longer than `evs.inactive_timeout` (Q15), and Galera merges what can be merged within 10 s by itself.
-/// A survivor alone has nobody to merge with.
+/// Seconds for which the Galera view must be unchanged before several running members count as having lost quorum.
+///
+/// This exceeds `evs.inactive_timeout` and the 10 s within which Galera merges components automatically. A sole
+/// survivor does not wait, because it has no peer to merge with.
 pub const STABLE_VIEW_SECS: u64 = 20;
 
-/// What brings the cluster back.
+/// The action, if any, that the cluster needs in order to have a primary component.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BootstrapPlan {
-    /// All expected members are Synced in one primary component.
+    /// All configured members are Synced in one primary component.
     Healthy(PrimaryComponent),
-    /// A primary component exists: nothing is bootstrapped.
-    PrimaryExists {
-        /// The component.
-        primary: PrimaryComponent,
-        /// The members that are not Synced in it.
-        unsynced_members: Vec<String>,
-    },
-    /// Something is under way that ends by itself.
+    /// A primary component exists, so no bootstrap is needed, but its membership is incomplete or unexpected.
+    PrimaryExists { primary: PrimaryComponent, unsynced_members: Vec<String> },
+    /// Wait for a transient condition to end before deciding on a bootstrap.
     Wait(BootstrapWaitReason),
-    /// This member may become primary, and the others join it.
+    /// Bootstrap the member named in the proof, and let the others join it.
     Bootstrap(BootstrapProof),
-    /// Not by itself: it would not be safe, or cannot be known to be safe.
+    /// An automatic bootstrap is unsafe or cannot be proven safe.
     Refuse(BootstrapRefused),
 }
 
-/// What ends by itself.
+/// A transient condition that postpones the bootstrap decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BootstrapWaitReason {
     /// A primary component is about to lose its quorum.
     QuorumAtRisk(QuorumAtRisk),
-    /// These report one primary component, and remember different incarnations: it is two by now, of which one has not
-    /// noticed.
+    /// The listed members report one primary component but have forked epoch histories: the component has split, and
+    /// one side has not noticed yet.
     ForkedHistory(Vec<String>),
-    /// These restore their saved view together.
+    /// The listed members are re-forming their last primary view with PC recovery.
     PcRecovery(Vec<String>),
-    /// Members are busy.
     MembersBusy(Vec<BusyMember>),
 }
 
@@ -58,10 +55,10 @@ impl fmt::Display for BootstrapWaitReason {
         match self {
             BootstrapWaitReason::QuorumAtRisk(at_risk) => at_risk.fmt(f),
             BootstrapWaitReason::ForkedHistory(members) => {
-                write!(f, "{} report one primary component, and remember different incarnations", format_names(members))
+                write!(f, "{} report one primary component but have different epoch histories", format_names(members))
             }
             BootstrapWaitReason::PcRecovery(members) => {
-                write!(f, "{} restore their saved view together", format_names(members))
+                write!(f, "{} are in PC recovery", format_names(members))
             }
             BootstrapWaitReason::MembersBusy(all) => {
                 let all: Vec<String> = all.iter().map(BusyMember::to_string).collect();
@@ -71,16 +68,16 @@ impl fmt::Display for BootstrapWaitReason {
     }
 }
 
-/// What a member is at, where that ends by itself within a bound.
+/// A member (first field) whose current activity is time-limited and postpones the bootstrap decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BusyMember {
-    /// Its position was not found, and is looked for again.
+    /// Position recovery failed on the member and is about to be retried.
     RetryingPositionRecovery(String, PositionStatus),
-    /// Its supervisor is at this.
+    /// The member's supervisor is busy with the activity described in the second field.
     SupervisorBusy(String, String),
-    /// Its server serves or served, and its SQL does not answer: it may be primary.
+    /// The member's `mariadbd` was serving but does not respond to SQL, so it may still be primary.
     Unresponsive(String),
-    /// It lost its quorum less than [`STABLE_VIEW_SECS`] ago, and Galera may merge by itself.
+    /// The member lost quorum less than [`STABLE_VIEW_SECS`] ago, and Galera may still merge it automatically.
     RecentlyLostQuorum(String),
 }
 
@@ -88,11 +85,11 @@ impl fmt::Display for BusyMember {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             BusyMember::RetryingPositionRecovery(name, position) => {
-                write!(f, "the position of {name} was not found, and is looked for again: {position}")
+                write!(f, "position recovery failed on {name} and will be retried: {position}")
             }
             BusyMember::SupervisorBusy(name, operation) => write!(f, "{name}: {operation}"),
             BusyMember::Unresponsive(name) => {
-                write!(f, "mariadbd of {name} serves or served, and its SQL does not answer: it may be primary")
+                write!(f, "mariadbd on {name} was serving but does not respond to SQL: it may be primary")
             }
             BusyMember::RecentlyLostQuorum(name) => {
                 write!(
@@ -104,7 +101,7 @@ impl fmt::Display for BusyMember {
     }
 }
 
-/// Decides. `views` has all expected members, the one that asks included.
+/// Decides whether to bootstrap, wait or do nothing. `peers` must cover all configured members, including the caller.
 pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> BootstrapPlan {
     let observations = || peers.iter().filter_map(PeerStatus::observation);
     match find_primary_components(observations()) {
@@ -115,7 +112,7 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
             if let Some(at_risk) = primary.quorum_at_risk(peers, |name| cluster.member(name).is_some()) {
                 return BootstrapPlan::Wait(BootstrapWaitReason::QuorumAtRisk(at_risk));
             }
-            // Or in two, of which one has not noticed yet.
+            // The component may have split without one side having noticed yet.
             if primary.is_view_changing && !primary.forked_members.is_empty() {
                 return BootstrapPlan::Wait(BootstrapWaitReason::ForkedHistory(primary.forked_members));
             }
@@ -145,8 +142,8 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
     }
 }
 
-/// Whether the members of a saved view have been together without quorum for so long that Galera will not restore it:
-/// an arbitrator was in that view too, say, and is another one by now.
+/// Returns whether all members of the saved view have been non-primary for so long that PC recovery will not complete,
+/// for example because the view included an arbitrator that has restarted with a new UUID.
 fn is_pc_recovery_stuck(peers: &[PeerStatus], members: &[String]) -> bool {
     let observation_of =
         |name: &String| peers.iter().find(|v| v.member.name == *name).and_then(PeerStatus::observation);
@@ -158,7 +155,6 @@ fn is_pc_recovery_stuck(peers: &[PeerStatus], members: &[String]) -> bool {
     })
 }
 
-/// What this member is at, where that ends by itself within a bound.
 fn busy_reason(observation: &Observation, is_sole_survivor: bool) -> Option<BusyMember> {
     let supervisor = observation.supervisor.status()?;
     let name = || observation.member.name.clone();
@@ -181,8 +177,8 @@ fn busy_reason(observation: &Observation, is_sole_survivor: bool) -> Option<Busy
     }
 }
 
-/// The members that are on their way into an existing primary component: their supervisors run, nobody
-/// holds them, and neither their data nor maintenance forbids their join.
+/// Returns the members expected to join the existing primary component on their own: their supervisor runs, they are
+/// not fenced, and neither the join rule nor maintenance mode blocks them.
 pub fn expected_joiners(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Vec<String> {
     let BootstrapPlan::PrimaryExists { unsynced_members: unsynced, .. } = plan_bootstrap(cluster, peers) else {
         return Vec::new();
@@ -212,13 +208,13 @@ mod tests {
             BootstrapPlan::PrimaryExists { unsynced_members: unsynced, .. } => {
                 format!("primary, out: {}", unsynced.join(" "))
             }
-            BootstrapPlan::Wait(reason) => format!("under way: {reason}"),
+            BootstrapPlan::Wait(reason) => format!("wait: {reason}"),
             BootstrapPlan::Refuse(refusal) => refusal.to_string(),
-            BootstrapPlan::Bootstrap(proof) => format!("begin {} ({:?})", proof.member(), proof.method()),
+            BootstrapPlan::Bootstrap(proof) => format!("bootstrap {} ({:?})", proof.member(), proof.method()),
         }
     }
 
-    // Covers: S1, S3, S11, S17, H6, H11
+    // Covers: S1, S3, S5, S9, S11, S17, H6, H11, T1, U9
     #[test]
     fn plan_chooses_cheapest_safe_way_to_a_primary_component() {
         let three = |n| primary_member(n, 9, &[0, 1, 2]);
@@ -251,16 +247,20 @@ mod tests {
             vec![member_in_view(0), member_in_view(1), member_in_view(2)]
         };
         let rows = [
-            (all_non_primary(5), "under way: mysql/0, mysql/1, mysql/2 restore", "Galera merges the members of a view"),
-            (all_non_primary(20), "begin mysql/0 (Promote)", "and where it does not, nobody waits for ever"),
+            (
+                all_non_primary(5),
+                "wait: mysql/0, mysql/1, mysql/2 are in PC recovery",
+                "Galera merges the view's members",
+            ),
+            (all_non_primary(20), "bootstrap mysql/0 (Promote)", "PC recovery is stuck"),
             (
                 vec![
                     reachable(alive(0, 20).with_saved_view(saved_view(0, 6, &[0, 1]))),
                     reachable(saved(1)),
                     reachable(down_member(2, 9)),
                 ],
-                "under way: mysql/0, mysql/1 restore",
-                "one lives, and the other one comes back",
+                "wait: mysql/0, mysql/1 are in PC recovery",
+                "one view member is running and the other can restart",
             ),
             (
                 vec![
@@ -268,19 +268,19 @@ mod tests {
                     reachable(saved(1).with(|o| o.crashes.consecutive = 3)),
                     reachable(down_member(2, 9)),
                 ],
-                "begin mysql/0 (Promote)",
-                "whoever dies at each start does not come back",
+                "bootstrap mysql/0 (Promote)",
+                "a crash-looping member cannot take part in PC recovery",
             ),
             (
                 [0, 1, 2].map(|n| reachable(primary_member(n, 9, &[0, 1, 2, 3]))).to_vec(),
                 "primary, out",
-                "a stranger is in it",
+                "the component includes an unknown member",
             ),
-            (vec![reachable(three(0)), reachable(three(1)), reachable(three(2))], "healthy", "all well"),
+            (vec![reachable(three(0)), reachable(three(1)), reachable(three(2))], "healthy", "all members are Synced"),
             (
                 vec![reachable(pair(0)), reachable(pair(1)), reachable(down_member(2, 9))],
                 "primary, out: mysql/2",
-                "one is out",
+                "one member is down",
             ),
             (
                 vec![
@@ -288,38 +288,38 @@ mod tests {
                     reachable(three(1)),
                     reachable(primary_member(2, 12, &[2]).with_member_state(state_with_epochs(&[(1, 0), (9, 9)]))),
                 ],
-                "under way: mysql/0, mysql/1, mysql/2 report one",
-                "u9: one was promoted apart a moment ago, and the others have not noticed",
+                "wait: mysql/0, mysql/1, mysql/2 report one",
+                "U9: one member was just promoted separately, and the others have not noticed",
             ),
             (
                 vec![reachable(pair(0)), reachable(pair(1)), unreachable_peer(2)],
                 "primary, out: mysql/2",
-                "one is not reachable: not our business",
+                "an unreachable member does not require a bootstrap",
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(down_member(1, 11)), reachable(down_member(2, 10))],
-                "begin mysql/1 (Bootstrap)",
+                "bootstrap mysql/1 (Bootstrap)",
                 "all down",
             ),
             (
                 vec![reachable(saved(0)), reachable(saved(1)), reachable(down_member(2, 9))],
-                "under way: mysql/0, mysql/1 restore",
-                "the saved view needs no new incarnation, so it comes first",
+                "wait: mysql/0, mysql/1 are in PC recovery",
+                "PC recovery is preferred because it needs no new epoch",
             ),
             (
                 vec![reachable(saved(0)), reachable(saved(1)), reachable(down_member(2, 11))],
-                "begin mysql/2 (Bootstrap)",
-                "unless another member is ahead of all of that view",
+                "bootstrap mysql/2 (Bootstrap)",
+                "no PC recovery if a member outside the view is ahead",
             ),
             (
                 vec![reachable(running(0, 9)), reachable(down_member(1, 8)), reachable(down_member(2, 7))],
-                "under way: mysql/0",
-                "one waits before SQL",
+                "wait: mysql/0",
+                "one member is starting",
             ),
             (
                 vec![reachable(recovering(0)), reachable(down_member(1, 8)), reachable(down_member(2, 7))],
-                "under way: mysql/0",
-                "one is still recovering",
+                "wait: mysql/0",
+                "one member is in position recovery",
             ),
             (
                 vec![
@@ -327,33 +327,33 @@ mod tests {
                     reachable(down_member(1, 8)),
                     reachable(down_member(2, 7)),
                 ],
-                "under way: the position of mysql/0",
-                "s5: what prevented it may be over in a moment",
+                "wait: position recovery failed on mysql/0",
+                "S5: the failure may be transient",
             ),
             (
                 vec![reachable(recovery_stuck(0)), reachable(down_member(1, 8)), reachable(down_member(2, 7))],
                 "unknown position: mysql/0",
-                "t1: it tries again what failed before, and nobody waits for that",
+                "T1: a repeatedly failing position recovery is not awaited",
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(two(1, 5)), reachable(two(2, 5))],
-                "under way: mysql/1 lost its quorum",
-                "Galera may mend it by itself",
+                "wait: mysql/1 lost its quorum",
+                "Galera may still regain quorum",
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(two(1, 20)), reachable(two(2, 20))],
-                "begin mysql/1 (Promote)",
-                "it did not",
+                "bootstrap mysql/1 (Promote)",
+                "Galera did not regain quorum",
             ),
             (
                 vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(alive(2, 0))],
-                "begin mysql/2 (Promote)",
-                "nobody to merge with",
+                "bootstrap mysql/2 (Promote)",
+                "a sole survivor has no peer to merge with",
             ),
             (
                 vec![reachable(down_member(0, 9)), unreachable_peer(1), reachable(down_member(2, 9))],
-                "PartialKnowledge",
-                "one is not seen",
+                "NoPrimaryReachable",
+                "one member is unreachable",
             ),
             (
                 vec![
@@ -361,13 +361,13 @@ mod tests {
                     reachable(running(1, 3).with_phase(SupervisorPhase::Serving)),
                     reachable(down_member(2, 9)),
                 ],
-                "under way: mariadbd of mysql/1 serves or served",
-                "s9: a primary whose SQL is silent for a moment is not stopped",
+                "wait: mariadbd on mysql/1 was serving",
+                "S9: a briefly unresponsive primary is not stopped",
             ),
             (
                 vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
-                "PartialKnowledge",
-                "nobody is seen: maybe it is us",
+                "NoPrimaryReachable",
+                "all members are unreachable: the caller may be the isolated one",
             ),
             (
                 vec![
@@ -376,7 +376,7 @@ mod tests {
                     reachable(down_member(2, 9)),
                 ],
                 "unknown position",
-                "cannot become known",
+                "one position cannot be recovered",
             ),
             (
                 vec![

@@ -1,4 +1,4 @@
-//! What refusals and choices rest on, for each member. The sentences are made in `words`.
+//! Per-member details for bootstrap refusals and proofs, with their operator-facing messages.
 
 use std::fmt;
 
@@ -8,140 +8,118 @@ use crate::format::format_names;
 use crate::types::epoch::Epoch;
 use crate::types::position_status::PositionStatus;
 
-/// What of a member stands in the way of a proof, or may be lost with it.
+/// The reason why a member blocks a bootstrap proof, or the data that a forced bootstrap could lose on that member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum MemberBlocker {
-    /// It was not asked.
     NotPolled,
-    /// There is no observation of it, as this says.
     Unreachable(String),
-    /// Other members expect it, and this configuration does not have it.
+    /// Other members expect the member, but it is missing from the local configuration.
     NotConfigured,
-    /// It was part of the cluster, was taken out of the deployment, and had not left in order.
+    /// The member was removed from the deployment without leaving the cluster gracefully.
     RemovedWithoutLeaving,
-    /// It was ordered to begin the cluster anew.
+    /// A coordinator announced that the member would bootstrap, and the bootstrap cannot be ruled out.
     UnresolvedIntent {
-        /// Whether it is seen, and does not remember whether it did.
+        /// `true` if the member is reachable but cannot rule out that it bootstrapped; `false` if it is unreachable.
         outcome_unknown: bool,
     },
-    /// Something of it answers, as this says.
+    /// The member cannot be polled but shows the described sign of life.
     MayBeRunning(String),
-    /// Its server answers clients, and not its agent.
+    /// The member's `mariadbd` responds to clients but rejects the agent's probe.
     ServingClients,
-    /// Its server takes connections and tells nothing.
+    /// The member's `mariadbd` was serving but does not report its wsrep status.
     NoWsrepStatus,
-    /// What it remembers cannot be read: why.
     StateUnreadable(String),
-    /// It has no data.
     NoData,
-    /// Where it stands is not known: why.
     PositionUnknown(String),
-    /// It stands there.
     AtPosition(PositionStatus),
-    /// Its server runs and does not answer, and is left running.
+    /// The member's `mariadbd` is unresponsive. A forced bootstrap leaves it running.
     RunningUnresponsive,
-    /// Its server is coming up, and could not be held.
     StartingUnfenced,
-    /// Its `galera-start` does not run: what its server committed and the others have not.
     NoSupervisor,
-    /// What it remembers cannot be read: whatever it committed and the others have not.
     CommitsUnknownStateUnreadable(String),
-    /// It is at something else, as this says: whatever it committed and the others have not.
+    /// The member's supervisor is busy with the described activity, so the member's position is not final.
     SupervisorBusy(String),
-    /// It is not seen: whatever it committed and the others have not.
     CommitsUnknownUnreachable,
-    /// So many transactions, up to where it stands.
+    /// The number of transactions on the member that would be lost, and the member's position.
     ExtraCommits(u64, Position),
-    /// All of its data, which is of another history.
     StateUuidMismatch(Position),
-    /// It is empty: whatever its earlier disk had.
+    /// The member is empty, and its previous disk may have had commits that no other member has.
     DiskLost,
-    /// Its position tells too little: whatever it committed and the others have not.
     PositionInconclusive(PositionStatus),
-    /// The chosen member was made primary by hand, and where both parted is not recorded; this one stands there.
+    /// The chosen member (first field) was bootstrapped manually, so it is unknown where it diverged from this member,
+    /// whose position is the second field.
     DivergedAtManualBootstrap(String, PositionStatus),
 }
 
 impl fmt::Display for MemberBlocker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const UNREPLICATED_COMMITS_TEXT: &str = "whatever it committed and the others have not";
+        const UNREPLICATED_COMMITS_TEXT: &str = "any commits that only it has";
         match self {
-            MemberBlocker::NotPolled => f.write_str("it was not asked"),
+            MemberBlocker::NotPolled => f.write_str("it was not polled"),
             MemberBlocker::Unreachable(reason)
             | MemberBlocker::MayBeRunning(reason)
             | MemberBlocker::PositionUnknown(reason) => f.write_str(reason),
-            MemberBlocker::NotConfigured => f.write_str("other members expect it, and this configuration does not"),
+            MemberBlocker::NotConfigured => f.write_str("other members expect it, but it is not configured here"),
             MemberBlocker::RemovedWithoutLeaving => {
-                f.write_str("it was part of the cluster, was taken out of the deployment, and had not left in order")
+                f.write_str("it was removed from the deployment without leaving the cluster gracefully")
             }
             MemberBlocker::UnresolvedIntent { outcome_unknown } => write!(
                 f,
-                "it was ordered to bootstrap the cluster, and {}",
-                if *outcome_unknown { "does not remember whether it did" } else { "may have committed since" }
+                "it was instructed to bootstrap the cluster and {}",
+                if *outcome_unknown { "has no record of the outcome" } else { "may have committed since" }
             ),
-            MemberBlocker::ServingClients => f.write_str("its mariadbd answers clients, and not its agent"),
-            MemberBlocker::NoWsrepStatus => f.write_str("its SQL does not answer"),
-            MemberBlocker::StateUnreadable(damage) => write!(f, "what it remembers cannot be read: {damage}"),
+            MemberBlocker::ServingClients => {
+                f.write_str("its mariadbd responds to clients but rejects the agent's probe")
+            }
+            MemberBlocker::NoWsrepStatus => f.write_str("its mariadbd does not respond to SQL"),
+            MemberBlocker::StateUnreadable(damage) => write!(f, "its member state is unreadable: {damage}"),
             MemberBlocker::NoData => f.write_str("it is empty"),
             MemberBlocker::AtPosition(position_status) => position_status.fmt(f),
             MemberBlocker::RunningUnresponsive => {
-                f.write_str("its mariadbd runs and does not answer: it is left running, in a group of its own")
+                f.write_str("its mariadbd is unresponsive and will be left running, outside the new cluster")
             }
             MemberBlocker::StartingUnfenced => {
-                f.write_str("its mariadbd is starting, and could not be held: it may become primary")
+                f.write_str("its mariadbd is starting and could not be fenced, so it may become primary")
             }
-            MemberBlocker::NoSupervisor => {
-                f.write_str("its galera-start does not run; what its mariadbd committed and the others have not")
-            }
+            MemberBlocker::NoSupervisor => f.write_str("its galera-start is not running; any commits that only it has"),
             MemberBlocker::CommitsUnknownStateUnreadable(damage) => {
-                write!(f, "what it remembers cannot be read ({damage}); {UNREPLICATED_COMMITS_TEXT}")
+                write!(f, "its member state is unreadable ({damage}); {UNREPLICATED_COMMITS_TEXT}")
             }
             MemberBlocker::SupervisorBusy(activity) => write!(f, "{UNREPLICATED_COMMITS_TEXT} ({activity})"),
             MemberBlocker::CommitsUnknownUnreachable => f.write_str(UNREPLICATED_COMMITS_TEXT),
             MemberBlocker::ExtraCommits(transactions, position) => {
-                write!(f, "its last {transactions} transactions (it stands at {position})")
+                write!(f, "its last {transactions} transactions (its position is {position})")
             }
             MemberBlocker::StateUuidMismatch(position) => {
-                write!(f, "all of its data, which is of another history ({position})")
+                write!(f, "all of its data, which has a different state UUID ({position})")
             }
-            MemberBlocker::DiskLost => {
-                f.write_str("whatever its earlier disk had and the others have not (it is empty)")
-            }
+            MemberBlocker::DiskLost => f.write_str("any commits that only its previous disk had (it is empty)"),
             MemberBlocker::PositionInconclusive(position_status) => {
                 write!(f, "{UNREPLICATED_COMMITS_TEXT} (its position is {position_status})")
             }
             MemberBlocker::DivergedAtManualBootstrap(node, position_status) => write!(
                 f,
-                "{node} was made primary by hand, and where both parted is not recorded; it stands at {position_status}"
+                "{node} was bootstrapped manually and diverged at an unknown point; this member is at {position_status}"
             ),
         }
     }
 }
 
-/// How members went on separately from a common past.
+/// Evidence that members committed different transactions after a common starting point.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum HistoryDivergence {
-    /// They remember newest incarnations of which none goes on from the other.
+    /// The members' epoch histories have forked. Holds each member's name and latest epoch.
     ForkedEpochs(Vec<(String, Epoch)>),
-    /// More than one member left last, which only one can.
+    /// Several members claim to have been the last to leave the primary component.
     MultipleLastToLeave,
-    /// One was alone in the last primary component when it left it there, and another one of that incarnation is
-    /// further.
-    AheadOfLastToLeave {
-        /// Who was alone, and where.
-        last_to_leave: (String, Position),
-        /// Who is further, and where.
-        ahead: (String, Position),
-    },
-    /// A member has transactions that are not part of the newest incarnation.
+    /// A member is ahead of the one that left the primary component last, although both are in the same epoch.
+    AheadOfLastToLeave { last_to_leave: (String, Position), ahead: (String, Position) },
+    /// A member has transactions that are not part of the latest epoch.
     ExtraCommits {
-        /// The member, and where it stands.
         member: (String, Position),
-        /// How many.
         transactions: u64,
-        /// After which one.
+        /// The last seqno that the member and the cluster have in common.
         diverged_at: u64,
-        /// The newest incarnation, where one is known.
         latest_epoch: Option<Epoch>,
     },
 }
@@ -152,17 +130,17 @@ impl fmt::Display for HistoryDivergence {
             HistoryDivergence::ForkedEpochs(newest) => {
                 let descriptions = newest.iter().map(|(member, newest)| {
                     format!(
-                        "{member} remembers incarnation {} bootstrapped by {} at {}",
+                        "{member} has epoch {} bootstrapped by {} at {}",
                         newest.number, newest.bootstrapped_member, newest.start_seqno
                     )
                 });
-                write!(f, "the members were bootstrapped apart: {}", descriptions.collect::<Vec<_>>().join(", "))
+                write!(f, "the members were bootstrapped separately: {}", descriptions.collect::<Vec<_>>().join(", "))
             }
             HistoryDivergence::MultipleLastToLeave => f.write_str("more than one member was the last to leave"),
             HistoryDivergence::AheadOfLastToLeave { last_to_leave: (last, left_at), ahead: (further, at) } => write!(
                 f,
-                "{last} was alone in the last primary component when it left it at {left_at}, and {further} of the \
-                 same incarnation is at {at}: they diverged"
+                "{last} was the last to leave the primary component, at {left_at}, but {further} is at {at} in the \
+                 same epoch"
             ),
             HistoryDivergence::ExtraCommits { member: (member, at), transactions, diverged_at, latest_epoch } => {
                 write!(
@@ -171,37 +149,31 @@ impl fmt::Display for HistoryDivergence {
                 )?;
                 match latest_epoch {
                     Some(newest) => {
-                        write!(f, "incarnation {} bootstrapped by {}", newest.number, newest.bootstrapped_member)
+                        write!(f, "epoch {} bootstrapped by {}", newest.number, newest.bootstrapped_member)
                     }
-                    None => f.write_str("the cluster's lineage"),
+                    None => f.write_str("the cluster's epoch history"),
                 }
             }
         }
     }
 }
 
-/// Why a person's choice cannot be carried out.
+/// The reason why the operator's forced bootstrap cannot be carried out.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ForceRefused {
-    /// This is no member; those are.
+    /// The given name is not a member. The second field lists the valid names.
     UnknownMember(String, Vec<String>),
-    /// This one is named to go on from, and to be left out.
+    /// The member to bootstrap is also listed in `--accept-missing` or `--accept-alive`.
     ChosenMemberExcluded(String),
-    /// This one is not reachable.
     Unreachable(String),
-    /// A restore gives up the data of these, and they cannot be told so.
+    /// A backup restore would replace the data of these members, but they cannot be fenced.
     RestoreMembersNotFenceable(Vec<String>),
-    /// Not now.
     ChosenMemberNotReady(String, MemberBlocker),
-    /// It stands there, and a new history starts only with data that has no position.
+    /// A new state UUID was requested, but the chosen member's data already has a Galera position.
     HasPosition(String, Position),
-    /// Its position is not known.
     NoPosition {
-        /// The member.
         node: String,
-        /// What is known.
         position: PositionStatus,
-        /// What else could be done with its data.
         hint: NoPositionHint,
     },
 }
@@ -210,32 +182,32 @@ impl fmt::Display for ForceRefused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             ForceRefused::UnknownMember(unknown_name, members) => {
-                write!(f, "{unknown_name} is no member; members are {}", format_names(members))
+                write!(f, "{unknown_name} is not a member; members are {}", format_names(members))
             }
-            ForceRefused::ChosenMemberExcluded(node) => write!(f, "{node} cannot be bootstrapped and left out"),
+            ForceRefused::ChosenMemberExcluded(node) => write!(f, "{node} cannot be both bootstrapped and excluded"),
             ForceRefused::Unreachable(node) => write!(f, "{node} is not reachable, so it cannot be bootstrapped"),
             ForceRefused::RestoreMembersNotFenceable(members) => write!(
                 f,
-                "{} cannot be held any more, and may go on with the old data beside the restored cluster",
+                "{} can no longer be fenced and could serve the old data alongside the restored cluster",
                 format_names(members)
             ),
             ForceRefused::ChosenMemberNotReady(node, reason) => {
                 write!(f, "{node} cannot be bootstrapped now: {reason}")
             }
             ForceRefused::HasPosition(node, position) => {
-                write!(f, "{node} stands at {position}; a new history starts only with data that has no position")
+                write!(f, "{node} is at {position}; --new-state-uuid is only for data that has no position")
             }
             ForceRefused::NoPosition { node, position, hint } => {
                 write!(f, "{node} cannot be bootstrapped: its position is {position}")?;
                 match hint {
                     NoPositionHint::UseNewStateUuid => write!(
                         f,
-                        "; where its data is what a backup restored, a new history can begin with it: --node {node} \
-                         --new-history"
+                        "; if its data is a restored backup, bootstrap it with a new state UUID: --node {node} \
+                         --new-state-uuid"
                     ),
-                    NoPositionHint::IncompleteSst => f.write_str("; a half of a copy is no database"),
+                    NoPositionHint::IncompleteSst => f.write_str("; an incomplete SST is not a usable database"),
                     NoPositionHint::OthersHaveData => {
-                        f.write_str("; a cluster begins empty only where no reachable member has data")
+                        f.write_str("; an empty member can be bootstrapped only if no reachable member has data")
                     }
                 }
             }
@@ -243,29 +215,27 @@ impl fmt::Display for ForceRefused {
     }
 }
 
-/// What could be done with data that has no position.
+/// Advice for an operator who tried to force a bootstrap of a member that has no position.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum NoPositionHint {
-    /// A new history can begin with it, where it is what a backup restored.
+    /// The data may be a restored backup, which can be bootstrapped with a new state UUID.
     UseNewStateUuid,
-    /// Nothing: it is a half of a copy.
+    /// The data directory holds an incomplete SST and cannot be bootstrapped.
     IncompleteSst,
-    /// Nothing: it is empty, and others have data.
+    /// The member is empty and cannot be bootstrapped while other members have data.
     OthersHaveData,
 }
 
-/// What a person should know of a proof besides.
+/// A remark or warning that is shown to the operator along with a bootstrap proof.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum ProofNote {
-    /// This member has no data, and was not in the last primary view.
     EmptyAndNotInLastView(String),
-    /// This member is not reachable, and had left before.
     UnreachableAndLeftEarlier(String),
-    /// This member is not reachable, and was not in the last primary view.
     UnreachableAndNotInLastView(String),
-    /// Those that cannot be told know nothing of it until they see a member that does.
+    /// Only a minority of the members records this forced bootstrap. The others could bootstrap a second cluster until
+    /// they reach a member that knows of it.
     NoMajorityNotified,
-    /// A full copy may have left torn files: a copy of them would be given to all others.
+    /// An SST may have left partially written files on the chosen member, and joiners would receive copies of them.
     DataMayBeTorn,
 }
 
@@ -275,16 +245,18 @@ impl fmt::Display for ProofNote {
             ProofNote::EmptyAndNotInLastView(member) => {
                 write!(f, "{member} has no data, and was not in the last primary view")
             }
-            ProofNote::UnreachableAndLeftEarlier(member) => write!(f, "{member} is not reachable; it had left before"),
+            ProofNote::UnreachableAndLeftEarlier(member) => {
+                write!(f, "{member} is not reachable; it left the cluster earlier")
+            }
             ProofNote::UnreachableAndNotInLastView(member) => {
                 write!(f, "{member} is not reachable; it was not in the last primary view")
             }
             ProofNote::NoMajorityNotified => f.write_str(
-                "most members cannot be told of this: where they run and reach none that was told, they may bootstrap \
-                 automatically. Start them only where they reach this one",
+                "a majority of the members cannot be notified of this bootstrap and could bootstrap a second cluster \
+                 automatically. Start them only when they can reach this member",
             ),
             ProofNote::DataMayBeTorn => f.write_str(
-                "a full copy (SST) may have left torn files on that member: check its tables before clients write: \
+                "an SST may have left torn files on the bootstrapped member; check its tables before clients write: \
                  `/var/vcap/packages/mariadb/bin/mariadb-check --all-databases \
                  --socket=/var/vcap/sys/run/mariadb/mysqld.sock`",
             ),

@@ -1,4 +1,4 @@
-//! Why there is no proof.
+//! The reasons for refusing a bootstrap, with their operator-facing messages.
 
 use std::fmt;
 
@@ -7,59 +7,54 @@ use galera::position::Position;
 use super::reasons::{ForceRefused, HistoryDivergence, MemberBlocker};
 use crate::format::format_names;
 
-/// Why there is no proof.
+/// The reason why no bootstrap proof holds. The strings in the variants are member names.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub enum BootstrapRefused {
-    /// A primary component exists (G7).
     PrimaryExists(Vec<String>),
-    /// Two primary components exist.
+    /// More than one primary component exists. Holds the members of each.
     SplitBrain(Vec<Vec<String>>),
-    /// This member is not the designated first one.
+    /// Only BOSH's bootstrap instance may create the cluster on a first deploy.
     NotBootstrapInstance,
-    /// A member has data, so this is no first deploy.
+    /// The named member has or had data, so this is not a first deploy.
     HasData(String),
-    /// A member was not seen; it may be primary or ahead (G10, G11).
+    /// The listed members cannot be polled, and may be primary or ahead.
     Unreachable(Vec<(String, MemberBlocker)>),
-    /// A member is not seen, and something of it answers: it lives, and may be primary (G11).
+    /// The listed members are of unknown state but show signs of life, and may be primary.
     MayBeAlive(Vec<(String, MemberBlocker)>),
-    /// A member's `mariadbd` runs.
     Running(Vec<String>),
-    /// Members live without quorum, and not all in one component.
+    /// The listed members are running without quorum, in more than one component.
     Partitioned(Vec<String>),
-    /// A member is not held, so it may start at any moment (H14).
+    /// The listed members are not fenced and could start `mariadbd` at any moment.
     NotFenced(Vec<String>),
-    /// A member's `galera-start` does not run, so nobody can keep it from being started, nor find its position.
+    /// The supervisor is not running on these members, so they can neither be fenced nor recover their position.
     NoSupervisor(Vec<String>),
-    /// A member's position is not known.
     PositionUnknown(Vec<(String, MemberBlocker)>),
-    /// A member is empty now, and may have been ahead of all others.
+    /// The listed members are empty now, but may have been ahead of all others.
     MayHaveLostData(Vec<String>),
-    /// Whoever is ahead cannot be made primary by itself.
+    /// No member at the highest seqno may be bootstrapped automatically, for example because its position is only an
+    /// upper bound.
     IneligibleMemberAhead(Vec<(String, MemberBlocker)>),
-    /// The cluster had committed more than is found on any disk.
+    /// The cluster once reached a higher position than any member now has on disk.
     PositionRegressed {
-        /// Who had how much.
+        /// The members that recorded a higher position, with that position.
         recorded: Vec<(String, Position)>,
-        /// The most that is found.
         highest_found: Position,
     },
-    /// Members have data of different histories.
     StateUuidMismatch(Vec<(String, Position)>),
-    /// Members went on separately from a common past: each has something that the other lacks.
+    /// The members share a state UUID but have committed different transactions.
     Diverged(Box<HistoryDivergence>),
-    /// No member has data.
     NoData,
-    /// No member was alone in the last primary component when it left.
+    /// No reachable member was the last to leave the primary component.
     NoLastToLeave,
-    /// Of the last primary view some members are missing, or were in another view since.
+    /// Some members of the last primary view are unreachable or have been in another view since.
     ViewIncomplete,
-    /// No member of the last primary view is known to have all that came before it.
+    /// No member of the last primary view is known to have applied all earlier commits, so the listed members outside
+    /// the view may be ahead.
     NotCaughtUp(Vec<(String, MemberBlocker)>),
-    /// Members are of another cluster, by its name (a deploy is under way, or stale configuration).
+    /// The listed members have a different cluster name, because of a deploy in progress or stale configuration.
     ClusterNameMismatch(Vec<String>),
-    /// The member that a person named cannot be made primary.
     CannotForce(Box<ForceRefused>),
-    /// A person must accept what may be lost with these.
+    /// A forced bootstrap could lose commits on these members, and the operator has not accepted that.
     LossNotAccepted(Vec<(String, MemberBlocker)>),
 }
 
@@ -79,29 +74,29 @@ impl fmt::Display for BootstrapRefused {
                     sides.join(" | ")
                 )
             }
-            BootstrapRefused::NotBootstrapInstance => f.write_str("this is not the designated first member"),
-            BootstrapRefused::HasData(name) => write!(f, "{name} has data of a cluster, so this is no first deploy"),
+            BootstrapRefused::NotBootstrapInstance => f.write_str("this member is not BOSH's bootstrap instance"),
+            BootstrapRefused::HasData(name) => write!(f, "{name} has cluster data, so this is not a first deploy"),
             BootstrapRefused::Unreachable(members) => write!(
                 f,
-                "PartialKnowledge: not reachable: {}; a member that is not reachable may be primary or ahead",
+                "NoPrimaryReachable: not reachable: {}; a member that is not reachable may be primary or ahead",
                 format_member_blockers(members)
             ),
             BootstrapRefused::MayBeAlive(members) => write!(
                 f,
-                "MayBeAlive: {}; a member that is running may be primary, and a second cluster is never bootstrapped \
-                 beside it. Make its agent answer first; an operator who knows better says --accept-alive",
+                "MayBeAlive: {}; a running member may be primary, so a bootstrap could cause a split brain. Restore \
+                 access to its agent first, or override this check with --accept-alive",
                 format_member_blockers(members)
             ),
-            BootstrapRefused::Running(members) => write!(f, "mariadbd runs on {}", format_names(members)),
+            BootstrapRefused::Running(members) => write!(f, "mariadbd is running on {}", format_names(members)),
             BootstrapRefused::Partitioned(members) => write!(
                 f,
-                "{} run without quorum, and not in one component; repair the network, Galera then merges them",
+                "{} are running without quorum in separate components; repair the network so that Galera merges them",
                 format_names(members)
             ),
-            BootstrapRefused::NotFenced(members) => write!(f, "not held: {}", format_names(members)),
+            BootstrapRefused::NotFenced(members) => write!(f, "not fenced: {}", format_names(members)),
             BootstrapRefused::NoSupervisor(members) => write!(
                 f,
-                "galera-start does not run on {}, so it can be neither held nor asked for its position; start it \
+                "galera-start is not running on {}, so the member cannot be fenced or report its position; start it \
                  there: `monit start mariadb`",
                 format_names(members)
             ),
@@ -125,9 +120,9 @@ impl fmt::Display for BootstrapRefused {
                 let descriptions: Vec<String> = recorded.iter().map(|(name, at)| format!("{name} had {at}")).collect();
                 write!(
                     f,
-                    "PositionFellBack: {}, and no disk has more than {highest_found}: the disks, or \
-                     innodb_flush_log_at_trx_commit, lost what was committed; or the last writes only drew from a \
-                     sequence, which leaves no position on disk. An operator decides to go on without it",
+                    "PositionRegressed: {}, but no disk has more than {highest_found}. Either commits were lost (check \
+                     the disks and innodb_flush_log_at_trx_commit), or the last writes only advanced a SEQUENCE, which \
+                     records no position on disk. An operator must force the bootstrap",
                     descriptions.join(", ")
                 )
             }
@@ -143,17 +138,17 @@ impl fmt::Display for BootstrapRefused {
             BootstrapRefused::Diverged(divergence) => write!(f, "Diverged: {divergence}; an operator must choose"),
             BootstrapRefused::NoData => f.write_str("no member has data; there is nothing to recover"),
             BootstrapRefused::NoLastToLeave => f.write_str("no member was the last to leave"),
-            BootstrapRefused::ViewIncomplete => f.write_str("not all members of the last primary view are there"),
+            BootstrapRefused::ViewIncomplete => f.write_str("not all members of the last primary view are reachable"),
             BootstrapRefused::NotCaughtUp(members) => write!(
                 f,
-                "PartialKnowledge: the state of {} is not known; it was not in the last primary view, and may have \
+                "NoPrimaryReachable: the state of {} is not known; it was not in the last primary view, and may have \
                  transactions that the members of that view had not applied yet",
                 format_member_blockers(members)
             ),
             BootstrapRefused::ClusterNameMismatch(members) => write!(
                 f,
-                "MembershipConfigMismatch: {} is configured for a cluster of another name; wait for the deployment to \
-                 finish; after one that failed, `bosh deploy` the manifest of before",
+                "MembershipConfigMismatch: {} has a different cluster name; wait for the deploy to finish, or, if it \
+                 failed, run `bosh deploy` with the previous manifest",
                 format_names(members)
             ),
             BootstrapRefused::CannotForce(reason) => reason.fmt(f),

@@ -1,3 +1,5 @@
+//! Table tests for the bootstrap proofs. Each row gives the observations, the expected proof or refusal, and a label.
+
 mod named_members;
 
 use galera::table_test::check_all_rows;
@@ -38,14 +40,14 @@ fn replace_peer(mut peers: Vec<PeerStatus>, n: usize, view: PeerStatus) -> Vec<P
     peers
 }
 
-/// A live member without quorum, in a component of these.
+/// Returns a running non-primary member in a component that consists of `members`.
 fn live_non_primary(n: u32, seqno: u64, members: &[u32]) -> Observation {
     let o = primary_member(n, seqno, members)
         .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized);
     o.with_phase(SupervisorPhase::Serving)
 }
 
-/// The others voted it out, and its server runs on.
+/// Returns a member whose `mariadbd` still runs after the cluster voted it inconsistent.
 fn live_inconsistent(n: u32, seqno: u64) -> Observation {
     let o = down_with_upper_bound(n, seqno);
     let alive = primary_member(n, seqno, &[n]).with_phase(SupervisorPhase::Serving);
@@ -54,17 +56,17 @@ fn live_inconsistent(n: u32, seqno: u64) -> Observation {
         .with(|p| p.position_status = o.position_status)
 }
 
-/// Its agent answers, in a way that nobody here understands.
+/// Returns a peer whose agent sends an invalid response.
 fn unusable_agent(n: u32) -> PeerStatus {
     PeerStatus { poll_result: PollResult::InvalidResponse("a TLS alert".into()), ..unreachable_peer(n) }
 }
 
-/// Its agent is silent, and its group port is open.
+/// Returns a peer whose agent does not respond but whose Galera port is open.
 fn galera_port_open(n: u32) -> PeerStatus {
     PeerStatus { galera_port: Some(PortProbe::Open), ..unreachable_peer(n) }
 }
 
-/// Members of these names, with the ids that they have in all situations.
+/// Returns the given member names with the instance IDs that the fixtures use.
 fn member_ids(names: &[&str]) -> Vec<MemberId> {
     names.iter().map(|name| MemberId { name: (*name).into(), instance_id: name.replace("mysql/", "id-") }).collect()
 }
@@ -93,28 +95,28 @@ fn first_deploy_needs_the_bootstrap_instance_and_all_members_empty() {
             first_bootstrap_pending,
             vec![reachable(empty_member(1)), reachable(empty_member(2))],
             "FirstDeploy mysql/0",
-            "the first bootstrap broke off",
+            "the first bootstrap was interrupted",
         ),
         (
             1,
             empty_member(1),
             vec![reachable(empty_member(0)), reachable(empty_member(2))],
-            "NotDesignated",
-            "another is designated",
+            "NotBootstrapInstance",
+            "another member is the bootstrap instance",
         ),
         (
             0,
             empty_member(0),
             vec![reachable(empty_member(1)), unreachable_peer(2)],
-            "NotSeen",
-            "a time-out says nothing",
+            "Unreachable",
+            "a timeout does not prove that a member is empty",
         ),
         (
             0,
             empty_member(0),
             vec![refusing_peer(1), refusing_peer(2)],
-            "NotSeen",
-            "stopped by BOSH, with data or without: nobody knows",
+            "Unreachable",
+            "members stopped by BOSH may have data",
         ),
         (
             0,
@@ -130,7 +132,7 @@ fn first_deploy_needs_the_bootstrap_instance_and_all_members_empty() {
             empty_member(0),
             vec![reachable(down_member(1, 5).with(|o| o.position_status = PositionStatus::Empty))],
             "HasData",
-            "its supervisor found it empty, and has not looked since data came",
+            "a stale Empty status, with data on disk",
         ),
         (
             0,
@@ -159,7 +161,7 @@ fn first_deploy_needs_the_bootstrap_instance_and_all_members_empty() {
     });
 }
 
-// Covers: G2, G10, G12, G13, H11, A5, A9, D3, T9
+// Covers: G2, G10, G12, G13, H11, A1, A5, A9, B4, D3, T9
 #[test]
 fn every_member_seen_picks_the_most_advanced_member() {
     let fenced = |seqnos: [u64; 3]| [0, 1, 2].map(|n| reachable(down_member(n, seqnos[n as usize]).fenced())).to_vec();
@@ -188,7 +190,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
         state
     };
     let rows = [
-        (fenced([9, 10, 8]), "EveryMemberSeen mysql/1", "numbers are compared, not texts: 10 is more than 9"),
+        (fenced([9, 10, 8]), "EveryMemberSeen mysql/1", "seqnos are compared numerically"),
         (same.clone(), "EveryMemberSeen mysql/0", "a tie: the lowest index"),
         (
             replace_peer(same.clone(), 1, reachable(down_member(1, 9).stopped_cleanly().fenced())),
@@ -217,7 +219,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
         (
             replace_peer(fenced([9, 10, 9]), 2, reachable(down_member(2, 9).safe_to_bootstrap().fenced())),
             "Diverged",
-            "A9: nobody can be beyond the one that was alone in the last component",
+            "A9: a member is ahead of the last to leave",
         ),
         (
             replace_peer(
@@ -225,8 +227,8 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 1,
                 reachable(down_member(1, 9).with_member_state(with_durable_seqno(12)).fenced()),
             ),
-            "FellBack",
-            "T9: one had more than any disk has now",
+            "PositionRegressed",
+            "T9: a recorded position is beyond every disk",
         ),
         (
             replace_peer(
@@ -235,7 +237,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(down_member(0, 9).with_member_state(with_durable_seqno(12)).fenced()),
             ),
             "EveryMemberSeen mysql/1",
-            "T9: its disk lost some, and another one has it all",
+            "T9: one disk lost commits that another member has",
         ),
         (
             replace_peer(
@@ -248,8 +250,8 @@ fn every_member_seen_picks_the_most_advanced_member() {
                         .fenced(),
                 ),
             ),
-            "FellBack",
-            "A1: a full copy over what it had broke off, and nobody else has that much",
+            "PositionRegressed",
+            "A1: an interrupted SST overwrote the most advanced member",
         ),
         (replace_peer(same.clone(), 1, unusable_agent(1)), "MayBeAlive", "D3: its agent answers in another protocol"),
         (
@@ -260,8 +262,8 @@ fn every_member_seen_picks_the_most_advanced_member() {
                     down_member(2, 9).with(|o| o.member_state.last_known_members = member_ids(&["x/9"])).fenced(),
                 ),
             ),
-            "NotSeen",
-            "A5: one was part of the cluster, and was deleted with its disk",
+            "Unreachable",
+            "A5: a former member was deleted with its disk",
         ),
         (
             replace_peer(
@@ -277,7 +279,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 ),
             ),
             "EveryMemberSeen mysql/0",
-            "A5: it had left in order",
+            "A5: the deleted member had left gracefully",
         ),
         (
             [0, 1]
@@ -292,7 +294,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 .chain([reachable(empty_member(2).fenced())])
                 .collect(),
             "EveryMemberSeen mysql/0",
-            "a new instance that nobody was ever together with has lost nothing",
+            "a new instance that never joined has lost nothing",
         ),
         (
             [0, 1]
@@ -304,7 +306,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 .chain([reachable(empty_member(2).fenced())])
                 .collect(),
             "MayHaveLostData",
-            "unless it may be the stranger that one of them has lost",
+            "the empty instance may be an unrecorded member that left",
         ),
         (
             replace_peer(
@@ -322,10 +324,10 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(down_member(1, 9).with_member_state(state_with_epochs(&[(1, 0), (2, 9)])).fenced()),
             ),
             "EveryMemberSeen mysql/1",
-            "a tie: the newest incarnation",
+            "a tie: the newest epoch",
         ),
-        (lost(&[1, 2]), "EveryMemberSeen mysql/1", "an empty one that was not in the last view"),
-        (lost(&[0, 1, 2]), "MayHaveLostData", "an empty one that was in the last view"),
+        (lost(&[1, 2]), "EveryMemberSeen mysql/1", "an empty member that was not in the last view"),
+        (lost(&[0, 1, 2]), "MayHaveLostData", "an empty member that was in the last view"),
         (
             vec![
                 reachable(
@@ -335,7 +337,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(empty_member(2).fenced()),
             ],
             "MayHaveLostData",
-            "an empty one may have been together with one that has forgotten it",
+            "an empty member may have been known only to a member that lost its state",
         ),
         (
             replace_peer(
@@ -344,12 +346,12 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(down_member(1, 9).with(|o| o.position_status = datadir_replaced).fenced()),
             ),
             "MayHaveLostData",
-            "an old copy was put in the place of what one had",
+            "a data directory was replaced with an old copy",
         ),
         (
             replace_peer(same.clone(), 0, reachable(empty_member(0).fenced())),
             "MayHaveLostData",
-            "an empty one, and no view tells",
+            "an empty member and no saved view",
         ),
         (
             replace_peer(
@@ -358,31 +360,31 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(empty_member(0).with_unknown_position(UnknownPositionReason::SstInterrupted).fenced()),
             ),
             "EveryMemberSeen mysql/1",
-            "one was receiving its state: it has nothing that others lack",
+            "an SST joiner has nothing that the others lack",
         ),
         (
             replace_peer(same.clone(), 1, reachable(down_with_upper_bound(1, 9).fenced())),
             "EveryMemberSeen mysql/0",
-            "a crash in a DDL, and nothing beyond the others",
+            "a member crashed during DDL and is not ahead",
         ),
         (
             replace_peer(same.clone(), 1, reachable(down_with_upper_bound(1, 10).fenced())),
-            "AheadOfChoice",
-            "a crash in a DDL, and it may be ahead",
+            "IneligibleMemberAhead",
+            "a member crashed during DDL and may be ahead",
         ),
-        (replace_peer(same.clone(), 1, unreachable_peer(1)), "NotSeen", "one is not seen"),
+        (replace_peer(same.clone(), 1, unreachable_peer(1)), "Unreachable", "one is unreachable"),
         (
             replace_peer(same.clone(), 1, reachable(running(1, 9).fenced().with_phase(SupervisorPhase::Serving))),
-            "NotSeen",
-            "one served, and its SQL is silent: it may be primary",
+            "Unreachable",
+            "a serving member does not respond to SQL and may be primary",
         ),
         (
             [0, 1, 2].map(|n| reachable(down_member(n, 9 + u64::from(n)).safe_to_bootstrap().fenced())).to_vec(),
             "Diverged",
-            "more than one was alone in a last primary component",
+            "several members claim to have left last",
         ),
-        (replace_peer(same.clone(), 1, refusing_peer(1)), "NotSeen", "one has no agent"),
-        (replace_peer(same.clone(), 1, reachable(down_member(1, 9))), "NotHeld", "one is not held"),
+        (replace_peer(same.clone(), 1, refusing_peer(1)), "Unreachable", "one has no agent"),
+        (replace_peer(same.clone(), 1, reachable(down_member(1, 9))), "NotFenced", "one is not fenced"),
         (replace_peer(same.clone(), 1, reachable(running(1, 9).fenced())), "Running", "one runs"),
         (
             vec![
@@ -391,7 +393,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(down_member(2, 9).fenced()),
             ],
             "Running",
-            "nobody is promoted beside one that runs and does not wait for a quorum",
+            "no promotion while a Disconnected server is running",
         ),
         (
             replace_peer(same.clone(), 1, reachable(primary_member(1, 9, &[1]).fenced())),
@@ -400,8 +402,8 @@ fn every_member_seen_picks_the_most_advanced_member() {
         ),
         (
             replace_peer(same.clone(), 1, reachable(down_member(1, 9).with_state_uuid(5).fenced())),
-            "DifferentHistories",
-            "one has another history",
+            "StateUuidMismatch",
+            "one has another state UUID",
         ),
         (
             replace_peer(
@@ -410,17 +412,17 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 reachable(down_member(1, 9).with_unknown_position(UnknownPositionReason::NoPosition).fenced()),
             ),
             "PositionUnknown",
-            "one is not known",
+            "one position is unknown",
         ),
         (
             replace_peer(same.clone(), 1, reachable(down_member(1, 9).with_member_state(torn).fenced())),
             "PositionUnknown",
-            "the memory of one is torn",
+            "one member state is unreadable",
         ),
         (
             replace_peer(same.clone(), 1, reachable(other_members(down_member(1, 9).fenced()))),
             "EveryMemberSeen mysql/0",
-            "B4: one does not know of all that are seen yet: a deploy is under way",
+            "B4: one has an outdated member list during a deploy",
         ),
         (
             replace_peer(
@@ -428,8 +430,8 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 1,
                 reachable(down_member(1, 9).with(|o| o.member.expected_members.push("mysql/3".into())).fenced()),
             ),
-            "NotSeen",
-            "B4: one expects another member, which nobody has seen",
+            "Unreachable",
+            "B4: one expects a member that is not configured here",
         ),
         (
             replace_peer(
@@ -437,16 +439,16 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 1,
                 reachable(down_member(1, 9).with(|o| o.member.cluster_name = "other".into()).fenced()),
             ),
-            "MembershipDiffers",
-            "one is of another cluster",
+            "ClusterNameMismatch",
+            "one has another cluster name",
         ),
         (
             replace_peer(same.clone(), 1, reachable(down_member(1, 9).without_supervisor())),
             "NoSupervisor",
-            "one cannot be held",
+            "one cannot be fenced",
         ),
-        (same[..2].to_vec(), "NotSeen", "one is missing from the list"),
-        ([0, 1, 2].map(|n| reachable(empty_member(n).fenced())).to_vec(), "NoData", "nobody has data"),
+        (same[..2].to_vec(), "Unreachable", "one is missing from the list"),
+        ([0, 1, 2].map(|n| reachable(empty_member(n).fenced())).to_vec(), "NoData", "no member has data"),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
         assert_eq!(summarize(&prove_fenced(&peers)), expected, "{case}");
@@ -465,7 +467,7 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
         (
             vec![reachable(down_member(0, 11)), reachable(down_member(1, 9)), reachable(live_non_primary(2, 9, &[2]))],
             "EveryMemberSeen mysql/0",
-            "one that is down is ahead of the living: Galera itself would overwrite it",
+            "a stopped member is ahead, and Galera would overwrite it after a promotion",
         ),
         (
             vec![
@@ -474,7 +476,7 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
                 reachable(live_non_primary(2, 9, &[0, 1, 2])),
             ],
             "EveryMemberSeen mysql/1, promoted",
-            "all live in one component: the most advanced",
+            "all run in one component: the most advanced is promoted",
         ),
         (
             vec![
@@ -482,8 +484,8 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
                 reachable(live_non_primary(1, 9, &[1])),
                 reachable(live_non_primary(2, 9, &[2])),
             ],
-            "Apart",
-            "1/1/1: nothing is done while the network is cut",
+            "Partitioned",
+            "1/1/1: no action during a network partition",
         ),
         (
             vec![
@@ -491,12 +493,12 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
                 reachable(live_non_primary(1, 9, &[0, 1])),
                 unreachable_peer(2),
             ],
-            "NotSeen",
+            "Unreachable",
             "the third may be primary elsewhere",
         ),
         (
             vec![reachable(live_non_primary(0, 9, &[0])), reachable(running(1, 9)), reachable(down_member(2, 9))],
-            "Apart",
+            "Partitioned",
             "one is just starting",
         ),
         (
@@ -506,7 +508,7 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
                 reachable(down_member(2, 9)),
             ],
             "EveryMemberSeen mysql/0, promoted",
-            "what was voted out runs on, and is in no component",
+            "an inconsistent server is running but is in no component",
         ),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
@@ -517,14 +519,18 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
         reachable(down_member(1, 9).fenced()),
         reachable(live_non_primary(2, 9, &[2]).fenced_while_serving()),
     ];
-    assert_eq!(summarize(&prove_fenced(&fenced)), "Running", "the living is stopped before the other begins");
+    assert_eq!(summarize(&prove_fenced(&fenced)), "Running", "the running member must stop first");
     let fenced = vec![
         reachable(down_member(0, 9).fenced()),
         reachable(live_inconsistent(1, 9).fenced_while_serving()),
         reachable(live_non_primary(2, 9, &[2]).fenced_while_serving()),
     ];
-    assert_eq!(summarize(&prove_fenced(&fenced)), "EveryMemberSeen mysql/2, promoted", "nor is it stopped for that");
-    // A person goes on from the one that was voted out, beside a survivor: both end first, and it is not promoted.
+    assert_eq!(
+        summarize(&prove_fenced(&fenced)),
+        "EveryMemberSeen mysql/2, promoted",
+        "an inconsistent server need not stop"
+    );
+    // Forcing the inconsistent member while another member is running stops both, and does not promote in place.
     let with_inconsistent =
         [reachable(live_non_primary(0, 9, &[0])), reachable(live_inconsistent(1, 12)), reachable(down_member(2, 9))];
     let chosen = ForcedBootstrap { node: "mysql/1".into(), ..ForcedBootstrap::default() };
@@ -541,7 +547,7 @@ fn running_member_is_promoted_in_place_unless_another_is_ahead() {
     assert_eq!(
         summarize(&prove_fenced(&fenced)),
         "EveryMemberSeen mysql/2, promoted",
-        "and needs not be, where it is the one"
+        "the chosen member need not stop"
     );
 }
 
@@ -558,8 +564,8 @@ fn emptied_members_cannot_rule_out_a_forced_bootstrap() {
         (0..5).map(|n| reachable(known(n).fenced())).collect()
     };
     let rows = [
-        (two(&[0, 1, 2]), "EveryMemberSeen mysql/0", "most of them remember what there was"),
-        (two(&[3, 4]), "MayHaveLostData", "the other three may have been the cluster since"),
+        (two(&[0, 1, 2]), "EveryMemberSeen mysql/0", "a majority has an epoch history"),
+        (two(&[3, 4]), "MayHaveLostData", "the three empty members may have formed a cluster since"),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
         let found =
@@ -583,37 +589,37 @@ fn last_to_leave_bootstraps_automatically() {
         (
             vec![reachable(down_member(0, 7)), unreachable_peer(1), reachable(down_member(2, 9).safe_to_bootstrap())],
             "LastToLeave mysql/2",
-            "a majority is seen",
+            "a majority is reachable",
         ),
         (
             vec![refusing_peer(0), refusing_peer(1), reachable(down_member(2, 9).safe_to_bootstrap())],
-            "NotSeen",
-            "A3: where nothing runs nobody remembers whether a person began from there since",
+            "Unreachable",
+            "A3: stopped VMs cannot rule out a forced bootstrap",
         ),
         (
             vec![reachable(down_member(0, 7)), unusable_agent(1), reachable(down_member(2, 9).safe_to_bootstrap())],
             "MayBeAlive",
-            "D3: an agent that answers in whatever way is a member that lives",
+            "D3: any response from an agent is a sign of life",
         ),
         (
             vec![reachable(down_member(0, 7)), galera_port_open(1), reachable(down_member(2, 9).safe_to_bootstrap())],
             "MayBeAlive",
-            "A3: its group port is open, and only its agent is silent",
+            "A3: the Galera port is open although the agent is silent",
         ),
         (
             vec![unreachable_peer(0), unreachable_peer(1), reachable(down_member(2, 9).safe_to_bootstrap())],
-            "NotSeen",
+            "Unreachable",
             "no majority: the others may be primary by force",
         ),
         (
             vec![unreachable_peer(0), reachable(down_member(1, 9)), reachable(down_member(2, 9))],
-            "NotSeen",
-            "G10: the old one comes first, and left nobody behind",
+            "Unreachable",
+            "G10: no reachable member was the last to leave",
         ),
         (
             vec![reachable(down_member(0, 12)), unreachable_peer(1), reachable(down_member(2, 9).safe_to_bootstrap())],
-            "NotSeen",
-            "somebody is ahead of the flag",
+            "Unreachable",
+            "another member is ahead of the flagged one",
         ),
         (
             vec![
@@ -621,8 +627,8 @@ fn last_to_leave_bootstraps_automatically() {
                 unreachable_peer(1),
                 reachable(down_member(2, 9).safe_to_bootstrap()),
             ],
-            "NotSeen",
-            "somebody may be ahead of the flag",
+            "Unreachable",
+            "another member may be ahead of the flagged one",
         ),
         (
             vec![
@@ -630,8 +636,8 @@ fn last_to_leave_bootstraps_automatically() {
                 unreachable_peer(1),
                 reachable(down_member(2, 9).safe_to_bootstrap()),
             ],
-            "NotSeen",
-            "two flags: one of them lies",
+            "Unreachable",
+            "two flags: one must be wrong",
         ),
         (
             vec![
@@ -639,18 +645,18 @@ fn last_to_leave_bootstraps_automatically() {
                 unreachable_peer(1),
                 reachable(down_member(2, 9).safe_to_bootstrap()),
             ],
-            "NotSeen",
-            "somebody knows of a later incarnation",
+            "Unreachable",
+            "another member knows a later epoch",
         ),
         (
             vec![reachable(down_member(0, 7)), unreachable_peer(1), reachable(superseded)],
-            "NotSeen",
-            "it saw a cluster that went on without it",
+            "Unreachable",
+            "the flagged member has diverged",
         ),
         (
             vec![reachable(down_member(0, 7)), unreachable_peer(1), reachable(crashed_safe)],
-            "NotSeen",
-            "a flag without a clean stop is none",
+            "Unreachable",
+            "the flag is ignored without a clean shutdown",
         ),
         (
             vec![
@@ -658,18 +664,18 @@ fn last_to_leave_bootstraps_automatically() {
                 unreachable_peer(1),
                 reachable(down_member(2, 9).safe_to_bootstrap().with(|o| o.member_state.last_to_leave_position = None)),
             ],
-            "NotSeen",
-            "nobody saw it leave alone: a person wrote the flag",
+            "Unreachable",
+            "the flag was set manually",
         ),
         (
             vec![reachable(empty_member(0)), unreachable_peer(1), reachable(down_member(2, 9).safe_to_bootstrap())],
-            "NotSeen",
-            "A3: an empty disk would not know of a bootstrap that a person forced on the third",
+            "Unreachable",
+            "A3: an empty disk would not know of a bootstrap forced on the unreachable member",
         ),
         (
             vec![refusing_peer(0), reachable(empty_member(1)), reachable(sole())],
             "LastToLeave mysql/2",
-            "it was the whole cluster, which grows: nobody else has ever had what it has",
+            "a single-node cluster scales out",
         ),
         (
             vec![
@@ -677,13 +683,13 @@ fn last_to_leave_bootstraps_automatically() {
                 reachable(down_member(1, 7).with_member_state(MemberState::default())),
                 reachable(sole()),
             ],
-            "NotSeen",
+            "Unreachable",
             "one has data, so it is not new",
         ),
         (
             vec![refusing_peer(0), unreachable_peer(1), reachable(sole())],
-            "NotSeen",
-            "one does not answer, and may serve by a person's word",
+            "Unreachable",
+            "an unreachable member may have been bootstrapped manually",
         ),
         (
             vec![
@@ -692,7 +698,7 @@ fn last_to_leave_bootstraps_automatically() {
                 reachable(down_member(2, 9).safe_to_bootstrap()),
             ],
             "LastToLeave mysql/2",
-            "a live one that is behind",
+            "a running member is behind",
         ),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
@@ -728,17 +734,17 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
         (
             vec![reachable(caught_up(0, 9)), reachable(without_gvwstate(1, 10)), unreachable_peer(2)],
             "LastViewComplete mysql/1",
-            "one lost the file, and remembers the view",
+            "one lost gvwstate.dat but has the view in its member state",
         ),
         (
             vec![reachable(in_view(0, 9)), reachable(in_view(1, 10)), unreachable_peer(2)],
             "NotCaughtUp",
-            "the third may have committed what they had only in memory when the power went",
+            "the third may have commits that the others lost in a power failure",
         ),
         (
             vec![reachable(in_view(0, 9)), reachable(caught_up(1, 10)), unreachable_peer(2)],
             "LastViewComplete mysql/1",
-            "it is enough that one has all",
+            "one caught-up member is enough",
         ),
         (
             vec![
@@ -747,12 +753,12 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 unreachable_peer(2),
             ],
             "NotCaughtUp",
-            "it had all, and what was not on disk is gone",
+            "the caught-up member lost unsynced commits",
         ),
         (
             vec![reachable(caught_up(0, 9)), reachable(left(1, 10)), unreachable_peer(2)],
-            "NotSeen",
-            "one left gracefully: the other went on alone, maybe with the third",
+            "Unreachable",
+            "one left gracefully: a later view exists and may include the third",
         ),
         (
             vec![
@@ -760,23 +766,23 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 reachable(caught_up(1, 10)),
                 unreachable_peer(2),
             ],
-            "NotSeen",
-            "one of the view saw a cluster that went on without it",
+            "Unreachable",
+            "a view member has diverged",
         ),
         (
             vec![reachable(caught_up(0, 9)), reachable(down_member(1, 10)), unreachable_peer(2)],
-            "NotSeen",
+            "Unreachable",
             "one knows no view",
         ),
         (
             vec![reachable(caught_up(0, 9)), reachable(moved_on(1)), unreachable_peer(2)],
-            "NotSeen",
+            "Unreachable",
             "one was in another view since, with the third",
         ),
         (
             vec![reachable(caught_up(0, 9)), unreachable_peer(1), unreachable_peer(2)],
-            "NotSeen",
-            "one of the view is missing",
+            "Unreachable",
+            "a view member is unreachable",
         ),
         (
             vec![
@@ -784,13 +790,13 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 unreachable_peer(1),
                 unreachable_peer(2),
             ],
-            "NotSeen",
+            "Unreachable",
             "alone: no majority",
         ),
         (
             vec![reachable(caught_up(0, 9)), reachable(caught_up(1, 10)), reachable(down_member(2, 12))],
             "EveryMemberSeen mysql/2",
-            "all are seen, and the maximum is elsewhere",
+            "all are reachable, and the most advanced is outside the view",
         ),
         (
             vec![
@@ -802,13 +808,13 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 ),
                 unreachable_peer(2),
             ],
-            "NotSeen",
-            "one of the view lost its data",
+            "Unreachable",
+            "a view member lost its data",
         ),
         (
             vec![reachable(caught_up(0, 9)), reachable(caught_up(1, 10)), galera_port_open(2)],
             "MayBeAlive",
-            "A3: the third listens, and only its agent is silent",
+            "A3: the Galera port of the third is open",
         ),
         (
             vec![
@@ -816,8 +822,8 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 unreachable_peer(1),
                 reachable(empty_member(2)),
             ],
-            "NotSeen",
-            "A3: an empty disk is no witness that nobody else went on",
+            "Unreachable",
+            "A3: an empty member does not count towards the majority",
         ),
         (
             vec![
@@ -825,8 +831,8 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 reachable(caught_up(1, 10).with_member_state(state_with_epochs(&[(1, 0), (2, 9)]))),
                 unreachable_peer(2),
             ],
-            "NotSeen",
-            "A4: the view is of an older incarnation",
+            "Unreachable",
+            "A4: the view is from an older epoch",
         ),
         (
             vec![
@@ -835,7 +841,7 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 reachable(down_member(2, 10).with_saved_view(saved_view(1, 7, &[0, 1]))),
             ],
             "EveryMemberSeen mysql/1",
-            "a copied disk claims a place in the view, and all are seen",
+            "a copied disk claims a place in the view, and all are reachable",
         ),
         (
             vec![
@@ -843,13 +849,13 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 reachable(down_member(1, 9).with_saved_view(saved_view(0, 7, &[0, 1])).caught_up_with_view()),
                 unreachable_peer(2),
             ],
-            "NotSeen",
+            "Unreachable",
             "two claim one place in the view",
         ),
         (
             vec![reachable(newer(0, 9)), reachable(caught_up(1, 10)), unreachable_peer(2)],
-            "NotSeen",
-            "one was not part of the newest incarnation",
+            "Unreachable",
+            "one was not part of the newest epoch",
         ),
         (
             vec![
@@ -866,8 +872,8 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
                 reachable(down_with_upper_bound(1, 10).with_saved_view(saved_view(1, 7, &[0, 1]))),
                 unreachable_peer(2),
             ],
-            "NotSeen",
-            "one of them may be ahead, and cannot be gone on from",
+            "Unreachable",
+            "a view member with only an upper bound may be ahead",
         ),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
@@ -875,7 +881,7 @@ fn last_view_complete_does_not_need_members_outside_the_view() {
     });
 }
 
-// Covers: Q11, G14, A1, A4, A5, A10, B4, D3, T1, T4, T10
+// Covers: Q11, G14, A1, A4, A5, A10, B4, D3, T1, T4, T10, S8
 #[test]
 fn forced_bootstrap_needs_every_potential_loss_accepted() {
     let force = |node: u32, accept: &[u32]| ForcedBootstrap {
@@ -896,7 +902,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
         })
     };
     let join_interrupted = |n, seqno| with_upper_bound(n, UnknownPositionReason::JoinInterrupted, seqno);
-    let voted_out = |n, seqno| with_upper_bound(n, UnknownPositionReason::Inconsistent, seqno);
+    let inconsistent = |n, seqno| with_upper_bound(n, UnknownPositionReason::Inconsistent, seqno);
     let torn = |n| down_member(n, 9).with_member_state(MemberState::unreadable("torn".into()));
     let gone = |n| {
         empty_member(n)
@@ -911,43 +917,43 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), unreachable_peer(2)],
             force(0, &[2]),
             "Forced mysql/0",
-            "one is lost for good",
+            "one is lost permanently",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), unreachable_peer(2)],
             force(0, &[]),
-            "MustAccept",
-            "and must be named",
+            "LossNotAccepted",
+            "the unreachable member must be accepted",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), unreachable_peer(2)],
             force(0, &[2, 7]),
             "CannotForce",
-            "newcomer: a name that is nobody's was meant for somebody",
+            "an unknown name is probably a typo",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 11)), unreachable_peer(2)],
             force(0, &[2]),
-            "MustAccept",
+            "LossNotAccepted",
             "another one is ahead",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 11)), unreachable_peer(2)],
             force(0, &[1, 2]),
             "Forced mysql/0",
-            "and may be named too",
+            "the member that is ahead is accepted too",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(down_member(2, 9))],
             force(1, &[]),
             "Forced mysql/1",
-            "nothing is at stake",
+            "nothing can be lost",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 11)), reachable(down_member(2, 9))],
             force(1, &[0]),
             "EveryMemberSeen mysql/1",
-            "what is proven needs no force",
+            "an automatic proof takes precedence",
         ),
         (
             vec![
@@ -966,12 +972,12 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(down_with_upper_bound(2, 9)),
             ],
             force(0, &[]),
-            "MustAccept",
+            "LossNotAccepted",
             "all crashed in a DDL, and another one is ahead",
         ),
-        (fork(), force(0, &[2]), "Forced mysql/0", "a fork: the tail stays on its member"),
-        (fork(), force(0, &[]), "MustAccept", "a fork: the tail must be named"),
-        (fork(), force(2, &[0, 1]), "Forced mysql/2", "a fork: back to the one that was left"),
+        (fork(), force(0, &[2]), "Forced mysql/0", "a fork: the extra commits stay on their member"),
+        (fork(), force(0, &[]), "LossNotAccepted", "a fork: the extra commits must be accepted"),
+        (fork(), force(2, &[0, 1]), "Forced mysql/2", "a fork: the abandoned branch is chosen"),
         (
             vec![
                 reachable(down_member(0, 9)),
@@ -980,19 +986,19 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(0, &[1]),
             "Forced mysql/0",
-            "another history",
+            "another state UUID",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
             force(2, &[1]),
             "CannotForce",
-            "what is not seen cannot be gone on from",
+            "the chosen member is unreachable",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
             force(0, &[0, 1, 2]),
             "CannotForce",
-            "neither one nor the other",
+            "the chosen member is also excluded",
         ),
         (
             vec![
@@ -1002,7 +1008,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(1, &[]),
             "Forced mysql/1, promoted",
-            "it lives, and nobody is left out",
+            "the chosen member is running and none is excluded",
         ),
         (
             vec![
@@ -1012,7 +1018,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(1, &[2]),
             "Forced mysql/1",
-            "promoted in place, it would merge the one that is left out",
+            "a promotion would let the excluded member merge",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
@@ -1024,25 +1030,25 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             vec![reachable(empty_member(0)), unreachable_peer(1), unreachable_peer(2)],
             force(0, &[1, 2]),
             "CannotForce",
-            "no data, nothing to go on from",
+            "the chosen member is empty",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(empty_member(2))],
             force(0, &[]),
-            "MustAccept",
+            "LossNotAccepted",
             "a lost disk",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(empty_member(2))],
             force(0, &[2]),
             "Forced mysql/0",
-            "and it is named",
+            "the lost disk is accepted",
         ),
         (
             vec![unreachable_peer(0), reachable(down_member(1, 30)), reachable(join_interrupted(2, 37))],
             force(1, &[0]),
-            "MustAccept",
-            "A1: a join of the third broke off, and it may have the only copy",
+            "LossNotAccepted",
+            "A1: the third had an interrupted join and may have the only copy",
         ),
         (
             vec![unreachable_peer(0), unreachable_peer(1), reachable(join_interrupted(2, 37))],
@@ -1051,10 +1057,10 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             "A1: the sole survivor",
         ),
         (
-            vec![unreachable_peer(0), unreachable_peer(1), reachable(voted_out(2, 40))],
+            vec![unreachable_peer(0), unreachable_peer(1), reachable(inconsistent(2, 40))],
             force(2, &[0, 1]),
             "Forced mysql/2",
-            "T4: the others voted out the one that was right",
+            "T4: the member voted inconsistent has the correct data",
         ),
         (
             vec![
@@ -1068,8 +1074,8 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(empty_member(2)),
             ],
             force(1, &[]),
-            "MustAccept",
-            "A4: a view of an older incarnation tells nothing of a disk that was lost in the newest",
+            "LossNotAccepted",
+            "A4: a view from an older epoch does not cover a disk lost in the latest",
         ),
         (
             vec![
@@ -1093,37 +1099,37 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(0, &[2]),
             "Forced mysql/0",
-            "T1: it still finds its position",
+            "T1: the excluded member is in position recovery",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(hung(2))],
             force(0, &[2]),
             "Forced mysql/0",
-            "B4: it hangs",
+            "B4: the excluded member hangs",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(down_member(1, 9)), reachable(hung(2))],
             force(0, &[]),
-            "MustAccept",
-            "and must be named",
+            "LossNotAccepted",
+            "a hung member must be accepted",
         ),
         (
             vec![reachable(torn(0)), reachable(torn(1)), reachable(torn(2))],
             force(0, &[1, 2]),
             "Forced mysql/0",
-            "B4: no memory can be read",
+            "B4: all member states are unreadable",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unusable_agent(2)],
             force(0, &[1, 2]),
             "MayBeAlive",
-            "D3: it answers",
+            "D3: the excluded member's agent responds",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), galera_port_open(2)],
             ForcedBootstrap { accept_alive: vec!["mysql/2".into()], ..force(0, &[1]) },
             "Forced mysql/0",
-            "D3: and that person knows what it is",
+            "D3: the operator passed --accept-alive",
         ),
         (
             vec![
@@ -1133,7 +1139,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(0, &[1, 2]),
             "CannotForce",
-            "B4: what a backup restored has no position",
+            "B4: a restored backup has no position",
         ),
         (
             vec![
@@ -1143,25 +1149,25 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             ForcedBootstrap { new_state_uuid: true, ..force(0, &[1, 2]) },
             "Forced mysql/0",
-            "B4: and a new history may begin with it",
+            "B4: a restored backup gets a new state UUID",
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), unreachable_peer(2)],
             ForcedBootstrap { new_state_uuid: true, ..force(0, &[1, 2]) },
             "CannotForce",
-            "what has a position goes on from it",
+            "no new state UUID for data with a position",
         ),
         (
             vec![reachable(gone(0)), reachable(gone(1)), unreachable_peer(2)],
             ForcedBootstrap { new_state_uuid: true, ..force(0, &[1, 2]) },
             "Forced mysql/0",
-            "every disk is lost: it begins empty, and each is named",
+            "every disk is lost: an empty cluster, with each loss accepted",
         ),
         (
             vec![reachable(gone(0)), reachable(down_member(1, 9)), unreachable_peer(2)],
             ForcedBootstrap { new_state_uuid: true, ..force(0, &[1, 2]) },
             "CannotForce",
-            "never empty where somebody has data",
+            "no empty cluster while a member has data",
         ),
         (
             vec![
@@ -1171,7 +1177,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             ForcedBootstrap { new_state_uuid: true, ..force(0, &[1, 2]) },
             "CannotForce",
-            "half of a copy is no database",
+            "an incomplete SST is not a database",
         ),
         (
             vec![
@@ -1181,7 +1187,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
             ],
             force(1, &[]),
             "Forced mysql/1",
-            "two live apart: all are stopped",
+            "two run in separate components: all are stopped",
         ),
         (
             vec![
@@ -1190,14 +1196,14 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 unreachable_peer(2),
             ],
             force(0, &[2]),
-            "MustAccept",
+            "LossNotAccepted",
             "A5: an instance that was deleted must be named too",
         ),
         (
             vec![reachable(down_member(0, 9)), reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             force(0, &[1, 2]),
             "PrimaryExists",
-            "never beside a primary",
+            "a primary component cannot be overridden",
         ),
     ];
     check_all_rows(rows, |(peers, force, expected, case)| {
@@ -1209,10 +1215,10 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
     let three = cluster_of_size(3);
     let evidence = BootstrapEvidence::new(&three, &peers, FenceCheck::AssumeFenced);
     let suggested = suggest_forced_bootstrap(&evidence).unwrap();
-    assert_eq!(suggested, force(0, &[2]), "the least is left out");
+    assert_eq!(suggested, force(0, &[2]), "the fewest members are excluded");
     let proof = prove_forced(&evidence, &suggested).unwrap();
     assert!(proof.to_string().contains("its last 3 transactions"), "{proof}");
-    // A10: what is beyond the chosen one counts, not only what an earlier bootstrap left out.
+    // A10: the loss includes commits beyond the chosen position, not only those excluded by an earlier bootstrap.
     let peers = [
         reachable(down_member(0, 34)),
         reachable(down_member(1, 60).with_member_state(state_with_epochs(&[(1, 0), (2, 50)]))),
@@ -1222,13 +1228,13 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
         .unwrap_err()
         .to_string();
     assert!(message.contains("its last 26 transactions"), "{message}");
-    // Every state of the disks has a way out, in the words that a person types; of equal ones the furthest.
+    // Each of these states has a suggested command line. Among equal choices, the most advanced member wins.
     for (peers, expected) in [
         (
             vec![reachable(down_member(0, 40)), reachable(down_member(1, 41)), unreachable_peer(2)],
             "--node mysql/1 --accept-missing mysql/2",
         ),
-        // It may have acknowledged more than the others have; what may be torn is said where it is carried out.
+        // The interrupted joiner may have acknowledged more commits than the others. The proof warns of torn files.
         (
             vec![reachable(down_member(0, 40)), reachable(join_interrupted(1, 41)), unreachable_peer(2)],
             "--node mysql/1 --accept-missing mysql/2",
@@ -1251,7 +1257,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
         ),
         (
             vec![reachable(gone(0)), reachable(gone(1)), reachable(gone(2))],
-            "--node mysql/0 --new-history --accept-missing mysql/1 --accept-missing mysql/2",
+            "--node mysql/0 --new-state-uuid --accept-missing mysql/1 --accept-missing mysql/2",
         ),
         (
             vec![
@@ -1259,7 +1265,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
                 reachable(empty_member(1)),
                 unreachable_peer(2),
             ],
-            "--node mysql/0 --new-history --accept-missing mysql/1 --accept-missing mysql/2",
+            "--node mysql/0 --new-state-uuid --accept-missing mysql/1 --accept-missing mysql/2",
         ),
         (
             vec![
@@ -1273,7 +1279,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
         let suggested = suggest_forced_bootstrap(&BootstrapEvidence::new(&three, &peers, FenceCheck::AssumeFenced));
         assert_eq!(suggested.map(|force| force.to_string()).as_deref(), Some(expected));
     }
-    // S8: but none that parts from the only copy, while its agent or its position may be there in a moment.
+    // S8: never suggest abandoning the only copy while its agent or its position may become available shortly.
     let failed = || reachable(down_member(1, 9).with_unknown_position(UnknownPositionReason::RecoveryFailed));
     for peers in [
         [reachable(gone(0)), refusing_peer(1), reachable(gone(2))],
@@ -1286,16 +1292,16 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
     let proof =
         prove_forced(&BootstrapEvidence::new(&three, &torn, FenceCheck::AssumeFenced), &force(1, &[2])).unwrap();
     assert!(proof.notes().contains(&ProofNote::DataMayBeTorn), "{proof}");
-    // Whoever lives and leaves somebody out is begun anew, in a group of its own; never promoted in place.
+    // A running member that excludes others is restarted under a new group name, never promoted in place.
     let alone = [reachable(live_non_primary(0, 9, &[0])), reachable(down_member(1, 11)), unreachable_peer(2)];
     let proof =
         prove_forced(&BootstrapEvidence::new(&three, &alone, FenceCheck::AssumeFenced), &force(0, &[1, 2])).unwrap();
     assert_eq!(proof.method(), BootstrapMethod::Bootstrap);
 }
 
-#[test]
-// A3: what is left out may be about to restore its view, and would be a second cluster then.
+// An excluded member may be about to complete PC recovery, which would create a second cluster.
 // Covers: A3
+#[test]
 fn forced_bootstrap_is_refused_while_an_unfenced_member_starts() {
     let force = |accepted: &[&str]| ForcedBootstrap {
         node: "mysql/2".into(),
@@ -1306,9 +1312,9 @@ fn forced_bootstrap_is_refused_while_an_unfenced_member_starts() {
     let fenced = |o: Observation| reachable(o.fenced().with(|o| o.set_fence_operation_id(OPERATION_ID)));
     let alive = ForcedBootstrap { accept_alive: others.map(String::from).to_vec(), ..force(&[]) };
     let rows = [
-        (reachable(running(0, 11)), force(&others), "MayBeAlive", "it could not be held"),
-        (reachable(running(0, 11)), alive, "Forced mysql/2", "that person knows"),
-        (fenced(down_member(0, 11)), force(&others), "Forced mysql/2", "it was held, and stopped"),
+        (reachable(running(0, 11)), force(&others), "MayBeAlive", "it could not be fenced"),
+        (reachable(running(0, 11)), alive, "Forced mysql/2", "the operator passed --accept-alive"),
+        (fenced(down_member(0, 11)), force(&others), "Forced mysql/2", "it was fenced and stopped"),
     ];
     check_all_rows(rows, |(excluded, force, expected, case)| {
         let peers = [excluded, fenced(down_member(1, 11)), fenced(down_member(2, 9))];
@@ -1351,13 +1357,14 @@ fn split_brain_is_detected_despite_equal_state_uuids() {
     assert_eq!(summarize(&prove_unfenced(&one)), "PrimaryExists");
 }
 
+// Covers: Q12, Q13
 #[test]
-fn q12_q13_exactly_half_is_no_majority() {
+fn exactly_half_is_not_a_majority() {
     let pair = cluster_of_size(2);
     let rows = [
-        (unreachable_peer(1), "NotSeen", "the other may be there"),
+        (unreachable_peer(1), "Unreachable", "the other member may be running"),
         (galera_port_open(1), "MayBeAlive", "mariadbd listens there"),
-        (refusing_peer(1), "NotSeen", "nothing runs there, and nobody remembers what did"),
+        (refusing_peer(1), "Unreachable", "a stopped VM cannot report its epoch history"),
     ];
     check_all_rows(rows, |(other, expected, case)| {
         let two = [reachable(down_member_in_cluster(2, 0, 9).safe_to_bootstrap()), other];
@@ -1376,7 +1383,7 @@ fn q12_q13_exactly_half_is_no_majority() {
     assert_eq!(
         summarize(&find_proof(&BootstrapEvidence::new(&pair, &scaling_out, FenceCheck::AssumeFenced))),
         "LastToLeave mysql/0",
-        "it was all there was"
+        "a single-node cluster scales out"
     );
     let single = cluster_of_size(1);
     let one = [reachable(down_member_in_cluster(1, 0, 9).with_saved_view(FileState::Absent))];
@@ -1401,7 +1408,7 @@ fn member_with_missing_table_loses_a_position_tie() {
         (
             [with_missing_table(down_member(0, 9)), down_member(1, 9), down_member(2, 9)],
             "mysql/1",
-            "it has no entries to lose",
+            "an equally advanced member still has the table",
         ),
         (
             [with_missing_table(down_member(0, 9)), down_member(1, 8), down_member(2, 8)],
@@ -1415,7 +1422,7 @@ fn member_with_missing_table_loses_a_position_tie() {
                 with_missing_table(down_member(2, 9)),
             ],
             "mysql/0",
-            "all lack it: in the system tablespace",
+            "all lack the file, as for a table in the system tablespace",
         ),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
@@ -1430,10 +1437,10 @@ fn last_view_proves_nothing_about_members_outside_it() {
         |n, place| down_member_in_cluster(5, n, 9).with_saved_view(saved_view(place, 7, &[0, 1])).caught_up_with_view();
     let newer_epoch = down_member_in_cluster(5, 2, 9).with_member_state(state_with_epochs(&[(1, 0), (2, 9)]));
     let rows = [
-        (down_member_in_cluster(5, 2, 8), "LastViewComplete mysql/0", "the third had left before"),
-        (down_member_in_cluster(5, 2, 12), "NotSeen", "the third is further, and so may those be that are not seen"),
-        (caught_up(2, 1), "NotSeen", "a copied disk: nobody knows which of the two was in the view"),
-        (newer_epoch, "NotSeen", "the third knows an incarnation that came after the view"),
+        (down_member_in_cluster(5, 2, 8), "LastViewComplete mysql/0", "the third left earlier"),
+        (down_member_in_cluster(5, 2, 12), "Unreachable", "the third is ahead, so unreachable members may be too"),
+        (caught_up(2, 1), "Unreachable", "a copied disk: two members claim one place in the view"),
+        (newer_epoch, "Unreachable", "the third knows an epoch later than the view"),
     ];
     check_all_rows(rows, |(third, expected, case)| {
         let peers = [

@@ -1,5 +1,5 @@
-//! Will this life of `mariadbd` ever serve? Galera leaves processes behind that wait for ever, or are in no group any
-//! more; we do not (K2).
+//! Decides when a running `mariadbd` will never serve clients and must be restarted. Galera can leave a process
+//! waiting forever, or disconnected from any group.
 
 use std::time::{Duration, Instant};
 
@@ -16,14 +16,15 @@ use crate::rules::primary_component::{PrimaryComponents, find_primary_components
 use crate::state::MemberState;
 use crate::types::observation::{Observation, PeerStatus, StartMode, TransferStall};
 
-/// In no group for so long, a member does not come back automatically.
+/// Time after which a Disconnected `mariadbd` is assumed not to reconnect, and is restarted.
 pub(super) const DISCONNECTED_TIMEOUT: Duration = Duration::from_secs(15);
-/// One look at the others, a second each, may miss an answer, and a view that is about to be primary is not given up
-/// for that.
+/// Number of consecutive peer polls that must show PC recovery as blocked before it is aborted. A single one-second
+/// poll can miss an answer from a member of a view that is about to become primary.
 const MAX_BLOCKED_PC_RECOVERY_POLLS: u32 = 3;
 
 impl RunningState {
-    /// Why it will never serve, as far as it shows that by itself. `log` has the error log's lines of this life.
+    /// Returns a reason to abort this `mariadbd`, based on local evidence only. `log` returns the error log lines of
+    /// this process.
     pub fn abort_reason(
         &self,
         log: impl FnOnce() -> String,
@@ -35,7 +36,7 @@ impl RunningState {
             return Some(AbortReason::IsolatedForShutdown);
         }
         if let Some(since) = self.disconnected_since {
-            // Galera itself may say that it does not come back: after a transfer that failed at its end, say.
+            // Do not wait for the timeout if Galera logged a fatal error, for example at the end of a failed transfer.
             let logged_fatal =
                 |log: String| find_fatal_gcomm_error(&log).or(find_restart_required_error(&log)).is_some();
             return (now > since + DISCONNECTED_TIMEOUT || logged_fatal(log())).then_some(AbortReason::Disconnected);
@@ -46,8 +47,8 @@ impl RunningState {
         if let Some(line) = find_restart_required_error(&log()) {
             return Some(AbortReason::FatalLogLine(line.to_owned()));
         }
-        // Whoever has them begin together sees to it that nobody waits in vain: one of them may have much to read.
-        let coordinated = self.start_mode == StartMode::PcRecovery && context.operation_id.is_some();
+        // During a joint bootstrap the coordinator owns the timeout, because a member may need a long InnoDB recovery.
+        let coordinated = self.start_mode.starts_from_saved_view() && context.operation_id.is_some();
         let timeouts = if coordinated {
             ServerTimeouts { pc_recovery: context.timeouts.stall, ..context.timeouts }
         } else {
@@ -56,13 +57,13 @@ impl RunningState {
         self.startup_watchdog.abort_reason(self.start_mode, timeouts, now)
     }
 
-    /// Whether it was never primary with anybody. `saved`: whether Galera's file has a view. One that is torn or gone
-    /// tells nothing; then the `log` of this life does.
+    /// Returns whether this process has never been in a primary component. A missing or corrupt `gvwstate.dat`
+    /// (`has_saved_view` is false) does not prove that, so the process's error log is checked too.
     pub fn was_never_primary(&self, has_saved_view: bool, log: impl FnOnce() -> String) -> bool {
         !has_saved_view && !self.sql_was_open && !was_ever_primary(&log())
     }
 
-    /// It is on its way up, and this is what the others say.
+    /// Passes a peer poll to the startup watchdog: whether the join target still exists, and whether donors are busy.
     pub fn record_peer_statuses(&mut self, peers: &[PeerStatus], member_state: &MemberState, now: Instant) {
         let reachable = || peers.iter().filter_map(PeerStatus::observation);
         if self.start_mode == StartMode::Join {
@@ -79,9 +80,11 @@ impl RunningState {
             children().any(|child| child.donor_stall.as_ref().is_some_and(is_sending));
     }
 
-    /// Whoever is on its way up, and primary with nobody that has the state, waits for ever, or takes it from the first
-    /// older member that comes: it begins anew. So does who waits in vain for the others of its saved view, and is not
-    /// `held`.
+    /// Returns a reason to abort a starting `mariadbd`, based on a peer poll.
+    ///
+    /// If Galera logged a quorum failure and no primary member has data, the process would wait forever or take its
+    /// state from the first outdated member to arrive. An unfenced member is also aborted if its PC recovery cannot
+    /// complete.
     pub fn abort_reason_from_peers(
         &mut self,
         own: &Observation,
@@ -89,12 +92,12 @@ impl RunningState {
         log: &str,
         fenced: bool,
     ) -> Option<AbortReason> {
-        // What clients write may get into the log, so it is not believed where a member is seen with the state.
+        // Clients can inject text into the error log, so ignore the log while a peer is primary and has data.
         if peers.iter().any(is_primary_with_data) {
             return None;
         }
         let in_pc_recovery =
-            self.start_mode == StartMode::PcRecovery && !fenced && is_in_primary_component(log) != Some(true);
+            self.start_mode.starts_from_saved_view() && !fenced && is_in_primary_component(log) != Some(true);
         let blocked = pc_recovery_abort_reason(own, peers).filter(|_| in_pc_recovery);
         self.blocked_pc_recovery_polls = blocked.as_ref().map_or(0, |_| self.blocked_pc_recovery_polls + 1);
         let logged_fatal = find_quorum_failure(log).map(|line| AbortReason::FatalLogLine(line.to_owned()));
@@ -104,7 +107,8 @@ impl RunningState {
     }
 }
 
-/// What has become of the component that a member was started to join. Another one than was judged is none to join.
+/// Returns the status of the component that this member was started to join. A primary component in another epoch than
+/// the one checked by the join rule counts as unreachable.
 fn join_target_status(peers: &[PeerStatus], member_state: &MemberState) -> JoinTargetStatus {
     let reachable = || peers.iter().filter_map(PeerStatus::observation);
     let target_epoch_id = member_state.pending_join.as_ref().and_then(|joining| joining.target_epoch_id);

@@ -1,6 +1,5 @@
-//! A state transfer out of this member: one of which nothing is sent any more holds a donor, which is desynced as long.
-//! Its joiner gives it up by itself, and with it the script here; where the joiner is gone without a word, TCP takes a
-//! quarter of an hour to notice.
+//! Detects a stalled outgoing state transfer, which keeps the donor desynced. A live joiner aborts the transfer itself,
+//! which also ends the donor's script. If the joiner's VM disappears, TCP takes about 15 minutes to notice.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -9,17 +8,17 @@ use super::startup_watchdog::ServerTimeouts;
 use crate::types::observation::TransferStall;
 use crate::types::process::ProcessId;
 
-/// A state transfer out of a server.
+/// One measurement of an outgoing state transfer on the donor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct DonorSample {
-    /// Its scripts: another transfer has others.
+    /// The running SST script processes. They identify the transfer.
     pub sst_scripts: Vec<ProcessId>,
-    /// How far the programs have come that send it. The scripts themselves, and mariabackup, are at something also
-    /// while nothing is sent.
+    /// Bytes written by each process that sends the data. The scripts and mariabackup are left out, because they do I/O
+    /// even when nothing is sent.
     pub sent_bytes: BTreeMap<ProcessId, u64>,
 }
 
-/// Since when nothing more of it was sent, where there is one.
+/// Tracks the time since an outgoing state transfer last sent data.
 #[derive(Debug, Clone, Default)]
 pub struct DonorWatchdog {
     last_sample: DonorSample,
@@ -27,14 +26,15 @@ pub struct DonorWatchdog {
 }
 
 impl DonorWatchdog {
-    /// After another look at what is given, if anything is; whether it has begun since the last one.
+    /// Records a sample (`None` if no transfer is running). Returns `true` if there is a transfer now and there was
+    /// none at the previous sample.
     pub fn record_sample(&mut self, sample: Option<DonorSample>, now: Instant) -> bool {
         let Some(sample) = sample else {
             *self = DonorWatchdog::default();
             return false;
         };
-        // The next transfer may begin before the end of this one was seen. Within one, a process that is new has sent
-        // nothing yet that would not be seen at the next look.
+        // A new transfer can start between two samples. Within one transfer, a new process counts as progress only from
+        // its second sample on.
         let is_new_transfer = sample.sst_scripts.iter().all(|script| !self.last_sample.sst_scripts.contains(script));
         let before = |process| self.last_sample.sent_bytes.get(process);
         let progressed =
@@ -45,20 +45,20 @@ impl DonorWatchdog {
             .is_none()
     }
 
-    /// What is published of it.
+    /// Returns the idle time and timeout of the outgoing transfer, or `None` if there is no transfer.
     pub fn transfer_stall(&self, timeout: Duration, now: Instant) -> Option<TransferStall> {
         let stalled_secs = now.saturating_duration_since(self.last_progress_at?).as_secs();
         Some(TransferStall { stalled_secs, timeout_secs: timeout.as_secs(), is_sst: None })
     }
 
-    /// Whether it is given up.
     pub fn has_timed_out(&self, timeout: Duration, now: Instant) -> bool {
         self.last_progress_at.is_some_and(|since| now.saturating_duration_since(since) > timeout)
     }
 }
 
 impl ServerTimeouts {
-    /// How long nothing may be sent: longer than the joiner waits, which tells both sides more than an end from here.
+    /// Returns the donor's stall timeout. It is longer than the joiner's, because an abort by the joiner gives both
+    /// sides a clearer error.
     pub fn donor_stall_timeout(&self) -> Duration {
         self.stall + self.stall / 4
     }
@@ -82,13 +82,13 @@ mod tests {
         let timeout =
             ServerTimeouts { pc_recovery: Duration::ZERO, stall: Duration::from_secs(20) }.donor_stall_timeout();
         let rows = [
-            (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 10)]))], 26, true, "nothing"),
-            (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 11)]))], 45, false, "something, and not long ago"),
-            (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 11)]))], 46, true, "something, and long ago"),
-            (vec![(0, sent(&[])), (20, sent(&[(8, 900)]))], 26, true, "what is new has yet to move"),
+            (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 10)]))], 26, true, "nothing sent"),
+            (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 11)]))], 45, false, "sent data recently"),
+            (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 11)]))], 46, true, "sent data long ago"),
+            (vec![(0, sent(&[])), (20, sent(&[(8, 900)]))], 26, true, "a new process is not progress yet"),
             (vec![(0, sent(&[(7, 10)])), (20, sample_for(2, &[]))], 44, false, "another transfer"),
-            (vec![(0, sent(&[(7, 10)])), (20, None)], 60, false, "it is over"),
-            (vec![(0, None)], 60, false, "there is none"),
+            (vec![(0, sent(&[(7, 10)])), (20, None)], 60, false, "the transfer ended"),
+            (vec![(0, None)], 60, false, "no transfer"),
         ];
         check_all_rows(rows, |(samples, at, timed_out, case)| {
             let (start, mut watchdog) = (Instant::now(), DonorWatchdog::default());

@@ -1,16 +1,17 @@
-//! When does a supervisor do what about a running `mariadbd`? One life of that is one value: [`Life::step`] takes what
-//! happened and the time, and returns what is to be done; [`Life::due`] is when it next wants to be told the time.
+//! The supervisor's state machine for one run of `mariadbd`. [`RunningState::on_event`] takes an event and the current
+//! time, and returns commands. [`RunningState::next_wakeup`] returns the next deadline.
 //!
-//! | | |
+//! | Module | Purpose |
 //! |---|---|
-//! | its start, and whether that gets on | [`ascent`] |
-//! | whether it will ever serve | [`doubting`] |
-//! | what follows Synced | [`settling`] |
-//! | a state transfer out of it | [`giving`] |
-//! | its end, and when it is killed | [`descent`] |
+//! | [`startup_watchdog`] | Tracks the progress of startup and of an incoming state transfer |
+//! | [`abort`] | Decides that the process will never serve and must be restarted |
+//! | [`post_sync`] | Runs the steps that follow Synced |
+//! | [`donor_watchdog`] | Detects a stalled outgoing state transfer |
+//! | [`shutdown_watchdog`] | Decides when SIGKILL follows SIGTERM |
+//! | [`poll_timer`] | Schedules recurring background tasks |
 //!
-//! Nothing here changes a disk, or what is remembered. That is said by [`super::machine`], and is safe at whatever
-//! moment it comes: so the model needs no clock, and lets each duty come at any.
+//! This module only decides when things happen. Changes to the disk are defined in [`super::transitions`] and are safe
+//! at any time, so the model checker needs no clock.
 
 pub mod abort;
 pub mod donor_watchdog;
@@ -36,131 +37,120 @@ use super::status::ServerActivity;
 use crate::state::MemberState;
 use crate::types::observation::StartMode;
 
-/// Pause between two looks by SQL, at the log, or at the others.
+/// Normal interval between SQL probes, error log checks and peer polls.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// The same while the next thing is about to happen: others wait for what this member then says, and remembers.
+/// Poll interval while a state change is imminent, because other members wait for this one to report and persist it.
 pub const FAST_POLL_INTERVAL: Duration = Duration::from_millis(250);
-/// That is so for this long after a start, or a change of view.
+/// Period after a start or a view change during which SQL is probed at the fast interval.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(10);
-/// Pause before a promotion is asked for again. Galera promotes within some milliseconds, or not at all: while its view
-/// changes it drops `pc.bootstrap` without a word, or refuses it with error 1210.
+/// Interval between `pc.bootstrap` attempts. Galera promotes within milliseconds or not at all: during a view change it
+/// silently drops the request, or rejects it with error 1210.
 const PROMOTION_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What happens to a life.
+/// An input to the state machine for a running `mariadbd`.
 #[derive(Debug, Clone)]
 pub enum RunningEvent {
-    /// Time has passed.
     Tick,
-    /// SQL was tried: whether it is open, and what Galera says there.
+    /// An SQL probe finished. Holds whether the server accepts connections, and its wsrep status if it could be read.
     SqlProbed(bool, Option<Box<WsrepStatus>>),
-    /// The others have answered, or had their time.
+    /// A poll of the peers' agents finished or timed out.
     PeersPolled,
-    /// By this order its component is to be made primary.
+    /// The operation with this ID asked to make the member's component primary.
     PromotionRequested(Uuid),
-    /// What Galera answered to that. OK is no promise: whether it is primary is looked at.
+    /// The statement that sets `pc.bootstrap` returned. `Ok` does not mean that it took effect; only a later probe
+    /// shows that.
     PcBootstrapReturned(Result<(), String>),
-    /// That it is primary by its own beginning is remembered.
+    /// The member became primary through its own bootstrap, and the new epoch is persisted.
     EpochCommitted,
-    /// Something of what follows Synced has ended.
+    /// One of the steps that follow Synced finished.
     PostSyncFinished(PostSyncResult),
 }
 
-/// What the supervisor is to do.
+/// An action that the state machine for a running `mariadbd` asks the supervisor to perform.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunningCommand {
-    /// Try SQL.
     ProbeSql,
-    /// Ask the agents of the others.
     PollPeers,
-    /// Look at its log and its processes, and ask [`RunningState::leads_nowhere`].
+    /// Inspect the error log and the server's processes, then call [`RunningState::abort_reason`].
     CheckProgress,
-    /// Ask Galera to make its component primary.
+    /// Set `pc.bootstrap` to make the member's component primary.
     Promote,
-    /// Remember that nobody asks for that any more.
+    /// Resolve the pending epoch in the member state, because `pc.bootstrap` is no longer being retried.
     EndPromotion,
-    /// Remember the view that it is in.
+    /// Persist the current Galera view in the member state.
     SaveView,
-    /// Remember that its disk has this.
+    /// Persist this position as known to be on disk.
     SaveDurablePosition(Position),
-    /// Forget what failed before: it is Synced.
+    /// Reset the counts of failed starts and bootstrap attempts, because the member is Synced.
     ResetFailureCounts,
-    /// Find out how its component came about.
+    /// Determine how the component became primary, and persist its epoch history.
     ResolveOrigin,
-    /// Make databases and users.
+    /// Create the configured databases and users.
     SeedDatabases,
-    /// Bring the system tables to the server's version.
+    /// Upgrade the system tables to the server's version.
     UpgradeSystemTables,
-    /// Say this in the log.
     Log(RunningLogEvent),
 }
 
-/// What the log says of a life.
+/// An event about the running `mariadbd` that the supervisor logs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RunningLogEvent {
-    /// SQL has answered for the first time.
+    /// The server accepted an SQL connection for the first time.
     SqlOpen,
-    /// Galera shows another view, or another state in it.
+    /// The Galera view or the local wsrep state changed.
     ViewChanged,
-    /// It is primary as was ordered.
+    /// The requested promotion made the member primary.
     Promoted,
-    /// Galera refuses that; why.
+    /// Galera rejected `pc.bootstrap` with this error.
     PromotionRefused(String),
-    /// It is not asked for any more; why Galera refused it last.
+    /// The supervisor stopped retrying `pc.bootstrap`. Holds Galera's last error, if any.
     PromotionAborted(Option<String>),
-    /// These databases and users were changed, and it is not Synced at this moment.
+    /// Databases and users were set up, but the member is not Synced at the moment. Lists the changes.
     Seeded(Vec<String>),
-    /// It is Synced, and has what it is to have; these were changed for that.
+    /// The member is Synced and has its configured databases and users. Lists the changes that this needed.
     Synced(Vec<String>),
-    /// What follows Synced failed; why.
+    /// Recording the epoch history, or creating databases and users, failed with this error.
     PostSyncFailed(String),
-    /// The upgrade step failed; why.
+    /// The system table upgrade failed with this error.
     UpgradeFailed(String),
 }
 
-/// What is so of the member, whichever life this is.
+/// The inputs to [`RunningState`] that outlive a single `mariadbd` process.
 #[derive(Debug, Clone, Copy)]
 pub struct RunContext<'a> {
-    /// What it remembers.
     pub member_state: &'a MemberState,
-    /// The order that holds it.
+    /// Operation ID of the active fence; `None` if the member is not fenced.
     pub operation_id: Option<Uuid>,
-    /// How long what may take.
     pub timeouts: ServerTimeouts,
 }
 
 #[derive(Debug, Clone)]
 struct PendingPromotion {
-    /// It is over once the member is not held by this any more.
+    /// The promotion ends when this operation no longer fences the member.
     operation_id: Uuid,
     retry_timer: PollTimer,
-    /// Why it was refused last.
     last_error: Option<String>,
 }
 
-/// One life of `mariadbd`.
+/// The supervisor's timers and observations for one `mariadbd` process, from its start or adoption until it is stopped.
 #[derive(Debug, Clone)]
 pub struct RunningState {
-    /// How it began.
     pub start_mode: StartMode,
-    /// Whether SQL has ever answered: from then on SIGTERM is heard, before that it is ignored.
+    /// Whether the process has ever accepted an SQL connection. Until then it ignores SIGTERM.
     pub sql_was_open: bool,
-    /// It has left the others in order to end, under a supervisor that died.
+    /// Whether a previous supervisor isolated this server from its group in order to stop it, and then died.
     pub isolated_for_shutdown: bool,
-    /// What has come of its start.
     pub startup_watchdog: StartupWatchdog,
-    /// What has come of that which follows Synced.
     pub post_sync: PostSync,
-    /// A state transfer out of it.
     pub donor_watchdog: DonorWatchdog,
-    /// Whether clients may have been served: it was seen with all of its state in a primary component, or ran before
-    /// this supervisor did.
+    /// Whether the process may have served clients: it was seen with full state in a primary component, or was adopted.
     may_have_served: bool,
     last_wsrep: Option<WsrepStatus>,
-    /// When what Galera shows of its view last changed.
+    /// Time of the last change in the Galera view or the local wsrep state.
     view_changed_at: Instant,
-    /// Since when it has been in no group.
+    /// Start of the current period with `wsrep_cluster_status = Disconnected`.
     disconnected_since: Option<Instant>,
-    /// In how many looks at the others, one after the other, it has waited for its saved view in vain.
+    /// Number of consecutive peer polls that showed that PC recovery cannot complete.
     blocked_pc_recovery_polls: u32,
     promotion: Option<PendingPromotion>,
     sql_probe_timer: PollTimer,
@@ -169,7 +159,7 @@ pub struct RunningState {
 }
 
 impl RunningState {
-    /// One that begins, or is taken over, at this moment.
+    /// Creates the state for a process that was started or adopted at `now`.
     pub fn new(start_mode: StartMode, now: Instant) -> RunningState {
         RunningState {
             start_mode,
@@ -190,7 +180,7 @@ impl RunningState {
         }
     }
 
-    /// What is to be done after this, in that order. One that fails keeps no other from being done.
+    /// Handles an event and returns the commands to run, in order. A failed command does not cancel the later ones.
     pub fn on_event(&mut self, event: RunningEvent, context: &RunContext, now: Instant) -> Vec<RunningCommand> {
         match event {
             RunningEvent::Tick => self.on_tick(context, now),
@@ -218,7 +208,7 @@ impl RunningState {
         }
     }
 
-    /// When [`RunningEvent::Tick`] next has something to do, if nothing else happens.
+    /// Returns the time at which the next [`RunningEvent::Tick`] is due.
     pub fn next_wakeup(&self) -> Instant {
         let peer_poll = self.needs_peer_poll().then_some(&self.peer_poll_timer);
         let promotion_retry = self.promotion.as_ref().map(|promotion| &promotion.retry_timer);
@@ -246,17 +236,18 @@ impl RunningState {
         commands
     }
 
-    /// A member without quorum asks what can be done about it; one on its way up, whether what it joins still stands.
+    /// Returns whether to poll the peers. A non-primary member needs them to decide how to regain quorum, and a
+    /// starting member to check that its target component still exists.
     fn needs_peer_poll(&self) -> bool {
         self.non_primary_wsrep().is_some() || self.is_starting() && self.start_mode != StartMode::Bootstrap
     }
 
-    /// It is asked for as long as the order stands, and it is not so.
+    /// Retries `pc.bootstrap` until the member is primary or the requesting operation's fence ends.
     fn drive_promotion(&mut self, context: &RunContext, now: Instant) -> Vec<RunningCommand> {
         let abort =
             |reason| vec![RunningCommand::Log(RunningLogEvent::PromotionAborted(reason)), RunningCommand::EndPromotion];
-        // Mostly whoever ordered saw it primary before this member's own next look; and one that is on its way to
-        // Galera at this moment may come about all the same.
+        // Log an abort only if Galera returned an error. Usually the coordinator saw the member become primary, and
+        // released the fence, before the next local probe. A request still in flight may also succeed.
         if let Some(expired) = self.promotion.take_if(|promotion| context.operation_id != Some(promotion.operation_id))
         {
             return if expired.last_error.is_some() {
@@ -273,12 +264,12 @@ impl RunningState {
                 .into_iter()
                 .collect();
         }
-        // An earlier supervisor asked for it: while that is open nobody else begins either.
+        // A previous supervisor left a promotion pending. End it, because a pending epoch blocks other bootstraps.
         let left_pending = self.non_primary_wsrep().is_some() && context.member_state.pending_epoch.is_some();
         if left_pending { abort(None) } else { Vec::new() }
     }
 
-    /// The same refusal is told once.
+    /// Records the result of a `pc.bootstrap` attempt, and returns a log command unless the error repeats the last one.
     fn on_pc_bootstrap_result(&mut self, error: Option<String>) -> Option<RunningCommand> {
         let promotion = self.promotion.as_mut()?;
         promotion.retry_timer.finish();
@@ -303,7 +294,7 @@ impl RunningState {
         }
         let view_key = |w: &WsrepStatus| (w.local_state, w.cluster_status, w.cluster_size, w.cluster_conf_id);
         let changed = self.last_wsrep().map(view_key) != wsrep.as_ref().map(view_key);
-        // A member that was voted out stays as it is, for whoever looks into it.
+        // An inconsistent member is not restarted, so that an operator can inspect it.
         let is_disconnected = |w: &&WsrepStatus| {
             w.cluster_status == WsrepClusterStatus::Disconnected && w.local_state != WsrepLocalState::Inconsistent
         };
@@ -316,7 +307,7 @@ impl RunningState {
             self.view_changed_at = now;
             commands.push(RunningCommand::Log(RunningLogEvent::ViewChanged));
         }
-        // At each look until it is kept: a disk that is full takes it later.
+        // Repeat the save on every probe while a join or epoch is pending, in case a full disk made it fail.
         if changed || member_state.pending_epoch.is_some() || member_state.pending_join.is_some() {
             commands.push(RunningCommand::SaveView);
         }
@@ -325,32 +316,32 @@ impl RunningState {
         commands
     }
 
-    /// What Galera said at the last look, if it answered.
+    /// Returns the wsrep status from the last SQL probe; `None` if the server did not answer.
     pub fn last_wsrep(&self) -> Option<&WsrepStatus> {
         self.last_wsrep.as_ref()
     }
 
-    /// The same, where it lives without quorum.
+    /// Returns the last wsrep status if it shows a non-primary component.
     pub fn non_primary_wsrep(&self) -> Option<&WsrepStatus> {
         self.last_wsrep().filter(|w| w.cluster_status == WsrepClusterStatus::NonPrimary)
     }
 
-    /// Whether this was Galera's word for its state.
     pub fn has_local_state(&self, state: WsrepLocalState) -> bool {
         self.last_wsrep().is_some_and(|w| w.local_state == state)
     }
 
-    /// Whether it is still on its way up: before SQL is open, or while its state comes in.
+    /// Returns whether `mariadbd` is still starting: it has never accepted SQL, or its wsrep state is Joining.
     pub fn is_starting(&self) -> bool {
         !self.sql_was_open || self.has_local_state(WsrepLocalState::Joining)
     }
 
-    /// For how many seconds Galera's view has been the same, where SQL is open.
+    /// Returns the seconds since the view or local wsrep state last changed; `None` if the last probe got no answer.
     pub fn view_age_secs(&self, now: Instant) -> Option<u64> {
         self.last_wsrep().map(|_| now.saturating_duration_since(self.view_changed_at).as_secs())
     }
 
-    /// What it is at. `waits`: why nothing is done about a lost quorum.
+    /// Describes the server's current activity for the status. `wait_reason` explains why no action is taken on a lost
+    /// quorum.
     pub fn activity(&self, wait_reason: Option<String>, now: Instant) -> ServerActivity {
         let phase = self.startup_watchdog.transfer_phase(now);
         let Some(wsrep) = &self.last_wsrep else {

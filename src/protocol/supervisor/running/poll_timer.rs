@@ -1,12 +1,12 @@
-//! Work that is done again and again, one at a time, and whose end comes as an event.
+//! A timer for recurring background tasks that must not overlap and that report their completion as an event.
 
 use std::time::{Duration, Instant};
 
-/// All such work is bounded by deadlines of its own, which together are shorter than this. One that has not ended by
-/// then never will: its thread is lost, and the work is begun anew.
+/// Time after which an unfinished background task is considered lost and is started again. Longer than the sum of any
+/// task's own timeouts.
 const LOST_TASK_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// When such work is next begun.
+/// Schedules a recurring background task, with at most one run in progress.
 #[derive(Debug, Clone, Copy)]
 pub struct PollTimer {
     next_start: Instant,
@@ -14,18 +14,18 @@ pub struct PollTimer {
 }
 
 impl PollTimer {
-    /// Nothing is under way, and nothing begins before this moment.
+    /// Creates an idle timer that is first due at `next_start`.
     pub fn starting_at(next_start: Instant) -> PollTimer {
         PollTimer { next_start, running_since: None }
     }
 
-    /// From when on it may begin.
+    /// Returns the earliest time at which the next run may start.
     pub fn due_at(&self) -> Instant {
         self.running_since.map_or(self.next_start, |since| since + LOST_TASK_TIMEOUT)
     }
 
-    /// Whether it begins now. The pause counts from here, and not from its end: a peer that is off takes a second each
-    /// time.
+    /// Marks a run as started and returns `true` if one is due. `interval` counts from the start of the run, not its
+    /// end, because an unreachable peer adds a second to every poll.
     pub fn start_if_due(&mut self, now: Instant, interval: Duration) -> bool {
         let due = now >= self.due_at();
         if due {
@@ -34,7 +34,7 @@ impl PollTimer {
         due
     }
 
-    /// It has ended.
+    /// Marks the current run as finished.
     pub fn finish(&mut self) {
         self.running_since = None;
     }
@@ -44,9 +44,9 @@ impl PollTimer {
 mod tests {
     use super::*;
 
-    #[test]
-    // B9: a thread that never comes back does not end all asking.
+    // A hung thread must not stop polling forever.
     // Covers: B9
+    #[test]
     fn task_that_never_finishes_is_restarted() {
         let (start, interval) = (Instant::now(), Duration::from_secs(5));
         let at = |second| start + Duration::from_secs(second);

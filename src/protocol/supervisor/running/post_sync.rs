@@ -1,5 +1,5 @@
-//! What follows Synced, one after the other: how the component came about, databases and users, the system tables. What
-//! fails is tried again, and the member serves meanwhile.
+//! The steps that follow Synced, in order: record the component's epoch history, create databases and users, upgrade
+//! the system tables. A failed step is retried while the member keeps serving.
 
 use std::time::{Duration, Instant};
 
@@ -11,39 +11,38 @@ use super::{RunningCommand, RunningLogEvent};
 use crate::state::MemberState;
 use crate::supervisor::status::PendingPostSync;
 
-/// How often it is done again in an unchanged view: a peer's agent may have been away.
+/// Interval for resolving the epoch history again in an unchanged view, in case a peer's agent was down.
 const ORIGIN_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
-/// The same where not all members of the component were seen to be in it.
+/// Interval for resolving the epoch history again if some members of the component could not be polled.
 const INCOMPLETE_ORIGIN_RECHECK_INTERVAL: Duration = Duration::from_secs(10);
-/// Pause after a failure.
 const RETRY_DELAY: Duration = Duration::from_secs(3);
-/// How often the last position is remembered.
+/// Interval for persisting the member's last durable position.
 const POSITION_SAVE_INTERVAL: Duration = Duration::from_secs(10);
-/// What was committed so long ago is on disk: InnoDB syncs its log once a second, also for what is no transaction.
+/// Age at which a commit is assumed to be on disk. InnoDB syncs its log once per second, including non-transactional
+/// changes.
 const COMMIT_DURABILITY_DELAY: Duration = Duration::from_secs(4);
 
-/// What came of a duty.
+/// The result of one of the steps that follow Synced.
 #[derive(Debug, Clone)]
 pub enum PostSyncResult {
-    /// How the component came about is remembered.
+    /// The component's epoch history was resolved and persisted.
     OriginRecorded {
-        /// In the view of this `wsrep_cluster_conf_id`.
+        /// The `wsrep_cluster_conf_id` of the view that was recorded.
         conf_id: Option<u64>,
-        /// Whether all of its members were seen, and all from before it is applied.
+        /// Whether every member of the view was polled, and all write sets from before the view are applied.
         complete: bool,
     },
-    /// What was found out is about a view that is over.
+    /// The view changed while its epoch history was being resolved.
     ViewOutdated,
-    /// It cannot be told, or not be remembered; why.
+    /// The epoch history could not be resolved or persisted. Holds the error.
     OriginFailed(String),
-    /// Which databases and users changed, or why they were not made.
+    /// Seeding finished, with the list of changed databases and users or an error.
     Seeded(Result<Vec<String>, String>),
-    /// Whether the system tables are of the server's version.
     Upgraded(Result<(), String>),
 }
 
-/// What is done once in a life. While a deployment changes a password, members that have the old one would otherwise
-/// undo it again and again.
+/// Progress of seeding and the system table upgrade, which run once per `mariadbd` process. If seeding repeated,
+/// members with an old password would keep reverting a new one during a rolling deploy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 enum PostSyncStep {
     NotStarted,
@@ -54,18 +53,18 @@ enum PostSyncStep {
     Done,
 }
 
-/// How far it has come.
+/// Tracks the steps that follow Synced for one `mariadbd` process, and samples its durable position.
 #[derive(Debug, Clone)]
 pub struct PostSync {
-    /// Where this member stood when it last had no quorum, until it is settled again.
+    /// The member's position when it was last seen non-primary. Cleared once the next primary view is recorded.
     pub last_non_primary_position: Option<Position>,
-    /// The view in which it was done, and until when that is good.
+    /// The `wsrep_cluster_conf_id` of the last recorded view, and the time at which to check it again.
     recorded_view: Option<(Option<u64>, Instant)>,
     origin_timer: PollTimer,
-    /// Why it failed last, and when it is tried again.
+    /// The last error, and the time of the next retry.
     last_failure: Option<(String, Instant)>,
     step: PostSyncStep,
-    /// Where it stood, and when: kept once it is old enough to be on disk.
+    /// A position and the time at which it was read. It is persisted once it is old enough to be on disk.
     sampled_position: Option<(Position, Instant)>,
 }
 
@@ -82,7 +81,7 @@ impl PostSync {
         }
     }
 
-    /// After a look by SQL.
+    /// Returns the commands that are due after an SQL probe: resolve the epoch history, persist the durable position.
     pub(super) fn on_sql_probe(
         &mut self,
         wsrep: &WsrepStatus,
@@ -97,7 +96,7 @@ impl PostSync {
         let backing_off = self.last_failure.as_ref().is_some_and(|(_, retry_at)| now < *retry_at);
         let should_resolve =
             wsrep.is_synced() && !done && !backing_off && self.origin_timer.start_if_due(now, Duration::ZERO);
-        // How the component came about must be known before what it commits is taken for part of what was before.
+        // Save positions only in a recorded view. Otherwise new commits could be attributed to the previous epoch.
         let durable = self.take_durable_position(valid_until.and(wsrep.position()), member_state, now);
         should_resolve
             .then_some(RunningCommand::ResolveOrigin)
@@ -106,8 +105,8 @@ impl PostSync {
             .collect()
     }
 
-    /// Now and then, the lower bound that nothing may fall behind. Not what is committed at this moment, but what was
-    /// some seconds ago.
+    /// Periodically returns a position to persist as durable. It was sampled several seconds ago, because the current
+    /// position may not be on disk yet.
     fn take_durable_position(
         &mut self,
         current: Option<Position>,
@@ -137,7 +136,7 @@ impl PostSync {
                         .chain(self.start_upgrade_if_due(now))
                         .collect();
                 }
-                // Told, and upgraded, once it is seen to be Synced again.
+                // Forget the view, so that the log event and the upgrade follow when the member is Synced again.
                 self.recorded_view = None;
                 vec![RunningCommand::Log(RunningLogEvent::Seeded(changed))]
             }
@@ -163,7 +162,7 @@ impl PostSync {
             Some((conf_id, now + if complete { ORIGIN_RECHECK_INTERVAL } else { INCOMPLETE_ORIGIN_RECHECK_INTERVAL }));
         self.last_non_primary_position = None;
         match self.step {
-            // Only now: whoever joins waits for the lineage, and not for a user.
+            // Seed only after the epoch history is recorded, because joiners wait for the history and not for users.
             PostSyncStep::NotStarted => {
                 self.step = PostSyncStep::Seeding;
                 vec![RunningCommand::SeedDatabases]
@@ -189,7 +188,7 @@ impl PostSync {
         })
     }
 
-    /// The same again is not told again.
+    /// Schedules a retry, and returns a log command unless the error repeats the last one.
     fn on_failure(&mut self, reason: String, now: Instant) -> Vec<RunningCommand> {
         let before = self.last_failure.replace((reason.clone(), now + RETRY_DELAY));
         if before.is_some_and(|(logged, _)| logged == reason) {
@@ -199,7 +198,7 @@ impl PostSync {
         }
     }
 
-    /// What is not done yet.
+    /// Returns the step after Synced that is still outstanding or has failed; `None` if all are done.
     pub fn pending_work(&self) -> Option<PendingPostSync> {
         let failed = self.last_failure.as_ref().map(|(reason, _)| PendingPostSync::Failed(reason.clone()));
         match &self.step {

@@ -1,4 +1,5 @@
-//! How long may a `mariadbd` take to end? A kill costs a crash recovery, and nothing that was committed.
+//! Decides when to send SIGKILL to a `mariadbd` that is shutting down. A kill costs a crash recovery, but loses no
+//! committed data.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -6,46 +7,47 @@ use std::time::{Duration, Instant};
 use super::RunningState;
 use crate::supervisor::transitions::stop::StopReason;
 
-/// How long one that serves nobody may take.
+/// Shutdown timeout for an aborted `mariadbd` that is not serving clients.
 const NEVER_SERVED_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
-/// What a server still has to do it does on its disk. But Galera waits for whoever it gives an incremental transfer,
-/// also for a joiner whose VM is gone without a word, as long as TCP does: a quarter of an hour (T8).
+/// Time without I/O after which a shutdown counts as hung. A normal shutdown keeps using the disk. But an IST donor
+/// waits for its joiner, and if that VM has disappeared TCP takes about 15 minutes to notice.
 const SHUTDOWN_STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Why SIGKILL follows SIGTERM.
+/// The reason for sending SIGKILL to a `mariadbd` that has not exited after SIGTERM.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum KillReason {
-    /// Its time is over.
     DeadlineExceeded,
-    /// It has read and written nothing for so long.
+    /// The process has done no I/O for this long.
     IoStalled(Duration),
 }
 
 impl fmt::Display for KillReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            KillReason::DeadlineExceeded => f.write_str("it did not end in time after SIGTERM")?,
+            KillReason::DeadlineExceeded => f.write_str("mariadbd did not exit in time after SIGTERM")?,
             KillReason::IoStalled(elapsed) => {
-                write!(f, "after SIGTERM it has read and written nothing for {} s", elapsed.as_secs())?;
+                write!(f, "mariadbd has done no I/O for {} s after SIGTERM", elapsed.as_secs())?;
             }
         }
         f.write_str("; committed data is recovered at the next start")
     }
 }
 
-/// A `mariadbd` that has got its signal.
+/// Tracks a `mariadbd` that has been signaled to stop.
 #[derive(Debug, Clone, Copy)]
 pub struct ShutdownWatchdog {
-    /// SIGKILL then.
+    /// The time at which SIGKILL is sent.
     pub deadline: Instant,
-    /// Whether it has got that.
+    /// Whether SIGKILL has been sent. True from the start for a process that never accepted SQL, because it ignores
+    /// SIGTERM.
     pub killed: bool,
-    /// What it had read and written when it was last seen to go on, and when that was.
+    /// The process's I/O byte count, and the time at which it last changed.
     last_io: (u64, Instant),
 }
 
 impl RunningState {
-    /// It gets its signal now. It was to end within `limit`, `since` then: whoever waits for that counts from there.
+    /// Creates the watchdog for a `mariadbd` that is signaled at `now`. `timeout` counts from `requested_at`, as it
+    /// does for the caller that requested the stop.
     pub fn shutdown_watchdog(
         &self,
         reason: &StopReason,
@@ -53,8 +55,8 @@ impl RunningState {
         requested_at: Instant,
         now: Instant,
     ) -> ShutdownWatchdog {
-        // Who has served nobody in this life often hears no SIGTERM after a transfer that failed, nor who is in no
-        // group any more: it is asked to leave, which the others notice at once, and not waited for.
+        // A process that never served (after a failed transfer, for example) or is disconnected often ignores SIGTERM.
+        // Send it anyway, so that peers notice the leave at once, but wait only briefly.
         let never_served =
             matches!(reason, StopReason::Aborted(_)) && (!self.may_have_served || self.disconnected_since.is_some());
         let short_deadline = now + timeout.min(NEVER_SERVED_SHUTDOWN_TIMEOUT);
@@ -64,8 +66,10 @@ impl RunningState {
 }
 
 impl ShutdownWatchdog {
-    /// It has read and written so many bytes by now: why it is killed, once. What cannot be read, of a server that
-    /// somebody started as root, is 0, and says nothing.
+    /// Returns a reason to send SIGKILL, at most once: the deadline has passed, or `io_bytes` (from `/proc/PID/io`) has
+    /// not changed for 60 s.
+    ///
+    /// An `io_bytes` of 0 means unreadable, as for a server started by root, and never counts as a stall.
     pub fn check_for_kill(&mut self, io_bytes: u64, now: Instant) -> Option<KillReason> {
         if io_bytes != self.last_io.0 {
             self.last_io = (io_bytes, now);

@@ -1,5 +1,5 @@
-//! Does a start of `mariadbd` still lead anywhere? Judged by what arrives, what is read and written, and what Galera's
-//! log *says*; never by how long it takes, by the processor's time, or by a log that is silent.
+//! Detects a `mariadbd` startup that has stalled. Progress is measured by bytes received, disk I/O and explicit Galera
+//! log messages, never by total duration, CPU time or a quiet log.
 
 use std::fmt;
 use std::time::{Duration, Instant};
@@ -11,38 +11,38 @@ use crate::rules::pc_recovery::PcRecoveryBlocked;
 use crate::rules::startup::NewerPrimaryMembers;
 use crate::types::observation::{SstProgress, StartMode, TransferStall};
 
-/// No primary component is seen for so long, and a member that was started to join one decides anew. Galera itself
-/// would let it wait for 30 s, and a component that is about to fall is not joined in the first place.
+/// A joiner is aborted if no primary component has been reachable for this long. Galera itself would wait 30 s. A
+/// component that is about to lose quorum is not joined in the first place.
 const NO_PRIMARY_TO_JOIN_TIMEOUT: Duration = Duration::from_secs(5);
-/// The same where the others say that it has fallen: as long as it takes to hear that twice.
+/// A joiner is aborted after this long, enough for two polls, if its peers report that the primary component is lost.
 const PRIMARY_LOST_TIMEOUT: Duration = Duration::from_millis(1500);
 
-/// A joiner that asks for its state, while no member is seen that is primary and could give it: it may be the last one
-/// of the component that it came into, which waits for it then. Longer than agents take to be back.
+/// A joiner that is waiting for a donor is aborted if no primary member has been reachable for this long. It may be the
+/// last member of its component, which then waits for it. The value exceeds the time that an agent needs to restart.
 const NO_DONOR_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why nothing more is to be hoped for from a running `mariadbd`: it is ended, and its member decides anew.
+/// The reason why the supervisor stops a `mariadbd` that cannot reach Synced, before deciding again how to start it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum AbortReason {
-    /// Nothing of its state transfer has arrived for so long.
+    /// The state transfer has received no data for this long.
     TransferStalled(Duration),
-    /// By its log it has been without a primary component for so long.
+    /// The error log has shown a non-primary component for this long.
     NonPrimaryTimeout(Duration),
-    /// The primary component that it was to join is gone.
+    /// The primary component that the member was joining no longer exists.
     NoPrimaryToJoin,
-    /// It asks for its state, and nobody is left who could give it.
+    /// The member requested a state transfer, and no possible donor is left.
     NoDonor,
-    /// Nothing has come of its start for so long.
+    /// Startup has made no progress for this long.
     StartupStalled(Duration),
-    /// It has left the others in order to end, and the supervisor before this one did not see to that.
+    /// A previous supervisor isolated the server for a shutdown and did not finish stopping it.
     IsolatedForShutdown,
-    /// It is in no group of members any more.
+    /// The server is disconnected from its Galera group.
     Disconnected,
-    /// Galera's log says that it goes no further.
+    /// Galera logged this line, which means that the process cannot continue.
     FatalLogLine(String),
-    /// It waits for the members of its saved view in vain.
+    /// PC recovery of the saved view cannot complete.
     PcRecoveryBlocked(PcRecoveryBlocked),
-    /// Others went on without it.
+    /// Other members formed a newer primary component without this one.
     ClusterMovedOn(NewerPrimaryMembers),
 }
 
@@ -50,20 +50,20 @@ impl fmt::Display for AbortReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             AbortReason::TransferStalled(elapsed) => {
-                write!(f, "nothing of its state transfer has arrived for {} s", elapsed.as_secs())
+                write!(f, "the state transfer has received no data for {} s", elapsed.as_secs())
             }
             AbortReason::NonPrimaryTimeout(elapsed) => {
-                write!(f, "by its log it has been without a primary component for {} s", elapsed.as_secs())
+                write!(f, "the error log has shown no primary component for {} s", elapsed.as_secs())
             }
-            AbortReason::NoPrimaryToJoin => f.write_str("the primary component that it was to join is gone"),
-            AbortReason::NoDonor => f.write_str("it asks for its state, and nobody is left who could give it"),
+            AbortReason::NoPrimaryToJoin => f.write_str("the primary component that it was joining is gone"),
+            AbortReason::NoDonor => f.write_str("it needs a state transfer, and no donor is left"),
             AbortReason::StartupStalled(elapsed) => {
-                write!(f, "nothing has come of its start for {} s", elapsed.as_secs())
+                write!(f, "startup has made no progress for {} s", elapsed.as_secs())
             }
-            AbortReason::IsolatedForShutdown => f.write_str(
-                "it has left the others in order to end, and a galera-start before this one did not see to that",
-            ),
-            AbortReason::Disconnected => f.write_str("mariadbd runs, and is in no group of members"),
+            AbortReason::IsolatedForShutdown => {
+                f.write_str("a previous galera-start isolated mariadbd for a shutdown and did not finish stopping it")
+            }
+            AbortReason::Disconnected => f.write_str("mariadbd is running but disconnected from its Galera group"),
             AbortReason::FatalLogLine(line) => f.write_str(line),
             AbortReason::PcRecoveryBlocked(reason) => reason.fmt(f),
             AbortReason::ClusterMovedOn(others) => others.fmt(f),
@@ -72,117 +72,111 @@ impl fmt::Display for AbortReason {
 }
 
 impl AbortReason {
-    /// The same of one that maintenance keeps.
+    /// Formats this abort reason for a `mariadbd` that is left running because of maintenance mode.
     pub fn describe_blocked_by_maintenance(&self, blocked: &BlockedByMaintenance) -> String {
-        format!("{self}; {blocked}, and it is not ended either")
+        format!("{self}; {blocked}, so mariadbd is left running")
     }
 }
 
-/// What the others say of the component that a member was started to join.
+/// The status, according to a peer poll, of the component that a member was started to join.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum JoinTargetStatus {
-    /// It is primary.
     Primary,
-    /// Nobody who answers is in it: agents may be away.
+    /// No reachable member is in the component. Its members' agents may just be down.
     Unreachable,
-    /// Nobody is primary, and somebody has lost its quorum, or all are down.
+    /// No member is primary, and either one reports lost quorum or all are down.
     Lost,
 }
 
-/// What a start is at, as its state transfer tells.
+/// The stage of a joiner's state transfer, for status messages.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TransferPhase {
-    /// It receives a full copy.
     ReceivingSst(Option<SstProgress>),
-    /// It asks for its state, and all donors are busy.
+    /// The joiner has requested a transfer, and all donors are busy.
     WaitingForDonor,
-    /// It asks for its state, and the donor first ends a DDL.
+    /// The joiner has requested a transfer, and the donor must finish a DDL statement first.
     WaitingForDdl,
-    /// It receives what it has missed.
     ReceivingIst,
-    /// It receives its state.
+    /// A donor is assigned, but it is not yet known whether the transfer is an SST or an IST.
     ReceivingUnknownKind,
-    /// It asks for its state.
+    /// The joiner has requested a transfer and has no donor yet.
     Requesting,
 }
 
 impl fmt::Display for TransferPhase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            TransferPhase::ReceivingSst(Some(progress)) => write!(f, "mariadbd receives a full copy (SST), {progress}"),
-            TransferPhase::ReceivingSst(None) => f.write_str("mariadbd receives a full copy (SST)"),
-            TransferPhase::WaitingForDonor => f.write_str("mariadbd asks for its state, and all donors are busy"),
+            TransferPhase::ReceivingSst(Some(progress)) => write!(f, "mariadbd is receiving an SST, {progress}"),
+            TransferPhase::ReceivingSst(None) => f.write_str("mariadbd is receiving an SST"),
+            TransferPhase::WaitingForDonor => f.write_str("mariadbd needs a state transfer, and all donors are busy"),
             TransferPhase::WaitingForDdl => {
-                f.write_str("mariadbd asks for its state, and the donor first ends the DDL that is under way")
+                f.write_str("mariadbd needs a state transfer, and the donor must finish a running DDL first")
             }
-            TransferPhase::ReceivingIst => f.write_str("mariadbd receives what it has missed (IST)"),
-            TransferPhase::ReceivingUnknownKind => f.write_str("mariadbd receives its state"),
-            TransferPhase::Requesting => f.write_str("mariadbd asks for its state"),
+            TransferPhase::ReceivingIst => f.write_str("mariadbd is receiving an IST"),
+            TransferPhase::ReceivingUnknownKind => f.write_str("mariadbd is receiving a state transfer"),
+            TransferPhase::Requesting => f.write_str("mariadbd is requesting a state transfer"),
         }
     }
 }
 
-/// What a look at a start shows.
+/// One measurement of a starting `mariadbd`, taken from its error log, processes and SQL status.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StartupSample {
-    /// Galera's last word on whether its component is primary; none where it has said none.
+    /// Whether Galera's latest log message about the component says primary; `None` if there is no such message.
     pub logged_primary: Option<bool>,
-    /// How many bytes the scripts of a state transfer have written; none where none runs.
+    /// Bytes written by the state transfer scripts; `None` if no script is running.
     pub received_bytes: Option<u64>,
-    /// Whether a donor was found for it.
     pub has_donor: bool,
-    /// What kind of transfer it is, once that is known.
+    /// SST or IST; `None` until that is known.
     pub transfer_kind: Option<StateTransferKind>,
-    /// SQL is open, and says that its state comes in.
+    /// Whether the server answers SQL and reports the wsrep state Joining.
     pub sql_reports_joining: bool,
-    /// Nobody listens for its clients: it does not serve.
+    /// Whether nothing listens on the client port, so that the server cannot be serving clients.
     pub client_port_closed: bool,
-    /// It has its request turned down by busy donors, and asks again.
+    /// Whether busy donors rejected the transfer request, and Galera is retrying it.
     pub waiting_for_donor: bool,
-    /// Galera says that it is Synced, and the server has not said that it takes clients.
+    /// Whether Galera has logged Synced, but the server has not logged `ready for connections`.
     pub synced_but_not_ready: bool,
-    /// Everything else that is done on the way up: bytes of the storage, transactions applied, write sets received.
+    /// A counter of all other startup work: storage I/O bytes, transactions applied and write sets received.
     pub work_done: u64,
 }
 
-/// How far a start has come, and since when.
+/// Tracks the progress of a starting `mariadbd` and decides when the start has stalled.
 #[derive(Debug, Clone, Copy)]
 pub struct StartupWatchdog {
     last_sample: StartupSample,
-    /// Since when nothing has changed of what is done.
     last_progress_at: Instant,
-    /// Since when Galera's last word has been the same.
+    /// Time at which `logged_primary` last changed.
     primary_changed_at: Instant,
-    /// Since when nothing more of a transfer has arrived, where one runs and has a donor.
+    /// Time at which transfer data last arrived; `None` unless a transfer is running and has a donor.
     last_received_at: Option<Instant>,
-    /// Since when a full copy comes in.
     sst_started_at: Option<Instant>,
-    /// How many bytes it has, where the donor tells.
+    /// Expected size of the incoming SST, if the donor reports it.
     pub sst_total_bytes: Option<u64>,
-    /// Since when no primary component is reachable elsewhere.
+    /// Start of the current period in which no primary component was reachable.
     no_primary_since: Option<Instant>,
-    /// Whether the others said last that it has fallen.
+    /// Whether the last peer poll showed that the primary component is lost, as opposed to unreachable.
     primary_lost: bool,
-    /// Whether another member gives its state to somebody, and something of it is sent.
+    /// Whether another member is a donor in a state transfer that has not timed out.
     pub peer_is_donating: bool,
-    /// Whether a DDL is applied in the component. A donor gives nothing before it has applied all that was ordered
-    /// before the request: for hours, where that alters a large table.
+    /// Whether a member of the primary component is applying a DDL statement. A donor sends nothing until it has
+    /// applied all write sets ordered before the request, which can take hours for a large `ALTER TABLE`.
     pub peer_is_running_ddl: bool,
-    /// How often there was something new: grows while there is progress.
+    /// Counter that grows with each sample that shows progress.
     pub progress_count: u64,
 }
 
-/// How long what may take.
+/// The configured timeouts for a starting `mariadbd`.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerTimeouts {
-    /// Without a primary component.
+    /// Maximum time to wait without a primary component.
     pub pc_recovery: Duration,
-    /// Without anything that arrives, or is done.
+    /// Maximum time without received data or other startup progress.
     pub stall: Duration,
 }
 
 impl StartupWatchdog {
-    /// Of a `mariadbd` that was started at this moment.
+    /// Creates a watchdog for a `mariadbd` that was started at `now`.
     pub fn new(now: Instant) -> StartupWatchdog {
         StartupWatchdog {
             last_sample: StartupSample::default(),
@@ -199,9 +193,9 @@ impl StartupWatchdog {
         }
     }
 
-    /// After another look.
+    /// Updates the progress counter and stall timers from a new sample.
     pub fn record_sample(&mut self, sample: StartupSample, now: Instant) {
-        // A log that says nothing (any more) says nothing; what it said stands.
+        // Keep the earlier values if the log no longer has them, for example after it was truncated.
         let sample = StartupSample {
             logged_primary: sample.logged_primary.or(self.last_sample.logged_primary),
             transfer_kind: sample.transfer_kind.or(self.last_sample.transfer_kind),
@@ -210,9 +204,10 @@ impl StartupWatchdog {
         if sample.logged_primary != self.last_sample.logged_primary {
             self.primary_changed_at = now;
         }
-        // What it applies then brings no client nearer, and a server may hang there for ever: after a SIGTERM that came
-        // while it waited for its group, in `wsrep_create_appliers` (sql/mysqld.cc). One that has closed its port may
-        // be flushing, with a log that was rotated since it opened it.
+        // Work done after Synced does not count until the server is ready. It can keep applying write sets while stuck
+        // forever in `wsrep_create_appliers` (sql/mysqld.cc), after a SIGTERM that arrived while it waited for its
+        // group. The exception is a server with a closed port: it may be flushing, and its log may have been rotated
+        // since it became ready.
         let did_work = sample.work_done != self.last_sample.work_done
             && (sample.sql_reports_joining || sample.client_port_closed || !sample.synced_but_not_ready);
         let progressed = did_work
@@ -222,7 +217,7 @@ impl StartupWatchdog {
         if progressed || sample.waiting_for_donor || blocked_by_ddl {
             self.last_progress_at = now;
         }
-        // Whoever counts its steps waits for the transfer that is before its own, too.
+        // Waiting for another member's transfer counts as progress, so that callers who watch the counter keep waiting.
         self.progress_count +=
             u64::from(progressed || blocked_by_ddl || sample.waiting_for_donor && self.peer_is_donating);
         let receiving = sample.received_bytes.is_some() && sample.has_donor;
@@ -232,7 +227,6 @@ impl StartupWatchdog {
         self.sst_started_at = (receiving && self.is_sst_overwriting_data()).then(|| self.sst_started_at.unwrap_or(now));
     }
 
-    /// How far a full copy has come.
     pub fn sst_progress(&self, now: Instant) -> Option<SstProgress> {
         let elapsed_secs = now.saturating_duration_since(self.sst_started_at?).as_secs();
         Some(SstProgress {
@@ -242,37 +236,36 @@ impl StartupWatchdog {
         })
     }
 
-    /// After another look at the others.
+    /// Records the status of the component being joined, from the latest peer poll.
     pub fn record_join_target(&mut self, target: JoinTargetStatus, now: Instant) {
         self.no_primary_since =
             if target == JoinTargetStatus::Primary { None } else { self.no_primary_since.or(Some(now)) };
         self.primary_lost = target == JoinTargetStatus::Lost;
     }
 
-    /// Whether the script of a transfer runs, and is yet to say of which kind that is. Right after that the data is
-    /// written to.
+    /// Returns whether a state transfer script is running but has not yet logged SST or IST. An SST starts overwriting
+    /// the data right after that message.
     pub fn is_transfer_kind_pending(&self) -> bool {
         self.last_sample.received_bytes.is_some() && self.last_sample.transfer_kind.is_none()
     }
 
-    /// It has its state, and applies what was committed meanwhile: up to here.
+    /// Counts progress while the member applies the write sets that were committed during its state transfer.
     pub fn record_applied_seqno(&mut self, applied: u64) {
         self.progress_count += u64::from(applied != self.last_sample.work_done);
         self.last_sample.work_done = applied;
     }
 
-    /// Whether a full copy is known to write over the data.
     pub fn is_sst_overwriting_data(&self) -> bool {
         self.last_sample.transfer_kind == Some(StateTransferKind::Sst) && self.last_sample.received_bytes.is_some()
     }
 
-    /// Why nothing more is to be hoped for from this start, if so.
+    /// Returns a reason to abort the start if it has stalled, or if the component or donor that it needs is gone.
     pub fn abort_reason(&self, mode: StartMode, timeouts: ServerTimeouts, now: Instant) -> Option<AbortReason> {
         let elapsed = |at: Instant| now.saturating_duration_since(at);
         if let Some(stall) = self.last_received_at.map(elapsed).filter(|stall| *stall > timeouts.stall) {
             return Some(AbortReason::TransferStalled(stall));
         }
-        // While something arrives, a component that lost its quorum for a moment is no reason to begin anew.
+        // A temporary loss of quorum is no reason to restart while a transfer is running.
         let receiving = self.last_received_at.is_some();
         if self.last_sample.logged_primary == Some(false)
             && elapsed(self.primary_changed_at) > timeouts.pc_recovery
@@ -280,12 +273,12 @@ impl StartupWatchdog {
         {
             return Some(AbortReason::NonPrimaryTimeout(elapsed(self.primary_changed_at)));
         }
-        // What ran already, and listens, may be serving, however slow it is; only what its log says counts against it.
+        // An adopted server with an open client port may be serving, however slowly. Only its log can cause an abort.
         if mode == StartMode::Adopted && !self.last_sample.sql_reports_joining && !self.last_sample.client_port_closed {
             return None;
         }
         let without_primary = self.no_primary_since.map(elapsed);
-        // A full copy may have taken hours so far.
+        // Allow more time during an SST, which may already have run for hours.
         let limit = if self.primary_lost && !self.is_sst_overwriting_data() {
             PRIMARY_LOST_TIMEOUT
         } else {
@@ -307,9 +300,9 @@ impl StartupWatchdog {
         (idle > timeouts.stall && !receiving).then_some(AbortReason::StartupStalled(idle))
     }
 
-    /// What is published of a transfer that comes in.
+    /// Returns the idle time and timeout of the incoming state transfer, or `None` if there is no transfer.
     pub fn transfer_stall(&self, timeouts: ServerTimeouts, now: Instant) -> Option<TransferStall> {
-        // No script runs any more for an incremental one; what is applied tells.
+        // No script runs during an IST, so progress is measured by applied write sets.
         let incremental = self.last_sample.sql_reports_joining.then_some(self.last_progress_at);
         let since = incremental.or(self.last_received_at)?;
         let full = self.last_sample.transfer_kind.map(|kind| kind == StateTransferKind::Sst);
@@ -320,14 +313,15 @@ impl StartupWatchdog {
         })
     }
 
-    /// Whether a DDL holds up what it asks for. Once something has come, none that is under way by now does.
+    /// Returns whether a DDL statement on a peer is delaying the requested transfer. A DDL cannot delay a transfer that
+    /// has already begun.
     fn is_waiting_for_ddl(&self, sample: StartupSample) -> bool {
         self.peer_is_running_ddl
             && (sample.received_bytes.is_some() || sample.sql_reports_joining)
             && sample.transfer_kind.is_none()
     }
 
-    /// What it is at, where a transfer tells.
+    /// Returns the stage of the incoming state transfer, or `None` if there is no transfer.
     pub fn transfer_phase(&self, now: Instant) -> Option<TransferPhase> {
         if let Some(progress) = self.sst_progress(now) {
             return Some(TransferPhase::ReceivingSst(Some(progress)));
@@ -353,7 +347,7 @@ mod tests {
     const TIMEOUTS: ServerTimeouts =
         ServerTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
 
-    /// Looks, each so many seconds after the beginning, with whether a primary component is seen elsewhere.
+    /// Feeds a new watchdog with samples: (seconds since the start, sample, whether a primary component is reachable).
     fn watchdog_after(samples: &[(u64, StartupSample, bool)]) -> (StartupWatchdog, Instant) {
         let start = Instant::now();
         let mut watchdog = StartupWatchdog::new(start);
@@ -385,23 +379,22 @@ mod tests {
             (watchdog.abort_reason(StartMode::Join, TIMEOUTS, now).is_some(), watchdog.progress_count)
         };
         assert_eq!(at(1, true), (false, 1));
-        assert_eq!(at(9000, true), (false, 2), "and whoever counts its steps waits, too");
+        assert_eq!(at(9000, true), (false, 2), "waiting for the DDL counts as progress");
         assert_eq!(at(9500, false), (false, 2));
-        // Whoever looks is told why nothing comes.
+        // The status shows why no data arrives.
         let mut reporting = StartupWatchdog { peer_is_running_ddl: true, ..StartupWatchdog::new(start) };
         reporting.record_sample(requesting, start);
         assert_eq!(reporting.transfer_phase(start), Some(TransferPhase::WaitingForDdl));
-        assert_eq!(at(9601, false), (true, 2), "then something must come");
+        assert_eq!(at(9601, false), (true, 2), "the stall timeout applies after the DDL");
         let stalled = StartupSample { transfer_kind: Some(StateTransferKind::Sst), ..requesting };
         let mut in_sst = StartupWatchdog { peer_is_running_ddl: true, ..StartupWatchdog::new(start) };
         [1, 602].into_iter().for_each(|second| in_sst.record_sample(stalled, start + Duration::from_secs(second)));
         let abort_reason = in_sst.abort_reason(StartMode::Join, TIMEOUTS, start + Duration::from_secs(602));
-        assert!(abort_reason.is_some(), "a copy that stands still, whatever is altered by now");
+        assert!(abort_reason.is_some(), "a DDL does not excuse a stalled SST");
     }
 
-    #[test]
-    // B2, B3, R3, T5, T7: what counts is what arrives and what a log says.
     // Covers: B2, B3, R3, T5, T7
+    #[test]
     fn startup_is_aborted_only_on_stall_or_missing_primary() {
         let quiet = StartupSample::default();
         let logged = |primary| StartupSample { logged_primary: Some(primary), ..quiet };
@@ -416,94 +409,97 @@ mod tests {
         let ist = |work_done| StartupSample { work_done, sql_reports_joining: true, ..logged(true) };
         let replicates = |work_done| StartupSample { work_done, synced_but_not_ready: true, ..logged(true) };
         let flushes = |work_done| StartupSample { client_port_closed: true, ..replicates(work_done) };
-        use crate::types::observation::StartMode::Adopted;
-        use crate::types::observation::StartMode::Bootstrap;
-        use crate::types::observation::StartMode::Join;
-        use crate::types::observation::StartMode::PcRecovery;
+        use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, PcRecovery};
         let rows = [
-            (PcRecovery, vec![(1, logged(false), false)], 60, false, "it waits for the others of its view"),
-            (PcRecovery, vec![(1, logged(false), false)], 62, true, "for too long"),
+            (PcRecovery, vec![(1, logged(false), false)], 60, false, "waiting for the other members of the view"),
+            (PcRecovery, vec![(1, logged(false), false)], 62, true, "PC recovery timed out"),
             (
                 Adopted,
                 vec![(1, work_done(1), true), (500, flushes(2), true)],
                 602,
                 false,
-                "it ends, and its log was cut",
+                "shutting down, with a truncated log",
             ),
             (
                 Join,
                 vec![(1, work_done(1), true), (500, replicates(2), true)],
                 602,
                 true,
-                "it applies, and never opens SQL",
+                "applies write sets but never accepts SQL",
             ),
-            (PcRecovery, vec![(1, logged(false), false), (50, logged(true), true)], 100, false, "they came"),
+            (PcRecovery, vec![(1, logged(false), false), (50, logged(true), true)], 100, false, "the view formed"),
             (
                 Join,
                 vec![(1, sst(1), true), (66, StartupSample { logged_primary: None, ..sst(2) }, true)],
                 67,
                 false,
-                "T5: truncated",
+                "T5: the log was truncated",
             ),
             (
                 Join,
                 vec![(1, sst(1), true), (500, StartupSample { logged_primary: Some(false), ..sst(2) }, true)],
                 501,
                 false,
-                "B3b: it lost its quorum for a second",
+                "B3b: brief loss of quorum",
             ),
-            (Join, vec![(1, sst(1), true), (2, sst(1), true)], 602, true, "nothing arrives any more"),
-            (Join, vec![(1, sst(1), true), (600, sst(2), true)], 1100, false, "it arrives slowly"),
-            (Join, vec![(1, queued, true), (2000, queued, true)], 2001, false, "it queues for a donor"),
+            (Join, vec![(1, sst(1), true), (2, sst(1), true)], 602, true, "stalled SST"),
+            (Join, vec![(1, sst(1), true), (600, sst(2), true)], 1100, false, "slow SST"),
+            (Join, vec![(1, queued, true), (2000, queued, true)], 2001, false, "waiting for a busy donor"),
             (
                 Join,
                 vec![(1, queued, true), (9, queued, false), (39, queued, false)],
                 39,
                 false,
-                "S10: agents may be away",
+                "S10: the agents may be restarting",
             ),
             (
                 Join,
                 vec![(1, queued, true), (9, queued, false), (40, queued, false)],
                 40,
                 true,
-                "S10: it is the last one",
+                "S10: the joiner is the last member",
             ),
-            (Join, vec![(1, work_done(7), true), (590, work_done(8), true)], 1000, false, "it recovers its storage"),
+            (Join, vec![(1, work_done(7), true), (590, work_done(8), true)], 1000, false, "InnoDB recovery"),
             (
                 Join,
                 vec![(1, work_done(7), true), (2, work_done(7), true)],
                 602,
                 true,
-                "primary, and SQL never opens: a corpse",
+                "primary, but hung before accepting SQL",
             ),
-            (Bootstrap, vec![(1, quiet, false)], 599, false, "it may take long to open its tables"),
+            (Bootstrap, vec![(1, quiet, false)], 599, false, "opening tables can be slow"),
             (
                 Join,
                 vec![(1, logged(false), true), (2, logged(false), false)],
                 8,
                 true,
-                "R3: what it was to join is gone",
+                "R3: the target component is gone",
             ),
-            (Join, vec![(1, logged(true), true), (2, logged(true), false)], 8, false, "Galera says that it is there"),
+            (
+                Join,
+                vec![(1, logged(true), true), (2, logged(true), false)],
+                8,
+                false,
+                "Galera logged a primary component",
+            ),
             (
                 Join,
                 vec![(1, logged(false), true), (6, logged(false), false), (7, logged(false), true)],
                 20,
                 false,
-                "it is back",
+                "the target component is reachable again",
             ),
-            (Join, vec![(1, ist(9), true), (60, ist(9), true)], 602, true, "T7: IST stands still, and SQL is open"),
-            (Join, vec![(1, ist(9), true), (600, ist(10), true)], 1100, false, "T7: it comes in slowly"),
-            (Adopted, vec![(1, ist(9), true), (60, ist(9), true)], 602, true, "T7: whoever started it"),
-            (Adopted, vec![(1, quiet, false)], 5000, false, "B3c: it may serve, and its log was rotated"),
-            (Adopted, vec![(1, logged(false), false)], 62, true, "its log says that it waits for nothing"),
+            (Join, vec![(1, ist(9), true), (60, ist(9), true)], 602, true, "T7: stalled IST with SQL open"),
+            (Join, vec![(1, ist(9), true), (600, ist(10), true)], 1100, false, "T7: slow IST"),
+            (Adopted, vec![(1, ist(9), true), (60, ist(9), true)], 602, true, "T7: stalled IST of an adopted server"),
+            (Adopted, vec![(1, quiet, false)], 5000, false, "B3c: may be serving, with a rotated log"),
+            (Adopted, vec![(1, logged(false), false)], 62, true, "the log shows no primary component"),
             (
                 Adopted,
                 vec![(1, StartupSample { client_port_closed: true, ..quiet }, false)],
                 602,
                 true,
-                "nobody listens, so it does not serve",
+                "the client port is closed",
             ),
         ];
         check_all_rows(rows, |(mode, samples, at, aborted, case)| {
@@ -513,9 +509,9 @@ mod tests {
         });
     }
 
-    #[test]
-    // `post-start` and whoever leads a recovery count its steps.
+    // `post-start` and the coordinator both watch the progress counter.
     // Covers: K2
+    #[test]
     fn waiting_for_a_busy_donor_counts_as_progress() {
         let requesting = StartupSample { received_bytes: Some(0), ..StartupSample::default() };
         let queued = StartupSample { waiting_for_donor: true, ..requesting };
@@ -525,9 +521,9 @@ mod tests {
             [requesting, sampled, sampled].into_iter().for_each(|sample| watchdog.record_sample(sample, start));
             watchdog.progress_count
         };
-        assert_eq!(progress_count(queued, true), 3, "one after the other");
-        assert_eq!(progress_count(queued, false), 1, "the only donor is kept back, and gives to nobody");
-        assert_eq!(progress_count(requesting, true), 1, "nobody has answered it");
+        assert_eq!(progress_count(queued, true), 3, "queued behind another transfer");
+        assert_eq!(progress_count(queued, false), 1, "the only donor is unavailable and not donating");
+        assert_eq!(progress_count(requesting, true), 1, "no answer to the request");
     }
 
     // Covers: T7
@@ -546,9 +542,9 @@ mod tests {
         assert!(watchdog.transfer_stall(TIMEOUTS, start + Duration::from_secs(61)).is_none(), "no transfer");
     }
 
-    #[test]
-    // A1, R4: a full copy is told from an incremental one, and only that one writes over the data.
+    // Only an SST overwrites the data.
     // Covers: A1, R4
+    #[test]
     fn sst_and_ist_are_reported_distinctly() {
         let with = |transfer_kind, received_bytes| StartupSample {
             transfer_kind,
@@ -557,9 +553,9 @@ mod tests {
             ..StartupSample::default()
         };
         for (sampled, overwrites, text) in [
-            (with(Some(StateTransferKind::Sst), Some(9)), true, "a full copy"),
+            (with(Some(StateTransferKind::Sst), Some(9)), true, "an SST"),
             (with(Some(StateTransferKind::Ist), Some(9)), false, "IST"),
-            (with(None, Some(9)), false, "receives its state"),
+            (with(None, Some(9)), false, "receiving a state transfer"),
         ] {
             let (watchdog, start) = watchdog_after(&[(1, sampled, true)]);
             assert_eq!(watchdog.is_sst_overwriting_data(), overwrites);

@@ -1,4 +1,4 @@
-//! What happens at which second of a life, and what is to be done then.
+//! Tests for the state machine of a running `mariadbd`: the commands that follow each event, and their timing.
 
 use galera::log_markers::StateTransferKind;
 use galera::table_test::check_all_rows;
@@ -16,13 +16,13 @@ use crate::state::PendingJoin;
 use crate::supervisor::status::PendingPostSync;
 use crate::supervisor::transitions::stop::StopReason;
 use crate::types::datadir::FileState;
-use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, PcRecovery};
+use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, JointBootstrap, PcRecovery};
 use crate::types::observation::{Observation, SstProgress, SupervisedServer, SupervisorPoll, TransferStall};
 
 const TIMEOUTS: ServerTimeouts =
     ServerTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
 
-/// The second from which something is so.
+/// Returns the first second at which `predicate` holds.
 fn first_second_when(predicate: impl Fn(Instant) -> bool) -> Option<u32> {
     (0..700).find(|n| predicate(instant_at_secs(*n)))
 }
@@ -31,7 +31,7 @@ fn run_context(member_state: &MemberState, fenced: bool) -> RunContext<'_> {
     RunContext { member_state, operation_id: fenced.then_some(OPERATION_ID), timeouts: TIMEOUTS }
 }
 
-/// A life in whose first moment all this has happened.
+/// Returns the state of a process that received `events` at second 0.
 fn state_after(mode: StartMode, events: &[RunningEvent]) -> RunningState {
     let mut server = RunningState::new(mode, instant_at_secs(0));
     for event in events {
@@ -88,7 +88,7 @@ fn pending_epoch_state() -> MemberState {
     member_state
 }
 
-/// Without what is done at any look.
+/// Removes the commands that any tick or probe can produce.
 fn without_routine_commands(mut commands: Vec<RunningCommand>) -> Vec<RunningCommand> {
     commands.retain(|command| {
         !matches!(
@@ -104,26 +104,32 @@ fn without_routine_commands(mut commands: Vec<RunningCommand>) -> Vec<RunningCom
 fn polling_is_fast_after_a_change_and_never_overlaps() {
     let (mut server, member_state) = (state_after(Join, &[]), MemberState::default());
     for (now, event, commands, due, case) in [
-        (0.0, Tick, vec![ProbeSql, PollPeers], 1.0, "at once"),
-        (0.1, SqlProbed(false, None), vec![], 0.25, "closely after a start"),
-        (0.25, Tick, vec![ProbeSql], 1.0, "again"),
-        (1.0, Tick, vec![CheckProgress], 2.0, "what hangs is not doubled, and holds nothing up"),
-        (1.5, PeersPolled, vec![], 1.0, "the pause counts from the question"),
+        (0.0, Tick, vec![ProbeSql, PollPeers], 1.0, "first polls start immediately"),
+        (0.1, SqlProbed(false, None), vec![], 0.25, "fast polling after a start"),
+        (0.25, Tick, vec![ProbeSql], 1.0, "second probe"),
+        (1.0, Tick, vec![CheckProgress], 2.0, "hung polls are not repeated and block nothing"),
+        (1.5, PeersPolled, vec![], 1.0, "the interval counts from the start of the poll"),
         (10.0, SqlProbed(false, None), vec![], 0.5, "overdue"),
-        (10.0, Tick, vec![ProbeSql, PollPeers, CheckProgress], 11.0, "all of it"),
-        (10.1, SqlProbed(true, None), vec![Log(RunningLogEvent::SqlOpen)], 11.0, "the start is long ago"),
-        (10.5, non_primary_probe(), vec![Log(RunningLogEvent::ViewChanged), SaveView], 11.0, "a view"),
+        (10.0, Tick, vec![ProbeSql, PollPeers, CheckProgress], 11.0, "all timers are due"),
+        (
+            10.1,
+            SqlProbed(true, None),
+            vec![Log(RunningLogEvent::SqlOpen)],
+            11.0,
+            "normal interval long after the start",
+        ),
+        (10.5, non_primary_probe(), vec![Log(RunningLogEvent::ViewChanged), SaveView], 11.0, "first view"),
         (11.0, Tick, vec![ProbeSql, CheckProgress], 12.0, "the others have not answered"),
-        (11.1, non_primary_probe(), vec![], 11.25, "closely after a change of view"),
+        (11.1, non_primary_probe(), vec![], 11.25, "fast polling after a view change"),
         (
             11.5,
             synced_probe(),
             vec![Log(RunningLogEvent::ViewChanged), SaveView, ResetFailureCounts, ResolveOrigin],
             11.25,
-            "the view first",
+            "the view is saved first",
         ),
-        (12.0, Tick, vec![ProbeSql, CheckProgress], 13.0, "it serves"),
-        (12.1, synced_probe(), vec![ResetFailureCounts], 13.0, "nothing more is about to happen"),
+        (12.0, Tick, vec![ProbeSql, CheckProgress], 13.0, "no peer polls while Synced"),
+        (12.1, synced_probe(), vec![ResetFailureCounts], 13.0, "normal interval while Synced"),
     ] {
         assert_eq!(
             (server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)), server.next_wakeup()),
@@ -153,10 +159,10 @@ fn transfer_is_checked_rapidly_until_its_kind_is_known() {
 #[test]
 fn peers_are_polled_only_while_joining_or_non_primary() {
     let rows = [
-        (state_after(Bootstrap, &[]), false, "it begins alone"),
-        (state_after(Bootstrap, &[non_primary_probe()]), true, "it has lost its quorum"),
-        (state_after(Join, &[joining_probe()]), true, "its state still comes in"),
-        (state_after(Join, &[synced_probe()]), false, "it serves"),
+        (state_after(Bootstrap, &[]), false, "bootstrapping alone"),
+        (state_after(Bootstrap, &[non_primary_probe()]), true, "lost quorum"),
+        (state_after(Join, &[joining_probe()]), true, "receiving a state transfer"),
+        (state_after(Join, &[synced_probe()]), false, "Synced"),
     ];
     check_all_rows(rows, |(mut server, polls, case)| {
         assert_eq!(
@@ -167,8 +173,8 @@ fn peers_are_polled_only_while_joining_or_non_primary() {
     });
 }
 
+// The save is repeated in case a full disk made it fail.
 #[test]
-// A disk that is full takes it later.
 fn view_is_saved_on_every_probe_while_join_or_epoch_is_pending() {
     let saves_view = |member_state| {
         state_after(Join, &[synced_probe()])
@@ -188,28 +194,28 @@ fn promotion_is_retried_until_primary_or_operation_ends() {
             true,
             Tick,
             vec![Log(RunningLogEvent::PromotionAborted(None)), EndPromotion],
-            "an earlier supervisor left one open",
+            "an earlier supervisor left a promotion pending",
         ),
-        (0, true, PromotionRequested(OPERATION_ID), vec![], "ordered"),
-        (0, true, Tick, vec![Promote], "at once"),
-        (0, true, refused(), vec![Log(RunningLogEvent::PromotionRefused("1210".into()))], "told"),
-        (1, true, Tick, vec![], "a pause"),
-        (2, true, Tick, vec![Promote], "again"),
-        (2, true, refused(), vec![], "the same is told once"),
+        (0, true, PromotionRequested(OPERATION_ID), vec![], "promotion requested"),
+        (0, true, Tick, vec![Promote], "first attempt is immediate"),
+        (0, true, refused(), vec![Log(RunningLogEvent::PromotionRefused("1210".into()))], "the error is logged"),
+        (1, true, Tick, vec![], "retry delay"),
+        (2, true, Tick, vec![Promote], "retry"),
+        (2, true, refused(), vec![], "a repeated error is not logged"),
         (
             3,
             false,
             Tick,
             vec![Log(RunningLogEvent::PromotionAborted(Some("1210".into()))), EndPromotion],
-            "the order is over",
+            "the fence has ended",
         ),
-        (4, true, PromotionRequested(OPERATION_ID), vec![], "ordered anew"),
-        (4, false, Tick, vec![EndPromotion], "never refused: it may have come about"),
-        (5, true, PromotionRequested(OPERATION_ID), vec![], "and anew"),
-        (5, true, Tick, vec![Promote], "at once"),
-        (5, true, PcBootstrapReturned(Ok(())), vec![], "OK is no promise"),
-        (7, true, Tick, vec![Promote], "so again"),
-        (7, true, EpochCommitted, vec![Log(RunningLogEvent::Promoted)], "it is so"),
+        (4, true, PromotionRequested(OPERATION_ID), vec![], "second request"),
+        (4, false, Tick, vec![EndPromotion], "never refused: the promotion may have succeeded"),
+        (5, true, PromotionRequested(OPERATION_ID), vec![], "third request"),
+        (5, true, Tick, vec![Promote], "first attempt is immediate"),
+        (5, true, PcBootstrapReturned(Ok(())), vec![], "OK does not mean primary"),
+        (7, true, Tick, vec![Promote], "retry after OK"),
+        (7, true, EpochCommitted, vec![Log(RunningLogEvent::Promoted)], "promoted"),
     ] {
         assert_eq!(
             without_routine_commands(server.on_event(event, &run_context(&member_state, fenced), instant_at_secs(now))),
@@ -225,61 +231,79 @@ fn post_sync_steps_run_in_sequence_and_are_retried() {
     let (finished, no) = (RunningEvent::PostSyncFinished, || "no".to_owned());
     let (failed, serving) = (|| Some(PendingPostSync::Failed(no())), || Log(RunningLogEvent::Synced(vec![])));
     for (now, event, commands, pending_work, case) in [
-        (0, joining_probe(), vec![], Some(PendingPostSync::AllSteps), "not before it is Synced"),
-        (1, synced_probe(), vec![ResolveOrigin], Some(PendingPostSync::AllSteps), "the past first"),
+        (0, joining_probe(), vec![], Some(PendingPostSync::AllSteps), "nothing before Synced"),
+        (1, synced_probe(), vec![ResolveOrigin], Some(PendingPostSync::AllSteps), "the epoch history comes first"),
         (2, synced_probe(), vec![], Some(PendingPostSync::AllSteps), "one at a time"),
         (
             2,
             finished(PostSyncResult::OriginFailed(no())),
             vec![Log(RunningLogEvent::PostSyncFailed(no()))],
             failed(),
-            "told",
+            "the error is logged",
         ),
-        (4, synced_probe(), vec![], failed(), "a pause"),
-        (5, synced_probe(), vec![ResolveOrigin], failed(), "again"),
-        (5, origin_recorded(3, true), vec![SeedDatabases], Some(PendingPostSync::SeedDatabasesAndUsers), "then users"),
-        (6, finished(PostSyncResult::Seeded(Err(no()))), vec![], failed(), "the same is told once"),
-        (9, synced_probe(), vec![ResolveOrigin], failed(), "again, in the same view"),
-        (9, origin_recorded(3, true), vec![SeedDatabases], Some(PendingPostSync::SeedDatabasesAndUsers), "users again"),
+        (4, synced_probe(), vec![], failed(), "retry delay"),
+        (5, synced_probe(), vec![ResolveOrigin], failed(), "retry"),
+        (
+            5,
+            origin_recorded(3, true),
+            vec![SeedDatabases],
+            Some(PendingPostSync::SeedDatabasesAndUsers),
+            "then databases and users",
+        ),
+        (6, finished(PostSyncResult::Seeded(Err(no()))), vec![], failed(), "a repeated error is not logged"),
+        (9, synced_probe(), vec![ResolveOrigin], failed(), "retry in the same view"),
+        (
+            9,
+            origin_recorded(3, true),
+            vec![SeedDatabases],
+            Some(PendingPostSync::SeedDatabasesAndUsers),
+            "seeding is retried",
+        ),
         (
             10,
             synced_probe_in_view(4, 9),
             vec![ResolveOrigin],
             Some(PendingPostSync::SeedDatabasesAndUsers),
-            "a new view does not wait for them",
+            "a new view does not wait for seeding",
         ),
-        (10, origin_recorded(4, false), vec![], Some(PendingPostSync::SeedDatabasesAndUsers), "nor makes them twice"),
+        (
+            10,
+            origin_recorded(4, false),
+            vec![],
+            Some(PendingPostSync::SeedDatabasesAndUsers),
+            "a new view does not seed twice",
+        ),
         (
             11,
             finished(PostSyncResult::Seeded(Ok(vec![]))),
             vec![serving(), UpgradeSystemTables],
             Some(PendingPostSync::UpgradeSystemTables),
-            "then tables",
+            "then system tables",
         ),
         (
             12,
             finished(PostSyncResult::Upgraded(Err(no()))),
             vec![Log(RunningLogEvent::UpgradeFailed(no()))],
             failed(),
-            "told",
+            "the error is logged",
         ),
-        (19, synced_probe_in_view(4, 9), vec![], failed(), "still good"),
-        (20, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "soon: not all were seen"),
+        (19, synced_probe_in_view(4, 9), vec![], failed(), "no recheck yet"),
+        (20, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "early recheck: some members were not polled"),
         (20, origin_recorded(4, true), vec![], failed(), "too early for another upgrade"),
-        (79, synced_probe_in_view(4, 9), vec![], failed(), "good for a minute"),
-        (80, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "and no longer"),
+        (79, synced_probe_in_view(4, 9), vec![], failed(), "no recheck for a minute"),
+        (80, synced_probe_in_view(4, 9), vec![ResolveOrigin], failed(), "recheck after a minute"),
         (
             80,
             origin_recorded(4, true),
             vec![UpgradeSystemTables],
             Some(PendingPostSync::UpgradeSystemTables),
-            "tables again",
+            "the upgrade is retried",
         ),
         (81, finished(PostSyncResult::Upgraded(Ok(()))), vec![], None, "done"),
-        (82, synced_probe_in_view(5, 9), vec![ResolveOrigin], None, "each view"),
-        (82, finished(PostSyncResult::ViewOutdated), vec![], None, "that one is over"),
-        (82, synced_probe_in_view(6, 9), vec![ResolveOrigin], None, "the next one at once"),
-        (83, origin_recorded(6, true), vec![serving()], None, "users and tables once in a life"),
+        (82, synced_probe_in_view(5, 9), vec![ResolveOrigin], None, "every view is resolved"),
+        (82, finished(PostSyncResult::ViewOutdated), vec![], None, "the view changed meanwhile"),
+        (82, synced_probe_in_view(6, 9), vec![ResolveOrigin], None, "the next view is resolved immediately"),
+        (83, origin_recorded(6, true), vec![serving()], None, "seeding and upgrade run once per process"),
     ] {
         let done =
             without_routine_commands(server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)));
@@ -312,14 +336,14 @@ fn post_sync_resumes_after_quorum_loss_during_seeding() {
 fn position_is_saved_only_when_durable_and_in_a_recorded_view() {
     let (mut server, mut member_state) =
         (state_after(Join, &[synced_probe(), origin_recorded(3, true)]), MemberState::default());
-    // One commit a second.
+    // The seqno grows by one per second.
     for (now, view, saved, case) in [
         (1u32, 3, None, "just committed"),
-        (4, 3, None, "it may not be on disk"),
-        (5, 3, Some(1), "what was then, not what is now"),
+        (4, 3, None, "may not be on disk yet"),
+        (5, 3, Some(1), "the earlier sample is saved, not the current position"),
         (14, 3, None, "less often from then on"),
-        (15, 3, Some(5), "again"),
-        (25, 4, None, "somebody may have begun this view by hand"),
+        (15, 3, Some(5), "second save"),
+        (25, 4, None, "an unrecorded view may be a manual bootstrap"),
     ] {
         for command in server.on_event(
             synced_probe_in_view(view, now.into()),
@@ -376,25 +400,27 @@ fn server_is_aborted_after_the_applicable_timeout() {
         server
     };
     let rows = [
-        (state_after(Join, &[synced_probe()]), restart, false, None, "it serves, whatever is in its log"),
-        (state_after(Join, &[non_primary_probe()]), "", false, None, "its quorum may come back"),
-        (state_after(Join, &[inconsistent_probe()]), "", false, None, "it stays for whoever looks into it"),
-        (state_after(Join, &[disconnected_probe()]), "", false, Some(16), "it does not come back"),
-        (state_after(Join, &[disconnected_probe()]), gone, false, Some(0), "Galera says so"),
-        (state_after(Join, &[disconnected_probe(), synced_probe()]), "", false, None, "it did come back"),
-        (state_after(Join, &[]), restart, false, Some(0), "its transfer failed"),
-        (state_after(Join, &[]), "", false, Some(601), "nothing comes of it"),
-        (state_after(Adopted, &[]), restart, false, None, "that may be of an earlier life"),
+        (state_after(Join, &[synced_probe()]), restart, false, None, "Synced, so the log is ignored"),
+        (state_after(Join, &[non_primary_probe()]), "", false, None, "quorum may return"),
+        (state_after(Join, &[inconsistent_probe()]), "", false, None, "an inconsistent member is kept for inspection"),
+        (state_after(Join, &[disconnected_probe()]), "", false, Some(16), "stays disconnected"),
+        (state_after(Join, &[disconnected_probe()]), gone, false, Some(0), "Galera logged a fatal disconnect"),
+        (state_after(Join, &[disconnected_probe(), synced_probe()]), "", false, None, "reconnected"),
+        (state_after(Join, &[]), restart, false, Some(0), "failed state transfer"),
+        (state_after(Join, &[]), "", false, Some(601), "stalled startup"),
+        (state_after(Adopted, &[]), restart, false, None, "the log line may be from an earlier process"),
         (
             RunningState { isolated_for_shutdown: true, ..state_after(Adopted, &[]) },
             "",
             false,
             Some(0),
-            "it was about to end",
+            "isolated for a shutdown",
         ),
-        (waiting(PcRecovery), "", false, Some(61), "the others of its view do not come"),
-        (waiting(PcRecovery), "", true, Some(601), "whoever leads sees to that"),
-        (waiting(Join), "", true, Some(61), "but not for a joiner"),
+        (waiting(PcRecovery), "", false, Some(61), "the other view members do not return"),
+        (waiting(PcRecovery), "", true, Some(601), "fenced: the coordinator owns the timeout"),
+        (waiting(JointBootstrap), "", false, Some(61), "joint bootstrap whose fence has ended"),
+        (waiting(JointBootstrap), "", true, Some(601), "joint bootstrap: the coordinator owns the timeout"),
+        (waiting(Join), "", true, Some(61), "a fenced joiner keeps its own timeout"),
     ];
     check_all_rows(rows, |(server, log, fenced, from, case)| {
         let member_state = MemberState::default();
@@ -413,15 +439,15 @@ fn server_is_aborted_after_the_applicable_timeout() {
 fn joiner_aborts_quickly_when_target_component_is_gone() {
     let alone = |n| primary_member(n, 9, &[n]);
     let rows = [
-        ([reachable(alone(1)), unreachable_peer(2)], 601, "it stands"),
-        ([reachable(alone(1)), reachable(alone(2))], 601, "it may be one of both"),
+        ([reachable(alone(1)), unreachable_peer(2)], 601, "the component is still primary"),
+        ([reachable(alone(1)), reachable(alone(2))], 601, "either of two components may be the target"),
         (
             [reachable(alone(1).with_member_state(state_with_epochs(&[(1, 0), (2, 5)]))), unreachable_peer(2)],
             6,
-            "another one was not judged",
+            "the component is in a different epoch",
         ),
-        ([reachable(down_member(1, 9)), unreachable_peer(2)], 6, "an agent may be away"),
-        ([reachable(non_primary_member(1, 9, 1)), unreachable_peer(2)], 2, "it has lost its quorum"),
+        ([reachable(down_member(1, 9)), unreachable_peer(2)], 6, "an agent may be down"),
+        ([reachable(non_primary_member(1, 9, 1)), unreachable_peer(2)], 2, "the component lost quorum"),
         ([reachable(down_member(1, 9)), reachable(down_member(2, 9))], 2, "all are down"),
     ];
     check_all_rows(rows, |(peers, from, case)| {
@@ -442,7 +468,7 @@ fn joiner_learns_why_its_donor_is_busy() {
         let FileState::Present(grastate) = &mut observation.disk.grastate else { return };
         grastate.uuid = Uuid::NIL;
     };
-    let gives = |uptime_secs| {
+    let donating = |uptime_secs| {
         donor().with(|observation| {
             let SupervisorPoll::Present(status) = &mut observation.supervisor else { return };
             let (donor_stall, donor_sst_bytes) =
@@ -460,11 +486,11 @@ fn joiner_learns_why_its_donor_is_busy() {
         })
     };
     let rows = [
-        (donor(), (false, false, None), "nothing"),
-        (donor().with(run_ddl), (true, false, None), "a DDL"),
-        (down_member(1, 9).with(run_ddl), (false, false, None), "it died in one"),
-        (gives(599), (false, true, Some(99)), "a copy"),
-        (gives(600), (false, false, Some(99)), "one that stands still is not waited for"),
+        (donor(), (false, false, None), "idle donor"),
+        (donor().with(run_ddl), (true, false, None), "running a DDL"),
+        (down_member(1, 9).with(run_ddl), (false, false, None), "crashed during a DDL"),
+        (donating(599), (false, true, Some(99)), "sending an SST"),
+        (donating(600), (false, false, Some(99)), "a stalled SST does not count as donating"),
     ];
     check_all_rows(rows, |(other, expected, case)| {
         let mut server = state_after(Join, &[]);
@@ -495,13 +521,21 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
     let primary_log = "New COMPONENT: primary = yes";
     let stateless = "New COMPONENT: primary = yes\n[ERROR] Failed to establish quorum";
     let rows = [
-        (PcRecovery, [&peer_aborted; 4], "", false, Some(3), "the other one will not come"),
-        (PcRecovery, [&peer_aborted, &peer_aborted, &unreachable, &peer_aborted], "", false, None, "not in a row"),
-        (PcRecovery, [&peer_aborted; 4], "", true, None, "whoever holds it decides"),
-        (PcRecovery, [&peer_aborted; 4], primary_log, false, None, "it is primary by now"),
-        (Join, [&peer_aborted; 4], "", false, None, "it waits for no view"),
-        (Join, [&unreachable; 4], stateless, false, Some(1), "primary, and nobody has the state"),
-        (Join, [&serving; 4], stateless, false, None, "a client may have written that"),
+        (PcRecovery, [&peer_aborted; 4], "", false, Some(3), "the peer has aborted its PC recovery"),
+        (
+            PcRecovery,
+            [&peer_aborted, &peer_aborted, &unreachable, &peer_aborted],
+            "",
+            false,
+            None,
+            "blocked polls are not consecutive",
+        ),
+        (JointBootstrap, [&peer_aborted; 4], "", false, Some(3), "joint bootstrap whose fence has ended"),
+        (PcRecovery, [&peer_aborted; 4], "", true, None, "fenced: the coordinator decides"),
+        (PcRecovery, [&peer_aborted; 4], primary_log, false, None, "already primary"),
+        (Join, [&peer_aborted; 4], "", false, None, "not in PC recovery"),
+        (Join, [&unreachable; 4], stateless, false, Some(1), "primary, but no member has the state"),
+        (Join, [&serving; 4], stateless, false, None, "a client may have injected the log line"),
     ];
     check_all_rows(rows, |(mode, polls, log, fenced, expected, case)| {
         let mut server = state_after(mode, &[]);
@@ -515,17 +549,23 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
 fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
     let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(AbortReason::NoPrimaryToJoin));
     let rows = [
-        (state_after(Join, &[joining_probe()]), &leave, 10, (100, false), "counted from when it was asked to"),
-        (state_after(Join, &[synced_probe()]), &leave, 99, (104, false), "a moment at least"),
-        (state_after(Join, &[synced_probe(), non_primary_probe()]), &aborted, 10, (100, false), "it has served"),
-        (state_after(Adopted, &[non_primary_probe()]), &aborted, 10, (100, false), "it may have"),
-        (state_after(Join, &[joining_probe()]), &aborted, 10, (15, false), "it never had its state"),
+        (state_after(Join, &[joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
+        (state_after(Join, &[synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),
+        (state_after(Join, &[synced_probe(), non_primary_probe()]), &aborted, 10, (100, false), "has served clients"),
+        (
+            state_after(Adopted, &[non_primary_probe()]),
+            &aborted,
+            10,
+            (100, false),
+            "adopted, so may have served clients",
+        ),
+        (state_after(Join, &[joining_probe()]), &aborted, 10, (15, false), "never had the full state"),
         (
             state_after(Join, &[synced_probe(), disconnected_probe()]),
             &aborted,
             10,
             (15, false),
-            "it often hears nothing then",
+            "a disconnected server often ignores SIGTERM",
         ),
         (state_after(Join, &[]), &aborted, 10, (15, true), "SIGTERM is ignored before SQL is open"),
     ];
@@ -540,9 +580,9 @@ fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
 #[test]
 fn hung_shutdown_is_killed_once() {
     let rows = [
-        (200, (100, KillReason::DeadlineExceeded), "it writes to the last"),
-        (10, (70, KillReason::IoStalled(Duration::from_secs(60))), "it waits for a joiner that is gone"),
-        (0, (100, KillReason::DeadlineExceeded), "what cannot be read says nothing"),
+        (200, (100, KillReason::DeadlineExceeded), "still writing at the deadline"),
+        (10, (70, KillReason::IoStalled(Duration::from_secs(60))), "waiting for a joiner that is gone"),
+        (0, (100, KillReason::DeadlineExceeded), "an unreadable I/O counter is not a stall"),
     ];
     check_all_rows(rows, |(writes_until, expected, case)| {
         let mut watchdog = state_after(Join, &[synced_probe()]).shutdown_watchdog(
@@ -591,7 +631,7 @@ fn startup_evidence_survives_log_rotation() {
     assert_eq!(
         first_second_when(|now| in_sst.abort_reason(Join, TIMEOUTS, now).is_some()),
         Some(46),
-        "a copy gets longer"
+        "an SST gets the longer timeout"
     );
 }
 
@@ -608,10 +648,10 @@ fn catch_up_counts_as_progress_only_while_seqno_advances() {
 fn never_primary_requires_no_view_no_sql_and_no_log_evidence() {
     let primary = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
     let rows = [
-        (false, false, "", true, "nothing tells of a view"),
-        (true, false, "", false, "Galera has saved one"),
+        (false, false, "", true, "no evidence of a view"),
+        (true, false, "", false, "Galera saved a view"),
         (false, true, "", false, "SQL was open"),
-        (false, false, primary, false, "its log tells of one"),
+        (false, false, primary, false, "the log shows a primary view"),
     ];
     check_all_rows(rows, |(saved_view, open, log, never_primary, case)| {
         assert_eq!(

@@ -1,9 +1,9 @@
-//! How long does a member wait before it tries again what led nowhere? Longer each time, and never for ever.
+//! Retry delays for restarts, position recovery and automatic bootstraps. All grow exponentially up to a limit.
 
 use std::time::Duration;
 
-/// How long a member waits before it starts `mariadbd` by itself, which died so often in a row without ever
-/// being Synced. monit restarts without any limit; a server that cannot live costs the others a donor each time.
+/// Returns the delay before restarting a `mariadbd` that crashed `consecutive_crashes` times without reaching Synced.
+/// monit restarts without limit, and each attempt ties up a donor.
 pub fn restart_backoff(consecutive_crashes: u32) -> Duration {
     const CRASHES_WITHOUT_BACKOFF: u32 = 2;
     match consecutive_crashes.checked_sub(CRASHES_WITHOUT_BACKOFF + 1) {
@@ -12,15 +12,14 @@ pub fn restart_backoff(consecutive_crashes: u32) -> Duration {
     }
 }
 
-/// Before a position that could not be found so often in a row is looked for once more. Most of what prevents it is
-/// over within seconds (a full disk, a kill), and meanwhile a page may tell how to go on without this member.
+/// Returns the delay before retrying a failed position recovery. It starts short: most causes (a full disk, a kill)
+/// clear within seconds, and until then the diagnosis may advise continuing without this member.
 pub fn position_recovery_backoff(consecutive_failures: u32) -> Duration {
     Duration::from_secs(2 << consecutive_failures.min(4)).min(Duration::from_secs(30))
 }
 
-/// Before a recovery of the cluster that did not come about is tried again, where it has ended in the same way so often
-/// since: each attempt holds all members. Where a hook of the operator prevented it, whoever wrote that wants to look
-/// first.
+/// Returns the delay before retrying an automatic bootstrap. It grows with identical failures, because each attempt
+/// fences all members. A veto from an operator's hook gets the maximum, so that the operator has time to investigate.
 pub fn bootstrap_retry_backoff(identical_failures: u32, vetoed: bool) -> Duration {
     let max_backoff = Duration::from_secs(60);
     if vetoed { max_backoff } else { Duration::from_secs(5 << identical_failures.min(4)).min(max_backoff) }
@@ -43,9 +42,9 @@ mod tests {
         assert_eq!(pauses, [4, 8, 16, 30, 30]);
     }
 
-    #[test]
-    // B10: each attempt holds every member, and writes that into every journal.
+    // Each attempt fences every member and adds entries to every journal.
     // Covers: B10
+    #[test]
     fn bootstrap_retry_backoff_grows_with_identical_failures() {
         let seconds = |identical_failures, vetoed| bootstrap_retry_backoff(identical_failures, vetoed).as_secs();
         assert_eq!(

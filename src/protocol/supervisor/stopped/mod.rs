@@ -1,11 +1,8 @@
-//! When does a supervisor do what while its `mariadbd` is down? [`Waiting::step`] takes what happened and the time, and
-//! returns what is to be done; [`Waiting::due`] is when it next wants to be told the time. It outlasts each
-//! [`super::life`], and counts those that led nowhere.
+//! The supervisor's state machine while `mariadbd` is down. [`StoppedState::on_event`] takes an event and the current
+//! time, and returns a command. [`StoppedState::next_wakeup`] returns the next deadline. The state persists across runs
+//! of `mariadbd`, so it can count failed starts.
 //!
-//! | | |
-//! |---|---|
-//! | how long the pauses are | [`again`] |
-//! | when it leads another recovery of the cluster | [`attempts`] |
+//! [`backoff`] defines the retry delays, and [`bootstrap_retry`] paces automatic bootstrap attempts.
 
 pub mod backoff;
 pub mod bootstrap_retry;
@@ -21,98 +18,96 @@ use super::running::startup_watchdog::AbortReason;
 use super::running::{FAST_POLL_INTERVAL, POLL_INTERVAL};
 use crate::rules::startup::StartDecision;
 
-/// Pause after something that could not be done on this VM.
+/// Delay before retrying after a local failure, such as a failed disk write or process start.
 pub const LOCAL_FAILURE_RETRY_DELAY: Duration = Duration::from_secs(30);
-/// Members that come back together find their positions within so long of each other.
+/// Period of fast peer polling at the start of a wait. Members that restart together recover their positions within
+/// this time of each other.
 const FAST_POLL_WINDOW: Duration = Duration::from_secs(1);
 
-/// What happens to a member that waits.
+/// An input to the supervisor's state machine while `mariadbd` is down.
 #[derive(Debug, Clone)]
 pub enum StoppedEvent {
-    /// Time has passed.
     Tick,
-    /// Its position was looked for; whether that is to be done again.
     PositionRecoveryFinished {
-        /// Nothing was found, for a reason that may pass.
+        /// Whether position recovery failed for a reason that may be temporary.
         should_retry: bool,
     },
-    /// It begins to wait.
+    /// The supervisor starts waiting for a start decision.
     WaitStarted,
-    /// The same, after a write that the disk did not take, or a program that did not start.
+    /// The supervisor starts waiting after a disk write failed or a program could not be started.
     LocalFailure,
-    /// The others have answered, or had their time.
+    /// A poll of the peers' agents finished or timed out.
     PeersPolled,
-    /// A start was given up.
     StartAborted(AbortReason),
-    /// It is Synced: what failed before was another outage.
+    /// The member reached Synced, which resets the count of aborted starts.
     Synced,
 }
 
-/// What the supervisor is to do.
+/// An action that the supervisor performs while `mariadbd` is down.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum StoppedCommand {
-    /// Begin with the data directory again: a full disk, or a wrong option, may have been mended meanwhile.
+    /// Start over with data directory preparation. A full disk or a wrong option may have been fixed in the meantime.
     PrepareDatadir,
-    /// Look at the data again: what was to begin here could not be started, and so long nobody else begins.
+    /// Recover the position again, which resolves a pending epoch whose start failed. Until then that epoch blocks
+    /// other bootstraps.
     RecoverPosition,
-    /// Ask the agents of the others.
     PollPeers,
 }
 
-/// What is so of the member.
+/// The facts about the member that [`StoppedState`] needs to schedule retries.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StoppedContext {
-    /// Whether an order holds it, and has not let it start.
+    /// Whether the member is fenced and the fence's owner has not allowed it to start.
     pub fenced: bool,
-    /// Whether it remembers an incarnation that is to begin here.
     pub has_pending_epoch: bool,
 }
 
-/// Why it does not start `mariadbd` at once: each start that leads nowhere costs the others a donor.
+/// A delay before restarting `mariadbd` after repeated failures. Each failed start ties up a donor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RestartBackoff {
-    /// How many starts in a row led nowhere.
+    /// Number of consecutive starts that did not reach Synced.
     pub failed_starts: u32,
-    /// Why the last one was given up; none where `mariadbd` died.
+    /// The reason why the last start was aborted; `None` if `mariadbd` crashed.
     pub abort_reason: Option<AbortReason>,
     started_at: Instant,
 }
 
 impl RestartBackoff {
-    /// How long it is in all.
+    /// Returns the total length of the delay, not the time remaining.
     pub fn duration(&self) -> Duration {
         restart_backoff(self.failed_starts)
     }
 }
 
 impl RestartBackoff {
-    /// Why this is not carried out yet; `error_log` is the server's.
+    /// Returns the status message that explains why `decision` is delayed. `error_log` is the path of MariaDB's error
+    /// log.
     pub fn describe_wait(&self, decision: &StartDecision, error_log: &Path) -> String {
         let reason = match (&self.abort_reason, self.failed_starts) {
-            (Some(reason), times) => format!("{times} starts in a row were given up, the last because {reason}"),
+            (Some(reason), times) => format!("{times} starts in a row were aborted, the last because {reason}"),
             (None, times) => {
-                format!("mariadbd died {times} times in a row before it was Synced, see {}", error_log.display())
+                format!("mariadbd crashed {times} times in a row before reaching Synced, see {}", error_log.display())
             }
         };
         format!("wait {:?}: {reason}; then {decision}", self.duration())
     }
 }
 
-/// A supervisor between the lives of its `mariadbd`.
+/// The supervisor's timers and failure counts for the periods in which `mariadbd` is down.
 #[derive(Debug, Clone)]
 pub struct StoppedState {
     waiting_since: Instant,
     peer_poll_timer: PollTimer,
-    /// How often in a row the position could not be found.
+    /// Number of consecutive failed position recoveries.
     position_recovery_failures: u32,
-    /// How often in a row a start was given up.
+    /// Number of consecutive aborted starts.
     aborted_starts: u32,
     backoff: RestartBackoff,
 }
 
 impl StoppedState {
-    /// Of a supervisor that begins after `mariadbd` died so often in a row. The pause counts from now, and not from the
-    /// death: monit restarts at once, and clocks jump.
+    /// Creates the state for a supervisor that starts after `crashes` consecutive `mariadbd` crashes. The backoff
+    /// counts from `now`, not from the crash, because monit restarts immediately and wall clocks can jump.
     pub fn new(crashes: u32, now: Instant) -> StoppedState {
         let backoff = RestartBackoff { failed_starts: crashes, abort_reason: None, started_at: now };
         StoppedState {
@@ -124,7 +119,6 @@ impl StoppedState {
         }
     }
 
-    /// What is to be done after this.
     pub fn on_event(&mut self, event: StoppedEvent, context: StoppedContext, now: Instant) -> Option<StoppedCommand> {
         match event {
             StoppedEvent::Tick => {
@@ -156,12 +150,13 @@ impl StoppedState {
         None
     }
 
-    /// When [`StoppedEvent::Tick`] next has something to do, if nothing else happens.
+    /// Returns the time at which the next [`StoppedEvent::Tick`] is due.
     pub fn next_wakeup(&self, context: StoppedContext) -> Instant {
         self.scheduled_retries(context).map(|(at, _)| at).fold(self.peer_poll_timer.due_at(), Instant::min)
     }
 
-    /// Whoever holds it counts on the position that it told.
+    /// Returns the pending retries with their due times. A fenced member does not retry a failed position recovery,
+    /// because the coordinator relies on the position status that it reported.
     fn scheduled_retries(&self, context: StoppedContext) -> impl Iterator<Item = (Instant, StoppedCommand)> {
         let prepare = (self.position_recovery_failures > 0 && !context.fenced)
             .then_some((self.position_recovery_failures, StoppedCommand::PrepareDatadir));
@@ -172,13 +167,13 @@ impl StoppedState {
             .map(|(failures, command)| (self.waiting_since + position_recovery_backoff(failures), command))
     }
 
-    /// What keeps it from carrying this out now. Nothing does where it was `ordered` to.
+    /// Returns the backoff that currently delays `decision`, if any. A start `requested` by the fence's owner is never
+    /// delayed.
     pub fn active_backoff(&self, decision: &StartDecision, requested: bool, now: Instant) -> Option<&RestartBackoff> {
         Some(&self.backoff)
             .filter(|backoff| !decision.is_noop() && !requested && now < backoff.started_at + backoff.duration())
     }
 
-    /// How often in a row the position could not be found.
     pub fn position_recovery_failures(&self) -> u32 {
         self.position_recovery_failures
     }

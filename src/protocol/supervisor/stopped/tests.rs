@@ -1,4 +1,4 @@
-//! What has happened, and at which second what is to be done.
+//! Tests for the state machine while `mariadbd` is down: the commands that follow each event, and their timing.
 
 use galera::table_test::check_all_rows;
 
@@ -15,7 +15,7 @@ const EPOCH_PENDING: StoppedContext = StoppedContext { fenced: true, has_pending
 const POSITION_RECOVERY_FAILED: StoppedEvent = PositionRecoveryFinished { should_retry: true };
 const START_ABORTED: StoppedEvent = StartAborted(AbortReason::NoPrimaryToJoin);
 
-/// A supervisor in whose second 1 all this has happened.
+/// Returns the state of a supervisor that received `events` at second 1.
 fn state_after(crashes: u32, events: Vec<StoppedEvent>) -> StoppedState {
     let mut stopped = StoppedState::new(crashes, instant_at_secs(0));
     for event in events {
@@ -28,24 +28,24 @@ fn state_after(crashes: u32, events: Vec<StoppedEvent>) -> StoppedState {
 #[test]
 fn a_command_is_scheduled_after_every_event() {
     let rows = [
-        (vec![WaitStarted], UNFENCED, (1, PollPeers), "at once"),
-        (vec![WaitStarted, Tick], UNFENCED, (91, PollPeers), "no answer ever comes"),
-        (vec![LocalFailure], UNFENCED, (31, PollPeers), "the disk took no write"),
-        (vec![POSITION_RECOVERY_FAILED, WaitStarted, Tick], UNFENCED, (5, PrepareDatadir), "no position"),
+        (vec![WaitStarted], UNFENCED, (1, PollPeers), "the first poll is immediate"),
+        (vec![WaitStarted, Tick], UNFENCED, (91, PollPeers), "the poll never finishes"),
+        (vec![LocalFailure], UNFENCED, (31, PollPeers), "a disk write failed"),
+        (vec![POSITION_RECOVERY_FAILED, WaitStarted, Tick], UNFENCED, (5, PrepareDatadir), "position recovery failed"),
         (
             vec![POSITION_RECOVERY_FAILED, POSITION_RECOVERY_FAILED, LocalFailure],
             UNFENCED,
             (9, PrepareDatadir),
-            "again none",
+            "position recovery failed twice",
         ),
-        (vec![POSITION_RECOVERY_FAILED, LocalFailure], FENCED, (31, PollPeers), "not behind the back of who holds it"),
+        (vec![POSITION_RECOVERY_FAILED, LocalFailure], FENCED, (31, PollPeers), "no retry while fenced"),
         (
             vec![POSITION_RECOVERY_FAILED, PositionRecoveryFinished { should_retry: false }, LocalFailure],
             UNFENCED,
             (31, PollPeers),
-            "found at last",
+            "position recovery succeeded in the end",
         ),
-        (vec![LocalFailure], EPOCH_PENDING, (5, RecoverPosition), "it could not begin"),
+        (vec![LocalFailure], EPOCH_PENDING, (5, RecoverPosition), "the bootstrap could not be started"),
     ];
     check_all_rows(rows, |(events, context, (at, command), case)| {
         let mut stopped = state_after(0, events);
@@ -72,12 +72,19 @@ fn failed_starts_are_followed_by_backoff() {
     let start = StartDecision::PcRecovery { members: Vec::new(), use_new_uuids: false };
     let wait = StartDecision::Wait(WaitReason::FirstEpochNotRecorded(Vec::new()));
     let rows = [
-        (2, vec![], &start, false, 1, "twice is free"),
-        (3, vec![], &start, false, 10, "it died three times"),
-        (3, vec![], &start, true, 1, "an order does not wait"),
-        (3, vec![], &wait, false, 1, "it waits for something else"),
-        (0, vec![START_ABORTED; 4], &start, false, 21, "four were given up"),
-        (0, vec![START_ABORTED, START_ABORTED, Synced, START_ABORTED], &start, false, 1, "not in a row"),
+        (2, vec![], &start, false, 1, "no backoff after two crashes"),
+        (3, vec![], &start, false, 10, "three crashes"),
+        (3, vec![], &start, true, 1, "a requested start is not delayed"),
+        (3, vec![], &wait, false, 1, "the decision starts nothing"),
+        (0, vec![START_ABORTED; 4], &start, false, 21, "four aborted starts"),
+        (
+            0,
+            vec![START_ABORTED, START_ABORTED, Synced, START_ABORTED],
+            &start,
+            false,
+            1,
+            "the aborts are not consecutive",
+        ),
     ];
     check_all_rows(rows, |(crashes, events, decision, requested, at, case)| {
         let stopped = state_after(crashes, events);

@@ -1,21 +1,34 @@
-//! What a member does with its disk and with `mariadbd`, in which order, and what it remembers of that: for each thing
-//! that happens, the effects that follow from it.
+//! The supervisor's state transitions: for each event, the ordered list of disk writes and `mariadbd` actions
+//! ([`Effect`]s) that it causes.
 //!
-//! | what happens | |
+//! | Event | Module |
 //! |---|---|
-//! | it has decided how to start, or what to do without quorum | [`deciding`] |
-//! | whoever holds it gives it an order | [`ordered`] |
-//! | a person gives its data up, or has it go back to a backup | [`replaced`] |
-//! | it is Synced | [`settling`] |
-//! | its `mariadbd` is to end, or has ended | [`ending`] |
-//! | a look at its data, or at its `mariadbd` | here |
+//! | The supervisor decides how to start, or what to do without quorum | [`start`] |
+//! | The fence's owner sends a start, stop or bootstrap intent request | [`requests`] |
+//! | An operator abandons the data or restores a backup | [`replace_data`] |
+//! | The member reaches Synced | [`synced`] |
+//! | `mariadbd` is about to be stopped, or has exited | [`stop`] |
+//! | The position was recovered, or `mariadbd` was probed | this module |
 //!
-//! The supervisor carries the effects out on its VM. The model of the protocol carries out the same ones in its small
-//! world, where the power goes between any two of them: that none of them can be left out is checked there, and that
-//! their order holds.
+//! # Order of writes
 //!
-//! No time passes in here. When a member looks, tries again or gives up is told by [`super::life`] and
-//! [`super::waiting`]. What follows is the same whenever it comes, and in the model it comes at any moment.
+//! Power can fail between any two effects, so every prefix of a list must leave a safe state on disk. A start follows
+//! this order, skipping the steps that it does not need:
+//!
+//! 1. The fence, marked as used. After a crash, the same operation cannot bootstrap the member again.
+//! 2. The member state, with the pending join or pending epoch, and with the view and position that the next steps
+//! erase from Galera's files. After a crash, the supervisor knows why those files changed.
+//! 3. `grastate.dat`, then `gvwstate.dat`.
+//! 4. The start of `mariadbd`.
+//!
+//! Replacing data uses the opposite order: the data directory moves first, and only then is the member state that
+//! describes it reset. In both cases a restriction is written before it is needed and removed only afterwards.
+//!
+//! The supervisor executes the effects on its VM. The model checker executes the same effects with simulated power
+//! failures, and checks that each one is necessary and that their order matters.
+//!
+//! This module has no clock. [`super::running`] and [`super::stopped`] decide when to probe, retry or abort. A
+//! transition is safe at any time, and the model checker tries it at every point.
 
 pub mod replace_data;
 pub mod requests;
@@ -45,192 +58,169 @@ use crate::types::fence::Fence;
 use crate::types::observation::StartMode;
 use crate::types::position_status::{PositionSource, PositionStatus};
 
-/// One thing that is done: a write to a disk, or an order to `mariadbd`. Each is done before the next one is begun, and
-/// nothing follows one that failed.
+/// One step of a supervisor transition, such as a disk write or an action on `mariadbd`. Effects run one at a time, in
+/// order, and the first failure cancels the rest.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// The hold of this member is this one.
     SaveFence(Fence),
-    /// This is what the member remembers.
     SaveState(Box<MemberState>),
-    /// `grastate.dat` names the history of this position, and claims no other position.
+    /// Writes this position's state UUID to `grastate.dat`, and clears any seqno there that differs from the position.
     WriteGrastateUuid(Position),
-    /// `grastate.dat` claims no position.
+    /// Sets the seqno in `grastate.dat` to -1 (unknown).
     ClearGrastateSeqno,
-    /// No file of Galera names a history, so that it makes up a new one.
+    /// Removes the state UUID from Galera's files, so that the next bootstrap generates a new one.
     ResetStateUuid,
-    /// `grastate.dat` says `safe_to_bootstrap: 1`.
+    /// Sets `safe_to_bootstrap: 1` in `grastate.dat`.
     SetSafeToBootstrap,
-    /// Galera does not find its saved view.
+    /// Moves `gvwstate.dat` away, so that Galera does not attempt PC recovery from it.
     MoveGvwstate,
-    /// It finds this one, in which nobody was yet.
+    /// Writes the synthetic view of a joint bootstrap to `gvwstate.dat`.
     WriteJointView(SavedView),
-    /// It finds the one that this member was in.
+    /// Writes the member's last primary view to `gvwstate.dat` for PC recovery.
     WritePcRecoveryView {
-        /// That one.
         view: SavedView,
-        /// With its members under new names.
+        /// Whether to replace the members' gcomm UUIDs with new ones.
         use_new_uuids: bool,
     },
-    /// The data directory is kept beside, and there is none any more.
+    /// Renames the data directory to keep its contents, leaving the member without data.
     QuarantineDatadir,
-    /// The same on a person's word.
+    /// Renames or deletes the data directory at an operator's request.
     AbandonDatadir(AbandonOptions),
-    /// What the member remembers is copied into its data directory, as it is.
+    /// Copies the member state file, unchanged, into the data directory.
     CopyStateIntoDatadir,
-    /// The restored data that lies ready is the data directory.
+    /// Makes the staged, restored backup the data directory.
     InstallBackup,
-    /// `mariadbd` is started.
     StartServer(StartOptions),
-    /// What runs is ended.
     StopServer(StopReason),
-    /// Galera is asked to make the component of this member primary, until it is, or this order is over.
+    /// Sets `pc.bootstrap` repeatedly, until the member's component is primary or the fence with this operation ID
+    /// ends.
     Promote(Uuid),
-    /// The member decides anew, at once, how to start.
+    /// Makes the supervisor decide again, immediately, how to start `mariadbd`.
     Reevaluate,
-    /// It brings the cluster back by this proof, and holds these for it, which it sees.
+    /// Makes this member the coordinator of a bootstrap with the given proof. The names are the reachable members to
+    /// fence.
     CoordinateBootstrap(Box<BootstrapProof>, Vec<String>),
-    /// The operator's log and the journal say this.
+    /// Writes an event to the supervisor's log and journal.
     Log(TransitionLogEvent),
 }
 
 impl Effect {
-    /// Whether it must not be done under a `mariadbd` that runs.
+    /// Returns whether the effect may be executed only while `mariadbd` is down.
     pub fn requires_stopped_server(&self) -> bool {
         matches!(self, Effect::StartServer(_) | Effect::QuarantineDatadir | Effect::AbandonDatadir(_))
     }
 }
 
-/// How `mariadbd` is started for service.
+/// Parameters for starting `mariadbd` as a cluster member.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StartOptions {
-    /// With `--wsrep-new-cluster`, or to join, or with its saved view.
     pub mode: StartMode,
-    /// Where its data stands.
+    /// Value for `--wsrep_start_position`; `None` if the data has no known position.
     pub position: Option<Position>,
-    /// The name of its group, where that is not the configured one.
+    /// Override for `wsrep_cluster_name`; `None` uses the configured cluster name.
     pub group_name: Option<String>,
-    /// The members from which it takes its state; any, where none is named.
+    /// Value for `wsrep_sst_donor`. If empty, Galera picks any donor.
     pub donors: Vec<String>,
-    /// How its data is: with a restored view it may turn out to be behind the others, and ask for their state.
+    /// Fingerprint of the data files before the start. Set only for PC recovery, where the member may turn out to be
+    /// behind and request a state transfer.
     pub datadir_fingerprint: Option<DatadirFingerprint>,
 }
 
-/// What an operator wants to read later.
+/// A transition event that is written to the supervisor's log and journal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TransitionLogEvent {
-    /// The very first cluster begins here.
+    /// This member bootstraps the cluster for the first time.
     FirstBootstrap(BootstrapProof),
-    /// Its data is set aside first, because this is all that allows the join.
+    /// The cluster may lack some of this member's data, so the data directory is quarantined before the join.
     QuarantineRequired(JoinAllowed),
-    /// Not every member of the component is a donor for it.
+    /// Only some members of the primary component are suitable donors for this member.
     DonorsRestricted(DonorSelection),
-    /// What it remembered could not be read, and why; it is written anew, from an earlier copy if there is one.
-    StateRebuilt {
-        /// Why it could not be read.
-        read_error: String,
-        /// Whether there is one.
-        from_previous_copy: bool,
-    },
-    /// By this order another member is about to begin this.
+    /// The member state was unreadable and has been rebuilt, from its previous copy if one exists.
+    StateRebuilt { read_error: String, from_previous_copy: bool },
+    /// The operation with this ID announced that another member is about to bootstrap.
     BootstrapIntentReceived(Uuid, BootstrapIntent),
-    /// An incarnation is to begin here.
+    /// This member is about to bootstrap the given epoch.
     EpochPending(Epoch),
-    /// Somebody began one by hand, and it is written down now.
+    /// A manual bootstrap was detected and recorded as the given epoch.
     ManualBootstrapRecorded(Epoch),
-    /// This member was put among others that remember another past, and takes theirs.
-    EpochHistoryReplaced {
-        /// Its own.
-        own: EpochHistory,
-        /// That of the others.
-        adopted: EpochHistory,
-    },
+    /// This member is in a component whose epoch history does not extend its own, and adopts the component's history.
+    EpochHistoryReplaced { own: EpochHistory, adopted: EpochHistory },
 }
 
-/// What no past tells.
+/// ID and creation time for a new epoch. The caller supplies them so that transitions stay deterministic.
 #[derive(Debug, Clone)]
 pub struct EpochStamp {
-    /// An id that nothing has had.
     pub epoch_id: Uuid,
-    /// The time, in UTC.
+    /// Current time, in UTC.
     pub created_at: String,
 }
 
-/// What a member has whose `mariadbd` is about to be started.
+/// Facts about the local data and VM, collected just before `mariadbd` is started.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct StartInputs<'a> {
-    /// Where its data stands.
+    /// Recovered position of the data; `None` if there is no data or its position is unknown.
     pub position: Option<Position>,
-    /// A position that it had, and that its disk does not reach any more.
+    /// A later position that the member once had, if its disk has since lost commits.
     pub regressed_from: Option<Position>,
-    /// Galera's saved view.
+    /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
-    /// The data as it is, where that matters.
+    /// Hash of the data files' names, sizes and mtimes; `None` if not computed.
     pub datadir_fingerprint: Option<DatadirFingerprint>,
-    /// The boot of the VM.
     pub boot_id: Option<Uuid>,
-    /// The series of its MariaDB.
     pub mariadb_series: Option<ReleaseSeries>,
 }
 
-/// What a look at a running `mariadbd` shows.
+/// The results of one probe of a running `mariadbd` that affect the member state.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerSnapshot<'a> {
-    /// Galera's own word for its state.
     pub local_state: WsrepLocalState,
-    /// Whether it is in a primary component.
     pub is_primary: bool,
-    /// Its UUID in the group.
     pub gcomm_uuid: Option<Uuid>,
-    /// Galera's saved view.
+    /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
-    /// The boot in which a full copy has written its data, where the log tells of one.
+    /// Boot ID of the VM when an SST wrote the data directory; `None` if the error log shows no SST.
     pub sst_boot_id: Option<Uuid>,
 }
 
-/// How the data of a member was that was started with its saved view.
+/// The state of the data when `mariadbd` was started for PC recovery. Used to record a pending join if the member turns
+/// out to need a state transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct PcRecoveryBaseline {
-    /// Where it stood.
     pub start_position: Option<Position>,
-    /// Its files, where that is known.
     pub datadir_fingerprint: Option<DatadirFingerprint>,
 }
 
-/// What a look at a `mariadbd` shows that is on its way up.
+/// The results of one check on a `mariadbd` that is still starting or joining.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct JoinSample<'a> {
-    /// It restored its view with others that are ahead, and asks them for its state: from here on that is a join like
-    /// any other.
+    /// Set if PC recovery found the other members ahead and this member requested a state transfer. From then on the
+    /// start is treated as a normal join.
     pub transfer_after_pc_recovery: Option<PcRecoveryBaseline>,
-    /// The boot of the VM.
     pub boot_id: Option<Uuid>,
-    /// The boot in which a full copy writes its data, where one does.
+    /// Boot ID of the VM while an SST is writing the data directory; `None` if no SST is running.
     pub sst_boot_id: Option<Uuid>,
-    /// The script of the transfer has said that it is an incremental one.
+    /// Whether the state transfer script has reported that the transfer is an IST.
     pub is_ist: bool,
-    /// Galera's saved view.
+    /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
 }
 
-/// A member, and what it remembers.
+/// A member's persisted state and fence. Each method takes an event and returns the [`Effect`]s to execute, in order.
 #[derive(Debug, Clone)]
 pub struct Transitions<'a> {
-    /// Its name.
     pub member_name: &'a str,
-    /// The cluster's name.
     pub cluster_name: &'a str,
-    /// What is on its disk.
+    /// The member state as it is on disk now.
     pub state: &'a MemberState,
-    /// What was there before the last change, where that one cannot be read.
+    /// The previous copy of the member state, used if the current one is unreadable.
     pub previous_state: Option<&'a MemberState>,
-    /// The hold that it has, with the seconds that are left; none where its time is over.
+    /// The active fence with its remaining time; `None` if there is none or it has expired.
     pub fence: Option<Fence>,
 }
 
 impl Transitions<'_> {
-    /// Its `mariadbd` is on its way up. What becomes of its data is remembered, since the log that tells of it goes
-    /// with the VM.
+    /// Records the progress of a join (SST or IST started, view entered) in the member state. The error log has the
+    /// same facts, but is lost when BOSH recreates the VM.
     pub fn on_join_sample(&self, sample: &JoinSample) -> Vec<Effect> {
         self.update_state(|state| {
             if let Some(PcRecoveryBaseline { start_position, datadir_fingerprint: fingerprint }) =
@@ -238,7 +228,7 @@ impl Transitions<'_> {
             {
                 state.record_join_start(start_position, &self.state.epoch_history, fingerprint, sample.boot_id);
             }
-            // Also where one was seen before: it may have been in another boot.
+            // Record the SST again even if it is known: the earlier record may be from another boot.
             state.record_sst_if_logged(sample.sst_boot_id);
             if sample.is_ist {
                 state.record_ist_start();
@@ -251,8 +241,10 @@ impl Transitions<'_> {
         })
     }
 
-    /// It takes over a `mariadbd` that was started `from` there, and `asks` for its state or not. That may restore its
-    /// view, and be behind: how its data was nobody remembers. That a copy writes over it stays known.
+    /// Returns the PC recovery baseline for an adopted `mariadbd`, or `None` if it was not started for PC recovery.
+    ///
+    /// The original fingerprint was not persisted, so the baseline has none. Also returns `None` if a recorded SST is
+    /// in progress, because recording a new join would erase the fact that the data was overwritten.
     pub fn pc_recovery_baseline_on_adopt(
         &self,
         start_position: Option<Position>,
@@ -264,30 +256,37 @@ impl Transitions<'_> {
             .then_some(PcRecoveryBaseline { start_position, datadir_fingerprint: None })
     }
 
-    /// What it takes over was started with `--wsrep-new-cluster`.
+    /// Handles the adoption of a `mariadbd` that was started with `--wsrep-new-cluster`. Such a process is not part of
+    /// a joint bootstrap.
     pub fn on_bootstrap_server_adopted(&self) -> Vec<Effect> {
         self.update_state(MemberState::clear_joint_bootstrap_membership)
     }
 
-    /// Nobody asks Galera any more to make it primary. It may have been so for a moment.
+    /// Resolves the pending epoch once the supervisor stops retrying `pc.bootstrap`. The member may have been primary
+    /// briefly without a probe seeing it.
     pub fn on_promotion_ended(&self, saved_view: Option<&SavedView>) -> Vec<Effect> {
         self.update_state(|state| state.resolve_pending_epoch(saved_view))
     }
 
-    /// Something has happened of which nothing follows but that it is remembered.
+    /// Applies `update` to the member state and returns the effect that saves it. Returns no effect if nothing changed
+    /// or the state is unreadable.
     pub fn update_state(&self, update: impl FnOnce(&mut MemberState)) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.update_state(update);
         builder.effects
     }
 
-    /// It is Synced: what it remembers is written anew if it cannot be read, whether or not it can settle yet.
+    /// Rebuilds an unreadable member state. Called once the member is Synced, even if its epoch history cannot be
+    /// resolved yet.
     pub fn rebuild_state_if_unreadable(&self) -> Vec<Effect> {
         self.effect_builder_with_readable_state().effects
     }
 
-    /// Its `mariadbd` is down, and this was found of its data. Where nothing came of a beginning together, whoever
-    /// ordered that may have it begin once more.
+    /// Updates the member state from an inspection of the data directory and error log while `mariadbd` is down.
+    ///
+    /// Resolves any pending epoch, and records an epoch for a manual bootstrap that the supervisor missed. If a joint
+    /// bootstrap never formed its view, the fence is then reset so that the coordinator can retry. The fence is written
+    /// last, so a retry is only possible once the old pending epoch is gone.
     pub fn on_position_recovered(
         &self,
         inspection: &DatadirInspection,
@@ -298,7 +297,8 @@ impl Transitions<'_> {
         let clean =
             matches!(inspection.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. });
         builder.update_state(|state| {
-            // What was begun from here was stopped from here: it left its view in order, or was only set aside.
+            // Skip this after the supervisor's own bootstrap or PC recovery. The supervisor stopped that process too,
+            // and either recorded the graceful leave or only moved `gvwstate.dat` away.
             if clean && *saved_view == FileState::Absent && !state.bootstrap_or_pc_recovery_started {
                 state.record_external_shutdown();
             }
@@ -322,13 +322,13 @@ impl Transitions<'_> {
                 false => state.resolve_pending_epoch(saved_view.content()),
             }
         });
-        // Where it was announced, that is how it came about.
+        // A view that matched a bootstrap intent is already recorded, and is not a manual bootstrap.
         let already_recorded =
             saved_view.content().is_some_and(|view| builder.state.last_recorded_view == Some(view.id()));
         if let (Some(logged_position), Some(position), false) =
             (inspection.unrecorded_bootstrap, inspection.position_status.upper_bound(), already_recorded)
         {
-            // Where nothing tells from where, what was remembered before is the bound.
+            // If the log has no usable start position, fall back to the last durable position.
             let start_seqno =
                 estimate_bootstrap_seqno(logged_position, [builder.state.last_durable_position], position);
             let next = builder.state.epoch_history.next_epoch(
@@ -350,7 +350,7 @@ impl Transitions<'_> {
         builder.effects
     }
 
-    /// Its `mariadbd` runs, and was looked at.
+    /// Updates the member state from a probe of the running `mariadbd`.
     pub fn on_probe(&self, snapshot: &ServerSnapshot) -> Vec<Effect> {
         self.update_state(|state| snapshot.record_in_state(state))
     }
@@ -359,7 +359,8 @@ impl Transitions<'_> {
         EffectBuilder { state: self.state.clone(), effects: Vec::new() }
     }
 
-    /// The same for what needs a memory: one that cannot be read is written anew first, and what was there is kept.
+    /// Returns a builder whose first effects rebuild the member state if it is unreadable. The state store keeps the
+    /// damaged file.
     fn effect_builder_with_readable_state(&self) -> EffectBuilder {
         let mut builder = self.effect_builder();
         if let Some(read_error) = self.state.read_error.clone() {
@@ -375,13 +376,13 @@ impl Transitions<'_> {
 }
 
 impl StartInputs<'_> {
-    /// What the files tell that are about to be changed stays remembered: should this start lead nowhere, the next one
-    /// does not find it any more.
+    /// Copies the last primary view and any lost position into the member state. The start overwrites the files that
+    /// show them, so after a failed start they would otherwise be gone.
     fn preserve_in_state(&self, state: &mut MemberState) {
         if let Some(regressed_from) = self.regressed_from.filter(|_| self.position.is_some()) {
             state.raise_durable_position(regressed_from);
         }
-        // A view that came about less than a look before the end is known from Galera's file only.
+        // A view installed after the last probe is known only from `gvwstate.dat`.
         if let Some(view) = self.saved_view {
             state.record_primary_view(view.clone());
         }
@@ -389,7 +390,8 @@ impl StartInputs<'_> {
 }
 
 impl ServerSnapshot<'_> {
-    /// Which primary view this member is in, and what Galera itself forgets.
+    /// Records what Galera does not keep across a restart: an inconsistency vote, the outcome of a bootstrap or join,
+    /// and the current primary view.
     fn record_in_state(&self, state: &mut MemberState) {
         if self.local_state == WsrepLocalState::Inconsistent {
             return state.mark_inconsistent();
@@ -401,7 +403,8 @@ impl ServerSnapshot<'_> {
         if state.bootstrap_or_pc_recovery_started && state.pending_epoch.is_some() {
             state.commit_pending_epoch_in_view(self.saved_view, self.gcomm_uuid);
         }
-        // Clients are served from now on: what they are told of must not pass for a broken transfer.
+        // The member serves clients from here on. End the pending join, so that after a crash their commits are not
+        // mistaken for an interrupted transfer.
         if self.local_state.has_complete_state() {
             state.complete_join();
         }
@@ -411,7 +414,7 @@ impl ServerSnapshot<'_> {
     }
 }
 
-/// Effects in the order in which they are carried out, and what will be remembered after them.
+/// Collects effects in execution order, and tracks the member state that they will leave on disk.
 struct EffectBuilder {
     state: MemberState,
     effects: Vec<Effect>,
@@ -422,7 +425,8 @@ impl EffectBuilder {
         self.effects.push(effect);
     }
 
-    /// What is the same is not written again. What cannot be read is not written over: it says that something was lost.
+    /// Applies `change` and adds a save if the state changed. An unreadable state is not overwritten, because it is the
+    /// evidence that information was lost.
     fn update_state(&mut self, change: impl FnOnce(&mut MemberState)) {
         let mut after = self.state.clone();
         change(&mut after);
@@ -432,13 +436,13 @@ impl EffectBuilder {
         }
     }
 
-    /// Galera's file says what the disk has, and no more: Galera takes a seqno in it for true, whatever it is told at
-    /// its start.
+    /// Makes `grastate.dat` claim no more than the data contains. Galera trusts a seqno in that file over
+    /// `--wsrep_start_position`.
     fn write_grastate_position(&mut self, position: Option<Position>) {
         self.push(position.map_or(Effect::ClearGrastateSeqno, Effect::WriteGrastateUuid));
     }
 
-    /// In the group of what is remembered by then.
+    /// Appends the start of `mariadbd`, with the group name of the latest or pending epoch, and returns all effects.
     fn finish_with_start(mut self, mode: StartMode, position: Option<Position>, donors: Vec<String>) -> Vec<Effect> {
         let group_name = self.state.epoch_history_with_pending().group_name().map(str::to_owned);
         self.push(Effect::StartServer(StartOptions { mode, position, group_name, donors, datadir_fingerprint: None }));

@@ -1,7 +1,8 @@
-//! What a member does whose data a person gives up: for a copy of the cluster's, or for what a backup restored.
+//! Transitions for an operator's request to replace a member's data, with an SST from the cluster or with a restored
+//! backup.
 //!
-//! The data goes first, and then what is remembered of it. The other way round, data that was voted out could lie
-//! there with nothing that tells so.
+//! The data directory is moved first, and the member state is reset second. In the opposite order, a power failure
+//! could leave inconsistent data in place without the flag that marks it.
 
 use galera::position::Position;
 use galera::uuid::Uuid;
@@ -14,31 +15,33 @@ use crate::types::epoch::EpochHistory;
 use crate::types::observation::SupervisorPhase;
 use crate::types::position_status::PositionStatus;
 
-/// What becomes of data that is given up.
+/// Options for disposing of a data directory that an operator has abandoned.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AbandonOptions {
-    /// What the name of its folder ends with from now on.
+    /// Suffix for the name of the renamed directory.
     pub dir_suffix: String,
-    /// Whether that folder is deleted.
+    /// Whether to delete the directory instead of keeping it.
     pub delete: bool,
 }
 
-/// A person's order to go back to a backup.
+/// Parameters of an operator's request to replace a member's data with a restored backup.
 #[derive(Debug, Clone)]
 pub struct InstallBackupParams {
-    /// By which the member must be held.
+    /// Must match the operation ID of the member's fence.
     pub operation_id: Uuid,
-    /// The newest of these incarnations is that of the restored data.
+    /// The new epoch history. Its latest epoch belongs to the restored data.
     pub epoch_history: EpochHistory,
-    /// The history of the data that lies ready, if any does.
+    /// State UUID of the restored data that is staged on this member; `None` if nothing is staged.
     pub staged_state_uuid: Option<Uuid>,
-    /// The last process in the error log: what it did was done to other data.
+    /// PID of the last `mariadbd` in the error log. Its log lines describe the old data and must be ignored afterwards.
     pub last_logged_pid: Option<i32>,
 }
 
 impl Transitions<'_> {
-    /// A person gives up its data, and `expects` that to stand there at most. Whether there is a cluster to get it from
-    /// was looked at by who asks; here it is made sure that nothing runs on the data, and that it is what was meant.
+    /// Handles an operator's request to abandon this member's data.
+    ///
+    /// Checks that `mariadbd` is down, the member is not fenced, and the data's position (or upper bound) equals
+    /// `expected_position`. The caller must have checked that a cluster exists to supply an SST.
     pub fn on_abandon_request(
         &self,
         phase: SupervisorPhase,
@@ -46,7 +49,7 @@ impl Transitions<'_> {
         expected_position: Option<Position>,
         options: AbandonOptions,
     ) -> Result<Vec<Effect>, RequestError> {
-        // What was voted out runs on and takes part in nothing: it ends for this, and who asks asks again.
+        // An inconsistent member's `mariadbd` is still running. Stop it now; the caller then repeats the request.
         if self.state.inconsistent && !is_stopped_phase(phase) {
             return Ok(vec![Effect::StopServer(StopReason::DataAbandoned)]);
         }
@@ -65,7 +68,8 @@ impl Transitions<'_> {
         Ok(builder.effects)
     }
 
-    /// Restored data takes the place of its own, which is kept under this `name`.
+    /// Replaces the data directory with the staged backup. The old directory is kept under a name ending in
+    /// `dir_suffix`.
     pub fn on_install_backup_request(
         &self,
         phase: SupervisorPhase,
@@ -80,23 +84,26 @@ impl Transitions<'_> {
             return Err(RequestError::NoStagedBackup);
         }
         let mut builder = self.effect_builder();
-        // Both go aside in one step: so a person can take all of this back, wherever it is interrupted.
+        // Copy the state into the directory so that one rename saves both. An operator can then undo the restore
+        // wherever it was interrupted.
         builder.push(Effect::CopyStateIntoDatadir);
         builder.push(Effect::AbandonDatadir(AbandonOptions { dir_suffix, delete: false }));
-        // Without data, this member begins nothing: each step from here on can be done again by another run.
+        // Reset the state before installing the backup. Without data the member cannot bootstrap, so another run can
+        // repeat each remaining step.
         builder.overwrite_state(|state| state.reset_for_backup_restore(params.epoch_history, params.last_logged_pid));
         builder.push(Effect::InstallBackup);
         Ok(builder.effects)
     }
 }
 
-/// Whether its `mariadbd` is down, and its position was looked for.
+/// Returns whether `mariadbd` is down and position recovery has finished.
 fn is_stopped_phase(phase: SupervisorPhase) -> bool {
     matches!(phase, SupervisorPhase::Waiting | SupervisorPhase::Fenced)
 }
 
 impl EffectBuilder {
-    /// A memory that cannot be read is written over too: what it told of is over, as a person decided.
+    /// Like `update_state`, but also replaces an unreadable state, because the operator has discarded the data that it
+    /// described.
     fn overwrite_state(&mut self, change: impl FnOnce(&mut MemberState)) {
         if self.state.read_error.is_none() {
             return self.update_state(change);

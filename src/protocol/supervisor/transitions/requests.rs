@@ -1,4 +1,5 @@
-//! What a member does that whoever holds it gives an order, or why it does not.
+//! Transitions for requests from the owner of a member's fence (start, promote, stop, bootstrap intent), and the
+//! reasons for refusing a request.
 
 use std::fmt;
 
@@ -14,51 +15,46 @@ use crate::types::fence::{BootstrapRequest, Fence, FenceRefused, RequestedStartM
 use crate::types::observation::{StartMode, SupervisorPhase};
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
-/// An order, and what the member is at that gets it.
+/// A request's operation ID, and the supervisor's state when the request arrived.
 #[derive(Debug, Clone)]
 pub struct RequestContext<'a> {
-    /// By which it must be held.
+    /// Must match the operation ID of the member's fence.
     pub operation_id: Uuid,
-    /// What its supervisor is at.
     pub phase: SupervisorPhase,
-    /// Whether its `mariadbd` runs, and was not told to end yet.
+    /// Whether `mariadbd` is running and has not been signaled to stop.
     pub server_running: bool,
-    /// Whether that lives without quorum.
     pub is_non_primary: bool,
-    /// Where it stands at this moment.
     pub position_status: &'a PositionStatus,
-    /// Whether it waits with a view in which nobody was yet.
+    /// Whether `mariadbd` is still waiting for the synthetic view of a joint bootstrap to form.
     pub awaiting_joint_view: bool,
-    /// The maintenance that keeps it from obeying.
+    /// Set if maintenance mode forbids the request.
     pub blocking_maintenance: Option<ActiveMaintenance>,
 }
 
-/// Why an order is not obeyed.
+/// The reason why the supervisor refused a control request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RequestError {
-    /// The order may not do that.
     FenceRefused(FenceRefused),
-    /// Maintenance is on.
     BlockedByMaintenance(Box<ActiveMaintenance>),
-    /// The member is at something else.
+    /// The request is not valid in the supervisor's current phase.
     WrongPhase,
-    /// It is not said from where a new incarnation begins, and why.
+    /// A bootstrap or promote request came without the expected position and the proof.
     MissingBootstrapRequest,
-    /// It is to stand there, or to have data without a position, and stands here.
+    /// The member is not at the position that the request expects. Holds the expected position (`None` for data without
+    /// a position) and the actual one.
     UnexpectedPosition(Option<Position>, Box<PositionStatus>),
-    /// It is to be promoted, and does not live without quorum.
     PromotionRequiresNonPrimary,
-    /// It was to stop unless it has found those with which it was to begin, and it has.
+    /// A request to abort a joint bootstrap came too late: its view has already formed.
     JointViewAlreadyFormed,
-    /// What it remembers cannot be read; why.
+    /// The member state cannot be read. Holds the error.
     StateUnreadable(String),
-    /// Its data is to be given up, and its `mariadbd` is not down with its position found.
+    /// Replacing the data requires that `mariadbd` is down and position recovery has finished.
     ServerNotStopped,
-    /// The same, and this one holds it.
+    /// The data cannot be abandoned while the named owner has the member fenced.
     FencedBy(String),
-    /// The same, and it is not the data that was meant: it stands here.
+    /// The data to abandon is not at the position that the operator confirmed. Holds the actual position.
     AbandonPositionMismatch(Box<PositionStatus>),
-    /// It is to go back to a backup, and no data of that history lies ready.
+    /// No restored backup with the requested state UUID is staged on this member.
     NoStagedBackup,
 }
 
@@ -73,27 +69,27 @@ impl fmt::Display for RequestError {
         match self {
             RequestError::FenceRefused(refusal) => refusal.fmt(f),
             RequestError::BlockedByMaintenance(reason) => {
-                write!(f, "{reason}; a person may go on all the same, by name (docs/runbook.md, Maintenance)")
+                write!(f, "{reason}; an operator can override it for a named member (docs/runbook.md, Maintenance)")
             }
-            RequestError::WrongPhase => f.write_str("not now"),
+            RequestError::WrongPhase => f.write_str("not possible in the supervisor's current phase"),
             RequestError::MissingBootstrapRequest => {
-                f.write_str("a new incarnation needs `begin`: where this member must stand, and the proof")
+                f.write_str("a bootstrap or promotion needs `bootstrap`, with the expected position and the proof")
             }
             RequestError::UnexpectedPosition(Some(expected), actual) => {
-                write!(f, "the order expects {expected}, and this member stands at {actual}")
+                write!(f, "the request expects {expected}, but this member is at {actual}")
             }
             RequestError::UnexpectedPosition(None, actual) => {
-                write!(f, "the order expects data without a position, and this member stands at {actual}")
+                write!(f, "the request expects data without a position, but this member is at {actual}")
             }
             RequestError::PromotionRequiresNonPrimary => {
-                f.write_str("this member does not live without quorum (any more)")
+                f.write_str("this member is not, or no longer, in a non-primary component")
             }
-            RequestError::JointViewAlreadyFormed => f.write_str("it has found those with which it was to begin"),
-            RequestError::StateUnreadable(damage) => write!(f, "what it remembers cannot be read: {damage}"),
-            RequestError::ServerNotStopped => f.write_str("not now, mariadbd must be down and its position found"),
-            RequestError::FencedBy(owner) => write!(f, "this member is held by {owner}"),
-            RequestError::AbandonPositionMismatch(actual) => write!(f, "this member stands at {actual} now"),
-            RequestError::NoStagedBackup => f.write_str("no restored data lies ready"),
+            RequestError::JointViewAlreadyFormed => f.write_str("the joint bootstrap has already formed its view"),
+            RequestError::StateUnreadable(damage) => write!(f, "the member state cannot be read: {damage}"),
+            RequestError::ServerNotStopped => f.write_str("mariadbd must be stopped and its position recovered first"),
+            RequestError::FencedBy(owner) => write!(f, "this member is fenced by {owner}"),
+            RequestError::AbandonPositionMismatch(actual) => write!(f, "this member is now at {actual}"),
+            RequestError::NoStagedBackup => f.write_str("no restored backup is staged on this member"),
         }
     }
 }
@@ -107,7 +103,10 @@ impl RequestContext<'_> {
 }
 
 impl Transitions<'_> {
-    /// It is to start, or to be made primary in place. Nothing follows where it is on its way already.
+    /// Handles a request from the fence's owner to join, bootstrap or promote this member. A join request has no effect
+    /// if `mariadbd` is already running.
+    ///
+    /// A bootstrap or promotion is refused unless the member is at exactly the position that the coordinator expects.
     pub fn on_start_request(
         &self,
         context: &RequestContext,
@@ -145,7 +144,7 @@ impl Transitions<'_> {
             }
             RequestedStartMode::Promote => Err(RequestError::PromotionRequiresNonPrimary),
             _ => {
-                // As whoever ordered it was told.
+                // The operator who forced this bootstrap was shown the same status, and so accepted the risk.
                 let torn = matches!(
                     context.position_status,
                     PositionStatus::Unknown { reason: UnknownPositionReason::SstNotSynced, .. }
@@ -155,7 +154,10 @@ impl Transitions<'_> {
         }
     }
 
-    /// It is to stop, and stays held; `unless_found`: not where it has found those with which it was to begin.
+    /// Handles a request from the fence's owner to stop `mariadbd`. The member stays fenced.
+    ///
+    /// With `only_if_non_primary`, the request aborts a joint bootstrap, and is refused if the joint view has already
+    /// formed.
     pub fn on_stop_request(
         &self,
         context: &RequestContext,
@@ -166,19 +168,20 @@ impl Transitions<'_> {
         if only_if_non_primary && context.server_running {
             return match context.phase {
                 _ if !context.awaiting_joint_view => Err(RequestError::JointViewAlreadyFormed),
-                // One that was asked for before is carried out, whatever it finds.
+                // A stop is already in progress, and continues whatever state the server is in.
                 SupervisorPhase::Stopping => Ok(Vec::new()),
                 _ => Ok(vec![Effect::StopServer(StopReason::AbortJointBootstrap)]),
             };
         }
-        // Whatever the order started, it stops too.
+        // Revoke the start permission before stopping, or the supervisor would start `mariadbd` again.
         let save_fence = Effect::SaveFence(Fence { start_allowed: false, ..fence.clone() });
         let stop =
             context.server_running.then(|| Effect::StopServer(StopReason::FenceOwnerRequest(fence.owner.clone())));
         Ok([save_fence].into_iter().chain(stop).collect())
     }
 
-    /// Another member is about to begin, by the order that holds both.
+    /// Persists the coordinator's announcement that another member is about to bootstrap. This member must be fenced by
+    /// the same operation.
     pub fn on_bootstrap_intent(
         &self,
         operation_id: Uuid,
@@ -198,7 +201,8 @@ impl Transitions<'_> {
         self.fence.as_ref().filter(|fence| fence.operation_id == operation_id).ok_or(FenceRefused::NotFenced)
     }
 
-    /// It begins an incarnation; `torn` where its files may be.
+    /// Bootstraps a new epoch on this member, alone or jointly. `torn` means that an unsynced SST may have left the
+    /// data files incomplete.
     fn start_bootstrap(
         &self,
         fence: Fence,
@@ -208,27 +212,32 @@ impl Transitions<'_> {
         created_at: String,
     ) -> Vec<Effect> {
         let created_at = request.joint_bootstrap.as_ref().map_or(created_at, |joint| joint.decided_at.clone());
-        // No retry and no restart may do it again. What is remembered comes next, the flag last: should the power go in
-        // between, a bound must not look like a position, nor this member like the last one to leave.
+        // Order of writes:
+        // 1. The consumed fence, so that neither a retry nor a restart can bootstrap twice.
+        // 2. The pending epoch in the member state.
+        // 3. Galera's files. Had they changed first, a power failure could make a mere upper bound look like an
+        //    exact position, and `safe_to_bootstrap` make this member look like the last to leave.
+        // 4. The "started" flag in the member state, just before `mariadbd` starts.
         let mut builder = self.prepare_pending_epoch(fence, request, inputs, torn, created_at, |_| ());
         match request.expected_position {
             Some(expected_position) => {
                 builder.push(Effect::WriteGrastateUuid(expected_position));
                 builder.push(Effect::SetSafeToBootstrap);
             }
-            // What a backup restored knows no history.
+            // Data restored from a backup has no state UUID.
             None => builder.push(Effect::ResetStateUuid),
         }
         builder.push(Effect::MoveGvwstate);
         let joint_view = request.joint_bootstrap.as_ref().and_then(|joint| joint.saved_view_for(self.member_name));
-        let mode = if joint_view.is_some() { StartMode::PcRecovery } else { StartMode::Bootstrap };
+        let mode = if joint_view.is_some() { StartMode::JointBootstrap } else { StartMode::Bootstrap };
         joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
-        // From here on it may have been primary for a moment that nobody saw.
+        // After this write, a crash commits the pending epoch, because the member may have been primary unobserved.
         builder.update_state(|state| state.prepare_server_start(true));
         builder.finish_with_start(mode, request.expected_position, Vec::new())
     }
 
-    /// It is made primary in place, with all members of its component.
+    /// Makes the member's non-primary component primary with `pc.bootstrap`, without a restart. The consumed fence and
+    /// the pending epoch are persisted first.
     fn start_promotion(&self, fence: Fence, request: &BootstrapRequest, created_at: String) -> Vec<Effect> {
         let operation_id = fence.operation_id;
         let mut builder = self.prepare_pending_epoch(
@@ -243,6 +252,7 @@ impl Transitions<'_> {
         builder.effects
     }
 
+    /// Returns a builder with the first writes of a bootstrap or promotion: the consumed fence, then the pending epoch.
     fn prepare_pending_epoch(
         &self,
         fence: Fence,

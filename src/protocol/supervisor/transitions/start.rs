@@ -1,4 +1,4 @@
-//! What follows from what a member decides by itself: how it starts, or what it does while it lives without quorum.
+//! Transitions for the supervisor's own decisions: how to start `mariadbd`, and what to do when it has lost quorum.
 
 use galera::position::Position;
 
@@ -14,7 +14,8 @@ use crate::types::epoch::EpochHistory;
 use crate::types::observation::{PeerStatus, StartMode};
 
 impl StartDecision {
-    /// Whether `mariadbd` is started by it, if this member may do that.
+    /// Returns whether carrying out this decision starts `mariadbd`, provided that the fence and maintenance mode allow
+    /// it.
     pub fn starts_server(&self) -> bool {
         matches!(
             self,
@@ -27,7 +28,7 @@ impl StartDecision {
 }
 
 impl Transitions<'_> {
-    /// It is down, sees these others, and has decided how to start.
+    /// Returns the effects that carry out a start decision while `mariadbd` is down.
     pub fn on_start_decision(
         &self,
         decision: &StartDecision,
@@ -35,7 +36,7 @@ impl Transitions<'_> {
         peers: &[PeerStatus],
     ) -> Vec<Effect> {
         match decision {
-            // Under an order it does only what that let it do.
+            // A fenced member may only do what the fence's owner has allowed.
             decision if !decision.is_allowed_by_fence(self.fence.is_some()) => Vec::new(),
             StartDecision::Wait(_) | StartDecision::RetryJoin(_) => Vec::new(),
             StartDecision::RefuseJoin(reason) => self.on_join_refused(reason),
@@ -49,7 +50,7 @@ impl Transitions<'_> {
         }
     }
 
-    /// It lives without quorum, sees these others, and has decided what to do about it.
+    /// Returns the effects that carry out a decision about a running `mariadbd` that has lost quorum.
     pub fn on_non_primary_decision(&self, decision: &NonPrimaryDecision, peers: &[PeerStatus]) -> Vec<Effect> {
         match decision {
             NonPrimaryDecision::Bootstrap(proof) => coordinate_bootstrap(proof, peers),
@@ -60,8 +61,10 @@ impl Transitions<'_> {
         }
     }
 
-    /// It joins a component. Data of which it is not known that the cluster has all of it is set aside first, and the
-    /// member decides anew without it: no join is started over such data, whatever the rules concluded.
+    /// Starts `mariadbd` to join a primary component.
+    ///
+    /// If the cluster is not known to have all of the local data, this only quarantines the data directory, and the
+    /// supervisor then decides again. No join starts on such data, whatever the join rule concluded.
     fn start_join(
         &self,
         allowed: &JoinAllowed,
@@ -76,7 +79,8 @@ impl Transitions<'_> {
             ];
         }
         let mut builder = self.effect_builder();
-        // That the join was judged is on disk before anything is touched.
+        // Persist the pending join first. It shows that the join rule passed, and explains the state of the files if
+        // the transfer is interrupted.
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.record_join_start(inputs.position, epoch_history, inputs.datadir_fingerprint, inputs.boot_id);
@@ -86,9 +90,10 @@ impl Transitions<'_> {
         builder.push(Effect::MoveGvwstate);
         let donors = select_donors(inputs.mariadb_series, peers);
         let donor_names = match &donors {
-            // Without a donor it would not join at all; what is missing stays told.
+            // If every donor lacks tables, accept any: otherwise the member could not join. The missing tables are
+            // still reported.
             DonorSelection::Any | DonorSelection::AllMissingTables(_) => Vec::new(),
-            // An empty name at the end stands for whoever Galera chooses.
+            // A trailing empty name in `wsrep_sst_donor` lets Galera fall back to any donor.
             DonorSelection::Preferred(names) => names.iter().cloned().chain([String::new()]).collect(),
             DonorSelection::Only(names) => names.clone(),
         };
@@ -98,8 +103,10 @@ impl Transitions<'_> {
         builder.finish_with_start(StartMode::Join, inputs.position, donor_names)
     }
 
-    /// It may not join: where a primary component was seen that lacks what this member has, that is remembered. What
-    /// the component applies later at the same numbers is something else, so where it stood is too.
+    /// Marks the member as diverged if the join was refused because the primary component lacks some of its data.
+    ///
+    /// The seqno of the divergence is saved too. The cluster will reuse the later seqnos for different transactions,
+    /// after which a comparison of positions no longer shows the divergence.
     fn on_join_refused(&self, refusal: &JoinRefused) -> Vec<Effect> {
         let diverged_at = match refusal {
             JoinRefused::AheadOfCluster { position, diverged_at, .. } => {
@@ -111,8 +118,9 @@ impl Transitions<'_> {
         self.update_state(|state| state.mark_diverged(diverged_at))
     }
 
-    /// It starts with its saved view, together with all members of that; `renamed`: under new names, as
-    /// [`may_restore`](crate::cluster::restore::may_restore) says.
+    /// Starts `mariadbd` with its saved view for PC recovery.
+    /// [`check_pc_recovery`](crate::rules::pc_recovery::check_pc_recovery) decides whether the view needs new gcomm
+    /// UUIDs.
     fn start_pc_recovery(&self, use_new_uuids: bool, inputs: &StartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.update_state(|state| {
@@ -120,7 +128,7 @@ impl Transitions<'_> {
             state.prepare_server_start(true);
         });
         builder.write_grastate_position(inputs.position);
-        // Also where they keep their names: a start before this one may have had others.
+        // Rewrite the view even if the UUIDs are kept: an earlier attempt may have replaced them.
         inputs
             .saved_view
             .cloned()
@@ -136,8 +144,8 @@ impl Transitions<'_> {
         effects.into_iter().map(with_fingerprint).collect()
     }
 
-    /// It begins the very first cluster. Normally there is no data; where a first bootstrap broke off, what that wrote
-    /// is kept and gone on from.
+    /// Bootstraps the cluster on the first deploy. Normally there is no data; if an earlier attempt was interrupted,
+    /// its data is kept and used.
     fn start_first_bootstrap(&self, proof: &BootstrapProof, inputs: &StartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.push(Effect::Log(TransitionLogEvent::FirstBootstrap(proof.clone())));
@@ -154,12 +162,14 @@ impl Transitions<'_> {
         builder.finish_with_start(StartMode::Bootstrap, inputs.position, Vec::new())
     }
 
-    /// It is to be primary together with the member that begins, from the first moment, by the order that holds both.
-    /// That is a join like any other: it was judged, and its data may be written over.
+    /// Starts `mariadbd` as a participant in another member's joint bootstrap.
+    ///
+    /// The start is recorded as a pending join, because it passed the join rule and a state transfer may overwrite the
+    /// data.
     fn start_joint_participant(&self, intent: &BootstrapIntent, inputs: &StartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         let joint_view = intent.joint_bootstrap.as_ref().and_then(|joint| joint.saved_view_for(self.member_name));
-        // What begins is no past yet.
+        // Keep the current history. The new epoch is adopted only once its view has formed.
         let epoch_history = self.state.epoch_history.clone();
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
@@ -170,7 +180,7 @@ impl Transitions<'_> {
         builder.push(Effect::MoveGvwstate);
         joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
         let group_name = intent.epoch_history.group_name().map(str::to_owned);
-        let (mode, position) = (StartMode::PcRecovery, inputs.position);
+        let (mode, position) = (StartMode::JointBootstrap, inputs.position);
         builder.push(Effect::StartServer(StartOptions {
             mode,
             position,
@@ -183,14 +193,14 @@ impl Transitions<'_> {
 }
 
 impl MemberState {
-    /// Whether its server was started with the view that this member had been in: the others may turn out to be ahead,
-    /// and then it asks for their state.
+    /// Returns whether `mariadbd` was started for PC recovery of its saved view, as opposed to a bootstrap or join.
+    /// Such a member may still need a state transfer if the others are ahead.
     pub fn is_pc_recovery_in_progress(&self) -> bool {
         self.bootstrap_or_pc_recovery_started && self.pending_epoch.is_none() && !self.first_bootstrap_pending
     }
 }
 
-/// It holds those that it sees, and looks again.
+/// Returns the effect that makes this member coordinate a bootstrap: fence the reachable members, then poll them again.
 fn coordinate_bootstrap(proof: &BootstrapProof, peers: &[PeerStatus]) -> Vec<Effect> {
     let reachable = peers.iter().filter(|view| view.observation().is_some()).map(|view| view.member.name.clone());
     vec![Effect::CoordinateBootstrap(Box::new(proof.clone()), reachable.collect())]

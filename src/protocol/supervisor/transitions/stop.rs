@@ -1,4 +1,4 @@
-//! How a running `mariadbd` is ended, and what follows from its end.
+//! Transitions for stopping `mariadbd` and for handling its exit.
 
 use std::fmt;
 
@@ -12,18 +12,18 @@ use crate::supervisor::running::startup_watchdog::AbortReason;
 use crate::types::fence::Fence;
 use crate::types::observation::StartMode;
 
-/// Why a running `mariadbd` is ended.
+/// The reason why the supervisor stops a running `mariadbd`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StopReason {
-    /// The member leaves: what was said by whoever asked for it.
+    /// The member leaves the cluster. Holds the reason that the caller gave.
     Leave(String),
-    /// This one, who holds it, said so. It stays held.
+    /// The named fence owner requested the stop. The member stays fenced.
     FenceOwnerRequest(String),
-    /// The same, unless it has found those with which it was to begin.
+    /// The coordinator aborts a joint bootstrap. The stop is canceled if the joint view forms in the meantime.
     AbortJointBootstrap,
-    /// A person gives its data up.
+    /// An operator abandons the member's data.
     DataAbandoned,
-    /// It leads nowhere: the member decides anew, without its saved view.
+    /// The process cannot reach Synced. The supervisor stops it and decides again how to start, without the saved view.
     Aborted(AbortReason),
 }
 
@@ -31,73 +31,73 @@ impl fmt::Display for StopReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             StopReason::Leave(reason) => f.write_str(reason),
-            StopReason::FenceOwnerRequest(owner) => write!(f, "ordered by {owner}"),
-            StopReason::AbortJointBootstrap => f.write_str("it does not find those with which it was to begin"),
-            StopReason::DataAbandoned => f.write_str("its data is given up"),
+            StopReason::FenceOwnerRequest(owner) => write!(f, "requested by {owner}"),
+            StopReason::AbortJointBootstrap => f.write_str("the joint bootstrap did not form its view"),
+            StopReason::DataAbandoned => f.write_str("an operator abandons its data"),
             StopReason::Aborted(reason) => reason.fmt(f),
         }
     }
 }
 
-/// What a member leaves behind whose `mariadbd` is ended.
+/// The Galera component that remains after this member's `mariadbd` stops.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RemainingComponent {
-    /// Nothing: it was the only member of a primary component.
+    /// No component remains: this was the only member of the primary component.
     Empty,
-    /// A primary component, which has all that this member has.
+    /// A primary component remains, and it has all of this member's commits.
     Primary,
-    /// It was in none that is known. It may take along what nobody else has.
+    /// The member was not known to be in a primary component, so it may have commits that no other member has.
     NoQuorum,
 }
 
-/// A `mariadbd` that is to end, as it was last seen.
+/// The last known state of a `mariadbd` that is about to be stopped.
 #[derive(Debug, Clone, Copy)]
 pub struct PreShutdownSnapshot<'a> {
-    /// Why it ends.
     pub reason: &'a StopReason,
-    /// Whether its SQL was ever open. Before, SIGTERM is blocked in it, and it has served nobody.
+    /// Whether the process ever accepted SQL connections. Until then it blocks SIGTERM and has served no client.
     pub sql_was_open: bool,
-    /// What Galera said last of its component, and of how many members.
+    /// The last seen `wsrep_cluster_status` and `wsrep_cluster_size`.
     pub status_and_size: Option<(WsrepClusterStatus, u32)>,
-    /// What it showed in a look before the end, where it answered that.
+    /// Result of a final probe just before the stop; `None` if the server did not answer.
     pub last_probe: Option<ServerSnapshot<'a>>,
-    /// Galera's saved view.
+    /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
 }
 
-/// How it ends.
+/// The writes to make before signaling `mariadbd` to stop, and the facts needed once it has exited.
 #[derive(Debug)]
 pub struct ShutdownPlan {
-    /// What is done before.
     pub effects_before_signal: Vec<Effect>,
-    /// What it leaves behind.
     pub remaining_component: RemainingComponent,
-    /// Whether its saved view is put back afterwards. Galera removes that on every SIGTERM, also without quorum, and
-    /// the others would wait for this member for ever; a member of the primary component leaves it for good.
+    /// Whether to write `gvwstate.dat` back after the stop. Galera deletes it on every SIGTERM, even without quorum,
+    /// and the other members' PC recovery would then wait forever for this one. A member that leaves a primary
+    /// component does not need the file.
     pub preserve_gvwstate: bool,
 }
 
-/// A `mariadbd` that has ended.
+/// The facts known about a `mariadbd` process after it has exited.
 #[derive(Debug, Clone, Copy)]
 pub struct ServerExit<'a> {
-    /// Why it was ended; none where it ended by itself.
+    /// `None` if the supervisor did not stop the process.
     pub stop_reason: Option<&'a StopReason>,
-    /// How it had been started.
     pub start_mode: StartMode,
-    /// The boot in which a full copy has written its data, where the log tells of one.
+    /// Boot ID of the VM when an SST wrote the data directory; `None` if the error log shows no SST.
     pub sst_boot_id: Option<Uuid>,
-    /// Whether it was ahead of the component that it joined, and Galera aborted. That zeroes `grastate.dat` as an
-    /// interrupted transfer does, and is none.
+    /// Whether Galera aborted because this member was ahead of the component that it joined. That zeroes `grastate.dat`
+    /// just as an interrupted transfer does, although no transfer took place.
     pub rejected_as_ahead: bool,
-    /// Where it stopped, where it did so in order.
+    /// `None` unless `grastate.dat` shows a clean shutdown.
     pub clean_shutdown: Option<CleanShutdown>,
-    /// Galera's saved view.
+    /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
 }
 
 impl Transitions<'_> {
-    /// Its `mariadbd` is about to be ended. Where it hears SIGTERM, Galera removes the saved view, and with it the sign
-    /// that somebody made this component primary by hand.
+    /// Plans a stop of `mariadbd`.
+    ///
+    /// The last view is persisted before the signal. On SIGTERM Galera deletes `gvwstate.dat`, which may be the only
+    /// evidence of a manual `pc.bootstrap`. The graceful leave is also persisted first, because the other members may
+    /// commit as soon as this one has left.
     pub fn plan_shutdown(&self, before_stop: &PreShutdownSnapshot) -> ShutdownPlan {
         let status = before_stop.status_and_size.map(|(status, _)| status);
         let remaining_component = match before_stop.status_and_size {
@@ -114,7 +114,7 @@ impl Transitions<'_> {
                 if let Some(view) = before_stop.saved_view.filter(|_| !state.inconsistent) {
                     state.record_primary_view(view.clone());
                 }
-                // Where it is not known to be without quorum, the others may go on.
+                // Unless the member is known to be non-primary, assume that the others continue without it.
                 if matches!(status, Some(WsrepClusterStatus::Primary) | None) {
                     state.record_graceful_leave();
                 }
@@ -129,10 +129,10 @@ impl Transitions<'_> {
         }
     }
 
-    /// Its `mariadbd` has ended, asked for or not.
+    /// Returns the effects that follow any exit of `mariadbd`, requested or not.
     pub fn on_exit(&self, exit: &ServerExit) -> Vec<Effect> {
         let mut builder = self.effect_builder();
-        // First: whatever the disk takes of the rest, the order lets it start no second time.
+        // Write the fence first, so that the operation cannot start `mariadbd` again even if a later write fails.
         if let (Some(StopReason::AbortJointBootstrap), Some(fence)) = (exit.stop_reason, &self.fence) {
             builder.push(Effect::SaveFence(fence.reset_after_start(false)));
         }
@@ -145,10 +145,11 @@ impl Transitions<'_> {
                 state.record_clean_shutdown(stop);
             }
         });
-        // It was tried with the view, and led nowhere. A process that was adopted may have had company that did not
-        // fit; with the view it is tried once more. One that was only offered stays: it tells that nothing came of it.
+        // An aborted start from a saved view is not repeated: copy the view to the member state, then move the file
+        // away. An adopted process gets one more attempt with the view, because its peers may have been started in
+        // another mode. An unused joint view (not passed in `saved_view`) stays, as evidence that it never formed.
         if matches!(exit.stop_reason, Some(StopReason::Aborted(_)))
-            && exit.start_mode == StartMode::PcRecovery
+            && exit.start_mode.starts_from_saved_view()
             && exit.saved_view.is_some()
         {
             builder.update_state(|state| {
@@ -161,8 +162,8 @@ impl Transitions<'_> {
 }
 
 impl Fence {
-    /// The same once what its order let the member do is over. Where it began `in_vain`, it may begin by this order
-    /// once more.
+    /// Returns this fence with its start permission revoked. With `allow_bootstrap_retry`, the operation may also
+    /// bootstrap the member again; that is only safe if the earlier attempt never formed a primary component.
     pub fn reset_after_start(&self, allow_bootstrap_retry: bool) -> Fence {
         Fence {
             start_allowed: false,

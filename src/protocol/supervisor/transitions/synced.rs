@@ -1,4 +1,5 @@
-//! What follows once a member is Synced: how its component came about becomes part of what it remembers.
+//! The transition for a member that has reached Synced: work out the epoch history of its primary component, and
+//! persist it.
 
 use std::cmp::Ordering;
 use std::fmt;
@@ -10,39 +11,41 @@ use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknown, PrimaryOr
 use crate::state::{MemberState, SyncedSnapshot};
 use crate::types::epoch::{Epoch, EpochHistory, ForkedHistory, merge_epoch_histories};
 
-/// What tells where a component began that somebody began by hand.
+/// Evidence for the position at which a manually bootstrapped component started.
 #[derive(Debug, Clone, Default)]
 pub struct ManualBootstrapEvidence {
-    /// Galera's own word: the moment without quorum may have been too short to be seen.
+    /// The bootstrap position from Galera's log. Preferred, because a short non-primary period can fall between two
+    /// probes.
     pub logged_position: Option<Position>,
-    /// The position at which it was last seen without quorum, where nothing is committed, and the one that its process
-    /// was started with.
+    /// Positions to try if the log has none: the last one seen while non-primary (when nothing can commit), then the
+    /// process's start position.
     pub fallback_positions: [Option<Position>; 2],
-    /// The name of the group that it was given; another member finds it under that name.
+    /// The process's `wsrep_cluster_name` override, which joiners must also use. `Some(None)` means the configured
+    /// name, and `None` means unknown.
     pub group_name: Option<Option<String>>,
 }
 
-/// How an incarnation came about that was begun on no proof. It is remembered as the sentence that it is in `words`.
+/// The origin of an epoch that was recorded without a bootstrap proof. Its text is stored in [`Epoch::proof`].
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UnprovenEpochOrigin {
-    /// Somebody began it, as this shows.
+    /// A manual bootstrap or promotion, detected by the given sign.
     ManualBootstrap(ManualBootstrapSign),
-    /// Somebody began it, and it ended before it was looked after.
+    /// A manual bootstrap whose `mariadbd` exited before the supervisor could record it.
     ManualBootstrapThenExit,
-    /// What was remembered is lost.
+    /// The member state was lost, and no peer had an epoch history.
     EpochHistoryLost,
-    /// It ran there, in a component of so many, before anybody looked after it.
+    /// The cluster was already running when supervision began. Holds its position and size at that time.
     AdoptedRunningCluster(Position, u32),
 }
 
 impl fmt::Display for UnprovenEpochOrigin {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            UnprovenEpochOrigin::ManualBootstrap(sign) => write!(f, "begun by hand: {sign}"),
+            UnprovenEpochOrigin::ManualBootstrap(sign) => write!(f, "manual bootstrap: {sign}"),
             UnprovenEpochOrigin::ManualBootstrapThenExit => {
-                f.write_str("begun by hand, and ended before it was looked after")
+                f.write_str("manual bootstrap; mariadbd exited before the supervisor recorded it")
             }
-            UnprovenEpochOrigin::EpochHistoryLost => f.write_str("what was remembered is lost"),
+            UnprovenEpochOrigin::EpochHistoryLost => f.write_str("the earlier epoch history was lost"),
             UnprovenEpochOrigin::AdoptedRunningCluster(position, size) => {
                 write!(f, "found running at {position} in a component of {size}")
             }
@@ -50,12 +53,12 @@ impl fmt::Display for UnprovenEpochOrigin {
     }
 }
 
-/// Why the past of a component cannot be written down yet.
+/// The reason why a Synced member cannot record its component's epoch history yet.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EpochHistoryUnresolved {
-    /// How it came about cannot be told.
+    /// The member cannot tell yet how the component became primary.
     OriginUnknown(OriginUnknown),
-    /// Its members remember pasts of which none goes on from the other.
+    /// The members' epoch histories have forked: neither is a prefix of the other.
     Forked,
 }
 
@@ -64,15 +67,16 @@ impl fmt::Display for EpochHistoryUnresolved {
         match self {
             EpochHistoryUnresolved::OriginUnknown(reason) => reason.fmt(f),
             EpochHistoryUnresolved::Forked => f.write_str(
-                "the others remember another lineage of this cluster than this member does, and neither continues the \
-                 other: an operator must choose whose data is given up (galera-ctl rejoin)",
+                "the epoch histories of this member and its peers have forked; \
+                 an operator must choose whose data to discard (galera-ctl rejoin)",
             ),
         }
     }
 }
 
 impl Transitions<'_> {
-    /// It is Synced, its memory is [mended](Machine::mends), and this is how its component came about.
+    /// Resolves the epoch history of a Synced member's component, and persists it together with `snapshot` in one
+    /// write. Call [`Transitions::rebuild_state_if_unreadable`] first.
     pub fn on_synced(
         &self,
         origin: &PrimaryOrigin,
@@ -88,7 +92,8 @@ impl Transitions<'_> {
         Ok(builder.effects)
     }
 
-    /// The past of its component: as the others tell it, or one incarnation more where somebody began it by hand.
+    /// Returns the component's epoch history: the local one merged with the peers', the peers' alone, or the local one
+    /// plus a new epoch after a manual bootstrap.
     fn resolve_epoch_history(
         &self,
         origin: &PrimaryOrigin,
@@ -105,14 +110,14 @@ impl Transitions<'_> {
             PrimaryOrigin::KnownLocally(peer_history) => {
                 let merged = merge_epoch_histories([&own, peer_history])
                     .map_err(|ForkedHistory| EpochHistoryUnresolved::Forked)?;
-                // A first deploy that got here, or a cluster that ran before this release looked after it.
+                // No epoch exists yet after a first deploy, or if the cluster ran before this release managed it.
                 Ok(if merged.is_empty() {
                     merged.with_epoch(self.first_epoch(&before, position, cluster_size, stamp))
                 } else {
                     merged
                 })
             }
-            // Whoever was put here by hand has the data of the others, whatever it remembers.
+            // A member that was joined manually now has its peers' data, whatever its own history says.
             PrimaryOrigin::KnownToPeers(peer_history) => {
                 if !peer_history.extends(&own) {
                     builder.push(Effect::Log(TransitionLogEvent::EpochHistoryReplaced {
@@ -147,15 +152,16 @@ impl Transitions<'_> {
         }
     }
 
-    /// The first incarnation that is written down. Its id is the history's: members of a cluster that ran before this
-    /// release looked after it each make one up at the same time, and it must be the same one.
+    /// Creates the first epoch of an empty history. Its ID is normally the state UUID, because all members of an
+    /// adopted cluster create this epoch independently and must agree on it.
     fn first_epoch(&self, state: &MemberState, position: Position, cluster_size: u32, stamp: EpochStamp) -> Epoch {
         let first = state.epoch_history.next_epoch(position.state_uuid(), position.state_uuid(), 0, self.member_name);
         let (id, proof) = match (state.epoch_history_lost, state.first_bootstrap_pending) {
-            // Its own past is lost, and nobody tells it: whoever comes with data is told from it by this.
+            // The history was lost and no peer has it. A unique ID makes any returning member with data count as
+            // diverged.
             (true, _) => (stamp.epoch_id, UnprovenEpochOrigin::EpochHistoryLost.to_string()),
             (false, true) => (first.id, "FirstDeploy".to_owned()),
-            // What was before is one history as far as anybody can tell; it counts as the first incarnation.
+            // Nothing is known of earlier bootstraps, so the cluster's whole past counts as the first epoch.
             (false, false) => {
                 (first.id, UnprovenEpochOrigin::AdoptedRunningCluster(position, cluster_size).to_string())
             }
@@ -164,9 +170,11 @@ impl Transitions<'_> {
     }
 }
 
-/// Where what somebody began by hand began, as a member that stands here can tell: by Galera's own word, or the first
-/// other one that is about the same history and goes no further. Where nothing tells, or Galera's word is about another
-/// history, at 0: whoever comes with data is told from it.
+/// Estimates the seqno at which a manual bootstrap happened.
+///
+/// Uses the first of `logged_position` and `fallback_positions` that has the state UUID of `current` and is not ahead
+/// of it. Returns 0 if there is none, or if the logged position has another state UUID. 0 is the safe answer: every
+/// member that missed the bootstrap and has data then counts as diverged.
 pub(super) fn estimate_bootstrap_seqno<const N: usize>(
     logged_position: Option<Position>,
     fallback_positions: [Option<Position>; N],
@@ -192,25 +200,19 @@ mod tests {
     fn manual_bootstrap_seqno_is_the_first_plausible_position() {
         let other = Position::new(Uuid::from_u128(9), 30).unwrap();
         let rows = [
-            (Some(position_at(30)), Some(position_at(20)), position_at(40), 30, "Galera's own word comes first"),
-            (None, Some(position_at(20)), position_at(40), 20, "what was remembered"),
-            (
-                Some(other),
-                Some(position_at(20)),
-                position_at(40),
-                0,
-                "a word about another history: nobody knows what happened",
-            ),
-            (None, Some(other), position_at(40), 0, "the same was remembered"),
+            (Some(position_at(30)), Some(position_at(20)), position_at(40), 30, "the logged position takes precedence"),
+            (None, Some(position_at(20)), position_at(40), 20, "fallback to the persisted position"),
+            (Some(other), Some(position_at(20)), position_at(40), 0, "the logged position has another state UUID"),
+            (None, Some(other), position_at(40), 0, "the persisted position has another state UUID"),
             (
                 Some(position_at(50)),
                 Some(position_at(20)),
                 position_at(40),
                 20,
-                "it cannot have begun after where it stands",
+                "the logged position is ahead of the current one",
             ),
-            (None, Some(position_at(50)), position_at(40), 0, "its disk fell back behind what was remembered"),
-            (None, None, position_at(40), 0, "nothing tells"),
+            (None, Some(position_at(50)), position_at(40), 0, "the disk is behind the persisted position"),
+            (None, None, position_at(40), 0, "no evidence"),
         ];
         check_all_rows(rows, |(logged_position, persisted, current, expected, case)| {
             assert_eq!(estimate_bootstrap_seqno(logged_position, [persisted], current), expected, "{case}");

@@ -1,4 +1,5 @@
-//! The power may go between any two effects, so their order is part of each rule.
+//! Tests for the effects of each transition. Power can fail between any two effects, so the tests also check their
+//! order.
 
 use galera::table_test::check_all_rows;
 
@@ -17,7 +18,7 @@ use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknown, PrimaryOr
 use crate::rules::startup::{NewerPrimaryMembers, NonPrimaryDecision, StartDecision};
 use crate::state::{CleanShutdown, MemberId, PendingJoin, SyncedSnapshot};
 use crate::supervisor::running::startup_watchdog::AbortReason;
-use crate::types::fence::{BootstrapRequest, FenceRefused};
+use crate::types::fence::{BootstrapRequest, FenceRefused, RequestedStartMode};
 use crate::types::joint_view::{JointBootstrap, JointViewMember};
 use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::SupervisorPhase;
@@ -39,7 +40,7 @@ fn joining_state() -> MemberState {
     modified(base_state(), |m| m.pending_join = Some(PendingJoin::default()))
 }
 
-/// It is to begin [`NEW_EPOCH`], and Galera was asked to, or not yet.
+/// A state with [`NEW_EPOCH`] pending. `started` means that the bootstrap was already started.
 fn pending_epoch_state(started: bool) -> MemberState {
     modified(base_state(), |m| {
         (m.pending_epoch, m.bootstrap_or_pc_recovery_started) =
@@ -47,7 +48,7 @@ fn pending_epoch_state(started: bool) -> MemberState {
     })
 }
 
-/// It was started to begin [`NEW_EPOCH`] together with another one.
+/// The state of a member that was started as a participant in the joint bootstrap of [`NEW_EPOCH`].
 fn joint_participant_state() -> MemberState {
     let joint =
         Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: String::new(), view_members: Vec::new() });
@@ -164,7 +165,7 @@ fn inspection(change: impl FnOnce(&mut DatadirInspection)) -> DatadirInspection 
     )
 }
 
-/// The effects by their names; a write to the memory as the fields that it changes, in brackets.
+/// Lists the effects by name. A member state write is shown as the changed fields, in brackets.
 fn describe_effects(before: &MemberState, effects: &[Effect]) -> String {
     let name = |value: &dyn std::fmt::Debug| format!("{value:?}").split(['(', ' ']).next().unwrap().to_owned();
     let mut current = serde_json::to_value(before).unwrap();
@@ -182,7 +183,7 @@ fn describe_effects(before: &MemberState, effects: &[Effect]) -> String {
     effects.iter().map(describe).collect::<Vec<_>>().join(" ")
 }
 
-/// What is remembered after all of them.
+/// Returns the member state from the last write among `effects`.
 fn final_state(effects: &[Effect]) -> &MemberState {
     effects
         .iter()
@@ -207,22 +208,85 @@ fn start_saves_state_first_and_launches_mariadbd_last() {
         datadir_fingerprint: Some(DatadirFingerprint(1)),
         ..data
     };
-    let restore = StartDecision::PcRecovery { members: Vec::new(), use_new_uuids: false };
+    let pc_recovery = StartDecision::PcRecovery { members: Vec::new(), use_new_uuids: false };
     let ahead = JoinRefused::AheadOfCluster { position, extra_commits: 2, diverged_at: 7 };
-    // With whether it does the same while it is held; otherwise it does nothing then.
-    #[rustfmt::skip]
+    // The boolean says whether a fenced member has the same effects. If false, a fenced member does nothing.
     let rows = [
-        (join_decision(JoinAllowed::NoData), none, true, "[joining] WithdrawClaim SetViewAside Start(Join)", "it claims nothing"),
-        (join_decision(JoinAllowed::Behind { position }), crashed, true, "[joining last_position last_view] ConfirmHistory SetViewAside Start(Join)", "what the files told outlives them"),
-        (join_decision(JoinAllowed::NoEpochHistory { position }), data, true, "Tell SetDataAside", "no join over what the cluster may lack"),
-        (StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent())), data, true, "[announced joining] ConfirmHistory SetViewAside OfferView Start(RestoreView)", "the old view is kept before the new one is there"),
-        (restore.clone(), crashed, false, "[begun last_position last_view] ConfirmHistory RestoreView Start(RestoreView)", "or the view would pass for one made by hand"),
-        (StartDecision::FirstDeploy(first_deploy_proof()), none, false, "Tell [begun founding] WithdrawClaim SetViewAside Start(Bootstrap)", "so that it may be tried again"),
-        (StartDecision::FirstDeploy(first_deploy_proof()), data, false, "Tell [begun founding] ConfirmHistory AllowBootstrap SetViewAside Start(Bootstrap)", "it is tried again"),
-        (StartDecision::Coordinate(first_deploy_proof()), data, false, "Lead", "nothing begins before all are held"),
-        (StartDecision::RefuseJoin(ahead), data, true, "[passed_at superseded]", "the cluster will reach the same numbers"),
-        (StartDecision::RefuseJoin(JoinRefused::StateUuidMismatch { position, cluster_state_uuid: NEW_EPOCH }), data, true, "[superseded]", "it is not the one to go on from"),
-        (StartDecision::RefuseJoin(JoinRefused::ClusterStateUuidUnknown), data, true, "", "nothing was learnt"),
+        (
+            join_decision(JoinAllowed::NoData),
+            none,
+            true,
+            "[pending_join] ClearGrastateSeqno MoveGvwstate Start(Join)",
+            "no data, so no position is claimed",
+        ),
+        (
+            join_decision(JoinAllowed::Behind { position }),
+            crashed,
+            true,
+            "[last_durable_position last_primary_view pending_join] WriteGrastateUuid MoveGvwstate Start(Join)",
+            "the view and position are saved before their files change",
+        ),
+        (
+            join_decision(JoinAllowed::NoEpochHistory { position }),
+            data,
+            true,
+            "Log QuarantineDatadir",
+            "data that the cluster may lack is quarantined",
+        ),
+        (
+            StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent())),
+            data,
+            true,
+            "[bootstrap_intents pending_join] WriteGrastateUuid MoveGvwstate WriteJointView \
+             Start(JointBootstrap)",
+            "the old view is moved before the joint view is written",
+        ),
+        (
+            pc_recovery.clone(),
+            crashed,
+            false,
+            "[bootstrap_or_pc_recovery_started last_durable_position last_primary_view] WriteGrastateUuid \
+             WritePcRecoveryView Start(PcRecovery)",
+            "the flag distinguishes PC recovery from a manual bootstrap",
+        ),
+        (
+            StartDecision::FirstDeploy(first_deploy_proof()),
+            none,
+            false,
+            "Log [bootstrap_or_pc_recovery_started first_bootstrap_pending] ClearGrastateSeqno MoveGvwstate \
+             Start(Bootstrap)",
+            "the first bootstrap is marked as retryable",
+        ),
+        (
+            StartDecision::FirstDeploy(first_deploy_proof()),
+            data,
+            false,
+            "Log [bootstrap_or_pc_recovery_started first_bootstrap_pending] WriteGrastateUuid \
+             SetSafeToBootstrap MoveGvwstate Start(Bootstrap)",
+            "retry of the first bootstrap",
+        ),
+        (
+            StartDecision::Coordinate(first_deploy_proof()),
+            data,
+            false,
+            "CoordinateBootstrap",
+            "nothing starts before all members are fenced",
+        ),
+        (
+            StartDecision::RefuseJoin(ahead),
+            data,
+            true,
+            "[diverged diverged_at]",
+            "the cluster will reuse the same seqnos",
+        ),
+        (
+            StartDecision::RefuseJoin(JoinRefused::StateUuidMismatch { position, cluster_state_uuid: NEW_EPOCH }),
+            data,
+            true,
+            "[diverged]",
+            "the member is no bootstrap candidate",
+        ),
+        (StartDecision::RefuseJoin(JoinRefused::ClusterStateUuidUnknown), data, true, "", "no evidence of divergence"),
     ];
     check_all_rows(rows, |(decision, inputs, also_when_fenced, expected, case)| {
         let effects_of = |transitions: Transitions| {
@@ -232,15 +296,46 @@ fn start_saves_state_first_and_launches_mariadbd_last() {
         assert_eq!(
             effects_of(fenced(&member_state, false)),
             if also_when_fenced { expected } else { "" },
-            "{case}: held"
+            "{case}: fenced"
         );
-        assert_eq!(decision.starts_server(), expected.contains("Start") || expected.contains("SetDataAside"), "{case}");
+        assert_eq!(
+            decision.starts_server(),
+            expected.contains("Start") || expected.contains("QuarantineDatadir"),
+            "{case}"
+        );
     });
     assert_eq!(
-        start_options(&unfenced(&member_state).on_start_decision(&restore, &crashed, &[])).datadir_fingerprint,
+        start_options(&unfenced(&member_state).on_start_decision(&pc_recovery, &crashed, &[])).datadir_fingerprint,
         crashed.datadir_fingerprint,
-        "it may turn into a join"
+        "PC recovery may turn into a join"
     );
+}
+
+#[test]
+fn joint_bootstrap_and_pc_recovery_have_distinct_start_modes() {
+    let (member_state, view, status) = (base_state(), saved_view(&[0, 1]), down_member(0, 9).position_status);
+    let inputs = StartInputs { position: Some(position_at(9)), saved_view: Some(&view), ..StartInputs::default() };
+    let decide = |decision| unfenced(&member_state).on_start_decision(&decision, &inputs, &[]);
+    let bootstrap = |joint_bootstrap| {
+        let context = request_context(SupervisorPhase::Fenced, &status);
+        let request = BootstrapRequest { joint_bootstrap, ..bootstrap_request(Some(9), false) };
+        fenced(&member_state, false)
+            .on_start_request(&context, RequestedStartMode::Bootstrap, Some(&request), &inputs, String::new())
+            .unwrap()
+    };
+    let participant = StartDecision::JoinJointBootstrap(Box::new(joint_bootstrap_intent()));
+    let pc_recovery = StartDecision::PcRecovery { members: Vec::new(), use_new_uuids: false };
+    let rows = [
+        (bootstrap(joint_bootstrap_intent().joint_bootstrap), StartMode::JointBootstrap, true, "bootstrapped member"),
+        (decide(participant), StartMode::JointBootstrap, true, "participant"),
+        (decide(pc_recovery), StartMode::PcRecovery, true, "PC recovery"),
+        (bootstrap(None), StartMode::Bootstrap, false, "bootstrap without participants"),
+    ];
+    check_all_rows(rows, |(effects, expected, from_saved_view, case)| {
+        let mode = start_options(&effects).mode;
+        assert_eq!((mode, mode.starts_from_saved_view()), (expected, from_saved_view), "{case}");
+    });
+    assert_eq!(serde_json::to_value(StartMode::JointBootstrap).unwrap(), "joint_bootstrap");
 }
 
 #[test]
@@ -248,9 +343,9 @@ fn joiner_names_donors_when_some_are_unsuitable() {
     let donor = |n| primary_member(n, 9, &[1, 2]);
     let lacking = donor(2).with(|observation| observation.missing_tables = vec!["a.b".into()]);
     let rows = [
-        (reachable(donor(2)), "", "any"),
-        (unreachable_peer(2), "mysql/1,", "first who is seen"),
-        (reachable(lacking), "mysql/1", "only who is whole"),
+        (reachable(donor(2)), "", "any donor"),
+        (unreachable_peer(2), "mysql/1,", "reachable donors are preferred"),
+        (reachable(lacking), "mysql/1", "only donors with all tables"),
     ];
     check_all_rows(rows, |(other, donors, case)| {
         let effects = unfenced(&base_state()).on_start_decision(
@@ -285,12 +380,11 @@ fn start_without_a_new_epoch_is_pc_recovery() {
     assert_eq!(all.map(|member_state| member_state.is_pc_recovery_in_progress()), [true, false, false, false]);
 }
 
+// The fence is written first, so that a restart cannot bootstrap twice. The pending epoch is written before
+// `safe_to_bootstrap`, or the member would look like the last to leave.
 #[test]
-// The hold first: no restart does it twice. The intent before the flag: or it would pass for the last one to leave.
 fn start_request_is_consumed_before_any_other_effect() {
-    use crate::types::fence::RequestedStartMode::Bootstrap;
-    use crate::types::fence::RequestedStartMode::Join;
-    use crate::types::fence::RequestedStartMode::Promote;
+    use RequestedStartMode::{Bootstrap, Join, Promote};
     let (member_state, nine, bound) =
         (base_state(), down_member(0, 9).position_status, down_member(0, 9).with_upper_bound_only().position_status);
     let torn = PositionStatus::unknown(UnknownPositionReason::SstNotSynced, "");
@@ -306,25 +400,75 @@ fn start_request_is_consumed_before_any_other_effect() {
     let unexpected_position = |expect, position_status: &PositionStatus| {
         Err(RequestError::UnexpectedPosition(expect, position_status.clone().into()))
     };
-    let notice = ActiveMaintenance::On(maintenance_on_record(MaintenanceScope::Cluster, 1));
-    let alone = "KeepHold Tell [beginning] ConfirmHistory AllowBootstrap SetViewAside [begun] Start(Bootstrap)";
-    #[rustfmt::skip]
+    let maintenance = ActiveMaintenance::On(maintenance_on_record(MaintenanceScope::Cluster, 1));
+    let alone = "SaveFence Log [pending_epoch] WriteGrastateUuid SetSafeToBootstrap MoveGvwstate \
+             [bootstrap_or_pc_recovery_started] Start(Bootstrap)";
     let rows = [
-        (Join, waiting(&nine), None, Ok("KeepHold DecideAnew"), "it judges the join itself"),
-        (Join, running(), None, Ok(""), "it is on its way"),
-        (Join, RequestContext { operation_id: NEW_EPOCH, ..running() }, None, Err(FenceRefused::NotFenced.into()), "another order"),
-        (Join, RequestContext { blocking_maintenance: Some(notice.clone()), ..waiting(&nine) }, None, Err(RequestError::BlockedByMaintenance(notice.into())), "hands off"),
-        (Bootstrap, waiting(&nine), proven(Some(9)), Ok(alone), "as proven"),
-        (Bootstrap, waiting(&nine), joint, Ok("KeepHold Tell [beginning] ConfirmHistory AllowBootstrap SetViewAside OfferView [begun] Start(RestoreView)"), "with others"),
-        (Bootstrap, running(), proven(Some(9)), Err(RequestError::WrongPhase), "it runs"),
-        (Bootstrap, waiting(&nine), None, Err(RequestError::MissingBootstrapRequest), "on no grounds"),
-        (Bootstrap, waiting(&nine), proven(Some(8)), unexpected_position(Some(position_at(8)), &nine), "the proof is outdated"),
-        (Bootstrap, waiting(&bound), proven(Some(9)), unexpected_position(Some(position_at(9)), &bound), "a bound proves nothing"),
-        (Bootstrap, waiting(&bound), forced(Some(9)), Ok(alone), "a person may go on from it"),
+        (Join, waiting(&nine), None, Ok("SaveFence Reevaluate"), "the supervisor applies the join rule itself"),
+        (Join, running(), None, Ok(""), "already running"),
+        (
+            Join,
+            RequestContext { operation_id: NEW_EPOCH, ..running() },
+            None,
+            Err(FenceRefused::NotFenced.into()),
+            "another operation",
+        ),
+        (
+            Join,
+            RequestContext { blocking_maintenance: Some(maintenance.clone()), ..waiting(&nine) },
+            None,
+            Err(RequestError::BlockedByMaintenance(maintenance.into())),
+            "maintenance mode",
+        ),
+        (Bootstrap, waiting(&nine), proven(Some(9)), Ok(alone), "at the proven position"),
+        (
+            Bootstrap,
+            waiting(&nine),
+            joint,
+            Ok("SaveFence Log [pending_epoch] WriteGrastateUuid SetSafeToBootstrap MoveGvwstate WriteJointView \
+             [bootstrap_or_pc_recovery_started] Start(JointBootstrap)"),
+            "joint bootstrap",
+        ),
+        (Bootstrap, running(), proven(Some(9)), Err(RequestError::WrongPhase), "mariadbd is running"),
+        (Bootstrap, waiting(&nine), None, Err(RequestError::MissingBootstrapRequest), "no position or proof"),
+        (
+            Bootstrap,
+            waiting(&nine),
+            proven(Some(8)),
+            unexpected_position(Some(position_at(8)), &nine),
+            "the proof is outdated",
+        ),
+        (
+            Bootstrap,
+            waiting(&bound),
+            proven(Some(9)),
+            unexpected_position(Some(position_at(9)), &bound),
+            "an upper bound is not a proof",
+        ),
+        (Bootstrap, waiting(&bound), forced(Some(9)), Ok(alone), "an operator can force an upper bound"),
         (Bootstrap, waiting(&torn), proven(None), unexpected_position(None, &torn), "no position, no proof"),
-        (Bootstrap, waiting(&torn), forced(None), Ok("KeepHold Tell [as_it_is beginning] ForgetHistory SetViewAside [begun] Start(Bootstrap)"), "a person takes it as it is"),
-        (Promote, running(), proven(Some(9)), Ok("KeepHold Tell [beginning begun] Promote"), "it may be primary at once"),
-        (Promote, RequestContext { is_non_primary: false, ..running() }, proven(Some(9)), Err(RequestError::PromotionRequiresNonPrimary), "its quorum is back"),
+        (
+            Bootstrap,
+            waiting(&torn),
+            forced(None),
+            Ok("SaveFence Log [pending_epoch torn_data_accepted] ResetStateUuid MoveGvwstate \
+             [bootstrap_or_pc_recovery_started] Start(Bootstrap)"),
+            "an operator accepts possibly torn data",
+        ),
+        (
+            Promote,
+            running(),
+            proven(Some(9)),
+            Ok("SaveFence Log [bootstrap_or_pc_recovery_started pending_epoch] Promote"),
+            "the promotion can take effect immediately",
+        ),
+        (
+            Promote,
+            RequestContext { is_non_primary: false, ..running() },
+            proven(Some(9)),
+            Err(RequestError::PromotionRequiresNonPrimary),
+            "quorum is back",
+        ),
     ];
     check_all_rows(rows, |(start, context, request, expected, case)| {
         let effects = fenced(&member_state, false).on_start_request(
@@ -357,26 +501,31 @@ fn stop_request_first_revokes_permission_to_start() {
     let (save_fence, stop) =
         (|| Effect::SaveFence(fence(false, true)), Effect::StopServer(StopReason::FenceOwnerRequest("alice".into())));
     let rows = [
-        (context(SupervisorPhase::Serving, false), false, Ok(vec![save_fence(), stop]), "or it would start again"),
-        (context(SupervisorPhase::Fenced, false), true, Ok(vec![save_fence()]), "nothing runs"),
+        (
+            context(SupervisorPhase::Serving, false),
+            false,
+            Ok(vec![save_fence(), stop]),
+            "otherwise the supervisor would restart mariadbd",
+        ),
+        (context(SupervisorPhase::Fenced, false), true, Ok(vec![save_fence()]), "mariadbd is already down"),
         (
             context(SupervisorPhase::Starting, true),
             true,
             Ok(vec![Effect::StopServer(StopReason::AbortJointBootstrap)]),
-            "it has found nobody",
+            "the joint view has not formed",
         ),
-        (context(SupervisorPhase::Stopping, true), true, Ok(vec![]), "asked twice"),
+        (context(SupervisorPhase::Stopping, true), true, Ok(vec![]), "repeated request"),
         (
             context(SupervisorPhase::Starting, false),
             true,
             Err(RequestError::JointViewAlreadyFormed),
-            "it may serve by now",
+            "the member may already be serving",
         ),
         (
             RequestContext { operation_id: NEW_EPOCH, ..context(SupervisorPhase::Serving, false) },
             false,
             Err(FenceRefused::NotFenced.into()),
-            "another order",
+            "another operation",
         ),
     ];
     check_all_rows(rows, |(context, only_if_non_primary, expected, case)| {
@@ -401,7 +550,7 @@ fn unreadable_state_rejects_intents_and_is_overwritten_only_by_rebuild() {
     assert!(unfenced(&torn).update_state(MemberState::record_graceful_leave).is_empty());
     assert_eq!(
         describe_effects(&torn, &unfenced(&torn).rebuild_state_if_unreadable()),
-        "[damaged left past_lost] Tell"
+        "[epoch_history_lost left_gracefully read_error] Log"
     );
     assert!(unfenced(&base_state()).rebuild_state_if_unreadable().is_empty());
 }
@@ -418,18 +567,23 @@ fn state_transfer_progress_is_persisted_during_startup() {
         (
             base_state(),
             JoinSample { transfer_after_pc_recovery: requests_transfer, ..quiet },
-            "[joining]",
-            "a restore turns into a join",
+            "[pending_join]",
+            "PC recovery turns into a join",
         ),
-        (joining_state(), JoinSample { sst_boot_id: BOOT_ID, ..quiet }, "[copied joining]", "its data is written over"),
-        (joining_state(), JoinSample { is_ist: true, ..quiet }, "[joining]", "its data stays"),
-        (joining_state(), within(&pair), "[explained_as]", "it is taken in"),
-        (participant(), within(&alone), "", "nobody has taken it in"),
+        (
+            joining_state(),
+            JoinSample { sst_boot_id: BOOT_ID, ..quiet },
+            "[pending_join unsynced_sst_boot_id]",
+            "an SST overwrites the data",
+        ),
+        (joining_state(), JoinSample { is_ist: true, ..quiet }, "[pending_join]", "an IST keeps the data"),
+        (joining_state(), within(&pair), "[last_recorded_gcomm_uuid]", "the member entered the component"),
+        (participant(), within(&alone), "", "the member is still alone"),
         (
             modified(participant(), |m| m.last_recorded_gcomm_uuid = Some(gcomm_uuid(0))),
             within(&pair),
             "",
-            "once for a connection",
+            "recorded once per group connection",
         ),
     ];
     check_all_rows(rows, |(member_state, sample, expected, case)| {
@@ -445,23 +599,29 @@ fn state_transfer_progress_is_persisted_during_startup() {
 fn probe_persists_what_galera_does_not() {
     let view = saved_view(&[0, 1]);
     let rows = [
-        (base_state(), WsrepLocalState::Inconsistent, false, "[voted_out]", "no file tells that later"),
-        (pending_epoch_state(true), WsrepLocalState::Initialized, false, "", "nothing has come of it yet"),
+        (base_state(), WsrepLocalState::Inconsistent, false, "[inconsistent]", "no Galera file records the vote"),
+        (pending_epoch_state(true), WsrepLocalState::Initialized, false, "", "not primary yet"),
         (
             pending_epoch_state(true),
             WsrepLocalState::Synced,
             true,
-            "[beginning explained incarnation last_view lineage]",
-            "it began",
+            "[epoch_history last_primary_view last_recorded_view own_epoch_id pending_epoch]",
+            "the bootstrap succeeded",
         ),
-        (pending_epoch_state(false), WsrepLocalState::Synced, true, "[last_view]", "primary, but not by its order"),
-        (joining_state(), WsrepLocalState::Joining, true, "[last_view]", "its state is yet to come"),
+        (
+            pending_epoch_state(false),
+            WsrepLocalState::Synced,
+            true,
+            "[last_primary_view]",
+            "primary, but the bootstrap was never started",
+        ),
+        (joining_state(), WsrepLocalState::Joining, true, "[last_primary_view]", "the state transfer is incomplete"),
         (
             joining_state(),
             WsrepLocalState::Joined,
             true,
-            "[joining last_view]",
-            "what it commits now is no broken transfer",
+            "[last_primary_view pending_join]",
+            "later commits must not look like an interrupted transfer",
         ),
     ];
     check_all_rows(rows, |(member_state, local_state, is_primary, expected, case)| {
@@ -471,7 +631,7 @@ fn probe_persists_what_galera_does_not() {
     });
     assert!(
         final_state(&unfenced(&pending_epoch_state(true)).on_promotion_ended(None)).epoch_history.contains(NEW_EPOCH),
-        "it may have been primary unseen"
+        "the member may have been primary between probes"
     );
 }
 
@@ -482,83 +642,95 @@ fn position_recovery_findings_are_persisted() {
     let first = |f: &mut DatadirInspection| (f.last_run.bootstrapped, f.last_run.pid) = (true, Some(7));
     let manual = || inspection(|f| f.unrecorded_bootstrap = Some(Some(position_at(5))));
     let rows = [
-        (in_view(), clean(), false, "[left]", "stopped behind its back: the others may have gone on"),
-        (in_view(), clean(), true, "", "it still has its view"),
-        (in_view(), inspection(|_| ()), false, "", "it crashed"),
+        (in_view(), clean(), false, "[left_gracefully]", "stopped externally, so the others may have continued"),
+        (in_view(), clean(), true, "", "gvwstate.dat still exists"),
+        (in_view(), inspection(|_| ()), false, "", "crash"),
         (
             modified(in_view(), |m| m.prepare_server_start(true)),
             clean(),
             false,
-            "[begun]",
-            "a restore was given up from here",
+            "[bootstrap_or_pc_recovery_started]",
+            "the supervisor aborted a PC recovery",
         ),
         (
             base_state(),
             inspection(|f| f.suspicion = DataSuspicion::Inconsistent),
             false,
-            "[voted_out]",
-            "the log goes with the VM",
+            "[inconsistent]",
+            "the error log is lost with the VM",
         ),
         (
             joining_state(),
             inspection(|f| f.last_run.has_sst_leftovers = true),
             false,
-            "[copied joining]",
-            "a copy broke off",
+            "[pending_join unsynced_sst_boot_id]",
+            "interrupted SST",
         ),
-        (joining_state(), inspection(|f| f.last_run.received_sst = true), false, "[copied joining]", "a copy came"),
+        (
+            joining_state(),
+            inspection(|f| f.last_run.received_sst = true),
+            false,
+            "[pending_join unsynced_sst_boot_id]",
+            "completed SST",
+        ),
         (
             joining_state(),
             inspection(|f| f.fingerprint = Some(DatadirFingerprint(1))),
             false,
-            "[joining]",
-            "the look touched its files",
+            "[pending_join]",
+            "position recovery modified the files",
         ),
         (
             pending_epoch_state(true),
             inspection(|_| ()),
             false,
-            "[beginning begun incarnation lineage]",
-            "it may have been primary",
+            "[bootstrap_or_pc_recovery_started epoch_history own_epoch_id pending_epoch]",
+            "the member may have been primary",
         ),
         (
             pending_epoch_state(true),
             inspection(|f| f.joint_view_unused = true),
             false,
-            "[beginning begun] KeepHold",
-            "over before a retry",
+            "[bootstrap_or_pc_recovery_started pending_epoch] SaveFence",
+            "the epoch is dropped before a retry is allowed",
         ),
-        (base_state(), inspection(first), false, "[accounted]", "the next life may be lost from the log"),
-        (base_state(), inspection(|f| f.last_run.pid = Some(7)), false, "", "it began nothing"),
-        (joint_participant_state(), inspection(|_| ()), false, "", "it may have been in that view"),
+        (base_state(), inspection(first), false, "[last_recorded_pid]", "the next run may be missing from the log"),
+        (base_state(), inspection(|f| f.last_run.pid = Some(7)), false, "", "the last run did not bootstrap"),
+        (joint_participant_state(), inspection(|_| ()), false, "", "the joint view may have formed"),
         (
             joint_participant_state(),
             inspection(|f| f.joint_view_unused = true),
             false,
-            "[announced] KeepHold",
-            "it was not",
+            "[bootstrap_intents] SaveFence",
+            "the joint view never formed",
         ),
         (
             joint_participant_state(),
             inspection(|f| f.last_run.bootstrap_unrecorded = true),
             false,
-            "[announced]",
-            "somebody began it under that name",
+            "[bootstrap_intents]",
+            "manual bootstrap with the joint view's gcomm UUID",
         ),
         (
             joining_state(),
             manual(),
             false,
-            "Tell [incarnation joining lineage]",
-            "what it has did not come by the join",
+            "Log [epoch_history own_epoch_id pending_join]",
+            "the new commits did not come from the join",
         ),
-        (in_view(), manual(), true, "Tell [explained explained_as incarnation lineage]", "begun by hand"),
+        (
+            in_view(),
+            manual(),
+            true,
+            "Log [epoch_history last_recorded_gcomm_uuid last_recorded_view own_epoch_id]",
+            "manual bootstrap",
+        ),
         (
             modified(in_view(), |m| m.last_recorded_view = Some(saved_view(&[0, 1]).id())),
             manual(),
             true,
             "",
-            "that is known",
+            "the view is already recorded",
         ),
     ];
     check_all_rows(rows, |(member_state, inspected, has_view, expected, case)| {
@@ -577,7 +749,7 @@ fn position_recovery_findings_are_persisted() {
     assert_eq!(
         recover(inspection(|f| f.joint_view_unused = true)),
         [Effect::SaveFence(fence(false, false))],
-        "it may begin once more"
+        "the operation may bootstrap again"
     );
     let new = final_state(&recover(manual())).epoch_history.latest().cloned().unwrap();
     assert_eq!(
@@ -593,28 +765,46 @@ fn saved_view_is_persisted_before_sigterm() {
     let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(AbortReason::Disconnected));
     let (member_state, view) = (base_state(), saved_view(&[0, 1]));
     let rows = [
-        (&leave, true, Some((Primary, 1)), ("[last_view left]", RemainingComponent::Empty, false), "the last one"),
+        (
+            &leave,
+            true,
+            Some((Primary, 1)),
+            ("[last_primary_view left_gracefully]", RemainingComponent::Empty, false),
+            "the last member",
+        ),
         (
             &leave,
             true,
             Some((Primary, 2)),
-            ("[last_view left]", RemainingComponent::Primary, false),
-            "the other one goes on",
+            ("[last_primary_view left_gracefully]", RemainingComponent::Primary, false),
+            "the other member continues",
         ),
-        (&leave, true, None, ("[last_view left]", RemainingComponent::NoQuorum, false), "it may"),
-        (&leave, true, Some((NonPrimary, 1)), ("[last_view]", RemainingComponent::NoQuorum, true), "it is waited for"),
+        (
+            &leave,
+            true,
+            None,
+            ("[last_primary_view left_gracefully]", RemainingComponent::NoQuorum, false),
+            "unknown status: the others may continue",
+        ),
+        (
+            &leave,
+            true,
+            Some((NonPrimary, 1)),
+            ("[last_primary_view]", RemainingComponent::NoQuorum, true),
+            "the others need this member for PC recovery",
+        ),
         (
             &aborted,
             true,
             Some((NonPrimary, 1)),
-            ("[last_view]", RemainingComponent::NoQuorum, false),
-            "its view led nowhere",
+            ("[last_primary_view]", RemainingComponent::NoQuorum, false),
+            "aborted, so the view is not reused",
         ),
-        (&leave, false, None, ("", RemainingComponent::NoQuorum, false), "it is killed, and its files stay"),
+        (&leave, false, None, ("", RemainingComponent::NoQuorum, false), "SIGKILL leaves the files in place"),
     ];
     check_all_rows(rows, |(reason, sql_was_open, status_and_size, expected, case)| {
         let end = unfenced(&member_state).plan_shutdown(&PreShutdownSnapshot {
-            reason: reason,
+            reason,
             sql_was_open,
             status_and_size,
             last_probe: None,
@@ -650,16 +840,25 @@ fn exit_effects_depend_on_stop_reason() {
     );
     let clean_shutdown = Some(CleanShutdown { position: position_at(9), was_last_member: false, exited_cleanly: true });
     let rows = [
-        (crashed, "", "its view is tried again"),
-        (ServerExit { rejected_as_ahead: true, ..crashed }, "[joining]", "no transfer broke off: its data counts"),
+        (crashed, "", "after a crash the view is tried again"),
+        (
+            ServerExit { rejected_as_ahead: true, ..crashed },
+            "[pending_join]",
+            "no transfer was interrupted, so the data is intact",
+        ),
         (
             ServerExit { clean_shutdown, ..joint_aborted },
-            "KeepHold [ended_at]",
-            "no second start, even if the disk is full then",
+            "SaveFence [clean_shutdown_position]",
+            "the fence is written first, in case the disk is full",
         ),
-        (aborted, "[last_view] SetViewAside", "it still knows that it was in that view"),
-        (ServerExit { start_mode: StartMode::Adopted, ..aborted }, "", "the view was not tried from here"),
-        (ServerExit { saved_view: None, ..aborted }, "", "one that was only offered stays"),
+        (aborted, "[last_primary_view] MoveGvwstate", "the view is saved before the file is moved"),
+        (
+            ServerExit { start_mode: StartMode::JointBootstrap, ..aborted },
+            "[last_primary_view] MoveGvwstate",
+            "a joint bootstrap is treated like PC recovery",
+        ),
+        (ServerExit { start_mode: StartMode::Adopted, ..aborted }, "", "this supervisor has not tried the view yet"),
+        (ServerExit { saved_view: None, ..aborted }, "", "an unused joint view stays in place"),
     ];
     check_all_rows(rows, |(end, expected, case)| {
         assert_eq!(describe_effects(&member_state, &fenced(&member_state, true).on_exit(&end)), expected, "{case}")
@@ -667,11 +866,11 @@ fn exit_effects_depend_on_stop_reason() {
     assert_eq!(
         fenced(&member_state, true).on_exit(&joint_aborted),
         [Effect::SaveFence(fence(false, true))],
-        "it may have begun"
+        "the bootstrap may have happened, so it stays consumed"
     );
 }
 
-/// It settles at 9, in a component of three whose group is called "apart".
+/// Runs `on_synced` at seqno 9, in a component of three with the group name "apart".
 fn sync_with_origin(member_state: &MemberState, origin: &PrimaryOrigin) -> Result<Vec<Effect>, EpochHistoryUnresolved> {
     let (sst_boot_id, view, gcomm_uuid, apply_checkpoint, members, expected_instance_ids, datadir_identity) =
         Default::default();
@@ -696,14 +895,18 @@ fn sync_with_origin(member_state: &MemberState, origin: &PrimaryOrigin) -> Resul
 fn replacing_the_epoch_history_is_always_logged() {
     let (longer, branch) = (|| epoch_history(&[(1, 0), (2, 5), (3, 7)]), || epoch_history(&[(1, 0), (4, 5)]));
     let rows = [
-        (PrimaryOrigin::KnownLocally(longer()), Ok((longer(), false)), "the others know more"),
-        (PrimaryOrigin::KnownLocally(branch()), Err(EpochHistoryUnresolved::Forked), "nobody chooses between two"),
-        (PrimaryOrigin::KnownToPeers(longer()), Ok((longer(), false)), "put there by hand, and nothing is lost"),
-        (PrimaryOrigin::KnownToPeers(branch()), Ok((branch(), true)), "told before its own is gone"),
+        (PrimaryOrigin::KnownLocally(longer()), Ok((longer(), false)), "the peers have a longer history"),
+        (PrimaryOrigin::KnownLocally(branch()), Err(EpochHistoryUnresolved::Forked), "forked histories are not merged"),
+        (
+            PrimaryOrigin::KnownToPeers(longer()),
+            Ok((longer(), false)),
+            "joined manually, and the peers' history extends the local one",
+        ),
+        (PrimaryOrigin::KnownToPeers(branch()), Ok((branch(), true)), "logged before the local history is replaced"),
         (
             PrimaryOrigin::Unknown(OriginUnknown::NotAllReachable),
             Err(EpochHistoryUnresolved::OriginUnknown(OriginUnknown::NotAllReachable)),
-            "no guess",
+            "an unknown origin is not guessed",
         ),
     ];
     check_all_rows(rows, |(origin, expected, case)| {
@@ -721,25 +924,25 @@ fn unrequested_epoch_records_its_origin() {
             modified(MemberState::default(), MemberState::begin_first_bootstrap),
             no_history(),
             (STATE_UUID, "FirstDeploy".to_owned(), None),
-            "the very first",
+            "first deploy",
         ),
         (
             MemberState::default(),
             no_history(),
             (STATE_UUID, UnprovenEpochOrigin::AdoptedRunningCluster(position_at(9), 3).to_string(), None),
-            "one id on all",
+            "adopted cluster: the same ID on all members",
         ),
         (
             MemberState::rebuild(None),
             no_history(),
             (NEW_EPOCH, UnprovenEpochOrigin::EpochHistoryLost.to_string(), None),
-            "not the first one",
+            "lost history: a unique ID",
         ),
         (
             base_state(),
             PrimaryOrigin::ManualBootstrap(sign),
             (NEW_EPOCH, UnprovenEpochOrigin::ManualBootstrap(sign).to_string(), Some("apart")),
-            "by hand",
+            "manual bootstrap",
         ),
     ];
     check_all_rows(rows, |(member_state, origin, expected, case)| {
@@ -757,12 +960,12 @@ fn unrequested_epoch_records_its_origin() {
 #[test]
 fn adopted_server_may_be_in_pc_recovery() {
     let in_pc_recovery = |member_state| modified(member_state, |m: &mut MemberState| m.prepare_server_start(true));
-    let sst_boot_id = || in_pc_recovery(modified(joining_state(), |m| m.record_sst_overwrite(BOOT_ID)));
+    let in_sst = || in_pc_recovery(modified(joining_state(), |m| m.record_sst_overwrite(BOOT_ID)));
     let rows = [
-        (base_state(), false, false, "it was not started for that"),
-        (in_pc_recovery(base_state()), true, true, "it was, and is behind"),
-        (sst_boot_id(), true, false, "that a copy writes stays known"),
-        (sst_boot_id(), false, true, "that was an earlier one"),
+        (base_state(), false, false, "not started for PC recovery"),
+        (in_pc_recovery(base_state()), true, true, "in PC recovery and behind the others"),
+        (in_sst(), true, false, "the record of a running SST is kept"),
+        (in_sst(), false, true, "the recorded SST was an earlier one"),
     ];
     check_all_rows(rows, |(member_state, requests_transfer, expected, case)| {
         assert_eq!(
@@ -776,7 +979,7 @@ fn adopted_server_may_be_in_pc_recovery() {
             &joint_participant_state(),
             &unfenced(&joint_participant_state()).on_bootstrap_server_adopted()
         ),
-        "[announced]"
+        "[bootstrap_intents]"
     );
 }
 
@@ -795,40 +998,58 @@ fn datadir_is_abandoned_before_state_is_reset() {
             unfenced(&member_state),
             SupervisorPhase::Waiting,
             9,
-            Ok("GiveUpData [incarnation]"),
-            "of the cluster it still knows",
+            Ok("AbandonDatadir [own_epoch_id]"),
+            "the epoch history is kept",
         ),
-        (unfenced(&torn), SupervisorPhase::Waiting, 9, Ok("GiveUpData [damaged]"), "what that told of is over"),
-        (unfenced(&inconsistent), SupervisorPhase::Serving, 9, Ok("Stop"), "it takes part in nothing, and ends first"),
+        (
+            unfenced(&torn),
+            SupervisorPhase::Waiting,
+            9,
+            Ok("AbandonDatadir [read_error]"),
+            "an unreadable state is replaced",
+        ),
+        (
+            unfenced(&inconsistent),
+            SupervisorPhase::Serving,
+            9,
+            Ok("StopServer"),
+            "an inconsistent member is stopped first",
+        ),
         (
             unfenced(&inconsistent),
             SupervisorPhase::Waiting,
             9,
-            Ok("GiveUpData [incarnation voted_out]"),
-            "and is asked again",
+            Ok("AbandonDatadir [inconsistent own_epoch_id]"),
+            "the repeated request succeeds",
         ),
         (
             unfenced(&member_state),
             SupervisorPhase::Serving,
             9,
             Err(RequestError::ServerNotStopped),
-            "a server runs on it",
+            "mariadbd is running",
         ),
         (
             unfenced(&member_state),
             SupervisorPhase::RecoveringPosition,
             9,
             Err(RequestError::ServerNotStopped),
-            "nobody has looked at it",
+            "the position is not recovered yet",
         ),
         (
             fenced(&member_state, false),
             SupervisorPhase::Fenced,
             9,
             Err(RequestError::FencedBy("alice".into())),
-            "a recovery counts on it",
+            "a coordinator relies on the data",
         ),
-        (unfenced(&member_state), SupervisorPhase::Waiting, 8, Err(other), "it has more than the person saw"),
+        (
+            unfenced(&member_state),
+            SupervisorPhase::Waiting,
+            8,
+            Err(other),
+            "the member has more than the operator confirmed",
+        ),
     ];
     check_all_rows(rows, |(transitions, phase, expected_seqno, expected, case)| {
         let effects = transitions.on_abandon_request(
@@ -844,37 +1065,43 @@ fn datadir_is_abandoned_before_state_is_reset() {
 #[test]
 fn backup_is_installed_last_and_only_if_state_uuid_matches() {
     let (member_state, other) = (base_state(), Some(Uuid::from_u128(0xbac)));
-    let all = "CopyMemoryToData GiveUpData [accounted incarnation lineage] TakeRestored";
+    let all = "CopyStateIntoDatadir AbandonDatadir [epoch_history last_recorded_pid own_epoch_id] InstallBackup";
     let rows = [
         (
             fenced(&member_state, false),
             SupervisorPhase::Fenced,
             Some(STATE_UUID),
             Ok(all),
-            "without data it begins nothing",
+            "the state is reset while the member has no data",
         ),
         (
             unfenced(&member_state),
             SupervisorPhase::Waiting,
             Some(STATE_UUID),
             Err(FenceRefused::NotFenced.into()),
-            "the hold has ended",
+            "the fence has expired",
         ),
         (
             fenced(&member_state, false),
             SupervisorPhase::Stopping,
             Some(STATE_UUID),
             Err(RequestError::ServerNotStopped),
-            "a server runs on its data",
+            "mariadbd is running",
         ),
         (
             fenced(&member_state, false),
             SupervisorPhase::Fenced,
             other,
             Err(RequestError::NoStagedBackup),
-            "it is of another run",
+            "the staged data is from another restore",
         ),
-        (fenced(&member_state, false), SupervisorPhase::Fenced, None, Err(RequestError::NoStagedBackup), "it is gone"),
+        (
+            fenced(&member_state, false),
+            SupervisorPhase::Fenced,
+            None,
+            Err(RequestError::NoStagedBackup),
+            "nothing is staged",
+        ),
     ];
     check_all_rows(rows, |(transitions, phase, staged_state_uuid, expected, case)| {
         let to = InstallBackupParams {

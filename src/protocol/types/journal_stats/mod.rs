@@ -1,4 +1,5 @@
-//! What a member has met lately, by its journal. That tells what may come again; no decision of a member rests on it.
+//! Statistics from a member's event journal: recent crashes, SSTs and peer absences. They are for diagnostics only; no
+//! join, leave or bootstrap decision uses them.
 
 #[cfg(test)]
 mod tests;
@@ -10,59 +11,54 @@ use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-/// The event of an [`SstMeasurement`].
+/// Name of the journal event whose details are an [`SstMeasurement`].
 pub const SST_MEASURED_EVENT: &str = "sst.measured";
-/// The event of [`DetectedEvent::OutOfMemory`].
+/// Name of the journal event for a kill by the kernel's out-of-memory killer.
 pub const OOM_KILLED_EVENT: &str = "oom.killed";
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
-/// The events that others are told, with those details that are short and hold no text of a client or a person.
+/// The journal events that are published in observations, each with the details to keep. Those details are short and
+/// contain no text from clients or operators.
 const PUBLISHED_EVENTS: [(&str, &[&str]); 6] = [
     ("mariadbd.started", &["mode"]),
-    ("mariadbd.died", &["status"]),
+    ("mariadbd.crashed", &["status"]),
     ("mariadbd.stopped", &["status", "grastate"]),
     ("view.changed", &["state", "size", "primary"]),
     (SST_MEASURED_EVENT, &["seconds"]),
     (OOM_KILLED_EVENT, &[]),
 ];
-/// So many of them: an observation is sent each second.
+/// Limit on published journal events, kept small because an observation is sent every second.
 const MAX_RECENT_EVENTS: usize = 6;
 
-/// What the journal tells.
+/// A summary of a member's event journal, published in its observation.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct JournalStats {
-    /// The last full copy that it received.
+    /// The last SST that this member received.
     pub last_sst: Option<SstMeasurement>,
-    /// How often its `mariadbd` died within the last day.
     pub crashes_last_day: usize,
-    /// How often the kernel ran out of memory then.
     pub oom_kills_last_day: usize,
-    /// The longest time in seconds for which it served without a member that came back, within the last 30 days.
+    /// The longest time in the last 30 days for which a peer was out of the primary component and then returned.
     pub longest_peer_absence_secs: Option<u64>,
-    /// Its last events, the newest first.
+    /// The latest published journal events, newest first.
     pub recent_events: Vec<JournalStatsEntry>,
 }
 
-/// A full copy, from its first bytes until the server had it open.
+/// The size and duration of a received SST, from its first bytes until the server had opened the data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SstMeasurement {
-    /// When it ended.
+    /// The time at which the SST finished.
     pub at: Timestamp,
-    /// The size of the data then.
+    /// Size of the data directory after the SST.
     pub bytes: u64,
-    /// How long it took.
     pub seconds: u64,
 }
 
-/// A line of the journal.
+/// One line of a member's event journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalStatsEntry {
-    /// When.
     pub at: String,
-    /// What.
     pub event: String,
-    /// More of that.
     pub details: Value,
 }
 
@@ -75,7 +71,7 @@ impl JournalStatsEntry {
 }
 
 impl JournalStats {
-    /// From the text of a journal. A line that is torn is left out.
+    /// Computes the statistics from the text of a journal. Truncated or malformed lines are skipped.
     pub fn from_journal(journal: &str, now: Timestamp) -> JournalStats {
         let (mut stats, mut absences) = (JournalStats::default(), AbsenceTracker::default());
         for entry in journal.lines().filter_map(|line| serde_json::from_str::<JournalStatsEntry>(line).ok()) {
@@ -84,8 +80,8 @@ impl JournalStats {
             match entry.event.as_str() {
                 SST_MEASURED_EVENT => stats.last_sst = SstMeasurement::deserialize(&entry.details).ok(),
                 OOM_KILLED_EVENT => stats.oom_kills_last_day += usize::from(within(DAY)),
-                "mariadbd.died" => stats.crashes_last_day += usize::from(within(DAY)),
-                // Who came and went meanwhile is not known.
+                "mariadbd.crashed" => stats.crashes_last_day += usize::from(within(DAY)),
+                // View changes while this member was down are unknown, so start over.
                 "mariadbd.started" | "mariadbd.adopted" => absences = AbsenceTracker::default(),
                 "view.changed" => {
                     let absence = absences.on_view_change(at, &entry.details).filter(|_| within(30 * DAY));
@@ -99,7 +95,8 @@ impl JournalStats {
     }
 }
 
-/// Members by their addresses. Absences are told by who stays: a member that loses power writes nothing.
+/// Measures peer absences from view changes, by address. The remaining members must measure them, because a member that
+/// loses power logs nothing.
 #[derive(Default)]
 struct AbsenceTracker {
     present: BTreeSet<String>,
@@ -107,13 +104,14 @@ struct AbsenceTracker {
 }
 
 impl AbsenceTracker {
-    /// The longest absence that ends with this view. Without a quorum nothing is written, and nothing is missed.
+    /// Returns the longest absence, in seconds, that ends with this view. A non-primary view resets the tracker,
+    /// because absent members miss no writes while there is no quorum.
     fn on_view_change(&mut self, at: Timestamp, view: &Value) -> Option<u64> {
         if view.get("primary") != Some(&Value::Bool(true)) {
             *self = AbsenceTracker::default();
             return None;
         }
-        // An arbitrator has no address.
+        // Skip arbitrators, which have no address in the member list.
         let present = view
             .get("members")?
             .as_str()?

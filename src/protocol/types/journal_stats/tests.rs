@@ -1,3 +1,5 @@
+//! Tests for the journal statistics, and for the detection of the SST and out-of-memory events that feed them.
+
 use galera::log_markers::scan_last_run;
 use galera::table_test::check_all_rows;
 use serde_json::json;
@@ -9,7 +11,7 @@ use crate::types::observation::{SstProgress, StartMode, SupervisedServer, Superv
 
 const SECS_PER_HOUR: u64 = 3600;
 
-/// Each event was so many hours ago.
+/// Computes the statistics of a journal. Each event is given as (hours ago, name, details).
 fn stats_from(events: &[(u64, &str, Value)]) -> JournalStats {
     let now = Timestamp::parse("2026-11-21T10:00:00Z").unwrap();
     let at = |ago: &u64| now.saturating_sub(Duration::from_secs(ago * SECS_PER_HOUR)).to_rfc3339();
@@ -22,7 +24,7 @@ fn stats_from(events: &[(u64, &str, Value)]) -> JournalStats {
 fn crashes_count_for_a_day_and_only_last_sst_is_kept() {
     let sst = |seconds| SstMeasurement { at: Timestamp(1), bytes: 2, seconds };
     let mut events = vec![(9000, SST_MEASURED_EVENT, json!(sst(9))), (8000, SST_MEASURED_EVENT, json!(sst(7)))];
-    events.extend([25, 24, 1].map(|ago| (ago, "mariadbd.died", json!({}))));
+    events.extend([25, 24, 1].map(|ago| (ago, "mariadbd.crashed", json!({}))));
     events.extend([25, 1].map(|ago| (ago, OOM_KILLED_EVENT, json!({}))));
     let actual = stats_from(&events);
     assert_eq!((actual.crashes_last_day, actual.oom_kills_last_day, actual.last_sst), (2, 1, Some(sst(7))));
@@ -30,8 +32,8 @@ fn crashes_count_for_a_day_and_only_last_sst_is_kept() {
 
 #[test]
 fn recent_events_are_limited_and_omit_statements() {
-    let died = |ago| (ago, "mariadbd.died", json!({"status": ago, "errors": "SET PASSWORD"}));
-    let events: Vec<_> = (1..9).rev().map(died).chain([(0, "hold.granted", json!({}))]).collect();
+    let died = |ago| (ago, "mariadbd.crashed", json!({"status": ago, "errors": "SET PASSWORD"}));
+    let events: Vec<_> = (1..9).rev().map(died).chain([(0, "fence.granted", json!({}))]).collect();
     let details: Vec<Value> = stats_from(&events).recent_events.into_iter().map(|entry| entry.details).collect();
     assert_eq!(details, [1, 2, 3, 4, 5, 6].map(|ago| json!({"status": ago})));
 }
@@ -41,12 +43,12 @@ fn longest_peer_absence_covers_thirty_days() {
     let view = |ago, primary, members| (ago, "view.changed", json!({"primary": primary, "members": members}));
     let (all, alone) = (|ago| view(ago, true, "a:1,b:1,"), |ago| view(ago, true, "a:1,"));
     let rows = [
-        (vec![all(9), alone(8), alone(7), all(5), alone(2), all(1)], Some(3), "the longer one"),
-        (vec![all(9), alone(8)], None, "it may be gone for good"),
-        (vec![alone(8), all(1)], None, "it is new"),
-        (vec![all(900), alone(800), all(721)], None, "long ago"),
-        (vec![all(9), view(8, false, "a:1"), all(1)], None, "nothing was written"),
-        (vec![all(9), alone(8), (1, "mariadbd.started", json!({})), all(1)], None, "all were stopped"),
+        (vec![all(9), alone(8), alone(7), all(5), alone(2), all(1)], Some(3), "the longer of two absences"),
+        (vec![all(9), alone(8)], None, "the peer has not returned"),
+        (vec![alone(8), all(1)], None, "the peer is new"),
+        (vec![all(900), alone(800), all(721)], None, "older than 30 days"),
+        (vec![all(9), view(8, false, "a:1"), all(1)], None, "no quorum, so no writes were missed"),
+        (vec![all(9), alone(8), (1, "mariadbd.started", json!({})), all(1)], None, "this member was restarted too"),
         (vec![all(9), view(8, true, "a:1,b:1"), all(1)], None, "an arbitrator needs no transfer"),
     ];
     check_all_rows(rows, |(events, hours, case)| {
@@ -71,12 +73,12 @@ fn sst_is_timed_until_server_has_the_data() {
             receiving_sst(StartMode::Join),
             running(0, 1),
             vec![DetectedEvent::SstCompleted(24)],
-            "once, without the wait for a donor",
+            "reported once, excluding the wait for a donor",
         ),
-        (receiving_sst(StartMode::Join), down_member(0, 1), vec![], "it broke off"),
-        (receiving_sst(StartMode::Adopted), running(0, 1), vec![], "its beginning is not known"),
+        (receiving_sst(StartMode::Join), down_member(0, 1), vec![], "interrupted SST"),
+        (receiving_sst(StartMode::Adopted), running(0, 1), vec![], "adopted, so the start time is unknown"),
         (running(0, 1), running(0, 1), vec![], "an IST"),
-        (receiving_sst(StartMode::Join), ist, vec![], "one that looked like a copy"),
+        (receiving_sst(StartMode::Join), ist, vec![], "an IST that first looked like an SST"),
     ];
     check_all_rows(rows, |(first, then, detected, case)| {
         let mut detector = EventDetector::default();
@@ -92,12 +94,12 @@ fn sst_is_timed_until_server_has_the_data() {
 #[test]
 fn oom_kill_is_reported_only_when_mariadbd_was_killed() {
     let rows = [
-        (5, 35, true, 1, "it took its time to be gone"),
-        (6, 5, true, 1, "the count was read a moment too early"),
-        (5, 36, true, 0, "long after"),
-        (99, 5, true, 0, "by hand"),
-        (5, 5, false, 0, "it crashed"),
-        (5, 99, true, 0, "in another container"),
+        (5, 35, true, 1, "the process was slow to exit"),
+        (6, 5, true, 1, "the OOM counter rose just after the exit"),
+        (5, 36, true, 0, "killed long after the OOM event"),
+        (99, 5, true, 0, "killed manually"),
+        (5, 5, false, 0, "crash without SIGKILL"),
+        (5, 99, true, 0, "OOM kill in another container"),
     ];
     check_all_rows(rows, |(counted, died, killed, count, case)| {
         let mut detector = EventDetector::default();

@@ -1,6 +1,6 @@
-//! What one member's agent reports: facts with their source, no opinion.
+//! The observation: everything that an agent reports about its own member, as facts with their sources.
 //!
-//! The agent's `GET /v1/observation` sends exactly this, and every decision reads exactly this.
+//! The agent serves an [`Observation`] at `GET /v1/observation`. All decision rules take observations as input.
 
 pub mod peer_status;
 #[cfg(test)]
@@ -31,92 +31,83 @@ use crate::backup::status::MemberBackupStatus;
 use crate::format::format_bytes;
 use crate::state::MemberState;
 
-/// Everything that one agent can see of its own member.
+/// A snapshot of one member, collected by that member's agent.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Observation {
-    /// Who answers.
     pub member: MemberIdentity,
-    /// When it was taken, in UTC.
+    /// Time of the snapshot, in UTC.
     pub observed_at: String,
-    /// What `galera-start` says over its socket.
     pub supervisor: SupervisorPoll,
-    /// The `mariadbd` that runs on the member's data directory, found in /proc, not by a pid file.
+    /// The `mariadbd` running on the member's data directory. Found by scanning `/proc`, not from a pid file.
     pub process: Option<ServerProcess>,
-    /// For how many seconds that process has run.
     #[serde(default)]
     pub process_uptime_secs: Option<u64>,
-    /// How `mariadbd` ended lately.
     #[serde(default)]
     pub crashes: CrashStats,
-    /// What the end of MariaDB's error log proves (K8).
+    /// Known failure patterns found near the end of the MariaDB error log.
     #[serde(default)]
     pub log_findings: Vec<LogMarker>,
-    /// Which ports have a listener on this VM.
     pub listening_ports: ListeningPorts,
-    /// What a fresh connection to the server met.
     pub sql: SqlProbe,
-    /// Writes that do not get through here, once that has lasted.
+    /// Set once write statements on this member have been blocked for some time.
     #[serde(default)]
     pub write_stall: Option<WriteStall>,
-    /// Whether its agent keeps clients away for that, which lasts longer: [`super::hold_down`].
+    /// Whether the agent keeps clients away from this member because of a write stall. This continues for a while after
+    /// the stall ends, to avoid flapping.
     #[serde(default)]
     pub stall_damping_active: bool,
-    /// Tables whose files are missing, as `schema/table`, by what MariaDB says since its start, or its last SST said.
+    /// Tables (`schema/table`) with missing files, as logged by MariaDB since it started or by the last SST.
     #[serde(default)]
     pub missing_tables: Vec<String>,
-    /// Its tables as they were last looked at, while it is Synced.
+    /// The latest summary of the table definitions. Only collected while the member is Synced.
     #[serde(default)]
     pub schema: Option<SchemaSummary>,
-    /// What was kept aside of this member's data, and lies beside it.
+    /// Names of the quarantined data directories next to the current one.
     #[serde(default)]
     pub quarantined_dirs: Vec<String>,
-    /// Galera's status, where SQL answered.
+    /// Galera's `wsrep_*` status variables; `None` if the SQL probe got no answer.
     pub wsrep: Option<WsrepStatus>,
-    /// What lies in the data directory.
     pub disk: DatadirState,
-    /// The VM.
     pub host: HostStatus,
-    /// What it has in store for the next failure.
     #[serde(default)]
     pub capacity: Capacity,
-    /// What it has met lately.
     #[serde(default)]
     pub journal_stats: JournalStats,
-    /// Whom this VM can reach.
+    /// Results of TCP connects from this VM to each peer's agent port and Galera port.
     pub peer_ports: Vec<PeerPortProbes>,
-    /// What the expected arbitrators say of themselves.
     #[serde(default)]
     pub arbitrators: Vec<ArbitratorPoll>,
-    /// What this member remembers outside the data directory.
     pub member_state: MemberState,
-    /// What it knows of maintenance.
     #[serde(default)]
     pub maintenance: LocalMaintenance,
-    /// Whether BOSH is about to delete this instance, and its disk.
+    /// Whether BOSH is about to delete this instance and its persistent disk.
     #[serde(default)]
     pub being_deleted: bool,
-    /// Whether an operator has taken it out: it is to have no clients.
+    /// Whether an operator has taken this member out of rotation, so that it receives no client connections.
     #[serde(default)]
     pub out_of_rotation: bool,
-    /// Where the member stands, concluded from the above by [`super::standing::standing`].
+    /// The member's Galera position, derived from the other fields by [`crate::rules::position`].
     pub position_status: PositionStatus,
-    /// Whether all that its group had delivered when it was asked is applied in it. Only told to who asks for it: it
-    /// takes a causal read.
+    /// Whether `position_status` includes every write set that Galera had delivered to this member at the time of the
+    /// request. The check costs a causal read, so it is `false` unless the caller asked for it.
     #[serde(default)]
     pub applied_all_delivered: bool,
 }
 
 impl Observation {
-    /// The last primary view that this stopped or waiting member was in, unless it left it gracefully.
-    /// Galera's own file counts before what we remember: it was written at the very moment of the view.
+    /// Returns the last primary view of a stopped or non-primary member, or `None` if it left that view gracefully.
+    ///
+    /// `gvwstate.dat` takes precedence over the member state, because Galera writes it at the view change itself.
     pub fn last_primary_view(&self) -> Option<&SavedView> {
         let saved = self.disk.saved_view.content();
         saved.or(self.member_state.last_primary_view.as_ref().filter(|_| !self.member_state.left_gracefully))
     }
 
-    /// Whether this member has all that was committed before this view: it lives since, or it was seen to have
-    /// applied what came before, and still has that much. Galera writes the saved view the moment that the
-    /// group changes, when commits of a member that just left may still wait in this one's memory.
+    /// Returns whether this member has every transaction that was committed before `view`.
+    ///
+    /// True if `mariadbd` is still running (non-primary), or if the member recorded an apply checkpoint for `view` and
+    /// its position is still at least that. Being listed in `gvwstate.dat` is not enough: Galera writes the file at the
+    /// view change, when commits from a departed member may still be in the receive queue.
     pub fn is_caught_up_with(&self, view: &SavedView) -> bool {
         let caught_up_position =
             self.member_state.apply_checkpoint.filter(|caught_up| caught_up.view == view.id()).map(|c| c.position);
@@ -126,13 +117,12 @@ impl Observation {
                 .and_then(|current| current.try_cmp(caught_up_position).ok())
                 .is_some_and(|ordering| ordering != Ordering::Less)
         };
-        // One whose join has not ended receives what the others had before it came; Galera calls it by the same state.
+        // A joiner also reports non-Primary, but may still lack what was committed before it joined.
         self.is_non_primary() && self.member_state.pending_join.is_none() || caught_up_position.is_some_and(has_reached)
     }
 
-    /// Whether this member, being primary, does not know how its component came about: somebody began or promoted it
-    /// behind the back of its supervisor, by whatever means, or it came there by another way than a join that was
-    /// judged.
+    /// Returns whether this member is in a primary component whose origin its member state does not explain: the
+    /// component was bootstrapped or promoted manually, or the member entered it without passing the join rule.
     pub fn is_in_unrecorded_component(&self) -> bool {
         let Some(wsrep) = self.wsrep.as_ref().filter(|w| w.is_primary()) else { return false };
         !self.member_state.knows_origin_of_current_view(
@@ -142,8 +132,8 @@ impl Observation {
         )
     }
 
-    /// Whether nothing is known of its data before its `galera-start`, which does not run, has looked at it. With a
-    /// memory that cannot be read, the files alone tell nothing.
+    /// Returns whether the member's data cannot be assessed until its supervisor, which is not running, has inspected
+    /// it. That applies if the position was never recovered or the member state is unreadable.
     pub fn is_datadir_uninspected(&self) -> bool {
         let never_recovered = matches!(
             self.position_status,
@@ -152,26 +142,28 @@ impl Observation {
         (never_recovered || self.member_state.read_error.is_some()) && self.supervisor.status().is_none()
     }
 
-    /// Whether its position was looked for so often that nobody waits for the next time.
+    /// Returns whether position recovery has failed so often that other members should stop waiting for a retry.
     pub fn is_position_recovery_stuck(&self) -> bool {
         self.position_recovery_failures().is_some_and(|failures| failures > MAX_FAST_RECOVERY_RETRIES)
     }
 
-    /// Whether its position was not found, and is looked for again within seconds: most of what prevents it (a full
-    /// disk, a kill) is over by then.
+    /// Returns whether position recovery failed and will be retried within seconds. Most causes (a full disk, a killed
+    /// process) are gone by then.
     pub fn retries_position_recovery_soon(&self) -> bool {
         self.position_recovery_failures().is_some_and(|failures| failures <= MAX_FAST_RECOVERY_RETRIES)
     }
 
-    /// How often in a row its position was not found, if it was not.
+    /// Returns the number of consecutive position recovery failures; `None` if the last attempt did not fail in a
+    /// retryable way or the supervisor does not answer.
     fn position_recovery_failures(&self) -> Option<u32> {
         let failed = self.position_status.is_recovery_retryable();
         self.supervisor.status().filter(|_| failed).map(|s| s.position_recovery_failures.unwrap_or(u32::MAX))
     }
 
-    /// Whether this member and another one, both primary, are in one and the same view. Galera writes the view to disk
-    /// the moment that the group changes; SQL tells of it once all that came before is applied, and is asked where a
-    /// file is not there.
+    /// Returns whether two members, both in a primary component, are in the same view.
+    ///
+    /// Compares `gvwstate.dat`, which Galera writes at the view change. Falls back to the wsrep status if a file is
+    /// missing; that shows a new view only after all earlier write sets are applied.
     pub fn is_in_same_view(&self, other: &Observation) -> bool {
         match (self.disk.saved_view.content(), other.disk.saved_view.content()) {
             (Some(own), Some(theirs)) => own.is_same_view(theirs),
@@ -183,19 +175,20 @@ impl Observation {
         }
     }
 
-    /// Whether the others voted it out: its server runs, for whoever looks into it, and takes part in nothing any more.
+    /// Returns whether Galera's inconsistency voting evicted this member. `mariadbd` keeps running for inspection but
+    /// no longer replicates.
     pub fn is_inconsistent(&self) -> bool {
         self.wsrep.as_ref().is_some_and(|w| w.local_state == WsrepLocalState::Inconsistent)
     }
 
-    /// Whether it was voted out for having carried out what the others failed at: it may have the only copy of what
-    /// clients were told is committed.
+    /// Returns whether this member lost an inconsistency vote over a write that succeeded here and failed on its peers.
+    /// The member may hold the only copy of a transaction that was acknowledged to a client.
     pub fn has_write_that_failed_on_peers(&self) -> bool {
         self.log_findings.iter().any(LogMarker::lost_vote_after_success)
     }
 
-    /// How much was done to find where its data stands. That a position is looked for again and again, in vain, is no
-    /// progress.
+    /// Returns a counter that grows while position recovery does I/O, or 0 if recovery keeps failing: retries do not
+    /// count as progress.
     pub fn position_recovery_progress(&self) -> u64 {
         self.supervisor
             .status()
@@ -203,79 +196,76 @@ impl Observation {
             .map_or(0, |s| s.position_recovery_progress)
     }
 
-    /// Whether its server runs, and may be in a component or come into one.
+    /// Returns whether `mariadbd` is running and could be in, or enter, a Galera component.
     pub fn may_be_in_group(&self) -> bool {
         self.process.is_some() && !self.is_inconsistent()
     }
 
-    /// Whether its server may have been in a primary component: SQL is closed before. Whoever was voted out is in none.
+    /// Returns whether the running `mariadbd` may have been in a primary component. It accepts SQL connections only
+    /// after reaching one. False for an inconsistent member and for offline runs such as `--wsrep-recover`.
     pub fn is_server_live(&self) -> bool {
         let sql_opened = self.wsrep.is_some() || !matches!(self.sql, SqlProbe::Closed { .. });
         self.may_be_in_group() && self.process.as_ref().is_some_and(|p| !p.is_offline_run) && sql_opened
     }
 
-    /// Whether its server was started, and SQL is not open yet: what it is, or is about to be, nobody is told by then.
+    /// Returns whether the supervisor has started `mariadbd` and it does not accept SQL yet, so its wsrep state is
+    /// unknown.
     pub fn is_server_starting(&self) -> bool {
         self.process.is_some() && self.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Starting)
     }
 
-    /// Whether nothing tells that it ever had data of a cluster.
+    /// Returns whether there is no sign, in the data directory or the member state, that this member ever held cluster
+    /// data.
     pub fn never_had_data(&self) -> bool {
-        // Its supervisor may not have looked since data came.
+        // Check the disk too: data may have appeared since the supervisor last recovered the position.
         self.position_status == PositionStatus::Empty
             && !self.disk.has_data()
             && !self.member_state.has_been_in_cluster()
     }
 
-    /// Whether SQL is open and Galera says that there is no quorum.
+    /// Returns whether `mariadbd` answers SQL and reports `wsrep_cluster_status = non-Primary`.
     pub fn is_non_primary(&self) -> bool {
         self.wsrep.as_ref().is_some_and(|w| w.cluster_status == WsrepClusterStatus::NonPrimary)
     }
 }
 
-/// So often in a row a position is looked for again within seconds: for half a minute in all.
+/// Number of consecutive position recovery failures that are retried within seconds (about 30 s in total).
 const MAX_FAST_RECOVERY_RETRIES: u32 = 3;
 
-/// Who answers, and what it believes the cluster to be.
+/// The identity of the member that sent an observation, and the cluster configuration that it was deployed with.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberIdentity {
-    /// `mysql/0`.
+    /// BOSH instance group and index, such as `mysql/0`.
     pub name: String,
-    /// BOSH's instance id.
+    /// BOSH instance ID.
     pub id: String,
-    /// Availability zone.
     pub az: Option<String>,
-    /// The cluster's name.
     pub cluster_name: String,
-    /// The names of the members that it expects.
     pub expected_members: Vec<String>,
-    /// Version of these executables.
+    /// Version of this release's executables.
     pub version: String,
-    /// The kernel's boot id: changes when the VM restarts.
+    /// The kernel's boot ID, which changes when the VM reboots.
     pub boot_id: String,
-    /// Whether it brings the cluster back by itself where that is proven; an older agent does not say.
+    /// The member's automatic bootstrap setting; `None` from an older agent.
     #[serde(default)]
     pub auto_recovery: Option<AutoRecovery>,
-    /// The series of its MariaDB; an older agent does not say.
+    /// MariaDB release series, such as 10.11; `None` from an older agent.
     #[serde(default)]
     pub mariadb_series: Option<ReleaseSeries>,
 }
 
-/// What the agent learns from `galera-start`.
+/// The result of the agent's status query to the local supervisor (`galera-start`).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum SupervisorPoll {
-    /// It does not run, or does not answer; why.
+    /// The supervisor is not running or did not answer.
     Absent {
-        /// What was met instead.
         reason: String,
     },
-    /// It answers.
     Present(Box<SupervisorStatus>),
 }
 
 impl SupervisorPoll {
-    /// The supervisor, where it answers.
     pub fn status(&self) -> Option<&SupervisorStatus> {
         match self {
             SupervisorPoll::Present(supervisor) => Some(supervisor),
@@ -284,108 +274,99 @@ impl SupervisorPoll {
     }
 }
 
-/// What `galera-start` publishes about itself.
+/// The status that the supervisor (`galera-start`) publishes on its control socket.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct SupervisorStatus {
-    /// What it is doing.
     pub phase: SupervisorPhase,
-    /// For how many seconds.
     pub phase_elapsed_secs: u64,
-    /// The same in a sentence: what it waits for, and why.
+    /// Human-readable description of what the supervisor is doing or waiting for.
     pub detail: String,
-    /// The position that it found when `mariadbd` was last down.
+    /// The position that the supervisor recovered when `mariadbd` was last down.
     pub offline_position: PositionStatus,
-    /// Who holds this member, with the seconds left.
+    /// The active fence, with `ttl_secs` set to the time remaining.
     pub fence: Option<Fence>,
-    /// How the last order ended.
+    /// Outcome of the last operation that fenced this member.
     pub last_outcome: Option<OperationOutcome>,
-    /// Why it does not join, where a person must decide.
+    /// Set if the member refuses to join the cluster and needs an operator's decision; holds the reason.
     pub join_refusal: Option<String>,
-    /// The process that it owns.
     pub child: Option<SupervisedServer>,
-    /// For how many seconds Galera's view has been the same, where SQL is open.
+    /// Seconds since the Galera view or the local wsrep state last changed; `None` unless `mariadbd` answers SQL.
     #[serde(default)]
     pub view_age_secs: Option<u64>,
-    /// What of that which follows Synced (lineage, system tables, databases and users) is not done yet, while
-    /// `mariadbd` runs.
+    /// Describes the work still to do after reaching Synced: recording the epoch history, creating databases and users,
+    /// upgrading system tables. `None` if all is done or `mariadbd` is down.
     #[serde(default)]
     pub pending_post_sync: Option<String>,
-    /// What maintenance means to it.
     #[serde(default)]
     pub maintenance_gate: MaintenanceGateStatus,
-    /// What it had, and what its disk had instead when that was last looked at: the disk lost what is in between.
+    /// Set if the last position recovery found an older position than the member had recorded, meaning that the disk
+    /// lost commits.
     #[serde(default)]
     pub position_regression: Option<PositionRegression>,
-    /// Tables without their file, as `schema/table`, when it last looked at data at rest. One that InnoDB keeps in its
-    /// system tablespace looks the same.
+    /// Tables (`schema/table`) that had no data file at the last offline inspection. This includes healthy tables
+    /// stored in InnoDB's system tablespace.
     #[serde(default)]
     pub tables_without_files: Vec<String>,
-    /// How often in a row its position was looked for and not found; none where an earlier release does not tell.
+    /// Number of consecutive position recovery failures; `None` from an older release.
     #[serde(default)]
     pub position_recovery_failures: Option<u32>,
-    /// How often the look at its data at rest was seen to read or write: the storage engine's recovery may take an
-    /// hour.
+    /// Counter that grows while position recovery reads or writes. InnoDB crash recovery can take an hour, so callers
+    /// watch this counter instead of using a fixed timeout.
     #[serde(default)]
     pub position_recovery_progress: u64,
 }
 
-/// A position that a disk does not reach any more.
+/// Loss of commits on a member's disk: the recovered position is behind one that the member recorded earlier.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PositionRegression {
-    /// What the member was known to have had.
     pub previous: Position,
-    /// What was found.
     pub current: Position,
 }
 
-/// What `galera-start` is doing.
+/// The stage of the supervisor's lifecycle, as published in its status.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SupervisorPhase {
-    /// Making directories and the empty data directory.
+    /// Creating directories and initializing an empty data directory.
     Preparing,
-    /// Finding its own position.
+    /// Determining the data's position, with `--wsrep-recover` if needed.
     RecoveringPosition,
-    /// Asking the peers, and waiting for something named in the detail.
+    /// `mariadbd` is down. The supervisor polls its peers until it can decide how to start.
     Waiting,
-    /// Held by an order: does not start `mariadbd`.
+    /// `mariadbd` is down, and a fence keeps the supervisor from starting it.
     Fenced,
-    /// `mariadbd` runs and has not opened SQL: waits for a primary component, or receives state.
+    /// `mariadbd` is waiting for a primary component or receiving a state transfer, and is not serving SQL yet.
     Starting,
-    /// SQL is open.
+    /// `mariadbd` accepts SQL connections. It is not necessarily Synced or in a primary component.
     Serving,
-    /// Stopping `mariadbd`.
     Stopping,
 }
 
-/// The `mariadbd` that a supervisor started or adopted.
+/// Status of the `mariadbd` process that a supervisor started or adopted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SupervisedServer {
-    /// Process id.
     pub pid: i32,
-    /// How it was started.
     pub start_mode: StartMode,
-    /// Seconds since it was started or adopted.
+    /// Seconds since the supervisor started or adopted the process.
     pub uptime_secs: u64,
-    /// How often it was seen to have come further on its way up: bytes that arrived, transactions applied, storage
-    /// read, system tables changed.
+    /// Counter that grows while startup makes progress: bytes received, transactions applied, storage read or system
+    /// tables upgraded.
     pub startup_progress: u64,
-    /// A state transfer that a donor was found for, and since when nothing of it arrives.
+    /// Idle time of the incoming state transfer; `None` unless one is running and has a donor.
     #[serde(default)]
     pub joiner_stall: Option<TransferStall>,
-    /// A state transfer out of this member, and since when nothing of it is sent.
+    /// Idle time of the outgoing state transfer; `None` unless this member is a donor.
     #[serde(default)]
     pub donor_stall: Option<TransferStall>,
-    /// How many bytes a full copy of this member's data has, while it gives its state.
+    /// Size in bytes of a full SST from this member; `None` unless it is currently a donor.
     #[serde(default)]
     pub donor_sst_bytes: Option<u64>,
-    /// A full copy that comes in.
+    /// Progress of the incoming SST, if one is running.
     #[serde(default)]
     pub sst_progress: Option<SstProgress>,
 }
 
 impl SupervisedServer {
-    /// One of which nothing more is known than how long ago it was started.
     pub fn new(pid: i32, start_mode: StartMode, uptime_secs: u64) -> SupervisedServer {
         SupervisedServer {
             pid,
@@ -400,28 +381,28 @@ impl SupervisedServer {
     }
 }
 
-/// How far a full copy has come.
+/// Progress of an incoming SST, as measured on the joiner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SstProgress {
-    /// So many bytes have arrived.
     pub received_bytes: u64,
-    /// Of so many, where the donor tells.
+    /// Expected size of the SST; `None` if the donor does not report it.
     #[serde(default)]
     pub total_bytes: Option<u64>,
-    /// In so many seconds.
     pub elapsed_secs: u64,
 }
 
 impl SstProgress {
-    /// In steps of five: each is told once. Never all: what was copied is made ready after that.
+    /// Returns the percentage received, rounded down to a multiple of 5 so that the status text rarely changes. Never
+    /// returns 100, because the files must still be prepared after the transfer.
     pub fn percent_complete(&self) -> Option<u64> {
         let share = u128::from(self.received_bytes) * 100 / u128::from(self.total_bytes.filter(|total| *total > 0)?);
         Some(u64::try_from(share.min(99)).unwrap_or(99) / 5 * 5)
     }
 
-    /// How many minutes more it takes at its pace so far, once there is one.
+    /// Estimates the remaining minutes from the average rate so far; `None` if there is too little data for an
+    /// estimate.
     pub fn minutes_left(&self) -> Option<u64> {
-        /// Seconds. A donor by mariabackup sleeps for the first ten.
+        /// Minimum transfer time for an estimate. A mariabackup donor sleeps for the first 10 s.
         const MIN_SAMPLE_SECS: u64 = 20;
         let left = self.total_bytes.filter(|total| *total > 0)?.saturating_sub(self.received_bytes);
         let seconds = u128::from(left) * u128::from(self.elapsed_secs)
@@ -440,152 +421,158 @@ impl fmt::Display for SstProgress {
     }
 }
 
-/// A state transfer that stands still.
+/// The time for which a running state transfer has made no progress, and the limit at which it is aborted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransferStall {
-    /// For so many seconds nothing of it has come further.
     pub stalled_secs: u64,
-    /// After so many it is given up.
     pub timeout_secs: u64,
-    /// Whether it is a full copy; none while that is not known.
+    /// Whether the transfer is an SST (`true`) or an IST (`false`); `None` if unknown.
     #[serde(default)]
     pub is_sst: Option<bool>,
 }
 
-/// How a `mariadbd` was started.
+/// The way in which the supervisor started `mariadbd`. Logged as `mode` in `mariadbd.started`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum StartMode {
-    /// To join a primary component.
+    /// Started without `gvwstate.dat`, to join an existing primary component.
     Join,
-    /// With `--wsrep-new-cluster`.
+    /// Started alone with `--wsrep-new-cluster`.
     Bootstrap,
-    /// With its saved view kept, together with all members of that view.
+    /// Started with the `gvwstate.dat` that Galera saved, so that `pc.recovery` re-forms that primary component once
+    /// all of its members are back.
     PcRecovery,
-    /// It ran already; how it was started is not known.
+    /// Started as part of a joint bootstrap, with a synthetic `gvwstate.dat` that lists all participants. If the epoch
+    /// is created by promoting a running member, the participant starts without the file and waits for that member.
+    JointBootstrap,
+    /// Already running when the supervisor started, so the original mode is unknown.
     Adopted,
 }
 
-/// Statements that write and do not come further, on a member that Galera itself calls well.
+impl StartMode {
+    /// Returns whether `mariadbd` was started to wait until a known set of members forms a primary component: a PC
+    /// recovery or a joint bootstrap. Both normally rely on `gvwstate.dat`, and are supervised in the same way.
+    pub fn starts_from_saved_view(self) -> bool {
+        matches!(self, StartMode::PcRecovery | StartMode::JointBootstrap)
+    }
+}
+
+/// Write statements that are blocked on a member that Galera reports as healthy.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct WriteStall {
-    /// For so many seconds.
     pub stalled_secs: u64,
-    /// The one that all others wait for, or has waited longest: its session, its first words, its state.
+    /// The statement that blocks the others or has waited longest: its session ID, first words and state.
     pub blocked_statement: String,
-    /// What is at work meanwhile, and ends by itself; none where nothing is.
+    /// A statement that is making progress during the stall and will finish without intervention, if there is one.
     pub running_statement: Option<String>,
-    /// Sessions that may hold the lock, the likeliest first.
+    /// Sessions that may hold the blocking lock, most likely first.
     pub lock_holders: Vec<String>,
-    /// Whether the server's list of locks shows that they do. Otherwise it is a guess.
+    /// Whether the server's metadata lock list confirms `lock_holders`. If `false`, they are a guess.
     #[serde(default)]
     pub lock_holders_confirmed: bool,
-    /// One of them that surely does, by `LOCK TABLES`, and has long been idle.
+    /// A session that is confirmed to hold the lock through `LOCK TABLES` and has been idle for a long time.
     #[serde(default)]
     pub idle_lock_session_id: Option<u64>,
 }
 
-/// Which ports have a listener.
+/// The MariaDB and Galera ports that have a listener on the member's VM.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListeningPorts {
-    /// SQL, 3306.
+    /// Client port, 3306.
     pub sql: bool,
-    /// Group communication, 4567.
+    /// Galera group communication port, 4567.
     pub galera: bool,
-    /// Incremental state transfer, 4568.
+    /// IST port, 4568.
     pub ist: bool,
-    /// Full state transfer, 4444.
+    /// SST port, 4444.
     pub sst: bool,
 }
 
-/// What a fresh connection met. An existing socket file proves nothing (K4).
+/// The result of opening a new SQL connection to the local `mariadbd`. The socket file alone does not show that the
+/// server is up.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "is", rename_all = "snake_case")]
+#[serde(tag = "type", rename_all = "snake_case")]
 pub enum SqlProbe {
-    /// It answered.
     Open {
-        /// After so many milliseconds.
         latency_ms: u64,
     },
-    /// Nobody listens on the socket.
+    /// Nothing is listening on the socket.
     Closed {
-        /// What was met.
         reason: String,
     },
-    /// No answer in time: a hung server, or one that is shutting down.
+    /// The connection attempt timed out: the server is hung or shutting down.
     TimedOut,
-    /// `Too many connections` (1040): the server lives.
+    /// Error 1040, `Too many connections`. The server is running.
     TooManyConnections,
-    /// Access denied (1045).
+    /// Error 1045, `Access denied`.
     AccessDenied,
-    /// Any other error.
     Failed {
-        /// The server's words.
         reason: String,
     },
 }
 
 impl SqlProbe {
-    /// Whether the server takes connections, if only to refuse this one: then it hears SIGTERM too.
+    /// Returns whether the server accepts connections, even if it rejected this one. Such a server also handles
+    /// SIGTERM.
     pub fn accepts_connections(&self) -> bool {
         matches!(self, SqlProbe::Open { .. } | SqlProbe::TooManyConnections | SqlProbe::AccessDenied)
     }
 }
 
-/// The VM.
+/// Health of the member's VM: disks, swap, clock, certificates and load.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub struct HostStatus {
-    /// Free bytes for the data directory.
+    /// Free bytes on the data directory's file system.
     pub free_bytes: Option<u64>,
-    /// Free inodes there.
+    /// Free inodes on the data directory's file system.
     pub free_inodes: Option<u64>,
-    /// How long a small write and fsync took there, in milliseconds; none while it hangs.
+    /// Duration of a small test write and fsync on the data disk; `None` while the write hangs.
     pub write_latency_ms: Option<u64>,
-    /// That this write hangs or failed, and where, in words; none while all is well, or nothing is known yet.
+    /// Set if the test write on the data disk hangs or fails; `None` if it succeeded or has not run yet.
     #[serde(default)]
     pub datadir_write_error: Option<String>,
-    /// For how many seconds that has been so.
+    /// Seconds for which `datadir_write_error` has been set.
     #[serde(default)]
     pub datadir_write_error_secs: u64,
-    /// The same of the directory of temporary files: sorting, and what changes tables, fails without it.
+    /// Set if a test write in the temporary directory hangs or fails. Sorts and `ALTER TABLE` need that directory.
     #[serde(default)]
     pub tmpdir_write_error: Option<String>,
-    /// For how many seconds that has been so.
+    /// Seconds for which `tmpdir_write_error` has been set.
     #[serde(default)]
     pub tmpdir_write_error_secs: u64,
-    /// The same of the directory of logs: scripts of state transfers end at their first line.
+    /// Set if a test write in the log directory hangs or fails. SST scripts exit at once if they cannot log.
     #[serde(default)]
     pub logdir_write_error: Option<String>,
-    /// What job `backup` says, where that runs.
+    /// Status of the `backup` job; `None` if it does not run on this VM.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub backup_status: Option<Box<MemberBackupStatus>>,
-    /// Free bytes for temporary files, or for logs, whichever is less.
+    /// Free bytes for temporary files or for logs, whichever is smaller.
     #[serde(default)]
     pub ephemeral_free_bytes: Option<u64>,
-    /// How many bytes of `mariadbd` are in swap.
+    /// Bytes of `mariadbd`'s memory that are swapped out.
     #[serde(default)]
     pub swapped_bytes: Option<u64>,
-    /// Its clock, in seconds since the epoch.
     #[serde(default)]
     pub clock_unix_secs: Option<u64>,
-    /// The certificate that ends first, of those that this member and its agent are given.
+    /// Of the TLS certificates configured for this member and its agent, the one that expires first.
     #[serde(default)]
     pub next_expiring_certificate: Option<CertificateExpiry>,
-    /// Load average over one minute.
+    /// One-minute load average.
     pub load_average: Option<f64>,
 }
 
-/// A certificate that will end.
+/// The remaining validity of a configured TLS certificate.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CertificateExpiry {
-    /// The property that it is given with.
+    /// Name of the BOSH property that supplies the certificate.
     pub property: String,
-    /// In so many days; below 0 once it has ended.
+    /// Whole days until expiry; negative once the certificate has expired.
     pub days_left: i64,
 }
 
 impl CertificateExpiry {
-    /// The first of these that ends, each with its last second since the epoch.
+    /// Returns the certificate that expires first. `expiries` maps property names to `notAfter`; that and `now` are
+    /// Unix seconds.
     pub fn earliest<'a>(
         expiries: impl IntoIterator<Item = (&'a String, &'a u64)>,
         now: u64,
@@ -600,33 +587,30 @@ impl CertificateExpiry {
 impl fmt::Display for CertificateExpiry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.days_left {
-            ..0 => write!(f, "{} has ended", self.property),
-            0 => write!(f, "{} ends today", self.property),
-            1 => write!(f, "{} ends tomorrow", self.property),
-            left => write!(f, "{} ends in {left} days", self.property),
+            ..0 => write!(f, "{} has expired", self.property),
+            0 => write!(f, "{} expires today", self.property),
+            1 => write!(f, "{} expires tomorrow", self.property),
+            left => write!(f, "{} expires in {left} days", self.property),
         }
     }
 }
 
-/// What a TCP connect met. A time-out is not a refusal: it says nothing about the other side (G11).
+/// The result of a TCP connect. Unlike a refusal, a timeout proves nothing about the remote host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum PortProbe {
-    /// Somebody listens.
     Open,
-    /// The VM is there and nobody listens.
+    /// Connection refused: the VM is up, but nothing listens on the port.
     Refused,
-    /// No answer, or no route.
+    /// The connect timed out, or there is no route to the host.
     NoResponse,
 }
 
-/// Whether this VM reaches a peer's ports.
+/// The results of TCP connects from this VM to one peer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PeerPortProbes {
-    /// The peer.
     pub name: String,
-    /// Its agent.
     pub agent: PortProbe,
-    /// Its port 4567.
+    /// Result for the peer's Galera port, 4567.
     pub galera: PortProbe,
 }

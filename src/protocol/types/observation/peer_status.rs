@@ -1,4 +1,4 @@
-//! What one observer has of another member: its observation, or what came of asking for that.
+//! The result of polling another member's agent: its observation, or the way in which the poll failed.
 
 use std::fmt;
 use std::sync::Arc;
@@ -6,31 +6,29 @@ use std::sync::Arc;
 use super::{MemberIdentity, Observation, PortProbe};
 use crate::types::member::Member;
 
-/// What an observer has of one expected member.
+/// A configured member and the result of polling it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PeerStatus {
-    /// The member.
     pub member: Member,
-    /// What came of asking its agent.
     pub poll_result: PollResult,
-    /// What came of a connect to its port 4567; asked only where the agent gave no answer.
+    /// Result of a TCP connect to the member's Galera port (4567). Only probed if its agent did not answer.
     pub galera_port: Option<PortProbe>,
-    /// Who passed its word on, where it is not reached from here. Only a diagnosis asks in this way.
+    /// The member that relayed this observation, if the agent was not reachable directly. Only diagnostics use
+    /// relaying.
     pub relayed_by: Option<String>,
 }
 
-/// What came of asking an agent.
+/// The result of requesting an observation from a member's agent.
 #[derive(Debug, Clone, PartialEq)]
 pub enum PollResult {
-    /// It answered.
     Ok(Arc<Observation>),
-    /// Its port is closed: the VM is there, the agent is not.
+    /// The agent's port is closed: the VM is up, but the agent is not running.
     ConnectionRefused,
-    /// No answer in time, or no route: says nothing about the member.
+    /// The request timed out or there is no route. This proves nothing about the member's state.
     NoResponse(String),
-    /// Another instance answered: stale DNS, or an address that was given away again.
+    /// A different BOSH instance answered, because of stale DNS or a reused IP address.
     WrongInstance(String),
-    /// It answered something else than an observation: wrong password, an error.
+    /// The agent returned something other than an observation, such as an authentication error.
     InvalidResponse(String),
 }
 
@@ -38,7 +36,7 @@ impl fmt::Display for PollResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             PollResult::Ok(_) => f.write_str("its agent answers"),
-            PollResult::ConnectionRefused => f.write_str("its VM answers but its agent does not run"),
+            PollResult::ConnectionRefused => f.write_str("its VM answers but its agent is not running"),
             PollResult::NoResponse(reason) => write!(f, "its agent does not answer: {reason}"),
             PollResult::WrongInstance(reason) | PollResult::InvalidResponse(reason) => {
                 write!(f, "its agent's answer cannot be used: {reason}")
@@ -48,23 +46,20 @@ impl fmt::Display for PollResult {
 }
 
 impl PeerStatus {
-    /// What a member has of itself.
     pub fn from_observation(member: &Member, observation: Observation) -> PeerStatus {
         PeerStatus::from_poll_result(member, PollResult::Ok(Arc::new(observation)))
     }
 
-    /// This, and nothing else is known of it.
     pub fn from_poll_result(member: &Member, poll_result: PollResult) -> PeerStatus {
         PeerStatus { member: member.clone(), poll_result, galera_port: None, relayed_by: None }
     }
 
-    /// Whether the VM answers, and nothing of ours listens on it: neither agent nor `mariadbd`. That tells nothing of
-    /// what ran there before.
+    /// Returns whether the VM is up but refuses connections on both the agent port and the Galera port. This does not
+    /// show what ran there earlier.
     pub fn all_ports_refused(&self) -> bool {
         matches!((&self.poll_result, self.galera_port), (PollResult::ConnectionRefused, Some(PortProbe::Refused)))
     }
 
-    /// The observation, where there is one.
     pub fn observation(&self) -> Option<&Observation> {
         match &self.poll_result {
             PollResult::Ok(observation) => Some(observation),
@@ -72,8 +67,8 @@ impl PeerStatus {
         }
     }
 
-    /// What of a member that is not seen answers all the same, as a clause: then it lives, whatever it is. An address
-    /// that another instance has by now says nothing about it.
+    /// Describes the evidence that a member without an observation is nevertheless running: an invalid agent response
+    /// or an open Galera port. An answer from another instance at its address is not evidence.
     pub fn sign_of_life(&self) -> Option<String> {
         match (&self.poll_result, self.galera_port) {
             (PollResult::Ok(_), _) => None,
@@ -86,18 +81,17 @@ impl PeerStatus {
         }
     }
 
-    /// Why there is no observation, as a clause: `its agent does not answer: ...`.
+    /// Returns the reason why there is no observation, as a clause such as `its agent does not answer: ...`.
     pub fn unreachable_reason(&self) -> Option<String> {
         self.observation().is_none().then(|| self.poll_result.to_string())
     }
 }
 
-/// What of a member answers that is not seen.
+/// Evidence that a member is running although its agent returned no observation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum SignOfLife<'a> {
-    /// Its agent, with an answer that cannot be used: why.
+    /// The agent sent an unusable response. Holds the error.
     AgentResponded(&'a str),
-    /// Its group port.
     GaleraPortOpen,
 }
 
@@ -105,19 +99,17 @@ impl fmt::Display for SignOfLife<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             SignOfLife::AgentResponded(reason) => {
-                write!(f, "its agent answers, and the answer cannot be used: {reason}")
+                write!(f, "its agent answers, but the answer cannot be used: {reason}")
             }
-            SignOfLife::GaleraPortOpen => f.write_str("its agent does not answer, and its group port is open"),
+            SignOfLife::GaleraPortOpen => f.write_str("its agent does not answer, but its Galera port is open"),
         }
     }
 }
 
-/// Another instance that answered in the place of the one that was asked.
+/// The error for a poll that was answered by a different BOSH instance than the intended one.
 #[derive(Debug, Clone, Copy)]
 pub struct InstanceMismatch<'a> {
-    /// Who was asked.
     pub expected: &'a Member,
-    /// Who answered.
     pub actual: &'a MemberIdentity,
 }
 
@@ -125,14 +117,14 @@ impl fmt::Display for InstanceMismatch<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "asked instance {} at {}, and instance {} ({}) answered: stale DNS or a reused address",
+            "asked instance {} at {}, but instance {} ({}) answered: stale DNS or a reused address",
             self.expected.id, self.expected.address, self.actual.id, self.actual.name
         )
     }
 }
 
-/// Whether an answer may be taken for the member that was asked: an address may lead to another VM
-/// by stale DNS, or by an IP that was given away again.
+/// Accepts an observation only if it comes from the expected BOSH instance. Stale DNS or a reused IP address can lead
+/// to another VM.
 pub fn verify_identity(expected: &Member, observation: Observation) -> PollResult {
     if observation.member.id == expected.id {
         PollResult::Ok(Arc::new(observation))
@@ -141,8 +133,8 @@ pub fn verify_identity(expected: &Member, observation: Observation) -> PollResul
     }
 }
 
-/// How much these have done to find where their data stands: as long as it grows beyond what it was, a storage engine
-/// recovers.
+/// Sums the peers' position recovery progress counters. While the sum grows, InnoDB recovery is still running on some
+/// member.
 pub fn total_position_recovery_progress<'a>(peers: impl IntoIterator<Item = &'a PeerStatus>) -> u64 {
     peers
         .into_iter()

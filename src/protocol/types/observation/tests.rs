@@ -1,4 +1,4 @@
-//! What an observation says of its member, before any decision.
+//! Tests for the predicates and formatting of observations.
 
 use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;
@@ -14,22 +14,22 @@ fn datadir_is_uninspected_only_without_a_supervisor() {
         (
             down_member(0, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor(),
             true,
-            "nobody looks",
+            "no supervisor to recover the position",
         ),
         (
             down_member(0, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet),
             false,
-            "its supervisor is about to",
+            "the supervisor will recover the position",
         ),
-        (down_member(0, 9).without_supervisor(), false, "its position is known"),
+        (down_member(0, 9).without_supervisor(), false, "the position is known"),
     ];
     check_all_rows(rows, |(observation, expected, case)| {
         assert_eq!(observation.is_datadir_uninspected(), expected, "{case}")
     });
 }
 
+// Otherwise a caller that waits while the counter grows would wait forever.
 #[test]
-// Whoever waits as long as this grows would wait for ever.
 fn stuck_position_recovery_is_not_progress() {
     let with_progress = |mut observation: Observation, progress| {
         if let SupervisorPoll::Present(supervisor) = &mut observation.supervisor {
@@ -50,14 +50,14 @@ fn stuck_position_recovery_is_not_progress() {
 #[test]
 fn server_is_starting_until_sql_opens_and_live_afterwards() {
     let rows = [
-        (down_member(0, 9).with_phase(SupervisorPhase::Starting), false, false, "it has ended"),
+        (down_member(0, 9).with_phase(SupervisorPhase::Starting), false, false, "mariadbd has exited"),
         (running(0, 9), true, false, "SQL is closed"),
-        (primary_member(0, 9, &[0]).with_phase(SupervisorPhase::Serving), false, true, "it serves"),
+        (primary_member(0, 9, &[0]).with_phase(SupervisorPhase::Serving), false, true, "serving"),
         (
             running(0, 9).with_phase(SupervisorPhase::Serving).with(|o| o.sql = SqlProbe::TimedOut),
             false,
             true,
-            "it hangs, and may be primary",
+            "hung, and possibly primary",
         ),
     ];
     check_all_rows(rows, |(observation, is_starting, is_live, case)| {
@@ -110,9 +110,8 @@ fn observation_from_wrong_instance_is_rejected() {
     assert!(matches!(verify_identity(&member(0), namesake), PollResult::WrongInstance(_)));
 }
 
-#[test]
-// K16: how far a copy is, and how long it takes, is what is asked first at night.
 // Covers: K16
+#[test]
 fn sst_progress_shows_percent_and_time_remaining() {
     const GIB: u64 = 1 << 30;
     let rows = [

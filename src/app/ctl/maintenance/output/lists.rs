@@ -1,4 +1,4 @@
-//! Maintenance, member by member.
+//! Per-member lists in the output of `galera-ctl maintenance`.
 
 use diagnostics::diagnosis::{WarningCode, diagnose};
 use diagnostics::maintenance_exit::DeferredMemberAction;
@@ -8,22 +8,20 @@ use protocol::types::maintenance::{MaintenanceRecord, UnfinishedOperation};
 use protocol::types::member::ClusterTopology;
 use protocol::types::observation::PeerStatus;
 
-/// Whether a member has it on its disk.
+/// The result of sending maintenance records to one member.
 pub struct MemberAcknowledgement {
-    /// The member.
     pub member: String,
-    /// If not, why.
+    /// `Ok` if the member has saved the records to disk; otherwise the error message.
     pub result: Result<(), String>,
 }
 
 impl MemberAcknowledgement {
-    /// Whether it has.
     pub fn is_ok(&self) -> bool {
         self.result.is_ok()
     }
 }
 
-/// One line a member.
+/// Renders one line per member, showing whether it acknowledged the records.
 pub fn render_acknowledgements(acks: &[MemberAcknowledgement]) -> String {
     let line = |ack: &MemberAcknowledgement| match &ack.result {
         Ok(()) => format!("  {} acknowledged", ack.member),
@@ -33,26 +31,26 @@ pub fn render_acknowledgements(acks: &[MemberAcknowledgement]) -> String {
     if !acks.iter().all(MemberAcknowledgement::is_ok) {
         lines.push(wrap_indented(
             "",
-            "A member that is away takes it over from the others once its agent reaches one of them.",
+            "An unreachable member copies the change as soon as its agent reaches another member.",
         ));
     }
     lines.join("\n")
 }
 
-pub(super) fn render_unfinished_operations(operations: &[UnfinishedOperation]) -> String {
+pub fn render_unfinished_operations(operations: &[UnfinishedOperation]) -> String {
     operations.iter().map(|u| wrap_indented("  ", &u.to_string())).collect::<Vec<_>>().join("\n")
 }
 
-/// What would happen by itself.
+/// Renders the automatic actions that would follow if maintenance mode ended now.
 pub fn render_planned_actions(plan: &[DeferredMemberAction]) -> String {
     if plan.is_empty() {
         return "If maintenance ended now, nothing would be started or recovered automatically.".into();
     }
     let lines: Vec<String> = plan.iter().map(|p| wrap_indented("  ", &p.to_string())).collect();
-    format!("If maintenance ended now, automatically:\n{}", lines.join("\n"))
+    format!("If maintenance ended now, this would happen automatically:\n{}", lines.join("\n"))
 }
 
-/// Who says what, and what is to be known about it.
+/// Renders `galera-ctl maintenance status`: the newest records, each member's own copy, and related warnings.
 pub fn render_maintenance_status(cluster: &ClusterTopology, peers: &[PeerStatus]) -> String {
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
     let mut lines: Vec<String> = maintenance.records().iter().map(|n| wrap_indented("", &format!("{n}."))).collect();
@@ -77,15 +75,16 @@ fn describe_member_maintenance(peer: &PeerStatus) -> String {
         return format!("not reachable: {}", peer.unreachable_reason().unwrap_or_default());
     };
     if let Some(reason) = &observation.maintenance.read_error {
-        return format!("cannot be read, which counts as on: {reason}");
+        return format!("records unreadable, so maintenance counts as on: {reason}");
     }
-    let describe =
-        |n: &MaintenanceRecord| format!("{} {} (epoch {})", n.scope, if n.is_on() { "on" } else { "off" }, n.revision);
+    let describe = |n: &MaintenanceRecord| {
+        format!("{} {} (revision {})", n.scope, if n.is_on() { "on" } else { "off" }, n.revision)
+    };
     let records: Vec<String> = observation.maintenance.records.iter().map(describe).collect();
     let override_note = observation.supervisor.status().and_then(|s| s.maintenance_gate.override_owner.as_ref());
-    let override_note = override_note.map(|by| format!("; let start by {by}")).unwrap_or_default();
+    let override_note = override_note.map(|by| format!("; start override granted by {by}")).unwrap_or_default();
     if records.is_empty() {
-        format!("no notice{override_note}")
+        format!("no record{override_note}")
     } else {
         format!("{}{override_note}", records.join(", "))
     }

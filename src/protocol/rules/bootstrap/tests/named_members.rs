@@ -1,16 +1,16 @@
-//! Whom a refusal names, and what becomes of those whom a person names.
+//! Tests for the members that a refusal names, and for members that the operator excludes from a forced bootstrap.
 
 use super::*;
 use crate::rules::bootstrap::evidence::{find_unaccounted_members, find_unresolved_intents};
 use crate::rules::bootstrap::reasons::MemberBlocker;
 use crate::state::BootstrapIntent;
 
-/// From `mysql/0`, without `mysql/2`.
+/// Returns a forced bootstrap of `mysql/0` that accepts the loss of `mysql/2`.
 fn force_without_third() -> ForcedBootstrap {
     ForcedBootstrap { node: "mysql/0".into(), accept_missing: vec!["mysql/2".into()], ..ForcedBootstrap::default() }
 }
 
-/// `mysql/N`, which was told that this one begins incarnation 2.
+/// Returns member `n` with a recorded intent that member `by` will bootstrap epoch 2.
 fn with_intent_from(n: u32, by: &str) -> Observation {
     let (bootstrap_member, epoch_history) = (member_ids(&[by]).remove(0), epoch_history(&[(1, 0), (2, 9)]));
     let intent = BootstrapIntent {
@@ -23,7 +23,7 @@ fn with_intent_from(n: u32, by: &str) -> Observation {
     down_member(n, 9).with(|o| o.member_state.record_bootstrap_intent(intent))
 }
 
-/// Whom a person must name to go on from `mysql/0`.
+/// Returns the losses that the operator must accept to force a bootstrap of `mysql/0`.
 fn losses_to_accept(peers: &[PeerStatus]) -> Vec<(String, MemberBlocker)> {
     let force = ForcedBootstrap { node: "mysql/0".into(), ..ForcedBootstrap::default() };
     match prove_forced(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::AssumeFenced), &force) {
@@ -56,8 +56,8 @@ fn refusal_names_the_blocking_members() {
 #[test]
 fn removed_member_is_unaccounted_unless_it_left_gracefully() {
     let rows = [
-        ("mysql/2", None, "one saw it leave"),
-        ("mysql/7", Some(MemberBlocker::NotConfigured), "another one left; both expect this one, which is named once"),
+        ("mysql/2", None, "a member saw it leave"),
+        ("mysql/7", Some(MemberBlocker::NotConfigured), "expected by both members, reported once"),
     ];
     check_all_rows(rows, |(departed, expected, case)| {
         let witness = down_member(1, 9).with(|o| o.member_state.record_peer_departure(departed));
@@ -77,9 +77,9 @@ fn only_the_announced_member_can_resolve_its_bootstrap_intent() {
     };
     let unresolved = |outcome_unknown| Some(MemberBlocker::UnresolvedIntent { outcome_unknown });
     let rows = [
-        (down_member(2, 9), None, "it did not"),
-        (bootstrapped(2), unresolved(true), "it was started for that"),
-        (bootstrapped(3), None, "it was started for something else"),
+        (down_member(2, 9), None, "it did not bootstrap"),
+        (bootstrapped(2), unresolved(true), "it was started for this epoch"),
+        (bootstrapped(3), None, "it was started for another epoch"),
         (empty_member(2), unresolved(true), "its disk is lost"),
         (down_member(2, 9).with(|o| o.member.id = "new".into()), unresolved(false), "another instance has its name"),
     ];
@@ -95,8 +95,8 @@ fn only_the_announced_member_can_resolve_its_bootstrap_intent() {
 #[test]
 fn member_with_unresolved_intent_must_be_accepted_once() {
     let rows = [
-        ("mysql/2", vec!["mysql/2"], "it is not seen anyway"),
-        ("mysql/7", vec!["mysql/2", "mysql/7"], "it is no member any more"),
+        ("mysql/2", vec!["mysql/2"], "already listed as unreachable"),
+        ("mysql/7", vec!["mysql/2", "mysql/7"], "no longer a configured member"),
     ];
     check_all_rows(rows, |(by, expected, case)| {
         let found =
@@ -112,19 +112,19 @@ fn refusal_reports_the_potential_loss_on_each_member() {
     let rows = [
         (all, other.clone(), other.position_status.position().map(MemberBlocker::StateUuidMismatch), "all of its data"),
         (all, empty_member(2), Some(MemberBlocker::DiskLost), "it was in the last view, and lost its disk"),
-        (two, empty_member(2), None, "it had left before, and the others have all that it had"),
-        (all, down_member(2, 9).with_unknown_position(UnknownPositionReason::SstInterrupted), None, "half of a copy"),
-        (all, down_member(2, 9).without_supervisor(), Some(MemberBlocker::NoSupervisor), "it cannot be held"),
+        (two, empty_member(2), None, "it left earlier, and the others have all its commits"),
+        (all, down_member(2, 9).with_unknown_position(UnknownPositionReason::SstInterrupted), None, "incomplete SST"),
+        (all, down_member(2, 9).without_supervisor(), Some(MemberBlocker::NoSupervisor), "it cannot be fenced"),
         (
             all,
             running(2, 9).without_supervisor(),
             Some(MemberBlocker::RunningUnresponsive),
-            "nor stopped, and it may serve",
+            "it cannot be stopped and may be serving",
         ),
     ];
     check_all_rows(rows, |(last, third, expected, case)| {
         let caught_up = |n| down_member(n, 9).with_saved_view(saved_view(n, 7, last)).caught_up_with_view();
-        // No proof names one of which only a bound is known.
+        // With only an upper bound, mysql/0 gets no automatic proof, so the forced rule is evaluated.
         assert_eq!(
             losses_to_accept(&[caught_up(0).with_upper_bound_only(), caught_up(1), third].map(reachable)),
             blockers_of_third(expected),
@@ -138,7 +138,7 @@ fn only_accepted_unfenceable_members_are_skipped() {
     let hung = running(2, 11).fenced_while_serving();
     let non_primary = live_non_primary(2, 11, &[2]).fenced_while_serving();
     let rows = [
-        (down_member(1, 9).fenced(), down_member(2, 11), Ok(Some(position_at(9))), "it could not be held"),
+        (down_member(1, 9).fenced(), down_member(2, 11), Ok(Some(position_at(9))), "it could not be fenced"),
         (down_member(1, 9).fenced(), hung, Ok(Some(position_at(9))), "it hangs"),
         (
             down_member(1, 9).fenced(),
@@ -150,7 +150,7 @@ fn only_accepted_unfenceable_members_are_skipped() {
             down_member(1, 9),
             down_member(2, 11),
             Err(BootstrapRefused::NotFenced(vec!["mysql/1".into()])),
-            "who is not named must be held",
+            "a member that is not excluded must be fenced",
         ),
     ];
     check_all_rows(rows, |(second, third, expected_position, case)| {
@@ -175,20 +175,20 @@ fn suggested_force_picks_a_safe_member_or_none() {
             .with(|o| o.member_state.reset_for_backup_restore(history.with_epoch(backup.clone()), None))
     };
     let rows = [
-        (with_restore(down_member(0, 5)), down_member(1, 9), Some("mysql/0"), "a person went back to a backup there"),
+        (with_restore(down_member(0, 5)), down_member(1, 9), Some("mysql/0"), "a backup was restored on mysql/0"),
         (
             with_restore(empty_member(0).with_unknown_position(UnknownPositionReason::DatadirEmptied)),
             down_member(1, 9),
             Some("mysql/1"),
-            "which is lost since",
+            "the restored data has been lost",
         ),
         (
             empty_member(0),
             down_member(1, 9).with_unknown_position(UnknownPositionReason::NotRecoveredYet),
             None,
-            "no new history before anybody has looked",
+            "no new state UUID while position recovery is pending",
         ),
-        (down_member(0, 9), running(1, 9).without_supervisor(), None, "never beside a server that tells nothing"),
+        (down_member(0, 9), running(1, 9).without_supervisor(), None, "a running server reports no wsrep status"),
     ];
     check_all_rows(rows, |(first, second, expected, case)| {
         let peers = [reachable(first), reachable(second), unreachable_peer(2)];

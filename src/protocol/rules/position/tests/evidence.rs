@@ -1,4 +1,4 @@
-//! What the log, the files and a live server are believed.
+//! Tests for how far position recovery trusts the error log, the data files and a running server.
 
 use galera::fixtures::synced_status;
 use galera::gvwstate::SavedView;
@@ -33,21 +33,21 @@ fn only_supervised_run_proves_join_and_clean_shutdown() {
             77,
             LogMarkerKind::StateTransferComplete,
             LastRunEvidence { join_completed: true, ..nothing },
-            "it got its state",
+            "the state transfer completed",
         ),
-        (76, LogMarkerKind::StateTransferComplete, nothing, "an earlier life did"),
+        (76, LogMarkerKind::StateTransferComplete, nothing, "logged by an earlier run"),
         (
             77,
             LogMarkerKind::InnodbShutdownComplete,
             LastRunEvidence { clean_shutdown: true, ..nothing },
-            "it ended in order",
+            "clean shutdown",
         ),
-        (76, LogMarkerKind::InnodbShutdownComplete, nothing, "an earlier life did"),
+        (76, LogMarkerKind::InnodbShutdownComplete, nothing, "logged by an earlier run"),
         (
             76,
             LogMarkerKind::Inconsistent,
             LastRunEvidence { inconsistent: true, ..nothing },
-            "a vote counts, whoever started it",
+            "an inconsistency vote counts in any run",
         ),
     ];
     check_all_rows(rows, |(pid, marker, expected, case)| {
@@ -67,10 +67,10 @@ fn joint_view_is_unused_unless_data_advanced() {
         ..MemberStateFields::default()
     });
     let rows = [
-        (true, 9, &pending_bootstrap, true, "it stands where it was to begin"),
-        (true, 12, &pending_bootstrap, false, "it has committed, and the newer view was lost with the power"),
+        (true, 9, &pending_bootstrap, true, "still at the start of the pending epoch"),
+        (true, 12, &pending_bootstrap, false, "has new commits, but a power failure lost the newer view"),
         (false, 9, &pending_bootstrap, false, "Galera has written another view"),
-        (true, 12, &MemberState::default(), true, "it was to begin nothing"),
+        (true, 12, &MemberState::default(), true, "no pending epoch"),
     ];
     check_all_rows(rows, |(offered, seqno, member_state, expected, case)| {
         let status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::WsrepRecover };
@@ -78,12 +78,12 @@ fn joint_view_is_unused_unless_data_advanced() {
     });
 }
 
+// If two members each recorded an epoch, the epoch history would fork.
 #[test]
-// Two records of it would be two branches.
 fn only_view_representative_records_manual_promotion() {
     let rows = [
         (0, true, true, "the representative"),
-        (1, true, false, "the other one"),
+        (1, true, false, "another member of the view"),
         (0, false, false, "an ordinary view"),
     ];
     check_all_rows(rows, |(me, bootstrap, expected, case)| {
@@ -103,9 +103,9 @@ fn only_view_representative_records_manual_promotion() {
 fn own_bootstrap_does_not_explain_later_process() {
     let own_process = Some(ProcessId { pid: 7, start_ticks: 1 });
     let rows = [
-        (own_process, true, true, "another process began alone"),
-        (own_process, false, false, "none did"),
-        (None, true, false, "it may be ours: its number was not written down"),
+        (own_process, true, true, "another process was bootstrapped"),
+        (own_process, false, false, "no other process was bootstrapped"),
+        (None, true, false, "may be the supervisor's own process, whose PID was not recorded"),
     ];
     check_all_rows(rows, |(started, bootstrap_unrecorded, expected, case)| {
         let mut member_state = state_with_epochs(&[(1, 0)]);
@@ -140,8 +140,8 @@ fn recorded_bootstrap_is_not_reported_as_manual() {
 fn replaced_datadir_is_trusted_only_at_shutdown_position() {
     let rows = [
         (13, Some(13), false, "moved away and back"),
-        (9, Some(13), true, "a copy of another day"),
-        (-1, None, true, "after a crash nothing tells"),
+        (9, Some(13), true, "an older copy"),
+        (-1, None, true, "no shutdown position after a crash"),
     ];
     check_all_rows(rows, |(claimed, ended, suspected, case)| {
         let member_state = state_from(MemberStateFields {
@@ -164,11 +164,11 @@ fn replaced_datadir_is_trusted_only_at_shutdown_position() {
 #[test]
 fn position_regression_is_detected() {
     let rows = [
-        (grastate(STATE_UUID, -1), 12, Some(12), "it remembers more"),
-        (grastate(STATE_UUID, 13), 9, Some(13), "Galera's file claims more"),
-        (grastate(STATE_UUID, 9), 9, None, "all is there"),
-        (grastate(STATE_UUID, 5), 5, None, "more is there"),
-        (grastate(OTHER_STATE_UUID, 13), 9, None, "numbers of another history say nothing"),
+        (grastate(STATE_UUID, -1), 12, Some(12), "the member state is ahead"),
+        (grastate(STATE_UUID, 13), 9, Some(13), "grastate.dat is ahead"),
+        (grastate(STATE_UUID, 9), 9, None, "all sources agree"),
+        (grastate(STATE_UUID, 5), 5, None, "the data is ahead of both records"),
+        (grastate(OTHER_STATE_UUID, 13), 9, None, "seqnos of a different state UUID are not comparable"),
     ];
     check_all_rows(rows, |(claimed, persisted_seqno, had, case)| {
         let status = PositionStatus::Known { position: position_at(9), source: PositionSource::WsrepRecover };
@@ -188,7 +188,7 @@ fn grastate_is_trusted_before_recovery_unless_sst_may_be_torn() {
         ..MemberStateFields::default()
     });
     check_all_rows(
-        [(1, Some(position_at(13)), "the boot of the copy"), (2, None, "another boot")],
+        [(1, Some(position_at(13)), "same boot as the SST"), (2, None, "another boot")],
         |(boot, expected, case)| {
             let actual = determine_position_status(
                 None,
@@ -214,15 +214,15 @@ fn running_server_position_comes_from_wsrep_status() {
     };
     let no_position = |detail| PositionStatus::unknown(UnknownPositionReason::NoPosition, detail);
     let rows = [
-        (live(), PositionStatus::Known { position: position_at(12), source: PositionSource::LiveSql }, "where it says"),
-        (inconsistent(live()), bound(12), "voted out: nothing begins there by itself"),
-        (inconsistent(lost()), bound(9), "voted out, and only the memory tells"),
-        (lost(), no_position(UnknownPositionDetail::ServerLocalState("Initialized")), "it knows no position"),
         (
-            WsrepStatus { wsrep_on: false, ..lost() },
-            no_position(UnknownPositionDetail::WsrepOff),
-            "it runs without Galera",
+            live(),
+            PositionStatus::Known { position: position_at(12), source: PositionSource::LiveSql },
+            "the reported position",
         ),
+        (inconsistent(live()), bound(12), "inconsistent: only an upper bound"),
+        (inconsistent(lost()), bound(9), "inconsistent: the bound comes from the member state"),
+        (lost(), no_position(UnknownPositionDetail::ServerLocalState("Initialized")), "the server reports no position"),
+        (WsrepStatus { wsrep_on: false, ..lost() }, no_position(UnknownPositionDetail::WsrepOff), "wsrep_on is OFF"),
     ];
     let (process, member_state) = (running(0, 5).process, state_from(with_last_position(9)));
     check_all_rows(rows, |(wsrep, expected, case)| {
@@ -244,9 +244,9 @@ fn recorded_ist_does_not_apply_to_later_run() {
     member_state.set_started_process(ProcessId { pid: 7, start_ticks: 1 });
     member_state.record_ist_start();
     let rows = [
-        (Some(7), DataSuspicion::JoinInterrupted, "only that has touched the data"),
-        (None, DataSuspicion::JoinInterrupted, "the log went with its VM"),
-        (Some(8), DataSuspicion::PossibleSstOverwrite, "somebody started it since, and a full copy may have come"),
+        (Some(7), DataSuspicion::JoinInterrupted, "only the IST has changed the data"),
+        (None, DataSuspicion::JoinInterrupted, "the log was lost with the VM"),
+        (Some(8), DataSuspicion::PossibleSstOverwrite, "a manual start since then may have run an SST"),
     ];
     check_all_rows(rows, |(last, suspicion, case)| {
         let actual = position_from_files(

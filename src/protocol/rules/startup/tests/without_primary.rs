@@ -1,4 +1,4 @@
-//! A member that is in no primary component: what an order lets it do, and what it says of its wait.
+//! Tests for the start decision without a primary component: fences, joint bootstraps and wait reasons.
 
 use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;
@@ -19,7 +19,7 @@ use crate::types::fence::Fence;
 use crate::types::joint_view::JointBootstrap;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
-/// What `mysql/0` decides.
+/// Returns the start decision of `mysql/0` in a three-member cluster.
 fn decide_for_first_member(own: &Observation, others: &[PeerStatus]) -> StartDecision {
     decide_start(&cluster_of_size(3), AutoRecovery::Provable, &member(0), own, others)
 }
@@ -28,11 +28,16 @@ fn decide_for_first_member(own: &Observation, others: &[PeerStatus]) -> StartDec
 fn fenced_member_never_bootstraps_automatically() {
     let saved = |n| down_member(n, 9).with_saved_view(saved_view(n, 6, &[0, 1, 2]));
     let rows = [
-        (down_member(0, 9), [unreachable_peer(1), unreachable_peer(2)], true, "it may wait"),
-        (down_member(0, 9), [reachable(primary_member(1, 9, &[1])), unreachable_peer(2)], true, "and join"),
-        (down_member(0, 9), [down_member(1, 8), down_member(2, 8)].map(reachable), false, "but not recover"),
-        (saved(0), [saved(1), saved(2)].map(reachable), false, "nor restore a view"),
-        (empty_member(0), [empty_member(1), empty_member(2)].map(reachable), false, "nor found a cluster"),
+        (down_member(0, 9), [unreachable_peer(1), unreachable_peer(2)], true, "may wait"),
+        (down_member(0, 9), [reachable(primary_member(1, 9, &[1])), unreachable_peer(2)], true, "may join"),
+        (
+            down_member(0, 9),
+            [down_member(1, 8), down_member(2, 8)].map(reachable),
+            false,
+            "may not coordinate a bootstrap",
+        ),
+        (saved(0), [saved(1), saved(2)].map(reachable), false, "may not start PC recovery"),
+        (empty_member(0), [empty_member(1), empty_member(2)].map(reachable), false, "may not bootstrap a new cluster"),
     ];
     check_all_rows(rows, |(own, others, allowed_when_fenced, case)| {
         let start = decide_for_first_member(&own, &others);
@@ -47,11 +52,11 @@ fn fenced_member_never_bootstraps_automatically() {
 #[test]
 fn joint_bootstrap_requires_same_operation_and_no_data_loss() {
     let rows = [
-        (down_member(0, 8), OPERATION_ID, true, true, "it is behind, and was let join"),
-        (down_member(0, 8), OPERATION_ID, false, false, "it was not let yet"),
-        (down_member(0, 8), Uuid::from_u128(8), true, false, "that was announced by another order"),
-        (down_member(0, 10), OPERATION_ID, true, false, "it has more"),
-        (empty_member(0), OPERATION_ID, true, false, "it needs a full copy"),
+        (down_member(0, 8), OPERATION_ID, true, true, "behind, and the fence allows a start"),
+        (down_member(0, 8), OPERATION_ID, false, false, "the fence does not allow a start yet"),
+        (down_member(0, 8), Uuid::from_u128(8), true, false, "announced by another operation"),
+        (down_member(0, 10), OPERATION_ID, true, false, "ahead of the bootstrap position"),
+        (empty_member(0), OPERATION_ID, true, false, "needs an SST"),
     ];
     check_all_rows(rows, |(own, operation_id, start_allowed, expected, case)| {
         let intent = BootstrapIntent {
@@ -77,14 +82,14 @@ fn wait_reason_names_the_rejected_start_option() {
     let too_few = RejectedStartOption::PcRecovery(PcRecoveryBlocked::NoMajority(1, 3));
     let rows = [
         (empty_member(0), reachable(down_member(1, 9)), Some(not_first), "a new disk"),
-        (empty_member(0), unreachable_peer(1), None, "the same reason is not told twice"),
+        (empty_member(0), unreachable_peer(1), None, "the same reason is not reported twice"),
         (
             down_member(0, 9).with_saved_view(saved_view(0, 6, &[0, 1])),
             unreachable_peer(1),
             Some(too_few),
             "it has a saved view",
         ),
-        (down_member(0, 9), unreachable_peer(1), None, "there never was one"),
+        (down_member(0, 9), unreachable_peer(1), None, "no saved view"),
     ];
     check_all_rows(rows, |(own, second, expected, case)| {
         let StartDecision::Wait(WaitReason::NoPrimary(no_primary)) =
@@ -107,9 +112,9 @@ fn maintenance_wait_still_exposes_bootstrap_refusal() {
 #[test]
 fn non_primary_server_restarts_only_if_group_name_changed() {
     let rows = [
-        (non_primary_member(0, 9, 1), Some("apart"), true, "the others went on under another name"),
-        (non_primary_member(0, 9, 1), None, false, "under the same name it is merged"),
-        (down_member(0, 9), Some("apart"), false, "there is nothing to end"),
+        (non_primary_member(0, 9, 1), Some("apart"), true, "the primary component has a new group name"),
+        (non_primary_member(0, 9, 1), None, false, "Galera merges under the same group name"),
+        (down_member(0, 9), Some("apart"), false, "mariadbd is already stopped"),
     ];
     check_all_rows(rows, |(own, group, restarts, case)| {
         let next = own.member_state.epoch_history.next_epoch(Uuid::from_u128(2), STATE_UUID, 9, "mysql/1");

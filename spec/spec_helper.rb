@@ -3,7 +3,7 @@
 RSpec.configure do |config|
   config.expect_with(:rspec) do |c|
     c.syntax = :expect
-    # A page that is not as expected is told whole: its middle is what somebody looks for.
+    # Never truncate output in failure messages: the relevant part of a status page is often in the middle.
     c.max_formatted_output_length = nil
   end
   config.disable_monkey_patching!

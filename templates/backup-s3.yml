@@ -1,5 +1,6 @@
 ---
-# After ops/backup.yml: backups are encrypted, and kept in a bucket. You give the variables; `age-keygen` makes the last two.
+# Apply after ops/backup.yml. Encrypts backups and stores them in an S3 bucket. Supply the variables yourself; `age-keygen`
+# generates the key pair.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=backup/properties/s3?
   value:

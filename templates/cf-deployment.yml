@@ -1,6 +1,6 @@
 ---
-# An ops file for cf-deployment.yml: the database of a new foundation is a cluster of this release. It moves no data: see
-# docs/coming-from-cf-mysql-and-pxc.md for one that exists. Give it after all of cf-deployment's own ops files.
+# Ops file for cf-deployment.yml that uses this release as the database of a new foundation. It does not migrate data; for an
+# existing foundation, see docs/coming-from-cf-mysql-and-pxc.md. Apply it after all of cf-deployment's own ops files.
 - type: replace
   path: /releases/name=pxc
   value: {name: mariadb-galera, version: latest}
@@ -11,9 +11,9 @@
     release: mariadb-galera
     properties:
       port: 13306
-      # Each cell keeps connections of its own: cf-deployment's is as large.
+      # The same limit as in cf-deployment, because each cell keeps its own connections.
       max_connections: 5000
-      # As pxc-release has it.
+      # The same as in pxc-release.
       innodb_buffer_pool_size_percent: 50
       seeded_databases: [cloud_controller, credhub, diego, locket, network_connectivity, network_policy, routing-api, uaa]
       seeded_users:
@@ -37,15 +37,15 @@
         server:
           certificate: ((galera_agent_certificate.certificate))
           private_key: ((galera_agent_certificate.private_key))
-      # The same again, for mysql-diag.
+      # Duplicated for mysql-diag.
       endpoint_password: ((cf_mysql_mysql_galera_healthcheck_endpoint_password))
       endpoint_tls: {enabled: true, ca: ((galera_agent_certificate.ca))}
-  # Clients come to these by sql-db.service.cf.internal.
+  # Clients reach the proxies at sql-db.service.cf.internal.
   - name: proxy
     release: mariadb-galera
     properties:
       port: 3306
-      # As shutdown_delay of scale-database-cluster.yml: for BOSH DNS to leave this proxy out.
+      # The same as shutdown_delay in scale-database-cluster.yml. Gives BOSH DNS time to stop returning this proxy.
       drain: {delay: 30s}
   - {name: bootstrap, release: mariadb-galera}
   - {name: diagnose, release: mariadb-galera}
@@ -59,7 +59,7 @@
     name: galera_agent_certificate
     type: certificate
     update_mode: converge
-    # The only authority that cf-deployment's prom_scraper trusts.
+    # The only CA that cf-deployment's prom_scraper trusts.
     options: {ca: metric_scraper_ca, common_name: galera-agent, alternative_names: [galera-agent]}
 - type: remove
   path: /variables/name=cf_mysql_mysql_admin_password

@@ -1,63 +1,63 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 require 'open3'
 require 'tmpdir'
 
-# What documents and programs tell people to run is there, by the name that they tell.
-RSpec.describe 'What people are told to run', type: :rendering do
+# Checks that the commands, files and properties mentioned in documents and program output exist.
+RSpec.describe 'References in documents and messages', type: :rendering do
   def read(path) = File.read(File.join(RELEASE_DIR, path))
 
   documents = %w[README.md docs/forecast.md docs/runbook.md docs/interface.md docs/release.md docs/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
   texts = documents + Dir.children(File.join(RELEASE_DIR, 'jobs')).map { |job| "jobs/#{job}/spec" }
   sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR)
 
-  # path => what the pattern finds there
-  define_method(:named) { |pattern, paths = (texts + sources)| paths.to_h { |path| [path, read(path).scan(pattern).uniq] }.reject { |_, found| found.empty? } }
+  # Returns path => matches of the pattern, for the files that have any.
+  define_method(:scan_files) { |pattern, paths = (texts + sources)| paths.to_h { |path| [path, read(path).scan(pattern).uniq] }.reject { |_, found| found.empty? } }
 
-  def spec_of(job)
+  def job_spec(job)
     path = "jobs/#{job}/spec"
     File.exist?(File.join(RELEASE_DIR, path)) ? YAML.safe_load(read(path)) : {}
   end
 
-  def scripts(job) = (spec_of(job)['templates'] || {}).values
+  def scripts(job) = (job_spec(job)['templates'] || {}).values
 
   let(:galera_ctl) { Rendering.program('galera-ctl') }
 
   def help(*command) = Open3.capture2e(galera_ctl, *command, '--help').first
 
-  it 'is a script or file that the job has' do
-    found = named(%r{/var/vcap/jobs/([a-z-]+)/((?:bin|config)/[A-Za-z0-9_./-]*[a-z])})
-    expect(found).to include('docs/runbook.md', 'src/words/commands.rs')
+  it 'name only scripts and files that the job has' do
+    found = scan_files(%r{/var/vcap/jobs/([a-z-]+)/((?:bin|config)/[A-Za-z0-9_./-]*[a-z])})
+    expect(found).to include('docs/runbook.md', 'src/protocol/shell_commands.rs')
     missing = found.transform_values { |all| all.reject { |job, file| job == 'any' || scripts(job).any? { |s| s == file || s.start_with?("#{file}/") } } }
     expect(missing.reject { |_, all| all.empty? }).to eq({})
   end
 
-  it 'is an errand that there is' do
-    errands = named(/bosh (?:-d \S+ )?run-errand ([a-z-]+)/)
+  it 'name only errands that exist' do
+    errands = scan_files(/bosh (?:-d \S+ )?run-errand ([a-z-]+)/)
     expect(errands.values.flatten.uniq).to include('bootstrap', 'diagnose', 'smoke-tests')
     expect(errands.values.flatten.uniq.reject { |job| scripts(job).include?('bin/run') }).to eq([])
   end
 
-  it 'is a command of galera-ctl, with options that it has', :executables do
-    commands = named(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*)+)((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
+  it 'use only galera-ctl commands and options that exist', :executables do
+    commands = scan_files(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*)+)((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
     known = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten
     expect(known).to include('status', 'rejoin', 'maintenance')
     wrong = commands.flat_map do |path, all|
       all.filter_map do |words, options|
         first, second = words.sub(' --config FILE', '').split
-        # "galera-ctl is on no path": prose, and no command.
+        # Skip prose such as "galera-ctl is not on the PATH".
         next if path.end_with?('.rs') && !known.include?(first) && options.empty?
         next "#{path}: galera-ctl #{first}" unless known.include?(first)
-        told = second && help(first).match?(/^  #{second}  /) ? help(first, second) : help(first)
-        missing = options.scan(/--[a-z-]+/).reject { |option| told.include?(option) }
+        help_text = second && help(first).match?(/^  #{second}  /) ? help(first, second) : help(first)
+        missing = options.scan(/--[a-z-]+/).reject { |option| help_text.include?(option) }
         "#{path}: galera-ctl #{first} #{missing.join(' ')}" unless missing.empty?
       end
     end
     expect(wrong).to eq([])
   end
 
-  it 'fits a terminal of 80 columns, as far as it is help', :executables do
+  it 'keep help texts within 80 columns', :executables do
     commands = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten - ['help']
     helps = Rendering.programs.map { |p| [p] } + commands.map { |c| [galera_ctl, c] } + %w[on off start].map { |c| [galera_ctl, 'maintenance', c] }
     helps += [%w[member out], %w[writer move], %w[schema change]].map { |c| [galera_ctl, *c] }
@@ -65,9 +65,10 @@ RSpec.describe 'What people are told to run', type: :rendering do
     expect(wide.reject { |_, lines| lines.empty? }).to eq({})
   end
 
-  it 'has a man page, and is completed by a shell', :executables do
+  it 'include man pages and shell completions', :executables do
     Dir.mktmpdir do |share|
       expect(system([galera_ctl, 'mariadb-galera'], 'manuals', share)).to be(true)
+      expect(system(Rendering.program('galera-backup'), 'manuals', share)).to be(true)
       expect(File.read("#{share}/man/man1/galera-ctl-maintenance-on.1")).to include('.TH galera-ctl-maintenance-on 1', '\-\-reason')
       expect(Dir.children("#{share}/zsh/site-functions")).to match_array(%w[_galera-backup _galera-bootstrap _galera-ctl])
       tab = 'source "$0"; COMP_WORDS=("$@"); COMP_CWORD=$(($# - 1)); $(complete -p "$1" | grep -o "_galera\S*") "$1" "${@: -1}" "${@: -2:1}"; echo "${COMPREPLY[@]}"'
@@ -78,15 +79,15 @@ RSpec.describe 'What people are told to run', type: :rendering do
     end
   end
 
-  it 'is told to whoever reads on, and quietly to whoever went away', :executables do
-    seed = File.join(RELEASE_DIR, 'src/cluster/diagnosis/fixtures/seed_000_error_log.txt')
-    { "#{galera_ctl} timeline #{seed}" => 0, "#{galera_ctl} --help" => 0, "#{galera_ctl} maintenance --help" => 0 }.each do |command, code|
+  it 'exit quietly when the output pipe is closed', :executables do
+    error_log = File.join(RELEASE_DIR, 'src/diagnostics/diagnosis/fixtures/seed_000_error_log.txt')
+    { "#{galera_ctl} timeline #{error_log}" => 0, "#{galera_ctl} --help" => 0, "#{galera_ctl} maintenance --help" => 0 }.each do |command, code|
       out, status = Open3.capture2e('bash', '-c', "(sleep 0.3; #{command}; echo $? >&2) | true")
       expect([out.strip, status.exitstatus]).to eq([code.to_s, 0]), command
     end
   end
 
-  it 'is a requirement that is written down, and each of those is named' do
+  it 'use only documented requirement tags, and cover every requirement' do
     known = read('docs/requirements.md').scan(/^\| ([A-Z]\d+) \|/).flatten
     tests = sources + Dir.glob('spec/**/*_spec.rb', base: RELEASE_DIR)
     used = tests.reject { |path| path.include?('fixtures') }.to_h do |path|
@@ -97,37 +98,37 @@ RSpec.describe 'What people are told to run', type: :rendering do
     expect(known - used.values.flatten).to eq([])
   end
 
-  it 'is a file or program of this repository' do
-    found = named(%r{(?:^|[\s`(])((?:ci|templates/ops|templates|docs)/[a-z0-9-]+(?:\.[a-z0-9]+)*)\b}, documents).values.flatten.uniq
+  it 'name only repository files that exist' do
+    found = scan_files(%r{(?:^|[\s`(])((?:ci|templates/ops|templates|docs)/[a-z0-9-]+(?:\.[a-z0-9]+)*)\b}, documents).values.flatten.uniq
     expect(found).to include('ci/test', 'docs/runbook.md', 'templates/ops/tls.yml')
     expect(found.reject { |path| File.exist?(File.join(RELEASE_DIR, path)) }).to eq([])
   end
 
-  it 'is a body that the agent takes, as its description has it' do
+  it 'describe the same request bodies as openapi.yaml' do
     paths = YAML.safe_load(read('docs/openapi.yaml'), aliases: true)['paths']
-    told = read('docs/interface.md').scan(%r{^\| `POST (/v1/[a-z]+)` \| yes \| `\{(.*?)\}`[:;]}).to_h
-    expect(told.keys).to include('/v1/start', '/v1/hold', '/v1/maintenance')
+    documented = read('docs/interface.md').scan(%r{^\| `POST (/v1/[a-z/-]+)` \| yes \| `\{(.*?)\}`[:;]}).to_h
+    expect(documented.keys).to include('/v1/start', '/v1/fence', '/v1/maintenance')
     names = ->(schema) { schema.fetch('properties').keys }
-    taken = told.keys.to_h { |path| [path, paths.dig(path, 'post', 'requestBody', 'content', 'application/json', 'schema')] }
-    wrong = told.reject do |path, body|
+    schemas = documented.keys.to_h { |path| [path, paths.dig(path, 'post', 'requestBody', 'content', 'application/json', 'schema')] }
+    wrong = documented.reject do |path, body|
       outer = body.gsub(/\{.*?\}/, '').gsub(/: [^,]*/, '').split(/,\s*/).map { |n| n.strip.split.first }
-      outer.sort == names.call(taken[path]).sort
+      outer.sort == names.call(schemas[path]).sort
     end
     expect(wrong).to eq({})
   end
 
-  it 'is shown in a README of 150 lines, by a page that is real' do
+  it 'keep the README within 150 lines, with a status page taken from real output' do
     expect(read('README.md').lines.size).to be <= 150
-    expect(read('spec/golden/pages/status-readme.txt')).to include(read('README.md')[/^(PartialKnowledge:.*?)^```/m, 1])
+    expect(read('spec/golden/pages/status-readme.txt')).to include(read('README.md')[/^(NoPrimaryReachable:.*?)^```/m, 1])
   end
 
-  it 'is a property that the job has' do
+  it 'name only properties that the job has' do
     jobs = { 'm' => 'mariadb', 'a' => 'galera-agent', 'p' => 'proxy', 's' => 'smoke-tests' }
-    moved = read('docs/coming-from-cf-mysql-and-pxc.md').scan(/`([maps]) ([a-z_.]+)/).map { |job, name| [jobs.fetch(job), name.chomp('.')] }
-    asked_for = read('README.md')[/^## Configure.*?^## /m].scan(/^\| ([a-z-]+) \| (`[^|]*)\|/).reject { |job, _| job == 'job' }
-    asked_for = asked_for.flat_map { |job, cell| cell.sub(/:.*/, '').scan(/`([a-z_.]+)[*`]/).flatten.map { |name| [job, name.chomp('.')] } }
-    expect(asked_for).to include(%w[mariadb gcache_size], %w[proxy stats])
-    missing = (moved + asked_for).reject { |job, name| spec_of(job)['properties'].keys.any? { |p| p == name || p.start_with?("#{name}.") } }
+    in_migration_guide = read('docs/coming-from-cf-mysql-and-pxc.md').scan(/`([maps]) ([a-z_.]+)/).map { |job, name| [jobs.fetch(job), name.chomp('.')] }
+    in_readme = read('README.md')[/^## Configure.*?^## /m].scan(/^\| ([a-z-]+) \| (`[^|]*)\|/).reject { |job, _| job == 'job' }
+    in_readme = in_readme.flat_map { |job, cell| cell.sub(/:.*/, '').scan(/`([a-z_.]+)[*`]/).flatten.map { |name| [job, name.chomp('.')] } }
+    expect(in_readme).to include(%w[mariadb gcache_size], %w[proxy stats])
+    missing = (in_migration_guide + in_readme).reject { |job, name| job_spec(job)['properties'].keys.any? { |p| p == name || p.start_with?("#{name}.") } }
     expect(missing).to eq([])
   end
 end

@@ -1,15 +1,15 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 
-# Galera, the agents and HAProxy listen on IPv4 only: such an instance would start, and nobody would reach it.
+# Galera, the agents and HAProxy listen on IPv4 only, so such an instance would start but be unreachable.
 RSpec.describe 'An instance with an IPv6 address', type: :rendering do
   { 'mariadb' => 'mysql', 'arbitrator' => 'arbitrator', 'proxy' => 'proxy' }.each do |name, group|
-    { 'its own' => 1, "another one's" => 0 }.each do |whose, index|
-      it "is refused by job #{name}, where the address is #{whose}" do
+    { 'the local instance' => 1, 'a peer' => 0 }.each do |which, index|
+      it "is rejected by job #{name} if it is #{which}" do
         given = links.merge('arbitrator' => arbitrator_link)
         given[name]['instances'][index]['address'] = 'fd00::4'
-        expect { rendered(name, links: given, index: 1) }.to raise_error(%r{#{group}/#{index} has the IPv6 address fd00::4: .* by IPv4 or by name only})
+        expect { render_job(name, links: given, index: 1) }.to raise_error(%r{#{group}/#{index} has the IPv6 address fd00::4: .* need an IPv4 address or a DNS name})
       end
     end
   end

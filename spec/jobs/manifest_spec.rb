@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 require_relative '../../ci/lab.d/manifest'
 
 RSpec.describe 'templates/', type: :rendering do
@@ -8,13 +8,13 @@ RSpec.describe 'templates/', type: :rendering do
   ops = Dir[File.join(directory, 'ops', '*.yml')].to_h { |f| [File.basename(f, '.yml'), f] }
   deployment = File.join(directory, 'deployment.yml')
 
-  define_method(:tree_with) do |*names|
+  define_method(:manifest_with) do |*names|
     manifest = Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml'))
     manifest.instance_variable_get(:@tree)
   end
-  define_method(:filled) { |*names| Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml')).groups }
+  define_method(:interpolated_groups) { |*names| Lab::Manifest.new(deployment, ops: ops.values_at(*names), variables_file: File.join(@directory, 'variables.yml')).groups }
 
-  # Keys take long to make: all examples share the variables.
+  # Generating keys is slow, so all examples share one variables file.
   before(:context) { @directory = Dir.mktmpdir }
   after(:context) { FileUtils.rm_rf(@directory) }
 
@@ -27,29 +27,29 @@ RSpec.describe 'templates/', type: :rendering do
 
   def strings(node) = node.is_a?(Hash) ? node.flat_map { |pair| strings(pair) } : node.is_a?(Array) ? node.flat_map { |n| strings(n) } : [node.to_s]
 
-  def mariadb(*names) = filled(*names).first['jobs'].find { |j| j['name'] == 'mariadb' }['properties']
+  def mariadb(*names) = interpolated_groups(*names).first['jobs'].find { |j| j['name'] == 'mariadb' }['properties']
 
-  # One or the other: with two kinds of proxies, BOSH does not know which link is meant.
+  # Mutually exclusive: with two proxy jobs, BOSH cannot resolve the proxy link.
   alternatives = %w[proxy colocated-proxy]
-  # None, each, each two, and all that go together: files meet in pairs, and every subset would be thousands.
+  # No ops file, each one, each pair, and all compatible ones. Conflicts show up in pairs, and all subsets would be thousands.
   combinations = (0..2).flat_map { |n| ops.keys.sort.combination(n).to_a }.reject { |names| (alternatives - names).empty? }
-  combinations += alternatives.map { |left_out| ops.keys.sort - [left_out] }
-  # The steps towards TLS go after the file that describes it.
+  combinations += alternatives.map { |excluded| ops.keys.sort - [excluded] }
+  # The TLS migration steps require tls.yml.
   steps = %w[tls-dynamic tls-offered tls-used]
   combinations.reject! { |names| (names & steps).any? && !names.include?('tls') }
-  combinations.reject! { |names| names.include?('backup-logs') && !names.include?('backup') }
+  combinations.reject! { |names| names.include?('backup-binlogs') && !names.include?('backup') }
   combinations.each do |names|
     describe "deployment.yml with #{names.empty? ? 'no ops file' : names.join(', ')}" do
-      it 'has jobs of this release, with properties that they declare' do
-        tree_with(*names)['instance_groups'].flat_map { |g| g['jobs'] }.each do |job|
+      it 'uses only jobs of this release and properties that they declare' do
+        manifest_with(*names)['instance_groups'].flat_map { |g| g['jobs'] }.each do |job|
           spec = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job['name'], 'spec'))
           expect(job['release']).to eq(YAML.load_file(File.join(RELEASE_DIR, 'config/final.yml'))['name'])
           expect(undeclared(spec['properties'].keys, job['properties'] || {})).to eq([]), job['name']
         end
       end
 
-      it 'defines the variables that it uses, before those that they sign, and uses those that it defines' do
-        tree = tree_with(*names)
+      it 'defines exactly the variables that it uses, with each CA before the certificates that it signs' do
+        tree = manifest_with(*names)
         defined = tree['variables'].map { |v| v['name'] }
         used = strings(tree['instance_groups']).flat_map { |s| s.scan(/\(\(([^.)]+)/) }.flatten.uniq
         signed_by = tree['variables'].to_h { |v| [v['name'], v.dig('options', 'ca')] }.compact
@@ -59,34 +59,34 @@ RSpec.describe 'templates/', type: :rendering do
       end
 
       it 'renders' do
-        render_all(filled(*names))
+        render_all(interpolated_groups(*names))
       end
     end
   end
 
-  # Each job for the first instance of its group, with the links that the others provide.
+  # Renders each job for the first instance of its group, with the links that the other jobs provide.
   def render_all(groups)
-    among = ->(group) { Array.new(group['instances']) { |n| { 'name' => group['name'], 'index' => n, 'id' => "#{group['name']}-#{n}", 'address' => "10.0.0.#{n}" } } }
+    instances_of = ->(group) { Array.new(group['instances']) { |n| { 'name' => group['name'], 'index' => n, 'id' => "#{group['name']}-#{n}", 'address' => "10.0.0.#{n}" } } }
     links = groups.flat_map { |g| g['jobs'].map { |j| [g, j] } }.flat_map do |group, given|
-      expect(against_schema(given['name'], given['properties'] || {})).to eq([])
+      expect(schema_violations(given['name'], given['properties'] || {})).to eq([])
       provider = job(given['name'])
-      provider.provides.map { |link, declared| [link, { 'instances' => among.(group), 'properties' => provider.shared(declared, given['properties'] || {}) }] }
+      provider.provides.map { |link, declared| [link, { 'instances' => instances_of.(group), 'properties' => provider.shared(declared, given['properties'] || {}) }] }
     end
     groups.flat_map do |group|
-      group['jobs'].map { |j| [j['name'], rendered(j['name'], properties: j['properties'] || {}, links: links.to_h, spec: among.(group).first)] }
+      group['jobs'].map { |j| [j['name'], render_job(j['name'], properties: j['properties'] || {}, links: links.to_h, spec: instances_of.(group).first)] }
     end.to_h
   end
 
-  it 'cf-deployment.yml takes the place of what cf-deployment has, and renders' do
+  it 'cf-deployment.yml replaces the database jobs of cf-deployment and renders' do
     databases = %w[cc credhub diego locket network_connectivity network_policy routing_api uaa].map { |name| "#{name}_database_password" }
-    theirs = %w[admin cluster_health galera_healthcheck_endpoint galera_healthcheck].map { |name| "cf_mysql_mysql_#{name}_password" }
+    pxc_passwords = %w[admin cluster_health galera_healthcheck_endpoint galera_healthcheck].map { |name| "cf_mysql_mysql_#{name}_password" }
     certificates = %w[galera_server_certificate mysql_server_certificate].map do |name|
       { 'name' => name, 'type' => 'certificate', 'options' => { 'ca' => 'pxc_galera_ca', 'common_name' => name } }
     end
     stub = {
       'name' => 'cf', 'releases' => [{ 'name' => 'pxc' }],
       'instance_groups' => [{ 'name' => 'database', 'instances' => 3, 'jobs' => [{ 'name' => 'pxc-mysql', 'release' => 'pxc' }] }],
-      'variables' => [*databases, *theirs, 'cf_mysql_proxy_api_password'].map { |name| { 'name' => name, 'type' => 'password' } } +
+      'variables' => [*databases, *pxc_passwords, 'cf_mysql_proxy_api_password'].map { |name| { 'name' => name, 'type' => 'password' } } +
                      %w[pxc_galera_ca metric_scraper_ca].map { |name| { 'name' => name, 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => name } } } +
                      certificates
     }
@@ -100,52 +100,52 @@ RSpec.describe 'templates/', type: :rendering do
     expect(files['proxy']['config/haproxy.cfg']).to match(/bind \*:3306\n.*10.0.0.0:13306 /m)
     seeded = JSON.parse(files['mariadb']['config/seed.yml'])
     expect(seeded['users'].map { |user| user['databases'] }.flatten).to match_array(seeded['databases'])
-    # The addon prom_scraper has this authority, and none of a job's.
+    # The prom_scraper addon trusts only this CA, not a job's own.
     trusted = OpenSSL::X509::Certificate.new(YAML.load_file(File.join(@directory, 'cf-variables.yml')).dig('metric_scraper_ca', 'certificate'))
-    shown, scraper = files['galera-agent'].values_at('config/tls/server.pem', 'config/prom_scraper_config.yml')
-    shown = OpenSSL::X509::Certificate.new(shown)
-    expect([shown.verify(trusted.public_key), OpenSSL::SSL.verify_certificate_identity(shown, JSON.parse(scraper)['server_name'])]).to eq([true, true])
+    server_cert, scraper = files['galera-agent'].values_at('config/tls/server.pem', 'config/prom_scraper_config.yml')
+    server_cert = OpenSSL::X509::Certificate.new(server_cert)
+    expect([server_cert.verify(trusted.public_key), OpenSSL::SSL.verify_certificate_identity(server_cert, JSON.parse(scraper)['server_name'])]).to eq([true, true])
   end
 
-  it 'would not pass with a property that no job declares' do
+  it 'detects a property that no job declares' do
     expect(undeclared(%w[a.b c], { 'a' => { 'b' => { 'any' => 1 }, 'x' => 1 }, 'c' => 1, 'd' => {} })).to eq(%w[a.x d])
   end
 
-  it 'updates one member after the other, and gives monit the time it needs' do
-    update = tree_with['update']
+  it 'updates one member at a time, with watch times long enough for monit' do
+    update = manifest_with['update']
     expect(update.values_at('canaries', 'max_in_flight', 'serial')).to eq([1, 1, true])
     expect(update.values_at('canary_watch_time', 'update_watch_time')).to all(match(/\A[1-3]0000-[6-9]00000\z/))
   end
 
-  it 'has three members in three zones, each with a persistent disk and all jobs' do
-    group = tree_with['instance_groups'].first
+  it 'has three members in three AZs, each with a persistent disk and all jobs' do
+    group = manifest_with['instance_groups'].first
     expect(group['instances']).to eq(3)
     expect(group['azs'].size).to eq(3)
     expect(group['persistent_disk_type']).not_to be_nil
     expect(group['jobs'].map { |j| j['name'] }).to include('mariadb', 'galera-agent', 'bootstrap', 'diagnose', 'forecast', 'maintenance', 'rejoin', 'report')
   end
 
-  it 'names noble, and jammy with its ops file' do
-    expect([tree_with, tree_with('jammy')].map { |tree| tree['stemcells'].map { |s| s['os'] } }).to eq([['ubuntu-noble'], ['ubuntu-jammy']])
+  it 'uses the noble stemcell, or jammy with its ops file' do
+    expect([manifest_with, manifest_with('jammy')].map { |tree| tree['stemcells'].map { |s| s['os'] } }).to eq([['ubuntu-noble'], ['ubuntu-jammy']])
   end
 
-  it 'holds no secret: passwords and keys are variables' do
+  it 'contains no secrets: passwords and keys are variables' do
     Dir[File.join(directory, '**/*.yml')].each { |f| expect(File.read(f)).not_to match(/password: (?!\(\()|BEGIN|private_key: (?!\(\()/), f }
   end
 
-  it 'changes what the ops files are named after' do
-    expect(tree_with('single-node')['instance_groups'].first.values_at('instances', 'azs')).to eq([1, ['z1']])
+  it 'applies the change that each ops file is named after' do
+    expect(manifest_with('single-node')['instance_groups'].first.values_at('instances', 'azs')).to eq([1, ['z1']])
     expect(mariadb('rsync-sst')['sst_method']).to eq('rsync')
     expect(mariadb('tls')['tls'].keys).to match_array(%w[replication server])
     expect(mariadb('small-footprint')['innodb_buffer_pool_size']).to eq('16M')
   end
 
-  it 'has certificates that hold for their use: signed by the CA, and the agents\' in their server name' do
-    agent = filled('tls').first['jobs'].find { |j| j['name'] == 'galera-agent' }['properties']['tls']
+  it 'generates certificates that are signed by the CA and match the agent server name' do
+    agent = interpolated_groups('tls').first['jobs'].find { |j| j['name'] == 'galera-agent' }['properties']['tls']
     ca = OpenSSL::X509::Certificate.new(agent['ca'])
-    shown = OpenSSL::X509::Certificate.new(agent.dig('server', 'certificate'))
-    expect(OpenSSL::SSL.verify_certificate_identity(shown, agent['server_name'])).to be(true)
-    [shown, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), *mariadb('tls')['tls'].values.map { |f| OpenSSL::X509::Certificate.new(f['certificate']) }]
+    server_cert = OpenSSL::X509::Certificate.new(agent.dig('server', 'certificate'))
+    expect(OpenSSL::SSL.verify_certificate_identity(server_cert, agent['server_name'])).to be(true)
+    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), *mariadb('tls')['tls'].values.map { |f| OpenSSL::X509::Certificate.new(f['certificate']) }]
       .each { |certificate| expect(certificate.verify(ca.public_key)).to be(true) }
   end
 end

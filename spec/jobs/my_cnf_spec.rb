@@ -1,29 +1,29 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 
 RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   def my_cnf(properties = {}, **options) = render('mariadb', 'config/my.cnf', properties: properties, **options)
-  def mysqld(properties = {}, **options) = read_by_mariadb(my_cnf(properties, **options))
+  def mysqld(properties = {}, **options) = parse_my_cnf(my_cnf(properties, **options))
   def provider(properties = {}) = mysqld(properties).fetch('wsrep_provider_options').split(';').to_h { |o| o.split('=', 2) }
-  def refuse(properties, *words) = expect { my_cnf(properties) }.to(raise_error { |e| expect(e.message).to include(*words) })
-  def among(members) = links.merge('mariadb' => mariadb_link.merge('instances' => members))
+  def expect_rejected(properties, *fragments) = expect { my_cnf(properties) }.to(raise_error { |e| expect(e.message).to include(*fragments) })
+  def links_with(members) = links.merge('mariadb' => mariadb_link.merge('instances' => members))
 
   pem = '/var/vcap/jobs/mariadb/config/tls'
   tls = { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }, 'server' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } }
   stream = '/var/vcap/packages/mariadb-galera/bin/galera-stream'
-  of_mariabackup = { 'sst-initial-timeout' => '0', 'sst-log-archive' => '0', 'decompressor' => "#{stream} unpack" }
+  mariabackup_options = { 'sst-initial-timeout' => '0', 'sst-log-archive' => '0', 'decompressor' => "#{stream} unpack" }
   sst_files = { 'ssl-mode' => 'VERIFY_CA', 'tca' => "#{pem}/replication-ca.pem", 'tcert' => "#{pem}/replication.pem", 'tkey' => "#{pem}/replication.key" }
 
-  it 'is as reviewed for a single node, with TLS, and with TLS and rsync' do
+  it 'matches the golden files for a single node, for TLS, and for TLS with rsync' do
     expect_golden(my_cnf(links: links(count: 1), index: 0), 'my-single-node.cnf')
     expect_golden(my_cnf({ 'tls' => tls }), 'my-tls.cnf')
     expect_golden(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'my-tls-rsync.cnf')
   end
 
-  it 'refuses members with IPv6 addresses, which Galera would take for others' do
+  it 'rejects members with IPv6 addresses, which Galera would misread' do
     given = members.each { |m| m['address'] = 'fd00::4' if m['index'] == 2 }
-    expect { my_cnf({}, links: among(given)) }.to raise_error(%r{mysql/2 has the IPv6 address fd00::4})
+    expect { my_cnf({}, links: links_with(given)) }.to raise_error(%r{mysql/2 has the IPv6 address fd00::4})
   end
 
   describe 'each property' do
@@ -59,54 +59,55 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       end
     end
 
-    it 'binlog.expire_days counts where there is a binary log' do
+    it 'binlog.expire_days applies only if the binary log is enabled' do
       expect(mysqld({ 'binlog' => { 'enabled' => true, 'expire_days' => 3 } })['expire_logs_days']).to eq('3')
       expect(mysqld({ 'binlog' => { 'expire_days' => 3 } })).not_to include('expire_logs_days', 'log_bin')
     end
 
-    it 'audit_log.* count where there is an audit log, and refuse what its lists cannot hold' do
+    it 'audit_log.* apply if the audit log is enabled, and reject invalid list entries' do
       audit = { 'enabled' => true, 'events' => %w[CONNECT QUERY_DML_NO_SELECT], 'excluded_users' => %w[bot é], 'rotate_size' => 5, 'rotations' => 2 }
       expect(mysqld({ 'audit_log' => audit })).to include('server_audit_events' => 'CONNECT,QUERY_DML_NO_SELECT', 'server_audit_excl_users' => 'vcap,bot,é',
                                                           'server_audit_file_rotate_size' => '5', 'server_audit_file_rotations' => '2')
-      [['a,b'], ['a b'], ["a\nb"], ["it's"]].each { |users| refuse({ 'audit_log' => audit.merge('excluded_users' => users) }, 'audit_log.excluded_users') }
-      refuse({ 'audit_log' => audit.merge('events' => ['EVERYTHING']) }, 'audit_log.events', 'EVERYTHING')
+      [['a,b'], ['a b'], ["a\nb"], ["it's"]].each { |users| expect_rejected({ 'audit_log' => audit.merge('excluded_users' => users) }, 'audit_log.excluded_users') }
+      expect_rejected({ 'audit_log' => audit.merge('events' => ['EVERYTHING']) }, 'audit_log.events', 'EVERYTHING')
     end
 
-    it 'gcache_size, galera_port and provider_options reach the provider' do
+    it 'gcache_size, galera_port and provider_options become provider options' do
       expect(provider({ 'gcache_size' => '4G', 'galera_port' => 14_567, 'provider_options' => { 'gcs.fc_limit' => 128 } }))
         .to include('gcache.size' => '4G', 'gmcast.listen_addr' => 'tcp://0.0.0.0:14567', 'gcs.fc_limit' => '128')
     end
 
-    it 'tls.server.* give clients TLS, and tls.required makes them use it' do
+    it 'tls.server.* enable TLS for clients, and tls.required enforces it' do
       expect(mysqld).not_to include('ssl_ca', 'ssl_cert', 'ssl_key', 'require_secure_transport')
       expect(mysqld({ 'tls' => tls })).to include('ssl_ca' => "#{pem}/server-ca.pem", 'ssl_cert' => "#{pem}/server.pem", 'ssl_key' => "#{pem}/server.key",
                                                   'require_secure_transport' => 'OFF')
       expect(mysqld({ 'tls' => tls.merge('required' => true) })['require_secure_transport']).to eq('ON')
     end
 
-    it 'tls.replication.* give TLS to replication and to state transfers' do
+    it 'tls.replication.* enable TLS for replication and state transfers' do
       expect(provider.keys.grep(/ssl/)).to eq([])
-      # D1: donor and joiner must agree, and one of them is not updated yet.
-      while_switching = my_cnf({ 'tls' => tls, 'provider_options' => { 'socket.dynamic' => true } })
-      expect(while_switching[/^\[sst\].*/m]).to include('ssl-mode = DISABLED')
+      # Covers: D1
+      # Donor and joiner must use the same mode, and one of them may not have been updated yet.
+      during_migration = my_cnf({ 'tls' => tls, 'provider_options' => { 'socket.dynamic' => true } })
+      expect(during_migration[/^\[sst\].*/m]).to include('ssl-mode = DISABLED')
       expect(my_cnf({ 'tls' => tls })[/^\[sst\].*/m]).to include('ssl-mode = VERIFY_CA')
       expect(provider({ 'tls' => tls })).to include('socket.ssl' => 'yes', 'socket.ssl_ca' => "#{pem}/replication-ca.pem", 'socket.ssl_cert' => "#{pem}/replication.pem",
                                                     'socket.ssl_key' => "#{pem}/replication.key")
-      expect(read_by_mariadb(my_cnf({ 'tls' => tls }), 'sst')).to eq(sst_files.merge(of_mariabackup, 'encrypt' => '3'))
-      expect(read_by_mariadb(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'sst')).to eq(sst_files)
+      expect(parse_my_cnf(my_cnf({ 'tls' => tls }), 'sst')).to eq(sst_files.merge(mariabackup_options, 'encrypt' => '3'))
+      expect(parse_my_cnf(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'sst')).to eq(sst_files)
     end
 
-    it 'sst_compression and sst_threads reach the script of a transfer, or are refused' do
-      expect(read_by_mariadb(my_cnf({ 'sst_compression' => true, 'sst_threads' => 4 }), 'sst')).to include('compressor' => "#{stream} pack", 'backup-threads' => '4')
-      refuse({ 'sst_compression' => true, 'sst_method' => 'rsync' }, 'sst_compression needs sst_method mariabackup')
-      [0, 2.0, '4; id'].each { |wrong| refuse({ 'sst_threads' => wrong }, 'sst_threads: expected 1 to 64') }
+    it 'sst_compression and sst_threads are validated and passed to the SST script' do
+      expect(parse_my_cnf(my_cnf({ 'sst_compression' => true, 'sst_threads' => 4 }), 'sst')).to include('compressor' => "#{stream} pack", 'backup-threads' => '4')
+      expect_rejected({ 'sst_compression' => true, 'sst_method' => 'rsync' }, 'sst_compression requires sst_method mariabackup')
+      [0, 2.0, '4; id'].each { |wrong| expect_rejected({ 'sst_threads' => wrong }, 'sst_threads: expected 1 to 64') }
     end
 
-    it 'TLS for clients alone leaves state transfers as replication is' do
-      expect(read_by_mariadb(my_cnf({ 'tls' => tls.slice('server') }), 'sst')).to eq('ssl-mode' => 'DISABLED', **of_mariabackup)
+    it 'tls.server.* alone do not enable TLS for state transfers' do
+      expect(parse_my_cnf(my_cnf({ 'tls' => tls.slice('server') }), 'sst')).to eq('ssl-mode' => 'DISABLED', **mariabackup_options)
     end
 
-    it 'the files of TLS hold what the properties do, and nothing where there are none' do
+    it 'tls.* are written to the TLS files, which are empty by default' do
       marked = tls.to_h { |kind, files| [kind, files.to_h { |leaf, _| [leaf, "#{kind} #{leaf}\nline"] }] }
       { 'replication-ca.pem' => 'replication ca', 'replication.pem' => 'replication certificate', 'replication.key' => 'replication private_key',
         'server-ca.pem' => 'server ca', 'server.pem' => 'server certificate', 'server.key' => 'server private_key' }.each do |file, text|
@@ -117,24 +118,26 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   end
 
   describe 'members' do
-    it 'know themselves by instance id, not by address or index' do
-      twins = members.map { |m| m.merge('address' => '10.0.0.9') }
-      expect(mysqld(links: among(twins), index: 2)).to include('wsrep_node_name' => 'mysql/2', 'wsrep_node_address' => '10.0.0.9:4567')
-      elsewhere = members.each { |m| m['index'] += 7 }
-      expect(mysqld(links: among(elsewhere), index: 2)['wsrep_node_name']).to eq('mysql/9')
+    it 'find their own instance by ID, not by address or index' do
+      same_address = members.map { |m| m.merge('address' => '10.0.0.9') }
+      expect(mysqld(links: links_with(same_address), index: 2)).to include('wsrep_node_name' => 'mysql/2', 'wsrep_node_address' => '10.0.0.9:4567')
+      reindexed = members.each { |m| m['index'] += 7 }
+      expect(mysqld(links: links_with(reindexed), index: 2)['wsrep_node_name']).to eq('mysql/9')
     end
 
-    it 'that the link does not list are an error, which names them' do
-      expect { my_cnf(index: 3) }.to raise_error(/instance id-3 is not in the link mariadb/)
-      expect { render('mariadb', 'config/member.yml', index: 3) }.to raise_error(/instance id-3 is not in the link mariadb/)
+    it 'fail to render if the link does not list them, naming the instance' do
+      expect { my_cnf(index: 3) }.to raise_error(/instance id-3 is not in the mariadb link/)
+      expect { render('mariadb', 'config/member.yml', index: 3) }.to raise_error(/instance id-3 is not in the mariadb link/)
       expect { my_cnf(links: links.except('mariadb')) }.to raise_error(JobTemplates::MissingLink, /mariadb/)
     end
 
-    it 'have the addresses of all the others, so that one which was cut off finds them again (Q2)' do
+    # Covers: Q2
+    it 'list the addresses of all members, so that a partitioned member can reconnect' do
       (0..4).each { |i| expect(mysqld(links: links(count: 5), index: i)['wsrep_cluster_address'].scan(/10\.0\.0\.\d+:4567/).size).to eq(5) }
     end
 
-    it 'never begin a new cluster because of a file (G1, Q17)' do
+    # Covers: G1, Q17
+    it 'never bootstrap because of a setting in my.cnf' do
       [my_cnf(index: 0), my_cnf(links: links(count: 1), index: 0)].each do |text|
         expect(text).not_to match(/new.cluster/)
         expect(text).not_to match(%r{gcomm://\s*$})
@@ -142,23 +145,23 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     end
   end
 
-  it 'says what member.yml says' do
+  it 'is consistent with member.yml' do
     member = JSON.parse(render('mariadb', 'config/member.yml'))
     expect(mysqld).to include('log_error' => member['mariadb']['error_log'], 'socket' => member['mariadb']['socket'], 'datadir' => member['mariadb']['data_dir'],
                               'tmpdir' => member['paths']['tmp_dir'], 'secure_file_priv' => member['paths']['tmp_dir'], 'pid_file' => "#{member['paths']['run_dir']}/mariadbd.pid",
                               'wsrep_sst_auth' => "#{member['mariadb']['admin_user']}:", 'wsrep_node_name' => member['instance'])
     expect(mysqld).not_to include('user')
-    expect(read_by_mariadb(my_cnf, 'client')).to eq('port' => '3306', 'socket' => member['mariadb']['socket'])
+    expect(parse_my_cnf(my_cnf, 'client')).to eq('port' => '3306', 'socket' => member['mariadb']['socket'])
   end
 
-  it 'holds no secret' do
+  it 'contains no secrets' do
     secret = { 'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'top-secret' } }, 'tls' => tls.transform_values { |f| f.merge('private_key' => 'top-secret') } }
     expect(my_cnf(secret, links: links(agent: { 'password' => 'top-secret' }))).not_to include('top-secret')
   end
 
-  describe 'hostile values' do
-    it 'reach MariaDB as they are' do
-      ['', ' ', '#', '"', "'", '\\', 'a\\nb', '\\"', '[mysqld]', '!include /etc/passwd', "it's", Rendering::HOSTILE].each do |text|
+  describe 'values with special characters' do
+    it 'reach MariaDB unchanged' do
+      ['', ' ', '#', '"', "'", '\\', 'a\\nb', '\\"', '[mysqld]', '!include /etc/passwd', "it's", Rendering::SPECIAL_CHARS].each do |text|
         settings = mysqld({ 'cluster_name' => text, 'additional_my_cnf' => { 'mysqld' => { 'init_connect' => text } } })
         expect(settings.values_at('wsrep_cluster_name', 'init_connect')).to eq([text, text])
       end
@@ -166,66 +169,68 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
 
     %w[cluster_name port galera_port applier_threads innodb_buffer_pool_size innodb_log_file_size innodb_flush_log_at_trx_commit max_connections max_open_files
        max_allowed_packet wait_timeout local_infile event_scheduler audit_log.enabled character_set_server collation_server sst_method slow_query_log.seconds slow_query_log.enabled binlog.enabled].each do |property|
-      it("are refused for #{property} where they hold a line break") { ["1\nx", "1\rx", "1\0"].each { |v| refuse(nested(property, v), property) } }
+      it("are rejected for #{property} if they contain a line break") { ["1\nx", "1\rx", "1\0"].each { |v| expect_rejected(nested(property, v), property) } }
     end
 
-    it 'are refused for further options where they hold a line break' do
-      refuse({ 'binlog' => { 'enabled' => true, 'expire_days' => "1\n2" } }, 'binlog.expire_days')
-      refuse({ 'additional_my_cnf' => { 'mysqld' => 'a = 1' } }, 'additional_my_cnf.mysqld', 'expected options')
+    it 'are rejected for binlog.expire_days and additional_my_cnf if they are malformed' do
+      expect_rejected({ 'binlog' => { 'enabled' => true, 'expire_days' => "1\n2" } }, 'binlog.expire_days')
+      expect_rejected({ 'additional_my_cnf' => { 'mysqld' => 'a = 1' } }, 'additional_my_cnf.mysqld', 'expected options')
     end
 
-    it 'cannot bring in an option of the provider by another one' do
-      refuse({ 'gcache_size' => '1G; pc.ignore_sb=true' }, 'gcache.size', ';')
-      refuse({ 'gcache_size' => "1G\nx" }, 'gcache.size', 'line break')
-      refuse({ 'provider_options' => { ' pc.ignore_sb' => true } }, 'no option of Galera')
-      refuse({ 'provider_options' => { "gcs.fc_limit\n" => 1 } }, 'no option of Galera')
+    it 'cannot inject another provider option' do
+      expect_rejected({ 'gcache_size' => '1G; pc.ignore_sb=true' }, 'gcache.size', ';')
+      expect_rejected({ 'gcache_size' => "1G\nx" }, 'gcache.size', 'line break')
+      expect_rejected({ 'provider_options' => { ' pc.ignore_sb' => true } }, 'not a Galera option')
+      expect_rejected({ 'provider_options' => { "gcs.fc_limit\n" => 1 } }, 'not a Galera option')
     end
   end
 
-  describe 'what would make two clusters of one, or undo our decisions' do
+  describe 'options that could cause a split brain or bypass the supervisor' do
     { 'pc.ignore_sb' => true, 'pc.ignore_quorum' => true, 'pc.bootstrap' => true, 'pc.recovery' => false, 'pc.npvo' => true, 'pc.wait_prim' => false,
       'pc.weight' => 3 }.each do |name, value|
-      it("provider option #{name} is refused (H11, H12)") { refuse({ 'provider_options' => { name => value } }, 'provider_options', name) }
+      # Covers: H11, H12
+      it("provider option #{name} is rejected") { expect_rejected({ 'provider_options' => { name => value } }, 'provider_options', name) }
     end
 
-    it 'options of the provider that are properties are refused, with the name of the property' do
-      refuse({ 'provider_options' => { 'gcache.size' => '1G' } }, 'gcache_size')
-      refuse({ 'provider_options' => { 'gmcast.segment' => 1 }, 'segment_by_az' => true }, 'segment_by_az')
-      refuse({ 'provider_options' => { 'gmcast.listen_addr' => 'tcp://127.0.0.1:1' } }, 'galera_port')
+    it 'provider options that have their own property are rejected, naming the property' do
+      expect_rejected({ 'provider_options' => { 'gcache.size' => '1G' } }, 'gcache_size')
+      expect_rejected({ 'provider_options' => { 'gmcast.segment' => 1 }, 'segment_by_az' => true }, 'segment_by_az')
+      expect_rejected({ 'provider_options' => { 'gmcast.listen_addr' => 'tcp://127.0.0.1:1' } }, 'galera_port')
     end
 
     %w[wsrep_provider_options wsrep-provider-options WSREP_Provider_Options loose_wsrep-new-cluster wsrep_provider_opt wsrep_cluster_address wsrep_dirty_reads
        datadir datad skip-log-error log-warnings].each do |name|
-      it "#{name} is refused in every section that the server reads (H11, G1)" do
+      # Covers: H11, G1
+      it "#{name} is rejected in every section that the server reads" do
         %w[mysqld mariadb mariadbd server galera client-server mysqld-10.11 mariadb-10.11].each do |section|
-          refuse({ 'additional_my_cnf' => { section => { name => 1 } } }, "additional_my_cnf.#{section}.#{name}")
+          expect_rejected({ 'additional_my_cnf' => { section => { name => 1 } } }, "additional_my_cnf.#{section}.#{name}")
         end
       end
     end
 
-    it 'a size of the buffer pool is refused beside a percentage, which would win without a word' do
+    it 'a buffer pool size is rejected if a percentage would silently override it' do
       size = { 'additional_my_cnf' => { 'mysqld' => { 'innodb_buffer_pool_size' => '2G' } } }
       expect(mysqld(size)).to include('innodb_buffer_pool_size' => '2G')
-      refuse(size.merge('innodb_buffer_pool_size_percent' => 50), 'additional_my_cnf.mysqld.innodb_buffer_pool_size')
+      expect_rejected(size.merge('innodb_buffer_pool_size_percent' => 50), 'additional_my_cnf.mysqld.innodb_buffer_pool_size')
     end
 
-    it 'clients may have options of these names' do
-      expect(read_by_mariadb(my_cnf({ 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }), 'mysqldump')).to eq('user' => 'me')
+    it 'reserved option names are allowed in client sections' do
+      expect(parse_my_cnf(my_cnf({ 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }), 'mysqldump')).to eq('user' => 'me')
     end
   end
 
   %w[ca certificate private_key].each do |leaf|
-    it "TLS without #{leaf} is refused; an empty text counts as nothing" do
+    it "rejects TLS without #{leaf}, and treats a blank value as unset" do
       tls.each do |kind, files|
-        refuse({ 'tls' => { kind => files.except(leaf) } }, "tls.#{kind}", "missing: #{leaf}")
-        refuse({ 'tls' => { kind => files.merge(leaf => " \n") } }, "tls.#{kind}", "missing: #{leaf}")
+        expect_rejected({ 'tls' => { kind => files.except(leaf) } }, "tls.#{kind}", "missing: #{leaf}")
+        expect_rejected({ 'tls' => { kind => files.merge(leaf => " \n") } }, "tls.#{kind}", "missing: #{leaf}")
       end
       expect(my_cnf({ 'tls' => { 'server' => { leaf => '' }, 'replication' => { leaf => '' } } })).to eq(my_cnf)
     end
   end
 
-  it 'a value that is none of those possible is refused' do
-    refuse({ 'innodb_flush_log_at_trx_commit' => 3 }, 'innodb_flush_log_at_trx_commit', '0 or 1 or 2')
-    refuse({ 'binlog' => { 'enabled' => 'no' } }, 'binlog.enabled', 'true or false')
+  it 'rejects a value outside the allowed set' do
+    expect_rejected({ 'innodb_flush_log_at_trx_commit' => 3 }, 'innodb_flush_log_at_trx_commit', '0 or 1 or 2')
+    expect_rejected({ 'binlog' => { 'enabled' => 'no' } }, 'binlog.enabled', 'true or false')
   end
 end

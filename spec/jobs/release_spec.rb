@@ -1,16 +1,16 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 
 RSpec.describe 'The release', type: :rendering do
   jobs = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort.to_h { |name| [name, YAML.load_file(File.join(RELEASE_DIR, 'jobs', name, 'spec'))] }
   pem = { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }
-  everything = { 'mariadb' => { 'tls' => { 'replication' => pem, 'server' => pem } },
+  full_properties = { 'mariadb' => { 'tls' => { 'replication' => pem, 'server' => pem } },
                  'galera-agent' => { 'password' => 'x', 'tls' => { 'ca' => 'CA', 'server' => pem.except('ca'), 'client' => pem.except('ca') } }, 'bootstrap' => {},
                  'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'rejoin' => {}, 'arbitrator' => {}, 'maintenance' => {}, 'report' => {}, 'backup' => {} }
 
   define_method(:jobs) { jobs }
-  define_method(:files_of) { |name| rendered(name, properties: everything.fetch(name, {})) }
+  define_method(:files_of) { |name| render_job(name, properties: full_properties.fetch(name, {})) }
   def read(*path) = File.read(File.join(RELEASE_DIR, *path))
   def packages = Dir.children(File.join(RELEASE_DIR, 'packages'))
 
@@ -19,18 +19,18 @@ RSpec.describe 'The release', type: :rendering do
       let(:directory) { File.join(RELEASE_DIR, 'jobs', job) }
       let(:templates) { Dir.glob('**/*', File::FNM_DOTMATCH, base: File.join(directory, 'templates')).select { |f| File.file?(File.join(directory, 'templates', f)) } }
 
-      it 'lists in its spec the templates that exist, each under its own path' do
+      it 'lists exactly the existing templates in its spec, each rendered to the same path' do
         expect(spec['templates'].keys).to match_array(templates)
         expect(spec['templates']).to all(satisfy { |source, target| source.delete_suffix('.erb') == target })
       end
 
       it 'is named after its directory, and so are the links that it provides' do
         expect(spec['name']).to eq(job)
-        # And for other releases one that has the name of a type which they ask for.
+        # The database and mysql links are named after the link types that other releases consume.
         expect((spec['provides'] || []).map { |l| l['name'] } - %w[database mysql]).to all(eq(job))
       end
 
-      it 'shares only properties that it has' do
+      it 'exposes only declared properties through its links' do
         shared = (spec['provides'] || []).flat_map { |l| l['properties'] }
         expect(shared - (spec['properties'] || {}).keys).to eq([])
       end
@@ -44,7 +44,7 @@ RSpec.describe 'The release', type: :rendering do
         expect(read('jobs', job, 'spec').lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
       end
 
-      it 'keeps ERB out of its scripts, which shellcheck accepts' do
+      it 'has scripts that contain no ERB and pass shellcheck' do
         scripts = templates.grep(%r{\Abin/}).map { |f| File.join(directory, 'templates', f) }
         expect(scripts.select { |f| File.read(f).include?('<%') }).to eq([])
         next if templates.empty?
@@ -52,7 +52,7 @@ RSpec.describe 'The release', type: :rendering do
         expect(status).to be_success, output
       end
 
-      it 'has scripts that only become an executable of this release' do
+      it 'has scripts that only exec an executable of this release' do
         templates.grep(%r{\Abin/}).each do |file|
           lines = read('jobs', job, 'templates', file).lines
           expect(lines.size).to be <= 10
@@ -63,7 +63,7 @@ RSpec.describe 'The release', type: :rendering do
         end
       end
 
-      it 'renders nothing but templates: no ERB is left in any file' do
+      it 'leaves no ERB tags in rendered files' do
         files_of(job).each { |file, text| expect(text).not_to include('<%'), file }
       end
     end
@@ -79,7 +79,8 @@ RSpec.describe 'The release', type: :rendering do
         expect(monit.scan('check process').size).to eq(1)
       end
 
-      it "D5: tells #{program} where its log is, for what fails before that is open, since monit hides what is said" do
+      # Covers: D5
+      it "passes --log to #{program}, because monit discards the output of early failures" do
         log = "--log /var/vcap/sys/log/#{job}/#{program}.log"
         expect(files_of(job).slice('bin/start', 'bin/stop').values).to all(include(log))
       end
@@ -90,12 +91,14 @@ RSpec.describe 'The release', type: :rendering do
         expect(scripts.values.join.lines.grep_v(/\A#/).grep(/\b(monit|chpst|sv|systemctl|systemd-run)\b/)).to eq([])
       end
 
-      it "does not judge #{job} by a port or by load, so that a slow answer restarts nothing (H6, Q21)" do
+      # Covers: H6, Q21
+      it "has no port or load check for #{job}, so that a slow response causes no restart" do
         expect(render(job, 'monit')).not_to match(/\bif\b/)
       end
     end
 
-    it 'waits longer for a stop than mariadbd may take, and less than BOSH waits (K9)' do
+    # Covers: K9
+    it 'has a stop timeout above that of mariadbd and below that of BOSH' do
       limit = render('mariadb', 'monit')[/stop program \S+ with timeout (\d+) seconds/, 1].to_i
       mariadbd = jobs['mariadb']['properties']['stop_timeout']['default'][/\A(\d+)s\z/, 1].to_i
       expect(limit).to be > mariadbd + 20
@@ -106,22 +109,23 @@ RSpec.describe 'The release', type: :rendering do
       expect(%w[bootstrap diagnose maintenance rejoin smoke-tests].map { |job| render(job, 'monit') }).to all(eq(''))
     end
 
-    it 'restarts the agent without touching mariadbd (H17)' do
+    # Covers: H17
+    it 'restarts the agent without touching mariadbd' do
       expect(files_of('galera-agent').slice('monit', 'bin/start', 'bin/stop').values.join).not_to match(/galera-start|mariadbd/)
     end
   end
 
   describe 'packages' do
-    it 'take in everything that Cargo builds from' do
+    it 'include every source file that Cargo needs' do
       globs = %w[mariadb-galera galera-backup].flat_map { |name| YAML.safe_load(read('packages', name, 'spec'))['files'] }
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
-      there = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
-      # What only tests read stays out; the toolchain is a package of its own.
-      expect(there.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/') } - packed).to eq([])
+      sources = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
+      # Test-only files are left out, and the toolchain is a separate package.
+      expect(sources.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/') } - packed).to eq([])
       expect(packed.select { |f| File.symlink?(File.join(RELEASE_DIR, 'src', f)) }).to eq([])
     end
 
-    it 'contain every program that a script or a configuration names' do
+    it 'contain every program that a script or configuration file refers to' do
       bins = read('src/app/main.rs').scan(/^    \("(galera-[a-z]+)", /).flatten
       named = jobs.keys.flat_map { |job| files_of(job).values.join.scan(%r{/var/vcap/packages/mariadb-galera/bin/([\w-]+)}).flatten }
       expect(named.uniq - bins).to eq([])
@@ -132,14 +136,14 @@ RSpec.describe 'The release', type: :rendering do
       expect(read('packages/galera-4/packaging')).to include('"$BOSH_INSTALL_TARGET/lib/libgalera_smm.so"')
     end
 
-    it 'bring what state transfers call by name, where mariadbd looks for it' do
+    it 'put the programs that SST scripts call on the PATH of mariadbd' do
       directories = read('jobs/mariadb/templates/bin/start')[/PATH=(\S+):"\$PATH"/, 1].split(':')
       expect(directories).to eq(%w[/var/vcap/packages/socat/bin /var/vcap/packages/rsync/bin])
       %w[socat rsync].each { |name| expect(read('packages', name, 'packaging')).to include(%("$BOSH_INSTALL_TARGET/bin/#{name}")) }
     end
   end
 
-  it 'is released under the Apache License 2.0, and has a name' do
+  it 'has the Apache License 2.0, a release name and a blobs file' do
     expect(read('LICENSE').lines.first(3).join).to match(/Apache License\s+Version 2\.0/)
     expect(YAML.load_file(File.join(RELEASE_DIR, 'config/final.yml'))['name']).to eq('mariadb-galera')
     expect(YAML.load_file(File.join(RELEASE_DIR, 'config/blobs.yml'))).to be_a(Hash)

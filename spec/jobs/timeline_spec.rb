@@ -1,10 +1,10 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 
-# The timeline of seed 000's log alone, as a real browser shows it.
-RSpec.describe 'The timeline as a page', type: :rendering do
-  fixture = File.join(RELEASE_DIR, 'src/cluster/diagnosis/fixtures/seed_000_error_log.txt')
+# Builds a timeline from the error log of one recorded outage, and checks the HTML page in a real browser.
+RSpec.describe 'galera-ctl timeline', type: :rendering do
+  fixture = File.join(RELEASE_DIR, 'src/diagnostics/diagnosis/fixtures/seed_000_error_log.txt')
 
   before(:context) do
     @dir = Dir.mktmpdir
@@ -18,26 +18,27 @@ RSpec.describe 'The timeline as a page', type: :rendering do
   def browser(*options, url: "file://#{@dir}/page.html")
     command = ['chromium-headless-shell', '--no-sandbox', '--disable-gpu', "--user-data-dir=#{@dir}/profile", '--virtual-time-budget=3000', *options, url]
     out, err, status = Open3.capture3('timeout', '60', *command)
-    raise "the browser ended with #{status.exitstatus}: #{err}" unless status.success?
+    raise "the browser exited with #{status.exitstatus}: #{err}" unless status.success?
     out
   end
 
-  it 'needs a folder of logs and nothing else, and says what one node can know (K1, K8, K13)' do
+  # Covers: K1, K8, K13
+  it 'needs only a directory of logs, and reports what the log of one member shows' do
     expect([@status.exitstatus, @err]).to eq([0, ''])
-    expect(@out).to include('PartialKnowledge', 'mysql-1: WedgedAtStart', '21:57:32  mysql-1  > mariadbd started as process 1890')
+    expect(@out).to include('NoPrimaryReachable', 'mysql-1: StuckAtStartup', '21:57:32  mysql-1  > mariadbd started as process 1890')
     expect(@out.lines.grep(/no quorum possible/).size).to be >= 1
   end
 
-  it 'is shown by a browser: a lane, bands, signs, a row for each event', :extended do
+  it 'renders in a browser with a lane, state bands, markers and a row per event', :extended do
     dom = browser('--dump-dom')
-    expect(dom).to include('<title>Timeline</title>', 'class="band nonprimary"', '<h2>PartialKnowledge</h2>')
-    signs = dom.scan(/<a href="#e(\d+)" class="sign/).flatten
-    expect(signs).not_to be_empty
-    expect(signs - dom.scan(/<tr id="e(\d+)"/).flatten).to eq([])
+    expect(dom).to include('<title>Timeline</title>', 'class="band nonprimary"', '<h2>NoPrimaryReachable</h2>')
+    markers = dom.scan(/<a href="#e(\d+)" class="sign/).flatten
+    expect(markers).not_to be_empty
+    expect(markers - dom.scan(/<tr id="e(\d+)"/).flatten).to eq([])
     expect(dom).not_to match(/<details open/)
   end
 
-  it 'opens the evidence of a sign that is clicked, and is whole without scripts', :extended do
+  it 'expands the evidence of the selected marker, and is complete without JavaScript', :extended do
     target = browser('--dump-dom')[/<a href="#(e\d+)" class="sign trouble"/, 1]
     opened = browser('--dump-dom', url: "file://#{@dir}/page.html##{target}")
     expect(opened).to match(%r{<tr id="#{target}".*?<details open="">.*?<pre><i>mysql-1\.err\.log:\d+</i> 2017-10-21 21:57:36}m)
@@ -48,11 +49,11 @@ RSpec.describe 'The timeline as a page', type: :rendering do
     expect(plain).to include('no nodes coming from prim view, prim not possible')
   end
 
-  it 'can be looked at, and printed', :extended do
+  it 'renders as a screenshot and as a PDF', :extended do
     browser("--screenshot=#{@dir}/page.png", '--window-size=1280,1400', '--hide-scrollbars')
     png = File.binread("#{@dir}/page.png")
     expect(png[16, 8].unpack('N2')).to eq([1280, 1400])
-    # A blank page packs into a few kilobytes.
+    # A blank page compresses to a few kilobytes.
     expect(png.bytesize).to be > 40_000
     browser("--print-to-pdf=#{@dir}/page.pdf", '--no-pdf-header-footer')
     pdf = File.binread("#{@dir}/page.pdf")
@@ -60,17 +61,17 @@ RSpec.describe 'The timeline as a page', type: :rendering do
     expect(pdf).to match(%r{/MediaBox \[0 0 84\d(\.\d+)? 59\d(\.\d+)?\]})
   end
 
-  it 'does not run what a log says', :extended do
+  it 'escapes scripts in log lines', :extended do
     Dir.mktmpdir do |dir|
-      evil = %q(<script>document.title='owned'</script><img src=x onerror="document.title='owned'">)
-      File.write("#{dir}/x.log", "2026-11-21 10:00:00 0 [ERROR] #{evil}\n2026-11-21 10:00:01 0 [Note] Starting MariaDB 1 as process 7\n")
+      injection = %q(<script>document.title='owned'</script><img src=x onerror="document.title='owned'">)
+      File.write("#{dir}/x.log", "2026-11-21 10:00:00 0 [ERROR] #{injection}\n2026-11-21 10:00:01 0 [Note] Starting MariaDB 1 as process 7\n")
       _, err, status = Open3.capture3(Rendering.program('galera-ctl'), 'timeline', dir, '--html', "#{dir}/page.html")
       expect([status.exitstatus, err]).to eq([0, ''])
       expect(browser('--dump-dom', url: "file://#{dir}/page.html")).to include('<title>Timeline</title>').and include('&lt;script&gt;')
     end
   end
 
-  it 'says what is wrong with a folder that tells nothing' do
+  it 'fails with a clear error for an empty or missing directory or an invalid time' do
     Dir.mktmpdir do |dir|
       _, err, status = Open3.capture3(Rendering.program('galera-ctl'), 'timeline', dir)
       expect([status.exitstatus, err]).to match([1, a_string_including('no error log or journal')])

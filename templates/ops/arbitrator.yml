@@ -1,5 +1,5 @@
 ---
-# Two members with data, and an arbitrator that votes: one of the three may be lost.
+# Two data members and one arbitrator. The cluster survives the loss of any one of the three.
 - type: replace
   path: /instance_groups/name=mysql/instances
   value: 2

@@ -1,6 +1,6 @@
 ---
-# Backups every night, their proof, and the errands backup, verify and restore (docs/backups.md). They are kept on a member's own
-# disk until `directory` names a share, or templates/backup-s3.yml a bucket.
+# Nightly backups and verification, and the backup, verify and restore errands (docs/backups.md). Backups are stored on a
+# member's own disk unless you set `directory` to a share or apply templates/backup-s3.yml.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:

@@ -1,6 +1,6 @@
 ---
-# A proxy on the VM of every member instead of VMs of their own. Its port is not
-# the member's: 3306 leads to this member, 3316 to the writer.
+# Runs a proxy on every member's VM instead of on dedicated VMs. Port 3306
+# connects to the local member, and port 3316 to the writer.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:

@@ -1,5 +1,5 @@
 ---
-# MariaDB 11.8 in place of 10.11. For a cluster that has data, read "From MariaDB 10.11 to 11.8" in docs/runbook.md first.
+# Uses MariaDB 11.8 instead of 10.11. For an existing cluster, first read "From MariaDB 10.11 to 11.8" in docs/runbook.md.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value:

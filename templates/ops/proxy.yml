@@ -1,7 +1,6 @@
 ---
-# Two proxies on VMs of their own: one address for clients, one writer at a
-# time. Clients use both addresses, a load balancer in front of them
-# (health_port), or BOSH DNS.
+# Two proxies on dedicated VMs, which route all clients to a single writer.
+# Clients can use both addresses, a load balancer (see health_port), or BOSH DNS.
 - type: replace
   path: /instance_groups/-
   value:

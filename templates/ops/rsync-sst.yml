@@ -1,6 +1,6 @@
 ---
-# Full copies by rsync: simple, and the donor blocks writes meanwhile. Together
-# with tls.yml, VMs need the program stunnel.
+# Uses rsync for SST. It is simple, but the donor blocks writes during the
+# transfer. With tls.yml, the VMs need stunnel.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/sst_method?
   value: rsync

@@ -1,5 +1,5 @@
 ---
-# One member: no redundancy, and a cluster that can grow later.
+# A single member, without redundancy. The cluster can be scaled up later.
 - type: replace
   path: /instance_groups/name=mysql/instances
   value: 1

@@ -1,5 +1,5 @@
 ---
-# For small VMs, and for the lab.
+# Reduces memory and disk use, for small VMs and the test lab.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/innodb_buffer_pool_size?
   value: 16M

@@ -1,6 +1,5 @@
 ---
-# The errand smoke-tests on the members' VMs, with a user and a database of its
-# own.
+# Adds the smoke-tests errand to the members' VMs, with its own user and database.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/seeded_users?/smoke-tests
   value:

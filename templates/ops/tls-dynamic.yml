@@ -1,7 +1,7 @@
 ---
-# After tls.yml: the last of three deploys that switch a running cluster to TLS without stopping it, and where the way back
-# begins. Not for a running cluster that has tls.yml alone. Agents speak HTTPS only; members still take connections
-# without TLS, and full copies go without.
+# Apply after tls.yml. Step 3 of 3 in enabling TLS on a running cluster without downtime, and the state from which disabling
+# it starts. Do not apply it to a running cluster that uses tls.yml alone. Agents serve HTTPS only. Members still accept
+# plaintext replication, and SST is not encrypted.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/provider_options?/socket.dynamic
   value: true

@@ -1,5 +1,6 @@
 ---
-# After tls.yml: the first of three deploys that switch a running cluster to TLS, or the last of those that take it away. Members and agents speak both, and take whoever is not updated yet as it is.
+# Apply after tls.yml. Step 1 of 3 in enabling TLS on a running cluster, or the last step in disabling it. Members and agents
+# accept both TLS and plaintext, and use plaintext with instances that have not been updated yet.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/provider_options?/socket.dynamic
   value: true

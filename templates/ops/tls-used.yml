@@ -1,6 +1,6 @@
 ---
-# After tls.yml: the second of three deploys that switch a running cluster to TLS, or that take it away.
-# All ask agents by HTTPS; members and agents still answer whoever is not updated yet.
+# Apply after tls.yml. Step 2 of 3 in enabling or disabling TLS on a running cluster. All clients of the agents use HTTPS.
+# Members and agents still accept plaintext from instances that have not been updated yet.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/provider_options?/socket.dynamic
   value: true

@@ -1,8 +1,8 @@
 ---
-# TLS between members, to clients, and to the agents. To a running cluster it comes in steps:
+# Enables TLS for replication, SQL clients and the agents. On a running cluster, enable it in three deploys:
 # tls-offered.yml, tls-used.yml, tls-dynamic.yml.
-# Agents want a client's certificate then, and refuse the errands of Cloud Foundry's releases, which have none; where those
-# are to drive them, leave `client` of the agents' properties away.
+# Agents then require a client certificate, and reject the errands of Cloud Foundry's releases, which have none. To use
+# those errands, omit `tls.client` from the galera-agent properties.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/tls?
   value:
@@ -31,7 +31,7 @@
 - type: replace
   path: /variables/-
   value: {name: galera_replication, type: certificate, options: {ca: galera_ca, common_name: galera, extended_key_usage: [server_auth, client_auth]}}
-# For clients that check the server's name: add the name by which they come.
+# If clients verify the server name, add the name that they connect to.
 - type: replace
   path: /variables/-
   value: {name: mariadb_server, type: certificate, options: {ca: galera_ca, common_name: mariadb, alternative_names: [mariadb]}}

@@ -5,14 +5,14 @@ require 'open3'
 require 'tempfile'
 require 'tmpdir'
 require 'yaml'
-require_relative '../../ci/lab.d/job_templates'
-require_relative '../../ci/lab.d/packages'
+require_relative '../../../ci/lab.d/job_templates'
+require_relative '../../../ci/lab.d/packages'
 require_relative 'schema'
 
-# Renders jobs as the director does, for a group of members.
+# Renders job templates as the BOSH director does, with example links.
 module Rendering
   GOLDEN = File.join(RELEASE_DIR, 'spec', 'golden')
-  HOSTILE = %q(it's "q" \\ `b` #{x} <%= y %> : - # & * ! | > %s ; -- /* ü 😀) + "\t\u2028"
+  SPECIAL_CHARS = %q(it's "q" \\ `b` #{x} <%= y %> : - # & * ! | > %s ; -- /* ü 😀) + "\t\u2028"
 
   def job(name) = JobTemplates::Job.new(RELEASE_DIR, name)
 
@@ -43,34 +43,34 @@ module Rendering
       'mariadb-11-8' => { 'instances' => members(count), 'properties' => {} } }
   end
 
-  def spec_of(index) = { 'name' => 'mysql', 'index' => index, 'id' => "id-#{index}", 'address' => "10.0.0.#{index + 4}", 'bootstrap' => index.zero?, 'persistent_disk' => 1024 }
+  def instance_spec(index) = { 'name' => 'mysql', 'index' => index, 'id' => "id-#{index}", 'address' => "10.0.0.#{index + 4}", 'bootstrap' => index.zero?, 'persistent_disk' => 1024 }
 
-  # `spec_of` is one of the arbitrators too, where a job needs that.
+  # Uses the members' instance IDs, so that `instance_spec` also identifies an arbitrator.
   def arbitrator_link = { 'instances' => members.map { |m| m.merge('name' => 'arbitrator') }, 'properties' => {} }
 
-  # An instance of the link's own, as a proxy is on a VM of its own.
-  def spec_among(link, index) = link['instances'].fetch(index).slice('name', 'index', 'id', 'address', 'bootstrap')
+  # The instance spec of one of the link's instances, such as a proxy on a dedicated VM.
+  def instance_spec_from(link, index) = link['instances'].fetch(index).slice('name', 'index', 'id', 'address', 'bootstrap')
 
   def render(name, file, properties: {}, links: self.links, index: 1, spec: nil)
     links = links.merge('arbitrator' => arbitrator_link) if name == 'arbitrator' && links.any? && !links.key?('arbitrator')
     used = links.slice(*job(name).consumes)
-    spec ||= name == 'proxy' && used['proxy'] ? spec_among(used['proxy'], index) : spec_of(index)
+    spec ||= name == 'proxy' && used['proxy'] ? instance_spec_from(used['proxy'], index) : instance_spec(index)
     job(name).render(file, properties: properties, links: used, spec: spec)
   end
 
-  # All files of a job: destination => text
-  def rendered(name, **options) = job(name).destinations.to_h { |file| [file, render(name, file, **options)] }
+  # Renders every template of a job. Returns destination => text.
+  def render_job(name, **options) = job(name).destinations.to_h { |file| [file, render(name, file, **options)] }
 
-  # The properties that the director would refuse.
-  def against_schema(name, properties)
-    Schema.broken(JSON.load_file(File.join(RELEASE_DIR, 'jobs', name, 'properties_schema.json')), job(name).effective(properties))
+  # Returns the names of the properties that the director would reject.
+  def schema_violations(name, properties)
+    Schema.violations(JSON.load_file(File.join(RELEASE_DIR, 'jobs', name, 'properties_schema.json')), job(name).effective(properties))
   end
 
   # { 'a' => { 'b' => 1 } } from 'a.b' and 1
   def nested(dotted, value) = dotted.split('.').reverse.reduce(value) { |inner, key| { key => inner } }
 
-  # What mariadbd itself makes of a my.cnf: option => value
-  def read_by_mariadb(text, section = 'mysqld')
+  # Parses a my.cnf with MariaDB's own parser. Returns option => value.
+  def parse_my_cnf(text, section = 'mysqld')
     Tempfile.create('my.cnf') do |file|
       file.write(text)
       file.flush
@@ -80,23 +80,23 @@ module Rendering
     end
   end
 
-  # Compares with a file that is reviewed; UPDATE_GOLDEN=1 writes it anew.
+  # Compares the text with a golden file. UPDATE_GOLDEN=1 regenerates the file.
   def expect_golden(text, file)
     path = File.join(GOLDEN, file)
     File.write(path, text) if ENV['UPDATE_GOLDEN']
-    expect(text).to eq(File.read(path)), "differs from spec/golden/#{file}; UPDATE_GOLDEN=1 writes it anew"
+    expect(text).to eq(File.read(path)), "differs from spec/golden/#{file}; UPDATE_GOLDEN=1 regenerates it"
   end
 
-  # All programs by their paths, as Cargo built them last.
+  # Returns the paths of all executables from the most recent Cargo build.
   def self.programs
     built = Dir[File.join(RELEASE_DIR, 'target/{release,debug}/mariadb-galera')].max_by { |f| File.mtime(f) }
-    raise 'the programs are not built: cargo build' unless built
-    Lab::Packages.link_programs(File.dirname(built))
+    raise 'the executables are not built: run cargo build' unless built
+    Lab::Packages.link_programs(File.dirname(built)) | [File.join(File.dirname(built), 'galera-backup')]
   end
 
   def self.program(name) = programs.find { |path| File.basename(path) == name }
 
-  # The executables read what is rendered, so that template and program cannot drift apart.
+  # Runs `program --check-config` on the text, so that templates and executables cannot drift apart.
   def check_config(program, text)
     Dir.mktmpdir do |dir|
       File.write(File.join(dir, 'config.yml'), text)

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# A name server that knows `q-1.x.bosh` as 10.0.0.21, and so on: `ruby name_server.rb ADDRESS`.
+# A stub DNS server that resolves `q-N.x.bosh` to 10.0.0.2N. Usage: `ruby name_server.rb ADDRESS`.
 require 'resolv'
 require 'socket'
 

@@ -1,24 +1,24 @@
 # frozen_string_literal: true
 
-require_relative 'rendering'
+require_relative 'support/rendering'
 
-# BOSH jobs share no ERB, so each of these has its own copy of the same lines.
-RSpec.describe 'Jobs that ask the agents', type: :rendering do
-  copies = { 'bootstrap' => 'galera-bootstrap', 'diagnose' => 'galera-ctl', 'arbitrator' => 'galera-arbitrator' }
+# BOSH jobs cannot share ERB code, so each of these jobs has its own copy. These examples keep the copies in sync.
+RSpec.describe 'Jobs that call the agents', type: :rendering do
+  config_files = { 'bootstrap' => 'galera-bootstrap', 'diagnose' => 'galera-ctl', 'arbitrator' => 'galera-arbitrator' }
   pair = { 'certificate' => 'C', 'private_key' => 'K' }
   tls = { 'ca' => 'CA', 'server_name' => 'x', 'server' => pair }
   agents = [{}, { 'previous_password' => 'old', 'port' => 9201 }, { 'tls' => tls.merge('client' => pair) }] +
            %w[offered used required].map { |mode| { 'tls' => tls.merge('mode' => mode) } }
 
-  # Each job has the certificates in a folder of its own.
+  # Strips the job directory from paths, because each job has its own copy of the certificates.
   def config(job, file, agent = {}) = JSON.parse(render(job, "config/#{file}.yml", links: links(agent: agent)).gsub(%r{/var/vcap/jobs/[a-z-]+}, ''))
 
-  copies.each do |job, file|
-    it "#{job} asks them as a member does" do
+  config_files.each do |job, file|
+    it "#{job} has the same agent client settings as member.yml" do
       agents.each { |agent| expect(config(job, file, agent).fetch('agents')).to eq(config('mariadb', 'member', agent).fetch('agents')) }
     end
 
-    it "#{job} knows the members that a member knows" do
+    it "#{job} has the same member list as member.yml" do
       known = config('mariadb', 'member').dig('cluster', 'members')
       known = known.map { |member| member.except('index', 'bootstrap') } if job == 'diagnose'
       expect(config(job, file).dig('cluster', 'members')).to eq(known)

@@ -1,5 +1,5 @@
 ---
-# After backup.yml: binary logs are shipped, so that any moment after a backup can be restored.
+# Apply after backup.yml. Archives binary logs, which allows a restore to any point in time after a backup.
 - type: replace
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/binlog?/enabled
   value: true
@@ -7,5 +7,5 @@
   path: /instance_groups/name=mysql/jobs/name=mariadb/properties/binlog/gtid_mode?
   value: true
 - type: replace
-  path: /instance_groups/name=mysql/jobs/name=backup/properties/ship_logs?
+  path: /instance_groups/name=mysql/jobs/name=backup/properties/archive_binlogs?
   value: true

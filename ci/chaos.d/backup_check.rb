@@ -5,7 +5,7 @@ require_relative '../lab.d/object_store'
 module Chaos
   # `--backups`: checks that a backup plus the binlog archive restores exactly the cluster's data.
   class BackupCheck
-    OPS = %w[backup backup-logs].map { |name| File.join(Lab::RELEASE, "templates/ops/#{name}.yml") }.freeze
+    OPS = %w[backup backup-binlogs].map { |name| File.join(Lab::RELEASE, "templates/ops/#{name}.yml") }.freeze
     RUN = '/var/vcap/jobs/backup/bin/run'
     TABLES = %w[accounts entries transfers].freeze
 

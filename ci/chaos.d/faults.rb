@@ -280,7 +280,7 @@ module Chaos
     end
 
     def no_member_state(item)
-      file = "#{STORE}/galera/memory.json"
+      file = "#{STORE}/galera/member-state.json"
       what = { 'torn' => "truncate -s $(($(stat -c %s #{file}) / 2)) #{file}", 'emptied' => "truncate -s 0 #{file}", 'removed' => "rm -f #{file}" }.fetch(item.how)
       on_targets(item) { |i| sh(i, "pkill -KILL '^(mariadbd|galera-start)$'; #{what}") }
     end

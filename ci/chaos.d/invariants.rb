@@ -64,7 +64,7 @@ module Chaos
     # reports it.
     def schemas_differ?
       up = @lab.members.find { |m| @lab.vm(m).up? }
-      up && Lab.wait('the diagnosis to report different schemas', 60, pause: 2) { @lab.exec(up, Faults::CTL, 'diagnose', '--json', limit: 40).out.include?('"SchemasDiffer"') }
+      up && Lab.wait('the diagnosis to report different schemas', 60, pause: 2) { @lab.exec(up, Faults::CTL, 'diagnose', '--json', limit: 40).out.include?('"SchemaMismatch"') }
     rescue Lab::Error
       false
     end

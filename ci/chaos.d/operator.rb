@@ -5,8 +5,10 @@ require 'json'
 module Chaos
   # A simulated operator who runs exactly the commands that `galera-ctl diagnose` recommends, and nothing else.
   class Operator
-    FORCED_BOOTSTRAP = %r{/var/vcap/jobs/bootstrap/bin/run --node ([\w/-]+)((?: --new-history| --during-maintenance| --accept-(?:missing|alive) [\w/-]+)*)}
-    REJOIN_CODES = %w[AheadOfCluster OtherHistory Inconsistent UnknownPosition TableMissing].freeze
+    FORCED_BOOTSTRAP = %r{/var/vcap/jobs/bootstrap/bin/run --node ([\w/-]+)((?: --new-state-uuid| --during-maintenance| --accept-(?:missing|alive) [\w/-]+)*)}
+    REJOIN_CODES = %w[AheadOfCluster StateUuidMismatch Inconsistent UnknownPosition TableMissing].freeze
+    # Messages of a member that lost an inconsistency vote. Its code is not always Inconsistent.
+    INCONSISTENT = /lost an inconsistency vote|voted this member out as inconsistent/
     # The operator acts after this many consecutive diagnoses, INTERVAL seconds apart, recommend the same command.
     CONFIRMATIONS = 4
     INTERVAL = 4
@@ -51,16 +53,16 @@ module Chaos
     def recommended_action(diagnosis)
       commands = diagnosis.dig('advice', 'commands')
       # Try `monit start` first, once per member. If it does not help, move on to the other advice.
-      idle = commands.find { |c| c['run'] == 'monit start mariadb' && @actions.none? { |what| what.end_with?("mariadb on #{c['on']}") } }
-      return [:start, idle['on']] if idle
+      idle = commands.find { |c| c['command'] == 'monit start mariadb' && @actions.none? { |what| what.end_with?("mariadb on #{c['member']}") } }
+      return [:start, idle['member']] if idle
       if diagnosis['class'].start_with?('down')
         force = commands.find { |c| c['last_resort'] }
-        return [:forced, *force['run'].match(FORCED_BOOTSTRAP).captures] if diagnosis['class'] == 'down_needs_person' && force
-        return [:errand] if commands.any? { |c| c['run'] == 'bosh run-errand bootstrap' }
+        return [:forced, *force['command'].match(FORCED_BOOTSTRAP).captures] if diagnosis['class'] == 'down_needs_operator' && force
+        return [:errand] if commands.any? { |c| c['command'] == 'bosh run-errand bootstrap' }
       end
       member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
-      return [:rejoin, member['name'], member['sentence'].match?(/voted (this member|it) out/)] if member && diagnosis['class'] == 'degraded'
-      stopped = diagnosis['members'].find { |m| m['sentence'].include?('/start_mysql_join starts it') }
+      return [:rejoin, member['name'], member['message'].match?(INCONSISTENT)] if member && diagnosis['class'] == 'degraded'
+      stopped = diagnosis['members'].find { |m| m['message'].include?('/start_mysql_join starts it') }
       [:join, stopped['name']] if stopped && diagnosis['members'].any? { |m| m['code'] == 'MemberOk' }
     end
 
@@ -96,7 +98,7 @@ module Chaos
     def abandon_data(member, inconsistent)
       result = @lab.exec(member, Faults::CTL, 'rejoin', '--abandon-data', limit: 90)
       # Another member has started an SST since the diagnosis.
-      return @log.call("#{member}: #{result.text}") if result.text.include?('run this again once one is')
+      return @log.call("#{member}: #{result.text}") if result.text.include?('no member of the primary component can be a donor yet')
       record_action("galera-ctl rejoin --abandon-data on #{member}", result)
       @abandoned << member if inconsistent && result.ok?
       return if result.ok?

@@ -24,9 +24,9 @@ module Chaos
 
     # Timeouts are shortened to match schedules that last seconds.
     def properties
-      { 'mariadb.auto_recovery' => recovery, 'mariadb.restore_timeout' => '20s', 'mariadb.join_stall_timeout' => '20s',
-        'mariadb.start_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
-        'mariadb.drain.patience' => '5s', 'mariadb.seeded_databases' => ['chaos'],
+      { 'mariadb.auto_recovery' => recovery, 'mariadb.pc_recovery_timeout' => '20s', 'mariadb.join_stall_timeout' => '20s',
+        'mariadb.bootstrap_stall_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
+        'mariadb.drain.unhealthy_peer_timeout' => '5s', 'mariadb.seeded_databases' => ['chaos'],
         'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }.merge(extra_properties)
     end
 

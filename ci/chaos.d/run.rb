@@ -139,8 +139,8 @@ module Chaos
 
     def diagnosis_summary
       diagnosis = @operator.diagnose or return 'no diagnosis'
-      "#{diagnosis['code']}: #{diagnosis['sentence']}; run: #{diagnosis.dig('advice', 'run')}; automatic: #{diagnosis.dig('advice', 'by_itself')}; " +
-        diagnosis['members'].map { |m| "#{m['name']} #{m['code']} (#{m['sentence']})" }.join(', ')
+      "#{diagnosis['code']}: #{diagnosis['message']}; first: #{diagnosis.dig('advice', 'first_steps')}; automatic: #{diagnosis.dig('advice', 'automatic')}; " +
+        diagnosis['members'].map { |m| "#{m['name']} #{m['code']} (#{m['message']})" }.join(', ')
     end
 
     # Checks that every member acknowledges writes again.
@@ -156,11 +156,12 @@ module Chaos
       @failures << e.message
     end
 
-    # Returns the longest epoch history of any member, as [creator, proof] pairs.
+    # Returns the longest epoch history of any member, as [bootstrapped member, proof] pairs.
     def epoch_history
       @lab.members.map do |m|
-        JSON.parse(@lab.exec(m, 'cat', "#{Faults::STORE}/galera/memory.json").out).dig('content', 'lineage').map { |i| [i['by'], i['proof'].to_s[/\w+/]] }
-      rescue JSON::ParserError, NoMethodError
+        JSON.parse(@lab.exec(m, 'cat', "#{Faults::STORE}/galera/member-state.json").out).fetch('content').fetch('epoch_history')
+            .map { |epoch| [epoch['bootstrapped_member'], epoch['proof'][/\w+/]] }
+      rescue JSON::ParserError
         []
       end.max_by(&:size)
     end
@@ -204,7 +205,7 @@ module Chaos
         FileUtils.cp_r(Dir[vm.vcap('sys', 'log', '*')], place)
         next unless vm.up?
         { 'diagnose' => "#{Faults::CTL} diagnose", 'processes' => 'ps axfo pid,ppid,stat,etime,wchan:20,args', 'sockets' => 'ss -tanp',
-          'galera' => "cd #{Faults::STORE}; ls -la . data galera; cat data/grastate.dat data/gvwstate.dat galera/memory.json", 'journal' => "cat #{Faults::STORE}/galera/journal.jsonl" }
+          'galera' => "cd #{Faults::STORE}; ls -la . data galera; cat data/grastate.dat data/gvwstate.dat galera/member-state.json", 'journal' => "cat #{Faults::STORE}/galera/journal.jsonl" }
           .each { |name, command| File.write(File.join(place, "#{name}.txt"), vm.exec('sh', '-c', command, limit: 40).to_s) }
       end
       save_report

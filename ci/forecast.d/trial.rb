@@ -20,24 +20,24 @@ class ForecastTrial
   def run
     wait('a settled cluster') { healthy? && lab.members.all? { |i| settled?(i) } }
     sql(0, "CREATE DATABASE IF NOT EXISTS trial; CREATE TABLE #{@table} (n INT PRIMARY KEY, filler BLOB)")
-    @forecast = forecast['cases'].find { |c| c.values_at('failure', 'of') == [@kind, @targets] } or raise "no forecast of #{@kind} #{@targets}"
+    @forecast = forecast['cases'].find { |c| c.values_at('failure', 'targets') == [@kind, @targets] } or raise "no forecast of #{@kind} #{@targets}"
     rows = @windows && rows_per_ist_window
     @epochs_before, @log_offsets = epoch_ids, lab.members.to_h { |i| [i, log(i).size] }
     acknowledged = while_writing { inject_failure }
     serving = serving_members
     write_filler((rows * @windows).round) if rows
-    repaired = repair(serving)
+    after_repair = repair(serving)
     transfers = serving.empty? ? {} : (lab.members - serving).to_h { |i| [i, transfer_method(i)] }
-    @observed = [serving.empty? ? 'waits' : 'goes_on', repaired, transfers]
+    @observed = [serving.empty? ? 'blocked' : 'keeps_quorum', after_repair, transfers]
     @lost = lab.members.map { |i| (acknowledged - stored_rows(i)).size }.max
     self
   end
 
   # Forecast data loss is a possibility, so a run that loses nothing still agrees.
-  def agrees? = predicted == @observed && (@lost.zero? || !@forecast['loss'].nil?)
+  def agrees? = predicted == @observed && (@lost.zero? || !@forecast.fetch('commit_loss').nil?)
 
   def cells
-    [[@kind, *@targets, *("(#{@windows} windows)" if @windows)].join(' '), format_outcome(*predicted, @forecast.dig('loss', 'is') || 'safe'),
+    [[@kind, *@targets, *("(#{@windows} windows)" if @windows)].join(' '), format_outcome(*predicted, @forecast.dig('commit_loss', 'type') || 'safe'),
      format_outcome(*@observed, "#{@lost} lost"), @seconds || '', agrees? ? 'yes' : 'NO']
   end
 
@@ -49,20 +49,20 @@ class ForecastTrial
   def clock = Process.clock_gettime(Process::CLOCK_MONOTONIC)
   def sql(member, statement) = lab.sql(member, statement, limit: 120).tap { |it| raise "#{member}: #{it}" unless it.ok? }.out
   def ctl(command) = JSON.parse(lab.exec(0, CTL, command, '--json').out)
-  def forecast = wait('a forecast') { ctl('forecast')['forecast']&.then { |it| it if it.dig('ist', 'written') } }
+  def forecast = wait('a forecast') { ctl('forecast')['forecast']&.then { |it| it if it.dig('ist', 'write_volume') } }
   def log(member) = File.binread(lab.vm(member).path('/var/vcap/sys/log/mariadb/mariadb.err.log'))
-  def member_state(member) = JSON.parse(File.read(lab.vm(member).path('/var/vcap/store/mariadb/galera/memory.json')))['content']
-  def epoch_ids = member_state(0)['lineage'].map { |epoch| epoch['id'] }
+  def member_state(member) = JSON.parse(File.read(lab.vm(member).path('/var/vcap/store/mariadb/galera/member-state.json')))['content']
+  def epoch_ids = member_state(0)['epoch_history'].map { |epoch| epoch['id'] }
   def status(member) = lab.persistent_client(member).query("SHOW STATUS LIKE 'wsrep%'").to_h { |line| line.delete_prefix('wsrep_').split("\t", 2).values_at(0, 1) }
   def votes(member) = status(member).then { |it| it['cluster_status'] == 'Primary' ? it['cluster_weight'].to_i : 0 }
   def healthy? = lab.members.all? { |i| votes(i) == lab.instances.size && status(i)['local_state_comment'] == 'Synced' }
-  def settled?(member) = member_state(member).then { |it| it['incarnation'] && it.values_at('joining', 'copied', 'beginning').none? }
+  def settled?(member) = member_state(member).then { |it| it['own_epoch_id'] && it.fetch_values('pending_join', 'unsynced_sst_boot_id', 'pending_epoch').none? }
   def stored_rows(member) = lab.sql(member, "SET SESSION wsrep_sync_wait=1; SELECT n FROM #{@table}").out.split.map(&:to_i)
-  def format_outcome(meanwhile, repaired, transfers, loss) = [[meanwhile, repaired].uniq.join(', then '), *transfers.map { |it| it.join(' by ') }, loss].join('; ')
+  def format_outcome(during_failure, after_repair, transfers, loss) = [[during_failure, after_repair].uniq.join(', then '), *transfers.map { |it| it.join(' by ') }, loss].join('; ')
 
   def predicted
-    transfers = @forecast['back'].transform_values { |transfer| transfer['is'] == 'ist' && @windows.to_f > 1 ? 'sst' : transfer['is'] }
-    [@forecast.dig('meanwhile', 'is'), @forecast['repaired'].values_at('is', 'by').compact.join(' by '), transfers]
+    transfers = @forecast['rejoins'].transform_values { |transfer| transfer['type'] == 'ist' && @windows.to_f > 1 ? 'sst' : transfer['type'] }
+    [@forecast.dig('during_failure', 'type'), @forecast['after_repair'].values_at('type', 'method').compact.join(' by '), transfers]
   end
 
   def inject_failure
@@ -88,10 +88,10 @@ class ForecastTrial
 
   # Returns how many filler transactions fit in the IST window, extrapolated from the bytes that the agents count for 200.
   def rows_per_ist_window
-    next_sample = -> { forecast['ist'].dig('written', 'seconds').then { |previous| wait('the next write sample') { forecast['ist'].then { |it| it if it.dig('written', 'seconds') > previous + 1 } } } }
+    next_sample = -> { forecast['ist'].dig('write_volume', 'window_secs').then { |previous| wait('the next write sample') { forecast['ist'].then { |it| it if it.dig('write_volume', 'window_secs') > previous + 1 } } } }
     before = next_sample.call
     write_filler(200)
-    200 * before['gcache_bytes'] / (next_sample.call.dig('written', 'bytes') - before.dig('written', 'bytes'))
+    200 * before['gcache_bytes'] / (next_sample.call.dig('write_volume', 'bytes') - before.dig('write_volume', 'bytes'))
   end
 
   # Returns the members that accept writes during the failure.
@@ -113,9 +113,9 @@ class ForecastTrial
     return recover_manually unless recovers?
     @seconds = (clock - started).round
     wait('members to persist their state') { lab.members.all? { |i| settled?(i) } }
-    return 'starts_empty' unless epoch_ids.first == @epochs_before.first
-    return 'returns by proof' unless epoch_ids == @epochs_before
-    serving.any? ? 'goes_on' : "returns by #{@powered_off.empty? ? 'merge' : 'restore'}"
+    return 'bootstraps_empty' unless epoch_ids.first == @epochs_before.first
+    return 'recovers by bootstrap' unless epoch_ids == @epochs_before
+    serving.any? ? 'keeps_quorum' : "recovers by #{@powered_off.empty? ? 'merge' : 'pc_recovery'}"
   end
 
   # Returns whether the cluster recovers automatically. Stops waiting once no restarted member has run mariadbd for
@@ -132,10 +132,10 @@ class ForecastTrial
   # Follows the diagnosis's advice as an operator would, so that the lost rows can be counted.
   def recover_manually
     last = ctl('status').dig('diagnosis', 'advice', 'commands').find { |command| command['last_resort'] }
-    result = lab.exec(0, 'sh', '-c', last ? last['run'] : '/var/vcap/jobs/bootstrap/bin/run')
+    result = lab.exec(0, 'sh', '-c', last ? last['command'] : '/var/vcap/jobs/bootstrap/bin/run')
     raise "manual recovery failed: #{result}" unless result.ok?
     wait('all members to be Synced') { healthy? }
-    'waits'
+    'blocked'
   end
 
   def transfer_method(member)

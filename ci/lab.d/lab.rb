@@ -30,6 +30,15 @@ class Lab
 
   def self.all = Dir.glob('*', base: HOME).map { |n| new(n) }
 
+  # Installs a `ci/setup` tier and makes a release build of the executables, or exits. Builds nothing if LAB_PROFILE
+  # selects an existing build.
+  def self.set_up_and_build(tier, executables = %w[mariadb-galera])
+    system(File.expand_path('../setup', __dir__), tier, out: :err) or abort "ci/setup #{tier} failed"
+    return if ENV['LAB_PROFILE']
+    # One at a time, like the BOSH packages, so that neither gets the other's dependency features.
+    executables.each { |name| system(*%W[cargo build --locked --release -p #{name}], chdir: RELEASE) or abort "cannot build #{name}" }
+  end
+
   # --- director: deployments -------------------------------------------------------------------------
 
   def up(nodes: nil, manifest: nil, ops: [], properties: {}, disk: nil, deploy: true, series: Series.chosen.name)

@@ -7,7 +7,7 @@ class Lab
   # An S3 endpoint with TLS: Ceph's RADOS gateway with one monitor and one in-memory OSD. It runs in the client
   # namespace, so it survives VM faults. `Lab#down` kills it.
   class ObjectStore
-    KEY, SECRET, BUCKET = 'backups', 'secret-of-the-store', 'shelf'
+    KEY, SECRET, BUCKET = 'backups', 'secret-of-the-store', 'bucket'
 
     def initialize(lab)
       @dir, @namespace = File.join(lab.dir, 'store'), lab.client_namespace

@@ -65,7 +65,7 @@ class Lab
     # Installs Cargo's executable `name` as the package of the same name. Returns the package's bin directory.
     def install_executable(name)
       source = cargo_output(name)
-      raise Error, "#{source} not found: run `cargo build --release`, or set LAB_PROFILE=debug" unless File.executable?(source)
+      raise Error, "#{source} not found: run `cargo build --release --workspace`, or set LAB_PROFILE=debug" unless File.executable?(source)
       bin = File.join(@dir, name, 'bin')
       FileUtils.mkdir_p(bin)
       replace_file(source, File.join(bin, name)) unless File.identical?(source, File.join(bin, name))

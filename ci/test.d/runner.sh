@@ -46,7 +46,8 @@ set_up_and_build() {
   ci/setup "$@" &
   local setup=$!
   # Never interrupt dpkg.
-  cargo build --locked --workspace || { wait "$setup"; return 1; }
+  # With the test targets, so that `cargo test` enables the same features and reuses this build.
+  cargo build --locked --workspace --all-targets || { wait "$setup"; return 1; }
   wait "$setup"
 }
 

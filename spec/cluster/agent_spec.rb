@@ -40,8 +40,8 @@ RSpec.describe 'the agent API', type: :cluster do
   end
 
   it 'serves exactly the documented routes' do
-    source = %w[agent/server peers/api].map { |file| File.read(File.join(RELEASE_DIR, "src/#{file}.rs")) }.join
-    served = source.scan(%r{"(/[a-z0-9_/]*)"}).flatten.uniq - ['/v1/arbitrator']
+    source = %w[app/agent/server host/agent_api/routes].map { |file| File.read(File.join(RELEASE_DIR, "src/#{file}.rs")) }.join
+    served = source.scan(%r{"(/[a-z0-9_/-]*)"}).flatten.uniq - ['/v1/arbitrator']
     expect(served).to match_array(api['paths'].keys)
     expect(http(0, '/no/such').first).to eq(404)
   end
@@ -58,12 +58,12 @@ RSpec.describe 'the agent API', type: :cluster do
 
   it 'serves a status page that renders in a browser, and rejects cross-origin commands' do
     wait('the status page to show Healthy') { http(0, '/page').last.then { |it| it.include?('galera: Healthy') && it.include?('Votes: 3 of 3') } }
-    wait('the status page to list events for each member') { http(0, '/page').last.split('<section').grep(/SQL says: Synced/).size == 3 }
+    wait('the status page to list events for each member') { http(0, '/page').last.split('<section').grep(/wsrep state: Synced/).size == 3 }
     agent = "http://#{credentials(0).join(':')}@#{lab.address(0)}:9200"
     browser = ['ip', 'netns', 'exec', lab.client_namespace, 'timeout', (60 * Lab::TIMEOUT_FACTOR).to_s, 'chromium-headless-shell', '--no-sandbox', '--disable-gpu',
                '--no-proxy-server', "--user-data-dir=#{lab.dir}/browser", '--dump-dom']
     page = wait('the browser to show Healthy') { Lab.run!(*browser, "#{agent}/page").then { |it| it if it.include?('<title>galera: Healthy</title>') } }
-    expect(page).to include('<h3>mysql/2</h3>', '<th scope="row">one VM</th><td>goes on</td>', 'Who reaches whom')
+    expect(page).to include('<h3>mysql/2</h3>', '<th scope="row">one VM</th><td>continues</td>', 'Connectivity')
     pid = lab.mariadbd(0)
     sent = lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', '-X', 'POST', '-H', 'Origin: null', "#{agent}/stop_mysql")
     expect([sent.out, lab.mariadbd(0)]).to eq(['403', pid])
@@ -104,7 +104,7 @@ RSpec.describe 'the agent API', type: :cluster do
   it 'explains how to start galera-start when it is not running' do
     lab.monit(1, 'stop', 'mariadb')
     wait('the agent to report mariadbd stopped') { http(1, '/').last.start_with?('stopped: ') }
-    expect(http(1, '/stop_mysql', method: 'POST')).to eq([500, 'galera-start does not run; see galera-start.log, and start it: monit start mariadb'])
+    expect(http(1, '/stop_mysql', method: 'POST')).to eq([500, 'galera-start is not running; see galera-start.log, and start it: monit start mariadb'])
   ensure
     start_all([1])
     wait_healthy
@@ -113,10 +113,10 @@ RSpec.describe 'the agent API', type: :cluster do
   # Covers: D2
   it 'lets a /stop_mysql fence expire when its client is gone, and reports the owner and how to end it' do
     expect(http(2, '/stop_mysql', method: 'POST', limit: 60)).to eq([200, 'stop successful'])
-    expect(http(2, '/').last).to match(/\Aheld: held by a client of \/stop_mysql for at most \d\d s more/)
+    expect(http(2, '/').last).to match(/\Afenced: fenced by a client of \/stop_mysql for at most \d\d s more/)
     status = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-ctl', '--config', '/var/vcap/jobs/mariadb/config/member.yml', 'status').out.gsub(/\s+/, ' ')
-    expect(status).to include('a client of /stop_mysql holds members', '/var/vcap/jobs/bootstrap/bin/run')
-    wait('the fence to expire', 60) { supervisor(2) && supervisor(2)['hold'].nil? }
+    expect(status).to include('members are fenced by a client of /stop_mysql', '/var/vcap/jobs/bootstrap/bin/run')
+    wait('the fence to expire', 60) { supervisor(2) && supervisor(2)['fence'].nil? }
     wait_healthy
   end
 
@@ -126,7 +126,7 @@ RSpec.describe 'the agent API', type: :cluster do
     lab.monit(1, 'stop', 'mariadb')
     wait('the agent to report mariadbd stopped') { http(1, '/').last.start_with?('stopped: ') }
     expect(http(1, '/stop_mysql', method: 'POST').first).to eq(500)
-    wait('mysql/2 to be released', 15) { supervisor(2)['hold'].nil? }
+    wait('mysql/2 to be released', 15) { supervisor(2)['fence'].nil? }
   ensure
     start_all([1])
     wait_healthy
@@ -135,8 +135,8 @@ RSpec.describe 'the agent API', type: :cluster do
   # Covers: D2
   it 'lets the errand take over at once from a client that stopped all members and disappeared' do
     lab.members.each { |i| expect(http(i, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200) }
-    expect(lab.members.map { |i| supervisor(i).dig('hold', 'owner') }).to all(eq('a client of /stop_mysql'))
-    taken_over = ->(i) { log(i).scan(/hold.released .*8000-000000000001/).size }
+    expect(lab.members.map { |i| supervisor(i).dig('fence', 'owner') }).to all(eq('a client of /stop_mysql'))
+    taken_over = ->(i) { log(i).scan(/fence.released .*8000-000000000001/).size }
     before = lab.members.map(&taken_over)
     result = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', limit: 300)
     expect([result.status, result.text]).to match([0, a_string_including('Recovered:')]), result.to_s
@@ -147,59 +147,59 @@ RSpec.describe 'the agent API', type: :cluster do
 
   # Covers: B7
   it 'releases the fence when a client disconnects while the member starts' do
-    releases = -> { log(2).scan(/hold.released .*8000-000000000001/).size }
+    releases = -> { log(2).scan(/fence.released .*8000-000000000001/).size }
     before = releases.call
     http(2, '/stop_mysql', method: 'POST', limit: 60)
-    expect(supervisor(2)['hold']).not_to be_nil
+    expect(supervisor(2)['fence']).not_to be_nil
     wait('the start request to be accepted') { http(2, '/start_mysql_join', method: 'POST', limit: 0.2) && releases.call > before }
     wait_healthy
-    wait('the fence to be released', 10) { supervisor(2)['hold'].nil? }
+    wait('the fence to be released', 10) { supervisor(2)['fence'].nil? }
     expect(releases.call).to eq(before + 1)
   end
 
   it 'rejects invalid input with a clear error and changes nothing' do
-    before = supervisor(0)['hold']
-    bad = ['{', '[]', '{}', '{"order": "x", "owner": "o", "reason": "r", "seconds": 5}', '{"order": "746e46f3-8f76-11e7-9c1c-a220eabab4ba", "owner": "o", "reason": "r", "seconds": 5, "more": 1}']
-    bad.each { |body| expect(http(0, '/v1/hold', method: 'POST', body: body)).to match([400, a_string_including('error')]) }
-    expect(http(0, '/v1/hold', method: 'POST', body: 'x' * 100_000).first).to be_between(400, 413)
-    fence = { order: '746e46f3-8f76-11e7-9c1c-a220eabab4ba', owner: 'o', reason: 'r', seconds: 0 }
-    expect(http(0, '/v1/hold', method: 'POST', body: fence)).to match([409, a_string_including('1 to 3600')])
-    expect(http(0, '/v1/stop', method: 'POST', body: fence.slice(:order))).to match([409, a_string_including('not held')])
-    expect(supervisor(0)['hold']).to eq(before)
+    before = supervisor(0)['fence']
+    bad = ['{', '[]', '{}', '{"operation_id": "x", "owner": "o", "reason": "r", "lease_secs": 5}', '{"operation_id": "746e46f3-8f76-11e7-9c1c-a220eabab4ba", "owner": "o", "reason": "r", "lease_secs": 5, "more": 1}']
+    bad.each { |body| expect(http(0, '/v1/fence', method: 'POST', body: body)).to match([400, a_string_including('error')]) }
+    expect(http(0, '/v1/fence', method: 'POST', body: 'x' * 100_000).first).to be_between(400, 413)
+    fence = { operation_id: '746e46f3-8f76-11e7-9c1c-a220eabab4ba', owner: 'o', reason: 'r', lease_secs: 0 }
+    expect(http(0, '/v1/fence', method: 'POST', body: fence)).to match([409, a_string_including('1 to 3600')])
+    expect(http(0, '/v1/stop', method: 'POST', body: fence.slice(:operation_id))).to match([409, a_string_including('not fenced by this operation')])
+    expect(supervisor(0)['fence']).to eq(before)
   end
 
   it 'fences a member, refuses a second operation by naming the first, and releases the fence' do
-    first_fence = { order: '00000000-0000-4000-8000-000000000001', owner: 'first', reason: 'test', seconds: 60 }
-    second_fence = first_fence.merge(order: '00000000-0000-4000-8000-000000000002', owner: 'second')
-    status, body = http(0, '/v1/hold', method: 'POST', body: first_fence)
-    expect_documented(api, api['paths']['/v1/hold']['post'], status, body)
-    expect(http(0, '/v1/hold', method: 'POST', body: second_fence)).to match([409, a_string_including('held by first')])
-    expect(http(0, '/v1/release', method: 'POST', body: second_fence.slice(:order)).first).to eq(409)
-    expect(http(0, '/v1/release', method: 'POST', body: first_fence.slice(:order)).first).to eq(200)
+    first_fence = { operation_id: '00000000-0000-4000-8000-000000000001', owner: 'first', reason: 'test', lease_secs: 60 }
+    second_fence = first_fence.merge(operation_id: '00000000-0000-4000-8000-000000000002', owner: 'second')
+    status, body = http(0, '/v1/fence', method: 'POST', body: first_fence)
+    expect_documented(api, api['paths']['/v1/fence']['post'], status, body)
+    expect(http(0, '/v1/fence', method: 'POST', body: second_fence)).to match([409, a_string_including('fenced by first')])
+    expect(http(0, '/v1/unfence', method: 'POST', body: second_fence.slice(:operation_id)).first).to eq(409)
+    expect(http(0, '/v1/unfence', method: 'POST', body: first_fence.slice(:operation_id)).first).to eq(200)
     expect(synced?(0)).to be(true), 'a fence must not stop a running server'
   end
 
   # Covers: H14
   it 'keeps a fenced member down across a supervisor restart until the fence expires' do
-    first_fence = { order: '00000000-0000-4000-8000-000000000003', owner: 'a test', reason: 'fence', seconds: 300 }
-    http(2, '/v1/hold', method: 'POST', body: first_fence)
+    first_fence = { operation_id: '00000000-0000-4000-8000-000000000003', owner: 'a test', reason: 'fence', lease_secs: 300 }
+    http(2, '/v1/fence', method: 'POST', body: first_fence)
     lab.exec(2, 'pkill', '-KILL', '-x', 'mariadbd')
-    wait_phase(2, 'held')
+    wait_phase(2, 'fenced')
     lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
-    wait_phase(2, 'held')
-    wait('the health check to name the fence owner') { http(2, '/').last.start_with?('held: held by a test') }
+    wait_phase(2, 'fenced')
+    wait('the health check to name the fence owner') { http(2, '/').last.start_with?('fenced: fenced by a test') }
     expect(lab.mariadbd(2)).to be_nil
-    expect(http(2, '/v1/hold', method: 'POST', body: first_fence.merge(seconds: 2)).first).to eq(200)
+    expect(http(2, '/v1/fence', method: 'POST', body: first_fence.merge(lease_secs: 2)).first).to eq(200)
     wait_healthy
   end
 
   # Covers: S2, S9
   it 'answers promptly while mariadbd hangs, and reports it as hung instead of down' do
     lab.kill(1, 'STOP')
-    wait('the health check to report hung') { http(1, '/', limit: 3) == [503, 'hung: mariadbd runs and does not answer a new connection in time'] }
+    wait('the health check to report hung') { http(1, '/', limit: 3) == [503, 'hung: mariadbd is running, but a new connection timed out'] }
     status, body = http(1, '/v1/observation', limit: 4)
     expect(status).to eq(200)
-    expect(JSON.parse(body)['sql']).to eq('is' => 'timed_out')
+    expect(JSON.parse(body)['sql']).to eq('type' => 'timed_out')
     expect(lab.mariadbd(1)).not_to be_nil
   ensure
     lab.kill(1, 'CONT')
@@ -211,9 +211,9 @@ RSpec.describe 'the agent API', type: :cluster do
     lab.sql(0, 'SET GLOBAL max_connections=10')
     client = 'for i in $(seq 40); do setpriv --reuid=vcap --regid=vcap --init-groups mariadb --no-defaults --user=vcap --socket=/var/vcap/sys/run/mariadb/mysqld.sock -e "SELECT SLEEP(15)" >/dev/null 2>&1 & done; wait'
     clients = Thread.new { lab.exec(0, 'sh', '-c', client) }
-    wait('the agent to report too many connections') { observation(0)['sql'] == { 'is' => 'too_many_connections' } }
+    wait('the agent to report too many connections') { observation(0)['sql'] == { 'type' => 'too_many_connections' } }
     # Existing connections are still served.
-    expect(http(0, '/')).to eq([200, 'synced: serves, and has no connection left for others (error 1040)'])
+    expect(http(0, '/')).to eq([200, 'synced: serving, but has no free connections (error 1040)'])
     lab.exec(0, 'pkill', '-x', 'mariadb')
     clients.join
     lab.sql(0, 'SET GLOBAL max_connections=50')

@@ -32,7 +32,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect(ctl(0, 'status').status).to eq(0)
     expect(errand.values.map(&:status)).to eq([0, 0])
     report = observation(0)['arbitrators'].first
-    expect(report['seen']).to include('name' => arbitrator, 'group' => 'galera', 'component' => { 'primary' => true, 'voters' => 3 })
+    expect(report['status']).to include('name' => arbitrator, 'group_name' => 'galera', 'component' => { 'is_primary' => true, 'voter_count' => 3 })
     expect(lab.exec(0, 'curl', '-s', '-o', '/dev/null', '-w', '%{http_code}', "http://#{lab.address(arbitrator)}:9200/v1/arbitrator").out).to eq('401')
     write(0, 'with an arbitrator')
   end
@@ -41,7 +41,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   it 'keeps serving after the loss of one member, which later rejoins' do
     lab.power_off(1)
     wait('mysql/1 to leave the view') { wsrep(0, 'cluster_size') == '2' }
-    write(0, 'by the one that is left')
+    write(0, 'on the surviving member')
     # The arbitrator briefly still counts three voters.
     wait('the diagnosis DegradedToOne') { diagnosis.values_at('code', 'class') == %w[DegradedToOne degraded] }
     lab.power_on(1)
@@ -97,18 +97,18 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   # Covers: T2
   it 'isolates the only member with data before it stops during a join, without relying on the arbitrator' do
     lab.stop(1)
-    write(0, 'beside a joiner')
+    write(0, 'during a join')
     component = -> { JSON.parse(http(arbitrator, '/v1/arbitrator', from: 0).last)['component'] }
-    with_program_wrapper(1, 'wsrep_sst_rsync', 'until [ -e /tmp/go-on ]; do sleep 0.2; done') do
+    with_program_wrapper(1, 'wsrep_sst_rsync', 'until [ -e /tmp/continue ]; do sleep 0.2; done') do
       lab.start(1, await: false)
-      wait('the joiner to be in the view') { wsrep(0, 'cluster_size') == '3' && component.call['voters'] == 3 }
+      wait('the joiner to be in the view') { wsrep(0, 'cluster_size') == '3' && component.call['voter_count'] == 3 }
       before = log(arbitrator, 'arbitrator/garbd.log').size
       lab.monit(0, 'stop', 'mariadb')
       views = wait('a view without mysql/0') { log(arbitrator, 'arbitrator/garbd.log')[before..].scan(/New COMPONENT: primary = (\w+).*memb_num = [12]/).first }
       expect(views).to eq(['no'])
       wait('mariadbd to exit') { lab.mariadbd(0).nil? && supervisor(0).nil? }
     ensure
-      lab.exec(1, 'touch', '/tmp/go-on')
+      lab.exec(1, 'touch', '/tmp/continue')
     end
     start_all_and_wait
     expect_nothing_lost(lab.members)
@@ -119,7 +119,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     lab.members.reverse_each { |i| lab.stop(i) }
     wait('garbd to exit') { garbd.nil? }
     expect(arbitrator_log).to include('all members have left')
-    wait('the arbitrator to report why it does not vote') { health(arbitrator) == [503, 'not-voting: stay out: no primary component is reachable; an arbitrator joins one, and never makes one'] }
+    wait('the arbitrator to report why it does not vote') { health(arbitrator) == [503, 'not-voting: stay stopped: no primary component is reachable; an arbitrator can only join an existing one'] }
     lab.start
     start_all_and_wait
     expect_nothing_lost(lab.members)
@@ -142,7 +142,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   end
 
   it 'allows a joint bootstrap when garbd was already stopped after all members crashed' do
-    write(0, 'before they begin together')
+    write(0, 'before the joint bootstrap')
     crash_and_bootstrap_jointly { wait('garbd to be stopped') { garbd.nil? } }
     wait_voting
   end
@@ -160,7 +160,7 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
   it 'does not roll back to the stale position of a partitioned arbitrator that reconnects after a power loss' do
     lab.isolate(arbitrator)
     wait('a primary component of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') && persisted_view_size(i) == 2 } }
-    write(0, 'it does not know of this')
+    write(0, 'the arbitrator has not seen this')
     power_cycle_with_stale_peer { log(0, 'mariadb/mariadb.err.log').scan(/memb_num = \d/).last == 'memb_num = 2' || garbd.nil? }
     start_all_and_wait
     expect_nothing_lost(lab.members)
@@ -215,9 +215,9 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/1')
     expect(forced.text).to include('Recovered in part: mysql/0'), forced.to_s
     wait_voting(limit: 90)
-    group = observation(0).dig('arbitrators', 0, 'seen', 'group')
+    group = observation(0).dig('arbitrators', 0, 'status', 'group_name')
     expect(group).to match(/\Agalera~\w{6}\z/)
-    expect(arbitrator_log).to include('its group is galera')
+    expect(arbitrator_log).to include('garbd is in group galera')
     wait('mysql/0 to count the arbitrator') { wsrep(0, 'cluster_size') == '2' }
   end
 end

@@ -85,7 +85,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     # Covers: T2
     it 'does not recover from a stale partitioned member after the other two lose power' do
       isolate_and_wait(2)
-      write(0, 'the one that is cut off does not have this')
+      write(0, 'the partitioned member does not have this')
       lab.power_off(0, 1)
       lab.heal
       lab.power_on(0, 1)
@@ -99,9 +99,9 @@ RSpec.describe 'automatic recovery', type: :cluster do
     it 'does not recover from a stale member that reconnects just as the other two start PC recovery' do
       isolate_and_wait(2)
       wait('both members to persist their view') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
-      write(0, 'the one that comes back late does not have this')
+      write(0, 'the late member does not have this')
       # Either Galera connects to mysql/2, or its agent answers first and the two abort PC recovery.
-      power_cycle_with_stale_peer { wsrep(2, 'cluster_size') == '2' || [0, 1].any? { |i| log(i).include?('mysql/2 lives without quorum, and is behind') } }
+      power_cycle_with_stale_peer { wsrep(2, 'cluster_size') == '2' || [0, 1].any? { |i| log(i).include?('mysql/2 is running without quorum and is behind') } }
       wait_healthy(limit: 200)
       expect_nothing_lost
     ensure
@@ -174,11 +174,11 @@ RSpec.describe 'automatic recovery', type: :cluster do
       write(2, 'alone')
       lab.stop(2)
       lab.start(2, await: false)
-      wait_detail('mysql/2', /PartialKnowledge: not reachable: mysql\/0/)
+      wait_detail('mysql/2', /NoPrimaryReachable: not reachable: mysql\/0/)
       expect(lab.mariadbd(2)).to be_nil
       lab.start(1, await: false)
       wait_healthy_among([1, 2])
-      expect(member_state(2)['lineage'].last).to include('by' => 'mysql/2', 'proof' => a_string_starting_with('LastToLeave'))
+      expect(member_state(2)['epoch_history'].last).to include('bootstrapped_member' => 'mysql/2', 'proof' => a_string_starting_with('LastToLeave'))
       lab.start(0, await: false)
       wait_healthy
       expect_nothing_lost
@@ -186,11 +186,11 @@ RSpec.describe 'automatic recovery', type: :cluster do
 
     # Covers: G2, G9, G13, H12
     it 'bootstraps jointly under one coordinator when all members crashed and lost their saved views' do
-      before = member_state(0)['lineage'].size
+      before = member_state(0)['epoch_history'].size
       tries = crash_and_bootstrap_jointly
-      expect(lab.instances.map { |i| member_state(i)['lineage'].size }).to eq([before + 1] * 3) if tries == 1
-      wait('the coordinator to log completion') { lab.instances.any? { |i| log(i).include?('recovery.done') } }
-      wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)['hold'].nil? } }
+      expect(lab.instances.map { |i| member_state(i)['epoch_history'].size }).to eq([before + 1] * 3) if tries == 1
+      wait('the coordinator to log completion') { lab.instances.any? { |i| log(i).include?('auto_bootstrap.succeeded') } }
+      wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)['fence'].nil? } }
     end
 
     it 'uses LastViewComplete when the missing member left before the others lost power' do
@@ -225,7 +225,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     it 'promotes the survivor although its view changes at the same time' do
       lab.monit(1, 'unmonitor', 'mariadb')
       lab.kill(2)
-      wait('mysql/2 to join again') { supervisor(2)&.dig('child', 'mode') == 'join' }
+      wait('mysql/2 to join again') { supervisor(2)&.dig('child', 'start_mode') == 'join' }
       lab.kill(1)
       remove_saved_views([1])
       wait('the supervisor of mysql/1 to exit') { supervisor(1).nil? }
@@ -268,7 +268,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     it 'prefers a stopped member that is ahead to a running member that is behind' do
       lab.isolate(2)
       wait('mysql/2 to lose quorum') { wsrep(2, 'cluster_status') == 'non-Primary' }
-      write(0, 'the live one does not have this')
+      write(0, 'the running member does not have this')
       [0, 1].each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
       [0, 1].map { |i| Thread.new { lab.kill(i) } }.each(&:join)
       wait('both supervisors to exit') { [0, 1].none? { |i| supervisor(i) } }
@@ -294,7 +294,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       locks.each(&:join)
       lab.power_on(1, 2)
       # Plain Galera would recover the view of the two, and later admit mysql/0 by IST.
-      [1, 2].each { |i| wait_detail("mysql/#{i}", %r{PartialKnowledge: the state of mysql/0 .*may have transactions that the members of that view had not applied}) }
+      [1, 2].each { |i| wait_detail("mysql/#{i}", %r{NoPrimaryReachable: the state of mysql/0 .*may have transactions that the members of that view had not applied}) }
       10.times { expect([1, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil]); sleep 0.3 }
       lab.power_on(0)
       wait_healthy
@@ -305,7 +305,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
     it 'does not bootstrap a stale member that starts first, and prints the command to force it' do
       lab.power_off(0)
       wait('a primary component of two') { [1, 2].all? { |i| wsrep(i, 'cluster_size') == '2' && synced?(i) } }
-      write(1, 'the old one does not have this')
+      write(1, 'the stale member does not have this')
       lab.power_off(1, 2)
       lab.power_on(0)
       wait_detail('mysql/0', %r{not reachable: mysql/1 .*--node mysql/0 --accept-missing mysql/1 --accept-missing mysql/2})
@@ -329,10 +329,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
       unnamed = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0')
       expect([unnamed.status, unnamed.text]).to match([3, a_string_including('could lose transactions of mysql/2', '--accept-missing mysql/2')])
       forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2')
-      expect(forced.text).to include('Recovered in part: mysql/0 was bootstrapped', 'Left out: mysql/2: whatever it committed'), forced.to_s
+      expect(forced.text).to include('Recovered in part: mysql/0 was bootstrapped', 'Excluded: mysql/2: any commits that only it has'), forced.to_s
       wait_healthy_among([0, 1])
-      expect(member_state(1)['lineage'].last).to include('by' => 'mysql/0', 'left_out' => [a_string_starting_with('mysql/2:')])
-      write(1, 'the one that was left out does not have this')
+      expect(member_state(1)['epoch_history'].last).to include('bootstrapped_member' => 'mysql/0', 'excluded' => [a_string_starting_with('mysql/2:')])
+      write(1, 'the excluded member does not have this')
       # mysql/2 has no commits that the others lack, so it may join.
       lab.power_on(2)
       wait_healthy
@@ -348,7 +348,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       wait_detail('mysql/0', %r{mysql/2 is empty now, and may have been the most advanced member.*--accept-missing mysql/2})
       expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       forced = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/2')
-      expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'Left out: mysql/2')]), forced.to_s
+      expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/1 was bootstrapped', 'Excluded: mysql/2')]), forced.to_s
       wait_healthy
       expect_nothing_lost
     end
@@ -370,7 +370,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.monit(1, 'unmonitor', 'galera-agent')
       lab.exec(1, '/var/vcap/jobs/galera-agent/bin/stop')
       start_all
-      [0, 2].each { |i| wait_detail("mysql/#{i}", %r{not reachable: mysql/1 \(its VM answers but its agent does not run\)}) }
+      [0, 2].each { |i| wait_detail("mysql/#{i}", %r{not reachable: mysql/1 \(its VM answers but its agent is not running\)}) }
       sleep 3
       expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
       lab.monit(1, 'start', 'galera-agent')

@@ -24,20 +24,20 @@ RSpec.describe 'backups to a directory', type: :cluster do
     rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.prices (id INT PRIMARY KEY); INSERT INTO shop.prices VALUES (1), (2)')
     # A table is checksummed only if the source member has not just changed it.
     rows(2, 'SET SESSION wsrep_sync_wait=1; SELECT id FROM shop.prices; DO SLEEP(2)')
-    wait('all backup jobs to run and warn that no backup is verified') { lab.members.all? { |i| backup_status(i).any? } && warning_codes.include?('NoProvenBackup') }
+    wait('all backup jobs to run and warn that no backup is verified') { lab.members.all? { |i| backup_status(i).any? } && warning_codes.include?('NoVerifiedBackup') }
     results = nil
     under_load(0) { results = lab.run_errand('backup') }
-    expect(results.values.map { |it| expect_success(it).out }).to match([/\Amysql.2 is to take the backup/, /\Amysql.2 is to take the backup/, /Taken: /])
+    expect(results.values.map { |it| expect_success(it).out }).to match([/\Amysql.2 is assigned to take the backup/, /\Amysql.2 is assigned to take the backup/, /Taken: /])
     manifest = JSON.parse(File.read(File.join(stored_backups.max, 'backup.json')))
-    expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'), 'sample' => [include('table' => 'prices', 'rows' => 2)])
+    expect(manifest).to include('taken_from' => 'mysql/2', 'databases' => include('ledger', 'shop'), 'table_checksums' => [include('table' => 'prices', 'rows' => 2)])
     expect(log(0, 'mariadb/mariadb.err.log')).to match(%r{\(mysql/2\) desyncs itself})
     wait_healthy
-    expect(lab.run_errand('verify').values.map { |it| expect_success(it).out }).to match([/is to verify/, /is to verify/, /Proven: /])
-    expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Proven +20/m)
+    expect(lab.run_errand('verify').values.map { |it| expect_success(it).out }).to match([/is assigned to verify/, /is assigned to verify/, /Verified: /])
+    expect(backup(2, 'list').out).to match(/#{manifest['name']}\n.*Verified +20/m)
     expect(extra_store_entries(2)).to eq([])
     wait('the warning to clear') { warning_codes.grep(/Backup/).empty? }
-    expect(ctl(0, 'status').text).to include("The newest proven backup is #{manifest['name']}")
-    expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_proven 1/)
+    expect(ctl(0, 'status').text).to include("The newest verified backup is #{manifest['name']}")
+    expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_verified 1/)
   end
 
   it 'takes and verifies a backup despite invalid UTF-8 in names and statements, without crashing the agent' do
@@ -85,9 +85,9 @@ RSpec.describe 'backups to a directory', type: :cluster do
     end
     expect_success(stop.value)
     wait('mariadb-backup to exit with the run') { !lab.exec(2, 'pgrep', '-x', 'mariadb-backup').ok? }
-    wait('the warning BackupFailing') { ctl(0, 'status').text.include?('BackupFailing: mysql/2: failed to take the backup: the run was killed') }
+    wait('the warning BackupFailing') { ctl(0, 'status').text.include?('BackupFailing: mysql/2: failed to take the backup: the process was killed') }
     interrupted = with_backup_paused { lab.kill(2) }
-    expect([interrupted.status, interrupted.err]).to match([1, /mariadb-backup ended with/])
+    expect(status_and_error(interrupted)).to match([1, /mariadb-backup ended with/])
     expect(stored_backups).to eq(before)
     configure_backup([2], speed_limit: 0)
     wait_healthy
@@ -99,14 +99,14 @@ RSpec.describe 'backups to a directory', type: :cluster do
     [0, 1].each { |i| lab.stop(i) }
     write(2, 'for a transfer')
     before = stored_backups
-    with_program_wrapper(2, 'wsrep_sst_rsync', 'touch /tmp/asked; until [ -e /tmp/give ]; do sleep 0.2; done') do
+    with_program_wrapper(2, 'wsrep_sst_rsync', 'touch /tmp/requested; until [ -e /tmp/donate ]; do sleep 0.2; done') do
       lab.start(1, await: false)
-      wait('mysql/2 to become the donor') { lab.exec(2, 'test', '-e', '/tmp/asked').ok? }
+      wait('mysql/2 to become the donor') { lab.exec(2, 'test', '-e', '/tmp/requested').ok? }
       # The server decides whether to pause from the name of the SST method.
       rows(2, "SET GLOBAL wsrep_sst_method = 'mariabackup'")
-      expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, /did not pause/])
+      expect(status_and_error(backup(2, 'take'))).to match([1, /did not pause/])
       rows(2, "SET GLOBAL wsrep_sst_method = 'rsync'")
-      lab.exec(2, 'touch', '/tmp/give')
+      lab.exec(2, 'touch', '/tmp/donate')
     end
     expect(stored_backups).to eq(before)
     lab.start(0)
@@ -122,14 +122,14 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(log(2, 'backup/mariadb-backup.log')).to include(ConcurrentDdl::MOVED_LOG_TEXT)
     expect_success(backup(2, 'verify'))
     { 'ch_again' => 'again', 'ch_to' => 'moved' }.each { |name, row| expect(expect_success(backup(2, 'dump', '--database', name)).out).to include("('#{row}')") }
-    expect(backup(2, 'dump', '--database', 'ch_late').err).to include('Unknown database')
+    expect(error_text(backup(2, 'dump', '--database', 'ch_late'))).to include('Unknown database')
     rows(2, ConcurrentDdl::CLEANUP)
   end
 
   it 'refuses to back up a member whose SST omitted a table' do
     log_line = 'InnoDB: Tablespace 12 was not found at ./ledger/gone.ibd when restoring a (partial?) backup.'
     lab.exec(2, 'sh', '-c', 'cat >"$0"; chown vcap "$0"', data_path(2, 'mariabackup.prepare.log'), stdin: log_line)
-    expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, %r{lacks table ledger/gone}])
+    expect(status_and_error(backup(2, 'take'))).to match([1, %r{table ledger/gone has been missing on this member}])
     remove_data_files(2, 'mariabackup.prepare.log')
   end
 
@@ -140,10 +140,10 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(stored_backups).to eq([*verified, stored_backups.max])
     manifest, archive = %w[backup.json data.mbstream.zst].map { |file| File.join(stored_backups.max, file) }
     File.write(manifest, File.read(manifest).sub(/"checksum": \d+/, '"checksum": 1'))
-    expect(backup(2, 'verify').then { |it| [it.status, it.err] }).to match([1, /has other rows than the member had/])
+    expect(status_and_error(backup(2, 'verify'))).to match([1, /differs from the table on the source member/])
     File.open(archive, 'r+b') { |file| file.seek(File.size(archive) / 2) && file.write('x' * 64) }
-    expect(backup(2, 'verify').then { |it| [it.status, it.err] }).to match([1, /is not what was written/])
-    expect(backup(2, 'list').out).to include('DAMAGED')
+    expect(status_and_error(backup(2, 'verify'))).to match([1, /does not match its recorded checksum/])
+    expect(backup(2, 'list').out).to include('CORRUPT')
     expect(command_from_plan(backup(2, 'restore'))).to include(File.basename(verified.last))
   end
 
@@ -152,47 +152,47 @@ RSpec.describe 'backups to a directory', type: :cluster do
     3.times { |n| write(0, "after the backup #{n}") }
     plan = ctl(2, 'restore')
     expect(plan.out.lines.map { |line| line.chomp.size }.max).to be <= 80
-    expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: 3 transactions})
+    expect(plan.out).to match(%r{mysql/0 +seqno \d+ to #{wsrep(0, 'last_committed')}: at most 3 transactions})
     command = command_from_plan(plan)
     expect([command - [name], command - ['--stop-the-cluster'], [*command[..-2], 'other']].map { |args| backup(2, *args).status }).to eq([2, 3, 3])
 
     kill_on_output('Stopping all members', 2, *command)
     wait('the unpacked files to be removed') { extra_store_entries(2).empty? }
-    wait('the fences of the restore to expire') { lab.members.none? { |i| supervisor(i)['hold'] } }
+    wait('the fences of the restore to expire') { lab.members.none? { |i| supervisor(i)['fence'] } }
     expect_ledger(ledger.dup)
 
-    kill_on_output('Beginning the cluster', 2, *command)
+    kill_on_output('Bootstrapping the cluster', 2, *command)
     status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo it') } }
-    expect(status.text).to include("A restore of backup #{name} on mysql/2 has not ended", 'mysql/0 has all the old data', "#{BackupHelpers::RUN} restore")
+    expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data', "#{BackupHelpers::RUN} restore")
     first, second = status.out.scan(%r{^ +(/var/vcap/\S+ (?:--node|rejoin) .*)$}).flatten
     lab.exec(2, *first.split, limit: 120)
-    wait('mysql/2 to refuse to join') { supervisor(2)&.dig('refused') }
+    wait('mysql/2 to refuse to join') { supervisor(2)&.dig('join_refusal') }
     expect_success(lab.exec(2, *second.split))
     expect_ledger(ledger.dup)
 
-    kill_on_output('Beginning the cluster', 2, *command)
-    wait('the fences of the restore to expire') { lab.members.none? { |i| supervisor(i)['hold'] } }
+    kill_on_output('Bootstrapping the cluster', 2, *command)
+    wait('the fences of the restore to expire') { lab.members.none? { |i| supervisor(i)['fence'] } }
     expect_success(backup(2, *command))
     expect_ledger(backed_up)
     expect(epoch_history(0)).to include(['mysql/2', 'Restored'])
-    expect(lab.members.map { |i| extra_store_entries(i) }).to all(include(/\Adata\.(kept|abandoned)-/))
+    expect(lab.members.map { |i| extra_store_entries(i) }).to all(include(/\Adata\.(quarantined|abandoned)-/))
   end
 
   it 'aborts a restore when a partition after the data swap lets the majority continue with the old data' do
     take_backup(2)
     write(0, 'after the backup')
     command = command_from_plan(ctl(2, 'restore'))
-    run = Thread.new { signal_on_output('STOP', 'Beginning the cluster', 2, *command) }
+    run = Thread.new { signal_on_output('STOP', 'Bootstrapping the cluster', 2, *command) }
     wait('the restore to be suspended') { lab.exec(2, 'pgrep', '--runstates', 'T', '-x', 'galera-backup').ok? }
     lab.isolate(2)
     lab.exec(2, 'pkill', '-CONT', '-x', 'galera-backup')
     wait_healthy_among([0, 1])
-    write(0, 'beside the cut')
-    wait('the restore to wait for the unreachable members') { log(2, 'backup/galera-bootstrap.log').include?('cannot be held any more') }
+    write(0, 'during the partition')
+    wait('the restore to wait for the unreachable members') { log(2, 'backup/galera-bootstrap.log').include?('can no longer be fenced') }
     expect(lab.mariadbd(2)).to be_nil
     lab.heal
-    expect([run.value.status, run.value.text]).to match([1, /the restore broke off.*went on with the old data/])
-    wait('mysql/2 to refuse to join') { supervisor(2)&.dig('refused') }
+    expect([run.value.status, run.value.text]).to match([1, /the restore was aborted.*came back with the old data/])
+    wait('mysql/2 to refuse to join') { supervisor(2)&.dig('join_refusal') }
     wait('rejoin to list a backup on the local disk') { ctl(2, 'rejoin').text.match?(/\d{8}T\d{6}Z-mysql-2/) }
     expect_success(ctl(2, 'rejoin', '--abandon-data'))
     expect_ledger(ledger.dup)
@@ -244,8 +244,8 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(backup(2, *(command - %w[--accept-missing mysql/0])).status).to eq(3)
     expect_success(backup(2, *command))
     lab.power_on(0)
-    expect(wait('the excluded member to refuse to join') { supervisor(0)&.dig('refused') }).to include('OtherHistory')
-    expect(expect_success(ctl(0, 'rejoin', '--abandon-data')).text).to include("No backup has the cluster's present data")
+    expect(wait('the excluded member to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include('StateUuidMismatch')
+    expect(expect_success(ctl(0, 'rejoin', '--abandon-data')).text).to include("No backup contains the cluster's current data")
     expect_ledger(ledger.dup)
 
     wait_sst_flushed
@@ -261,6 +261,6 @@ RSpec.describe 'backups to a directory', type: :cluster do
     lab.exec(2, *status[%r{/var/vcap/jobs/bootstrap/bin/run --node mysql/2( --accept-missing \S+)*}].split, limit: 120)
     wait_healthy_among([1, 2])
     expect_nothing_lost([1, 2])
-    expect(wait('mysql/0 to refuse to join') { supervisor(0)&.dig('refused') }).to include('OtherHistory')
+    expect(wait('mysql/0 to refuse to join') { supervisor(0)&.dig('join_refusal') }).to include('StateUuidMismatch')
   end
 end

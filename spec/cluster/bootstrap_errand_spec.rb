@@ -8,11 +8,11 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
                                         properties: { 'mariadb.auto_recovery' => 'errand', 'mariadb.galera_port' => 14_567 })
 
   def fingerprint
-    lab.instances.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['lineage']]] }
+    lab.instances.to_h { |i| [i, [lab.mariadbd(i), wsrep(i, 'cluster_conf_id'), wsrep(i, 'cluster_state_uuid'), member_state(i)['epoch_history']]] }
   end
 
   # In a joint bootstrap, members persist their epoch history only after they have started.
-  def wait_settled = wait('all supervisors to finish their startup tasks') { lab.members.all? { |i| supervisor(i)&.values_at('phase', 'unsettled') == ['serving', nil] } }
+  def wait_settled = wait('all supervisors to finish their startup tasks') { lab.members.all? { |i| supervisor(i)&.values_at('phase', 'pending_post_sync') == ['serving', nil] } }
 
   # Takes the members down one by one. `order` lists them from least to most advanced.
   def stagger_outage(order)
@@ -57,7 +57,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     # Returns the start modes of the members.
     def recover_from_most_advanced(order)
       stagger_outage(order)
-      seqnos = lab.instances.to_h { |i| [i, wait("the position of #{i}") { observation(i).dig('position', 'position') }.split(':').last.to_i] }
+      seqnos = lab.instances.to_h { |i| [i, wait("the position of #{i}") { observation(i).dig('position_status', 'position') }.split(':').last.to_i] }
       expect(seqnos.max_by(&:last).first).to eq(order.last), seqnos.inspect
 
       dry = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--dry-run')
@@ -68,12 +68,12 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       modes = start_modes_during { results = errand }
       expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
       expect(results.values.map(&:text)).to all(include("Recovered: #{order.last} was bootstrapped", 'a write was seen on each'))
-      expect(results.values.map(&:text).grep(/leads; following it/).size).to eq(2), errand_output(results)
+      expect(results.values.map(&:text).grep(/is the coordinator; following it/).size).to eq(2), errand_output(results)
       wait_healthy
       wait_settled
       expect(epoch_history(0).last).to eq([order.last, 'EveryMemberSeen'])
-      expect(lab.instances.map { |i| member_state(i)['lineage'] }.uniq.size).to eq(1)
-      expect(lab.instances.map { |i| supervisor(i)['hold'] }).to all(be_nil)
+      expect(lab.instances.map { |i| member_state(i)['epoch_history'] }.uniq.size).to eq(1)
+      expect(lab.instances.map { |i| supervisor(i)['fence'] }).to all(be_nil)
       modes
     end
 
@@ -89,11 +89,11 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       total_outage
       lab.monit(1, 'unmonitor', 'galera-agent')
       lab.exec(1, '/var/vcap/jobs/galera-agent/bin/stop')
-      before = lab.instances.map { |i| [supervisor(i).values_at('phase', 'hold'), grastate(i), member_state(i)] }
+      before = lab.instances.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }
       results = [0, 2].map { |i| errand("mysql/#{i}").values.first }
       expect(results.map(&:status)).to eq([3, 3])
-      expect(results.map(&:text)).to all(include('Refused: PartialKnowledge', 'mysql/1 (its VM answers but its agent does not run)', 'Nothing was changed'))
-      expect(lab.instances.map { |i| [supervisor(i).values_at('phase', 'hold'), grastate(i), member_state(i)] }).to eq(before)
+      expect(results.map(&:text)).to all(include('Refused: NoPrimaryReachable', 'mysql/1 (its VM answers but its agent is not running)', 'Nothing was changed'))
+      expect(lab.instances.map { |i| [supervisor(i).values_at('phase', 'fence'), grastate(i), member_state(i)] }).to eq(before)
     ensure
       lab.monit(1, 'start', 'galera-agent')
       wait('the agent of mysql/1') { http(1, '/', auth: false).first == 503 }
@@ -111,7 +111,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       start_all([0, 1])
       [0, 1].each { |i| wait_phase(i, 'waiting') }
       result = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2')
-      expect([result.status, result.text]).to match([3, a_string_including('mysql/2', 'group port')])
+      expect([result.status, result.text]).to match([3, a_string_including('mysql/2', 'Galera port')])
       expect([0, 1].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     ensure
       lab.monit(2, 'start', 'galera-agent')
@@ -122,8 +122,8 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       config['agents']['password'] = 'wrong'
       lab.exec(0, 'sh', '-c', 'cat > /tmp/wrong.yml', stdin: JSON.dump(config))
       result = lab.exec(0, '/var/vcap/packages/mariadb-galera/bin/galera-bootstrap', '--config', '/tmp/wrong.yml')
-      expect([result.status, result.text]).to match([3, a_string_including('it refuses our user name or password (401)')])
-      expect(lab.instances.map { |i| supervisor(i)['hold'] }).to all(be_nil)
+      expect([result.status, result.text]).to match([3, a_string_including('the agent rejected the user name or password (401)')])
+      expect(lab.instances.map { |i| supervisor(i)['fence'] }).to all(be_nil)
     end
 
     it 'exits with 2 and names the key when its configuration is invalid' do
@@ -165,14 +165,14 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
         recover_cluster
         write(0, "before step #{step} #{SecureRandom.hex(4)}")
         total_outage
-        before = member_state(0)['lineage'].size
+        before = member_state(0)['epoch_history'].size
         # Step 5 has work only if the joint bootstrap fails: then one member bootstraps alone and the others join it.
         close_group_port(2, 14_567) if step == 5
         kill_errand_in(step)
         open_group_port(2) if step == 5
         rerun_errand
         wait_settled
-        expect(member_state(0)['lineage'].size).to eq(before + 1)
+        expect(member_state(0)['epoch_history'].size).to eq(before + 1)
       end
     end
 
@@ -222,11 +222,11 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     # Covers: G9, Q10
     it 'can be rerun after a kill in step 3, which stops a running member that is behind' do
       leave_stale_member_running
-      before = member_state(1)['lineage'].size
+      before = member_state(1)['epoch_history'].size
       kill_errand_in(3)
       rerun_errand
       wait_settled
-      expect(member_state(1)['lineage'].size).to eq(before + 1)
+      expect(member_state(1)['epoch_history'].size).to eq(before + 1)
     end
 
     it 'leaves the recovered cluster alone when it resumes after stalling in step 3 until its fences expired' do
@@ -236,7 +236,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
                'kill -STOP $pid; until [ -e /tmp/go ]; do sleep 0.1; done; kill -CONT $pid; wait $pid'
       lab.exec(0, 'rm', '-f', '/tmp/go')
       late = Thread.new { lab.exec(0, 'bash', '-c', script, limit: 200) }
-      wait('the errand to fence the members') { supervisor(0)&.dig('hold') }
+      wait('the errand to fence the members') { supervisor(0)&.dig('fence') }
       rerun_errand
       before = lab.instances.map { |i| lab.mariadbd(i) }
       lab.exec(0, 'touch', '/tmp/go')
@@ -249,9 +249,9 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
       recover_cluster
       total_outage
       first_run = Thread.new { errand('mysql/0').values.first }
-      wait('a coordinator to fence the members') { supervisor(2)&.dig('hold') }
+      wait('a coordinator to fence the members') { supervisor(2)&.dig('fence') }
       second = lab.exec(1, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/1', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/2')
-      expect([second.status, second.text]).to match([3, a_string_including('Refused: bootstrap errand on mysql/0 leads a recovery')])
+      expect([second.status, second.text]).to match([3, a_string_including('Refused: bootstrap errand on mysql/0 is coordinating a bootstrap')])
       expect(first_run.value.status).to eq(0), first_run.value.to_s
       wait_healthy
       expect_nothing_lost
@@ -260,7 +260,7 @@ RSpec.describe 'recovery with auto_recovery set to errand', type: :cluster do
     it 'lets a following run take over when the coordinator is killed' do
       total_outage
       runs = [0, 1, 2].to_h { |i| [i, Thread.new { lab.exec(i, '/var/vcap/jobs/bootstrap/bin/run', limit: 180) }] }
-      coordinator = wait('a coordinator to fence the members') { supervisor(2)&.dig('hold', 'owner') }[/\d+\z/].to_i
+      coordinator = wait('a coordinator to fence the members') { supervisor(2)&.dig('fence', 'owner') }[/\d+\z/].to_i
       lab.exec(coordinator, 'pkill', '-KILL', '-x', 'galera-bootstra')
       results = runs.transform_values(&:value)
       expect(results.except(coordinator).values.map(&:status)).to eq([0, 0]), errand_output(results)

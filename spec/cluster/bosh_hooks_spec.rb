@@ -31,15 +31,15 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       wait('a forecast that all members can restart') { restart.call == { 'order' => %w[mysql/0 mysql/1 mysql/2], 'refused_by' => nil } }
       lab.power_off(2)
       wait_healthy_among([0, 1])
-      expect_stop_refused(1, %r{mysql/1 does not leave: it would leave 1 serving; .*not reachable: mysql/2: .*--skip-drain})
+      expect_stop_refused(1, %r{mysql/1 cannot leave: it would leave 1 serving; .*not reachable: mysql/2: .*--skip-drain})
       wait('a forecast that the first member would refuse') { restart.call&.fetch('refused_by') == 'mysql/0' }
-      expect { lab.stop(0) }.to raise_error(Lab::Error, %r{mysql/0 does not leave})
+      expect { lab.stop(0) }.to raise_error(Lab::Error, %r{mysql/0 cannot leave})
     end
 
     it 'refuse while another member is down; --skip-drain still stops gracefully' do
       crash(2)
       wait_healthy_among([0, 1])
-      expect_stop_refused(1, %r{it would leave 1 serving; .*not well: mysql/2: neither mariadbd nor galera-start runs})
+      expect_stop_refused(1, %r{it would leave 1 serving; .*unhealthy: mysql/2: neither mariadbd nor galera-start is running})
       lab.stop(1, skip_drain: true)
       expect(grastate(1)['seqno']).to match(/\A\d+\z/)
       expect([wsrep(0, 'cluster_size'), synced?(0)]).to eq(['1', true])
@@ -53,7 +53,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       lab.vm(2).remove_disk
       with_donor_paused do
         lab.recreate(2, await: false)
-        wait('mysql/2 to start its SST') { observation(2).dig('process', 'state_transfer') }
+        wait('mysql/2 to start its SST') { observation(2).dig('process', 'has_sst_script') }
         @leaving = Thread.new { lab.drain(0) }
         wait('drain to log which member it waits for') { log(0, 'mariadb/drain.log').match?(/waiting.*receiving state: mysql.2/) }
         expect(synced?(0) || wsrep(0, 'local_state_comment') == 'Donor/Desynced').to be(true)
@@ -76,7 +76,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'fail the health check at once, and close client connections only after the grace period' do
       expect(lab.sql(1, "CREATE USER IF NOT EXISTS client IDENTIFIED BY 'x'")).to be_ok
       client = "mariadb --no-defaults -h #{lab.address(1)} -u client -px --batch -N -e"
-      expect_disconnects = ->(n) { expect(log(1).scan(/leave.clients_cut .*connections=1 after_s=20/).size).to eq(n) }
+      expect_disconnects = ->(n) { expect(log(1).scan(/leave.clients_disconnected .*connections=1 after_seconds=20/).size).to eq(n) }
       stop_during_query = lambda do |seconds, &block|
         busy = Thread.new { lab.exec(0, 'sh', '-c', "exec #{client} 'SELECT SLEEP(#{seconds})'") }
         wait('the client to connect') { value(1, "SELECT COUNT(*) FROM information_schema.PROCESSLIST WHERE USER='client'") == '1' }
@@ -105,10 +105,10 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       write(0, 'before bosh stop')
       lab.stop
       expect(lab.members.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
-      expect(log(2, 'mariadb/drain.log').lines.last(3).join).to include('all others have left in order')
+      expect(log(2, 'mariadb/drain.log').lines.last(3).join).to include('all others have left gracefully')
       lab.start
       expect(log(0, 'mariadb/post-start.stdout.log')).to match(%r{mysql/0 is NOT SERVING YET: it waits for members that BOSH has not started \(mysql/1, mysql/2\)})
-      expect(log(2, 'mariadb/post-deploy.stdout.log').lines.last).to include('mysql/2 serves')
+      expect(log(2, 'mariadb/post-deploy.stdout.log').lines.last).to include('mysql/2 is serving')
       wait_healthy
       expect_nothing_lost
     end
@@ -158,7 +158,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect(forced.text).to include('Recovered in part'), forced.to_s
       lab.power_on(2)
       started_at = Time.now
-      expect { lab.start(2) }.to raise_error(Lab::Error, %r{post-start of mariadb failed.*mysql/2 does not come up: AheadOfCluster}m)
+      expect { lab.start(2) }.to raise_error(Lab::Error, %r{post-start of mariadb failed.*mysql/2 cannot start: AheadOfCluster}m)
       # A start that makes no progress would time out only after 600 s.
       expect(Time.now - started_at).to be < 300
       expect(ctl(2, 'rejoin', '--abandon-data', '--delete')).to be_ok
@@ -179,7 +179,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect([unmounted.status, unmounted.err]).to match([1, a_string_including('no disk is mounted at /var/vcap/store')])
       lab.exec(2, 'mount', '-t', 'tmpfs', '-o', 'size=16m', 'tmpfs', '/var/vcap/store')
       small = hook(2, 'pre-start')
-      expect([small.status, small.err]).to match([1, a_string_including('MiB free, and redo log and gcache alone take 32 MiB')])
+      expect([small.status, small.err]).to match([1, a_string_including('MiB free, but the redo log and gcache alone need 32 MiB')])
       lab.exec(2, 'umount', '/var/vcap/store')
       lab.exec(2, 'mount', '--bind', "#{lab.vm(2).vcap('store')}", '/var/vcap/store')
       lab.power_off(0, 1)
@@ -191,9 +191,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'refuses unencrypted rsync SST when replication uses TLS' do
       config = '/var/vcap/jobs/mariadb/config/member.yml'
       lab.exec(2, 'cp', '-p', config, '/tmp/member.yml')
-      expect(lab.exec(2, 'sed', '-i', '1s/^{/{"transfer_programs":["stunnel"],/', config)).to be_ok
+      expect(lab.exec(2, 'sed', '-i', '1s/^{/{"sst_programs":["stunnel"],/', config)).to be_ok
       refused = hook(2, 'pre-start')
-      expect([refused.status, refused.err]).to match([1, a_string_including('there is no stunnel on this VM')])
+      expect([refused.status, refused.err]).to match([1, a_string_including('stunnel is not installed on this VM')])
     ensure
       lab.exec(2, 'cp', '-p', '/tmp/member.yml', config)
     end
@@ -201,9 +201,9 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     it 'recovers from an interrupted initialization' do
       lab.stop(2)
       remove_data_files(2, '')
-      lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c', 'cd /var/vcap/store/mariadb && mkdir -p data.initialising/mysql && touch data.initialising/ibdata1')
+      lab.exec(2, 'setpriv', '--reuid=vcap', '--regid=vcap', '--init-groups', 'sh', '-c', 'cd /var/vcap/store/mariadb && mkdir -p data.initializing/mysql && touch data.initializing/ibdata1')
       expect(hook(2, 'pre-start')).to be_ok
-      expect(lab.exec(2, 'ls', '/var/vcap/store/mariadb').out).not_to include('initialising')
+      expect(lab.exec(2, 'ls', '/var/vcap/store/mariadb').out).not_to include('initializing')
       lab.start(2)
       wait_healthy
     end
@@ -211,7 +211,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
 
   it 'fails post-stop while the server runs, so that BOSH does not detach the disk' do
     alive = hook(2, 'post-stop')
-    expect([alive.status, alive.err]).to match([1, /galera-start \(process \d+\) and mariadbd \(process \d+\) of mysql\/2 still runs; its disk must not be taken away/])
+    expect([alive.status, alive.err]).to match([1, %r{still running on mysql/2: galera-start \(process \d+\) and mariadbd \(process \d+\)\. The disk must not be detached}])
     expect(synced?(2)).to be(true)
   end
 

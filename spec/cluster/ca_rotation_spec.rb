@@ -30,7 +30,7 @@ RSpec.describe 'CA rotation under load', :aggregate_failures, type: :cluster do
     step('trust both CAs', trust.('galera_ca', 'next_galera_ca'))
     step('certificates from the new CA', trust.('galera_ca', 'next_galera_ca') + leaves)
     step('trust only the new CA', trust.('next_galera_ca') + leaves)
-    expect(ctl(0, 'status').text).to match(/First certificate to end: tls.+ ends in \d{3} days/)
+    expect(ctl(0, 'status').text).to match(/Next certificate to expire: tls.+ expires in \d{3} days/)
     expect_certificates(YAML.load_file(File.join(lab.dir, 'variables.yml')).transform_keys { |name| name.start_with?('next_') ? name.delete_prefix('next_') : "last_#{name}" })
   end
 end

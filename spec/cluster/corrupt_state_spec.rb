@@ -16,7 +16,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
 
   before do
     # A recovery ends with a test write, which only one member might have if all were killed now.
-    wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('hold') } }
+    wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('fence') } }
     write(0, "before #{SecureRandom.hex(4)}")
     # Wait until all have applied the write, so that none is still in its DDL with a zeroed grastate.dat.
     expect_nothing_lost
@@ -47,9 +47,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     write(0, 'before the copy')
     # An SST is flushed almost at once, so edit the member state to record an unflushed SST from an earlier boot.
     mark_sst_unflushed = lambda do
-      file = lab.vm(0).vcap('store', 'mariadb', 'galera', 'memory.json')
+      file = lab.vm(0).vcap('store', 'mariadb', 'galera', 'member-state.json')
       state = JSON.parse(File.read(file))
-      state['content']['copied'] = SecureRandom.uuid
+      state['content']['unsynced_sst_boot_id'] = SecureRandom.uuid
       File.write(file, JSON.dump(state))
     end
     sst_count = -> { log(0, 'mariadb/mariadb.err.log').scan('SST completed on joiner').size }
@@ -85,8 +85,8 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     expect(lab.exec(1, 'sh', '-ec', "cd #{data_path(1)}/mysql; #{torn}; echo 10.6.1-MariaDB >#{upgrade_info_file}")).to be_ok
     lab.monit(1, 'start', 'mariadb')
     wait_healthy
-    wait('the upgrade to finish') { supervisor(1)['unsettled'].nil? }
-    expect(log(1)).to match(/upgrade.torn_tables .*dropped="column_stats, help_relation, help_topic"/)
+    wait('the upgrade to finish') { supervisor(1)['pending_post_sync'].nil? }
+    expect(log(1)).to match(/upgrade.corrupt_tables_dropped .*dropped="column_stats, help_relation, help_topic"/)
     expect(rows(1, 'CHECK TABLE mysql.help_topic, mysql.help_relation, mysql.column_stats').map(&:last)).to all(eq('OK'))
     expect(value(0, 'SELECT COUNT(*) FROM mysql.help_topic')).to eq(topics)
   end
@@ -95,14 +95,14 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.instances.each { |i| lab.monit(i, 'unmonitor', 'mariadb') }
     kill_during_ddl(lab.instances)
     start_all
-    lab.instances.each { |i| wait_detail(i, /grastate.dat knows no history.*what the storage engine has goes to #{@state_uuid}:\d+.*--node mysql\/\d/) }
+    lab.instances.each { |i| wait_detail(i, /grastate.dat has no state UUID.*the storage engine is at #{@state_uuid}:\d+.*--node mysql\/\d/) }
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     status = ctl(0, 'status', '--json')
     expect([status.status, JSON.parse(status.out).dig('diagnosis', 'code')]).to eq([12, 'NoRecoverablePosition'])
     node = supervisor(0)['detail'][%r{--node (mysql/\d)}, 1]
     accept = supervisor(0)['detail'].scan(/--accept-missing mysql\/\d/).flat_map(&:split)
     forced = run_bootstrap(0, '--node', node, *accept)
-    expect([forced.status, forced.out]).to match([0, a_string_including('Recovered:')]), forced.to_s
+    expect([forced.status, forced.text]).to match([0, a_string_including('Recovered:')]), forced.to_s
   end
 
   # Galera writes grastate.dat before InnoDB shuts down, so InnoDB may not have flushed everything up to that seqno.
@@ -110,19 +110,19 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.monit(1, 'unmonitor', 'mariadb')
     lab.exec(1, 'pkill', '-KILL', 'galera-start|mariadbd')
     wait('mariadbd to exit') { lab.mariadbd(1).nil? }
-    last_seqno = lab.exec(1, 'cat', '/var/vcap/store/mariadb/galera/memory.json').out[/"last_position":"[^:]+:(\d+)"/, 1].to_i
+    last_seqno = Integer(lab.exec(1, 'cat', '/var/vcap/store/mariadb/galera/member-state.json').out[/"last_durable_position": *"[^:]+:(\d+)"/, 1])
     lab.exec(1, 'sed', '-i', "s/^seqno: .*/seqno:   #{last_seqno + 500}/", '/var/vcap/store/mariadb/data/grastate.dat')
     lab.start(1)
     wait_healthy
-    found = log(1).lines.grep(/position\.f/).last(2)
-    expect(found).to match([/position.fell_back .*had=\S+:#{last_seqno + 500}/, /position.found .*\(recovered\)/])
+    found = log(1).lines.grep(/position\.(regressed|found)/).last(2)
+    expect(found).to match([/position.regressed .*previous=\S+:#{last_seqno + 500}/, /position.found .*\(recovered\)/])
     expect(log(1, 'mariadb/mariadb.err.log').lines.grep(/Found saved state/).last).to include(':-1,')
   end
 
   it 'rejoins automatically by SST when one member crashes in an ALTER TABLE' do
     kill_during_ddl(['mysql/2'])
     wait_healthy
-    expect(log(2)).to include('its own state is unusable, and all that it can have, up to')
+    expect(log(2)).to include('the exact position is unknown, but the cluster has all commits up to')
   end
 
   { 'missing' => 'rm -f', 'empty' => 'truncate -s 0', 'garbage' => 'dd if=/dev/urandom bs=90 count=1 status=none of=' }.each do |what, command|
@@ -147,9 +147,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     sleep 2
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     refused = run_bootstrap(1)
-    expect([refused.status, refused.out]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', '--node mysql/0')])
+    expect([refused.status, refused.text]).to match([3, a_string_including('the most advanced member cannot be bootstrapped automatically', '--node mysql/0')])
     forced = run_bootstrap(1, '--node', 'mysql/0')
-    expect([forced.status, forced.out]).to match([0, a_string_including('Recovered: mysql/0 was bootstrapped')]), forced.to_s
+    expect([forced.status, forced.text]).to match([0, a_string_including('Recovered: mysql/0 was bootstrapped')]), forced.to_s
   end
 
   it 'recovers when a failed manual join has reset the seqno of a clean grastate.dat to -1' do
@@ -173,13 +173,13 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   it 'does not bootstrap while one member state file is truncated, and reports why' do
     crash_all
     remove_saved_views
-    kept = lab.exec(1, 'cat', '/var/vcap/store/mariadb/galera/memory.json').out
-    lab.exec(1, 'truncate', '-s', '40', '/var/vcap/store/mariadb/galera/memory.json')
+    kept = lab.exec(1, 'cat', '/var/vcap/store/mariadb/galera/member-state.json').out
+    lab.exec(1, 'truncate', '-s', '40', '/var/vcap/store/mariadb/galera/member-state.json')
     start_all
-    wait_detail('mysql/0', /what it remembers cannot be read/)
+    wait_detail('mysql/0', /its member state is unreadable/)
     sleep 2
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
-    lab.exec(1, 'sh', '-c', 'cat > /var/vcap/store/mariadb/galera/memory.json', stdin: kept)
+    lab.exec(1, 'sh', '-c', 'cat > /var/vcap/store/mariadb/galera/member-state.json', stdin: kept)
   end
 
   # Starts the supervisor, and with it mariadbd, under faketime.
@@ -192,9 +192,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
   it 'bootstraps only through the errand when all member state files are lost' do
     crash_all
     remove_saved_views
-    lab.instances.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/memory.json') }
+    lab.instances.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/member-state.json') }
     start_all
-    wait_detail('mysql/0', /remembers no incarnation.*bosh run-errand bootstrap \(EveryMemberSeen/)
+    wait_detail('mysql/0', /has data but no epoch history.*bosh run-errand bootstrap \(EveryMemberSeen/)
     sleep 2
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     results = errand
@@ -226,9 +226,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
       expect(lab.exec(2, 'sh', '-c', "test -s #{tc_log} && #{command}#{' ' unless command.end_with?('=')}#{tc_log}")).to be_ok
       start_all
       wait_healthy
-      expect(log(2).lines.grep(/tc_log.set_aside/).last).to include('torn')
-      expect(lab.exec(2, 'ls', "#{tc_log}.damaged")).to be_ok
-      lab.exec(2, 'rm', "#{tc_log}.damaged")
+      expect(log(2).lines.grep(/tc_log.quarantined/).last).to include('tc.log is corrupt')
+      expect(lab.exec(2, 'ls', "#{tc_log}.corrupt")).to be_ok
+      lab.exec(2, 'rm', "#{tc_log}.corrupt")
     end
   end
 
@@ -238,9 +238,9 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.exec(2, 'chmod', '0', tablespace)
     lab.kill(2)
     retrying = Lab.wait('position recovery to be retried', 90, pause: 0.01) do
-      supervisor(2)&.then { |status| status if status['phase'] == 'recovering' && status['unfound'].positive? }
+      supervisor(2)&.then { |status| status if status['phase'] == 'recovering_position' && status['position_recovery_failures'].positive? }
     end
-    expect(retrying.dig('position', 'why')).to eq('failed')
+    expect(retrying.dig('offline_position', 'reason')).to eq('recovery_failed')
   ensure
     lab.exec(2, 'chmod', '660', tablespace)
   end
@@ -249,12 +249,12 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     kill_with_view_ahead(2, 2)
     write(0, 'mysql/2 does not have this')
     lab.monit(2, 'start', 'mariadb')
-    wait('diagnose to report the crash loop') { ctl(0, 'diagnose').out.then { |output| output.include?('MemberCrashLoop') && output.include?('galera-ctl rejoin') } }
-    expect(log(2)).not_to include('view.set_back')
+    wait('diagnose to report the crash loop') { ctl(0, 'diagnose').text.then { |output| output.include?('MemberCrashLoop') && output.include?('galera-ctl rejoin') } }
+    expect(log(2)).not_to include('view.reset')
     # galera-start exits after each crash until monit restarts it, so retry these commands.
-    wait('rejoin to report the crash loop') { ctl(2, 'rejoin').text.include?('dies at each start') }
+    wait('rejoin to report the crash loop') { ctl(2, 'rejoin').text.include?('crashes at every start') }
     wait('the data to be abandoned') { ctl(2, 'rejoin', '--abandon-data', limit: 120).ok? }
-    expect(supervisor(2).dig('position', 'is')).to eq('unknown'), 'the supervisor still reports the position of the abandoned data'
+    expect(supervisor(2).dig('offline_position', 'type')).to eq('unknown'), 'the supervisor still reports the position of the abandoned data'
   end
 
   it 'reports a full disk on one member while the others serve, and rejoins once there is space' do

@@ -11,12 +11,12 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   define_method(:ctl) { |instance, *args, **options| lab.exec(instance, program, *args, **options) }
   define_method(:client) { client }
 
-  # Polls `status` until it reports the code. Returns the exit status and output of `diagnose`, and each member's code.
+  # Polls `status` until it reports the code. Returns the exit status and unwrapped text of `diagnose`, and each member's code.
   def wait_diagnosis(code, from: 0, limit: 60)
     wait("the diagnosis #{code} (#{ctl(from, 'status').out})", limit) { diagnosis(from)['code'] == code }
     result = ctl(from, 'diagnose', limit: 60)
     document = diagnosis(from)
-    [result.status, result.out, document['members'].to_h { |m| [m['name'], m['code']] }]
+    [result.status, result.text, document['members'].to_h { |m| [m['name'], m['code']] }]
   end
 
   def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
@@ -24,9 +24,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
 
   # Checks that no mariadbd was started or stopped and no epoch was added, unless the example is tagged :restarts.
   around do |example|
-    before = [pids, lab.instances.map { |i| member_state(i)['lineage']&.size }]
+    before = [pids, lab.instances.map { |i| member_state(i)['epoch_history']&.size }]
     example.run
-    expect([pids, lab.instances.map { |i| member_state(i)['lineage']&.size }]).to eq(before) unless example.metadata[:restarts]
+    expect([pids, lab.instances.map { |i| member_state(i)['epoch_history']&.size }]).to eq(before) unless example.metadata[:restarts]
   end
 
   # Runs the statement in a session that stays open while the block runs.
@@ -46,36 +46,37 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   # Covers: S1, K16
   it 'exits 0 on a healthy cluster from status, diagnose and the errand, with 80-column text or JSON' do
     wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
-    status, out, = wait_diagnosis('Healthy')
+    status, = wait_diagnosis('Healthy')
+    out = ctl(0, 'diagnose').out
     expect([status, ctl(0, 'status').status, ctl(1, 'diagnose', '--once').status]).to eq([0, 0, 0])
     expect(out.lines.map(&:chomp).select { |l| l.size > 80 }).to eq([])
     expect(out).to include("\nState\n", 'Who has the newest data', 'live SQL', 'every reachable member reaches every other')
     results = lab.run_errand('diagnose')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     document = JSON.parse(ctl(2, 'diagnose', '--json').out)
-    expect(document.keys).to match_array(%w[schema at from cluster exit_code diagnosis newest reach members])
-    expect(document.values_at('schema', 'from', 'exit_code')).to eq([1, 'mysql/2', 0])
-    expect(document['reach'].size).to eq(6)
+    expect(document.keys).to match_array(%w[schema at observer cluster exit_code diagnosis most_advanced connectivity members])
+    expect(document.values_at('schema', 'observer', 'exit_code')).to eq([1, 'mysql/2', 0])
+    expect(document['connectivity'].size).to eq(6)
   end
 
   # ci/forecast tests the other failures.
   it 'forecasts from the current settings as errand output, JSON and metrics, and a member rejoins as predicted', restarts: true do
     forecast = -> { JSON.parse(ctl(0, 'forecast', '--json').out)['forecast'] || {} }
-    forecast_case = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['of']] == failure } || {} }
+    forecast_case = ->(*failure) { forecast.call['cases']&.find { |c| [c['failure'], *c['targets']] == failure } || {} }
     wait_sst_flushed
-    wait('the write rate and data size to be measured') { forecast.call.then { |it| it.dig('ist', 'written') && it.dig('sst', 'seconds') } }
-    wait('every member to report durable commits') { lab.members.all? { |i| observation(i).dig('reserves', 'syncs_commits') } }
+    wait('the write rate and data size to be measured') { forecast.call.then { |it| it.dig('ist', 'write_volume') && it.dig('sst', 'seconds') } }
+    wait('every member to report durable commits') { lab.members.all? { |i| observation(i).dig('capacity', 'flushes_log_at_commit') } }
     run = wait('the errand to reach all members') { lab.run_errand('forecast', instance: 1).values.find { |it| it.text.include?('all power STOPS automatic') } }
     expect([run.status, run.text]).to match([0, a_string_including('all power STOPS automatic, about 5 s safe', 'The gcache has 16 MiB')])
     rows(1, 'SET GLOBAL innodb_flush_log_at_trx_commit = 2')
-    wait('commits to be at risk') { forecast_case.call('power').dig('loss', 'is') == 'not_synced' }
+    wait('commits to be at risk') { forecast_case.call('power').dig('commit_loss', 'type') == 'not_synced' }
     worst = ['{failure="vm"} 0', '{failure="power"} 1', '{failure="power_and_disk"} 2', '_loses_commits{failure="power"} 1']
     wait('the forecast metrics') { http(0, '/metrics').last.then { |text| worst.all? { |it| text.include?("mariadb_galera_forecast#{it}") } } }
 
-    expect(forecast_case.call('vm', 'mysql/2')).to include('meanwhile' => { 'is' => 'goes_on' }, 'back' => { 'mysql/2' => { 'is' => 'ist' } })
+    expect(forecast_case.call('vm', 'mysql/2')).to include('during_failure' => { 'type' => 'keeps_quorum' }, 'rejoins' => { 'mysql/2' => { 'type' => 'ist' } })
     before = log(2, 'mariadb/mariadb.err.log').size
     lab.power_off(2)
-    wait('the forecast for a second lost VM to change') { forecast_case.call('vm', 'mysql/1').dig('meanwhile', 'is') == 'waits' }
+    wait('the forecast for a second lost VM to change') { forecast_case.call('vm', 'mysql/1').dig('during_failure', 'type') == 'blocked' }
     rows(0, 'INSERT INTO x.t VALUES ()')
     lab.power_on(2)
     wait_healthy
@@ -86,7 +87,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   # Returns { code => message }.
-  def warnings(*options) = JSON.parse(ctl(0, *options, 'status', '--json').out).dig('diagnosis', 'warnings').to_h { |w| w.values_at('code', 'sentence') }
+  def warnings(*options) = JSON.parse(ctl(0, *options, 'status', '--json').out).dig('diagnosis', 'warnings').to_h { |w| w.values_at('code', 'message') }
 
   it 'warns only about tables that Galera replicates badly or not at all' do
     expect(warnings.keys.grep(/Tables/)).to eq([])
@@ -101,8 +102,28 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.sql(0, 'DROP DATABASE y')
   end
 
+  it "gives every member the same rows and ids when a primary key is added with the runbook's copy procedure" do
+    section = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'), encoding: 'UTF-8')[/^#+ Adding a primary key\n.*?(?=^#|\z)/m]
+    procedure = section.to_s.scan(/(?:^ {4}.*\n)+/).find { |block| block.include?('INSERT INTO') } or raise 'the runbook has no copy procedure'
+    rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.log (who CHAR(5))')
+    # The transaction that inserts first commits last, so mysql/0 can store the rows in a different order than its peers.
+    session = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT)
+    expect(session.query_once("BEGIN; INSERT INTO shop.log VALUES ('alice')")).to eq([])
+    rows(0, "INSERT INTO shop.log VALUES ('bob')")
+    expect(session.query_once('COMMIT')).to eq([])
+
+    rows(0, procedure)
+    copies = lab.members.map { |i| rows(i, 'SET wsrep_sync_wait = 1; SELECT id, who FROM shop.log ORDER BY id') }
+    expect(copies.first.map(&:last)).to match_array(%w[alice bob])
+    expect(copies).to all(eq(copies.first))
+  ensure
+    session&.close
+    lab.sql(0, 'DROP DATABASE IF EXISTS shop')
+    wait('the table warnings to clear') { warnings.values.grep(/shop\./).empty? }
+  end
+
   it 'warns when the gcache has wrapped, but not after a short burst' do
-    written_bytes = -> { observation(1).dig('reserves', 'written', 'bytes') }
+    written_bytes = -> { observation(1).dig('capacity', 'write_rate', 'bytes') }
     wait('writes to be counted', &written_bytes)
     rows(0, 'CREATE TABLE x.wide (a INT AUTO_INCREMENT PRIMARY KEY, b LONGBLOB)')
     mib = ->(count) { rows(0, "INSERT INTO x.wide (b) VALUES (REPEAT('x', 1 << 20));" * count) }
@@ -110,7 +131,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait('the burst to be counted') { written_bytes.call.to_i > 6 << 20 }
     expect(warnings).not_to include('IstWindowShort')
     mib.call(11)
-    expect(wait_warning('IstWindowShort')).to match(/the gcache holds the writes of about \d+ (s|min)/)
+    expect(wait_warning('IstWindowShort')).to match(/the gcache holds about \d+ (s|min) of writes/)
   ensure
     lab.sql(0, 'DROP TABLE x.wide')
   end
@@ -119,16 +140,16 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   it 'warns about three crashes hours apart within 24 h, and ignores older crashes' do
     journal = '/var/vcap/store/mariadb/galera/journal.jsonl'
     plant_crashes = lambda do |*hours|
-      events = hours.map { |ago| [ago, 'mariadbd.died'] } << [hours.min, 'leave']
+      events = hours.map { |ago| [ago, 'mariadbd.crashed'] } << [hours.min, 'leave']
       lines = events.map { |ago, event| "#{JSON.dump(at: (Time.now.utc - (ago * 3600)).strftime('%FT%T.%LZ'), event: event, details: { planted: true })}\n" }
       expect(lab.exec(2, 'sh', '-c', 'cat >>"$0"', journal, stdin: lines.join)).to be_ok
     end
-    before = observation(2).dig('past', 'deaths')
+    before = observation(2).dig('journal_stats', 'crashes_last_day')
     plant_crashes.call(26, 25, 20, 9, 2)
-    wait('the warning') { warnings['DiesAgainAndAgain']&.include?("mysql/2: mariadbd died #{before + 3} times within the last 24 h") }
+    wait('the warning') { warnings['RepeatedCrashes']&.include?("mysql/2: mariadbd crashed #{before + 3} times within the last 24 h") }
   ensure
     lab.exec(2, 'sed', '-i', '/planted/d', journal)
-    wait('the planted crashes to disappear') { observation(2).dig('past', 'deaths') == before }
+    wait('the planted crashes to disappear') { observation(2).dig('journal_stats', 'crashes_last_day') == before }
   end
 
   it 'warns about non-durable commits, and about low space for temporary files or logs' do
@@ -137,7 +158,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait('both warnings to be absent') { (warnings.keys & %w[CommitsNotSynced EphemeralDiskNearlyFull]).empty? }
     lab.exec(1, 'mount', '-o', 'remount,size=400m', tmp)
     rows(2, 'SET GLOBAL innodb_flush_log_at_trx_commit = 0')
-    expect([wait_warning('EphemeralDiskNearlyFull'), wait_warning('CommitsNotSynced')]).to match([end_with('files: mysql/1'), include('at mysql/2.')])
+    expect([wait_warning('EphemeralDiskNearlyFull'), wait_warning('CommitsNotSynced')]).to match([end_with('files: mysql/1'), include('on mysql/2.')])
     # Bind-mount the same log files into a directory on a small file system.
     small = "mkdir /tmp/logs; mount -t tmpfs -o size=400m,mode=755 none /tmp/logs; chown vcap /tmp/logs; cd #{logs}; " \
             "for f in *; do if [ -f $f ]; then touch /tmp/logs/$f; mount --bind $f /tmp/logs/$f; fi; done; mount --rbind /tmp/logs #{logs}"
@@ -159,7 +180,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     count.call(1)
     lab.kill(2)
     expect(wait_warning('OutOfMemory')).to start_with('mysql/2: memory ran out')
-    expect(wait('the agent of mysql/2 to answer') { observation(2).dig('past', 'deaths') }).to be >= 1
+    expect(wait('the agent of mysql/2 to answer') { observation(2).dig('journal_stats', 'crashes_last_day') }).to be >= 1
   ensure
     [1, 2].each { |i| lab.exec(i, 'umount', '--lazy', '/proc/vmstat') }
     wait_healthy
@@ -170,7 +191,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     status = "/proc/#{lab.mariadbd(1)}/status"
     fake = "sed 's/^VmSwap:.*/VmSwap: 307200 kB/' #{status} >/tmp/status; chmod 644 /tmp/status; mount --bind /tmp/status #{status}"
     expect(lab.exec(1, 'sh', '-ec', fake)).to be_ok
-    expect(wait_warning('ServerInSwap')).to include('swap: 300 MiB at mysql/1.')
+    expect(wait_warning('ServerInSwap')).to include('swap: 300 MiB on mysql/1.')
   ensure
     lab.exec(1, 'umount', '--lazy', status)
   end
@@ -183,12 +204,12 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   it 'warns about clock skew' do
-    expect(warnings).not_to include('ClocksApart')
+    expect(warnings).not_to include('ClockSkew')
     library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise 'faketime is not installed'
     lab.monit(2, 'stop', 'galera-agent')
     wait('monit to stop the agent') { lab.agent(2).process_states['galera-agent'] == 'not monitored' && !lab.exec(2, 'pgrep', '-x', 'galera-agent').ok? }
     lab.exec(2, 'env', "LD_PRELOAD=#{library}", 'FAKETIME=+3h', 'FAKETIME_DONT_FAKE_MONOTONIC=1', '/var/vcap/jobs/galera-agent/bin/start')
-    expect(wait_warning('ClocksApart')).to include('the clock of mysql/2 is about 3 h ahead')
+    expect(wait_warning('ClockSkew')).to include('the clock of mysql/2 is about 3 h ahead')
   ensure
     lab.exec(2, '/var/vcap/jobs/galera-agent/bin/stop')
     lab.monit(2, 'start', 'galera-agent')
@@ -212,8 +233,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.sql(2, 'SET GLOBAL max_connections=10')
     hogs = (1..12).map { "(sleep 120 | #{client}) >/dev/null 2>&1 &" }.join(' ')
     lab.exec(2, 'sh', '-c', "#{hogs} true")
-    status, out, codes = wait_diagnosis('Degraded')
-    expect([status, codes['mysql/2'], out]).to match([10, 'TooManyConnections', a_string_matching(/serves\s+the\s+clients\s+that\s+are\s+connected/)])
+    status, text, codes = wait_diagnosis('Degraded')
+    expect([status, codes['mysql/2'], text]).to match([10, 'TooManyConnections', a_string_matching(/serving connected clients/)])
     expect(http(2, '/', from: 0).first).to eq(200)
   ensure
     lab.exec(2, 'pkill', '-f', '^sleep 120$')
@@ -226,16 +247,16 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
       wait('the lock') { wsrep(2, 'desync_count') == '1' }
       write_many(0, 50)
       wait('the receive queue to grow') { wsrep(2, 'local_recv_queue').to_i > 20 }
-      status, out, codes = wait_diagnosis('Degraded')
-      expect([status, codes['mysql/2'], out]).to match([10, 'Donor', a_string_matching(/FLUSH TABLES WITH READ\s+LOCK/)])
+      status, text, codes = wait_diagnosis('Degraded')
+      expect([status, codes['mysql/2'], text]).to match([10, 'Donor', a_string_matching(/FLUSH TABLES WITH READ LOCK/)])
     end
     wait_healthy
   end
 
   it 'reports wsrep_desync left on' do
     lab.sql(2, 'SET GLOBAL wsrep_desync=ON')
-    status, out, codes = wait_diagnosis('Degraded')
-    expect([status, codes['mysql/2'], out]).to match([10, 'DesyncedLeftOn', a_string_including('wsrep_desync = ON')])
+    status, text, codes = wait_diagnosis('Degraded')
+    expect([status, codes['mysql/2'], text]).to match([10, 'ManuallyDesynced', a_string_including('wsrep_desync = ON')])
   ensure
     lab.sql(2, 'SET GLOBAL wsrep_desync=OFF')
   end
@@ -247,9 +268,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     write_many(0, 400)
     wait('flow control') { wsrep(2, 'flow_control_requested') == 'true' }
     result = ctl(0, 'diagnose')
-    # If the first poll fell between two pauses, the verdict is the same but unconfirmed, so run it again.
-    result = ctl(0, 'diagnose') if result.status == 10 && result.out.include?('s earlier it was')
-    expect([result.status, result.out]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*all wait for mysql/2.*two looks, 5 s apart.*paused for \d\d %}m)])
+    # If the first poll fell between two pauses, the diagnosis is the same but unconfirmed, so run it again.
+    result = ctl(0, 'diagnose') if result.status == 10 && result.text.include?('s earlier it was')
+    expect([result.status, result.text]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*paused by flow control from mysql/2.*two polls, 5 s apart.*paused for \d\d %})])
   ensure
     lab.sql(2, "SET SESSION wsrep_on=OFF; DROP TRIGGER IF EXISTS x.slow; SET GLOBAL slave_run_triggers_for_rbr='NO'")
     wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' }
@@ -259,8 +280,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   it 'reports a hung server (SIGSTOP) as alive, and does not restart it' do
     pid = lab.mariadbd(2)
     lab.exec(2, 'kill', '-STOP', pid.to_s)
-    status, out, codes = wait_diagnosis('Degraded', limit: 90)
-    expect([status, codes['mysql/2'], out]).to match([10, 'SqlHung', a_string_matching(/2 of 3 members.*HANGS/m)])
+    status, text, codes = wait_diagnosis('Degraded', limit: 90)
+    expect([status, codes['mysql/2'], text]).to match([10, 'SqlHung', a_string_matching(/2 of 3 members.*HANGS/)])
   ensure
     lab.exec(2, 'kill', '-CONT', pid.to_s)
     wait_healthy
@@ -269,10 +290,10 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   # Covers: S1, S5, S7, S8
   it "gets a member's status through a peer when only the observer cannot reach it" do
     lab.cut_link(0, 2)
-    wait('mysql/0 not to reach mysql/2') { diagnosis['warnings'].any? { |w| w['code'] == 'ObserverCutOff' } }
-    status, out, codes = wait_diagnosis('Healthy')
-    expect([status, codes['mysql/2'], out]).to match([0, 'ObserverPartitioned', a_string_including('mysql/1 reaches it, and passed its word on')])
-    expect(ctl(1, 'diagnose').out).not_to include('ObserverCutOff')
+    wait('mysql/0 not to reach mysql/2') { diagnosis['warnings'].any? { |w| w['code'] == 'ObserverPartitioned' } }
+    status, text, codes = wait_diagnosis('Healthy')
+    expect([status, codes['mysql/2'], text]).to match([0, 'ObserverPartitioned', a_string_including('This VM -> mysql/2: not reachable; status relayed by mysql/1')])
+    expect(ctl(1, 'diagnose').out).not_to include('ObserverPartitioned')
   ensure
     lab.heal
     wait_healthy
@@ -282,7 +303,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   it 'reports which links are down in a one-way partition' do
     lab.cut_link(0, 2, one_way: true)
     # Neither side gets replies from the other, and each notices at a different time.
-    wait('the broken link to be reported') { ctl(1, 'diagnose').out.match?(%r{LinksCut: mysql/0 does not reach mysql/2}) }
+    wait('the broken link to be reported') { ctl(1, 'diagnose').text.match?(%r{PeerLinksDown: mysql/0 cannot reach mysql/2}) }
   ensure
     lab.heal
     wait_healthy
@@ -295,7 +316,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(wait_diagnosis('AgentsUnreachable').first(2)).to match([10, a_string_including('only the agent of mysql/2')])
     lab.instances.each { |i| lab.monit(i, 'stop', 'galera-agent') }
     wait('all agents to be down') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-x', 'galera-agent').ok? } }
-    expect(wait_diagnosis('ObserverBlind').first(2)).to match([13, a_string_including('says nothing about the database')])
+    expect(wait_diagnosis('NoAgentReachable').first(2)).to match([13, a_string_including('the database state is unknown')])
     expect(lab.run_errand('diagnose', instance: 1).values.first.status).to eq(13)
   ensure
     lab.instances.each { |i| lab.monit(i, 'start', 'galera-agent') }
@@ -319,8 +340,8 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     username, password = credentials(1)
     members = lab.instances.map { |i| { name: i, id: lab.vm(i).instance['id'], address: lab.address(i) } }
     remote_config = { runs_on: 'laptop', cluster: { name: 'galera', members: members }, agents: { port: 9200, username: username, password: password } }
-    lab.exec(1, 'sh', '-c', 'cat >/tmp/ask.yml', stdin: JSON.dump(remote_config))
-    result = ctl(1, '--config', '/tmp/ask.yml', 'diagnose')
+    lab.exec(1, 'sh', '-c', 'cat >/tmp/remote.yml', stdin: JSON.dump(remote_config))
+    result = ctl(1, '--config', '/tmp/remote.yml', 'diagnose')
     expect([result.status, result.out]).to match([0, a_string_matching(/Healthy.*From\s+laptop/m)])
 
     # After a crash without a supervisor, the seqno is recovered from InnoDB.
@@ -347,17 +368,18 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     expect(lab.sql(0, 'INSERT INTO x.t VALUES ()')).to be_ok
     wait('both members to persist the view of two') { [0, 1].all? { |i| persisted_view_size(i) == 2 } }
     total_outage
-    status, out, codes = wait_diagnosis('AllDownCrashed')
-    expect([status, codes['mysql/2'], out]).to match([11, 'StaleMember', a_string_matching(%r{Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap$.*behind, in transactions: mysql/2 by \d+}mi)])
+    status, text, codes = wait_diagnosis('AllDownCrashed')
+    expect([status, codes['mysql/2'], text]).to match([11, 'StaleMember', a_string_matching(%r{Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap .*behind, in transactions: mysql/2 by \d+}i)])
+    expect(ctl(0, 'diagnose').out).to match(/^ +bosh run-errand bootstrap$/)
     # Every member of the last view is reachable, so the missing member cannot be ahead.
     lab.power_off(2)
-    expect(wait_diagnosis('PartialKnowledge').first(2)).to match([11, a_string_including('LastViewComplete')])
+    expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([11, a_string_including('LastViewComplete')])
     lab.power_on(2)
     # monit may not have persisted that it monitors the job again before the power loss.
     lab.monit(2, 'start', 'mariadb')
     wait_phase('mysql/2', 'waiting')
     lab.power_off(1)
-    expect(wait_diagnosis('PartialKnowledge').first(2)).to match([12, a_string_matching(%r{Automatic\s+Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1$.*Never\s+bootstrap by hand}m)])
+    expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([12, a_string_matching(%r{Automatic Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1 Never bootstrap manually})])
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)
     lab.monit(1, 'start', 'mariadb')
@@ -373,10 +395,10 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     results = lab.run_errand('rejoin')
     expect(results.values.map { |r| [r.status, r.out] }).to all(match([0, a_string_including('there is nothing to rejoin')])), errand_output(results)
     path = '/var/vcap/jobs/rejoin/config/decision.yml'
-    decision = JSON.dump(delete: false, instance: 'mysql/1', abandon_position: '746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
+    decision = JSON.dump(delete: false, instance: 'mysql/1', abandon_data: '746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
     lab.exec(1, 'sh', '-c', "cp #{path} /tmp/decision && cat >#{path}", stdin: decision)
     refused = lab.run_errand('rejoin', instance: 1).values.first
-    expect([refused.status, refused.text]).to match([3, a_string_matching(%r{Refused: .*mysql/1 stands at.*look again})])
+    expect([refused.status, refused.text]).to match([3, a_string_matching(%r{Refused: .*mysql/1 is now at.*decide again})])
   ensure
     lab.exec(1, 'sh', '-c', "[ ! -f /tmp/decision ] || cat /tmp/decision >#{path}")
   end

@@ -27,7 +27,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   # Commits the rows on mysql/2 only, and leaves all members stopped.
   def commit_only_on_mysql2(*notes)
-    write(0, "common past #{SecureRandom.hex(4)}")
+    write(0, "on all members #{SecureRandom.hex(4)}")
     [0, 1].each { |i| lab.stop(i) }
     notes.each { |note| expect(lab.sql(2, "INSERT INTO ledger.entries VALUES ('#{note}')")).to be_ok }
     lab.stop(2)
@@ -74,7 +74,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     elsewhere = ctl(2, 'rejoin', decision.sub(/\d+\z/, '7'))
     expect([elsewhere.status, elsewhere.text]).to match([3, a_string_including('meant for another member', 'Nothing was changed')])
     abandoned = ctl(2, 'rejoin', decision)
-    expect([abandoned.status, abandoned.text]).to match([0, a_string_matching(%r{Given up: kept in /var/vcap/store/mariadb/data.abandoned-\S+})]), abandoned.to_s
+    expect([abandoned.status, abandoned.text]).to match([0, a_string_matching(%r{Abandoned: kept in /var/vcap/store/mariadb/data.abandoned-\S+})]), abandoned.to_s
     wait_healthy
     expect_nothing_lost
     expect(entries(2)).not_to include('lost 1')
@@ -98,7 +98,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     [0, 1].each { |i| lab.stop(i, skip_drain: true) }
     wait_detail('mysql/2', /not reachable: mysql\/0 .*--node mysql\/2 --accept-missing mysql\/0 --accept-missing mysql\/1/)
     result = lab.exec(2, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/2', '--accept-missing', 'mysql/0', '--accept-missing', 'mysql/1')
-    expect(result.text).to include('Recovered in part: mysql/2 was bootstrapped', 'Left out: mysql/1'), result.to_s
+    expect(result.text).to include('Recovered in part: mysql/2 was bootstrapped', 'Excluded: mysql/1'), result.to_s
     [0, 1].each { |i| lab.start(i, await: false) }
     [0, 1].each do |i|
       wait_detail("mysql/#{i}", /AheadOfCluster/)
@@ -128,7 +128,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     lab.heal
     [0, 1].each { |i| wait_detail("mysql/#{i}", /AheadOfCluster: .*its last \d+ transactions/) }
     [0, 1].each { |i| open_group_port(i) }
-    expect([0, 1].map { |i| log(i).scan('went on without this member, in a group of its own').size }).to all(be >= 1)
+    expect([0, 1].map { |i| log(i).scan('formed a primary component without this member, under a new group name').size }).to all(be >= 1)
     [0, 1].each { |i| expect(ctl(i, 'rejoin', '--abandon-data')).to be_ok }
     wait_healthy
     expect_nothing_lost
@@ -140,7 +140,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   # Covers: Q10, H13
   it 'refuses to join a member that is ahead of a manually bootstrapped cluster' do
-    commit_only_on_mysql2('by hand')
+    commit_only_on_mysql2('before the manual bootstrap')
     before = position(2)
     # mysql/1 is the more advanced of the two, because a view change consumes a seqno like a transaction.
     lab.exec(1, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data_path(1, 'grastate.dat'))
@@ -159,15 +159,15 @@ RSpec.describe 'members with diverged data', type: :cluster do
 
   # Covers: H13, H17
   it 'adopts a mariadbd that was bootstrapped manually while the supervisor waited, and records the epoch' do
-    commit_only_on_mysql2('by hand, beside us')
+    commit_only_on_mysql2('before the adopted bootstrap')
     lab.start(1, await: false)
     wait_phase(1, 'waiting')
     lab.exec(1, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data_path(1, 'grastate.dat'))
     wait('the supervisor to re-read the data directory') { log(1).include?('data.changed') && supervisor(1)['phase'] == 'waiting' }
     expect(lab.mariadbd(1)).to be_nil
     start_mariadbd_manually(1, '--wsrep-new-cluster')
-    wait('mariadbd to be adopted') { supervisor(1)&.dig('child', 'mode') == 'adopted' }
-    wait('the bootstrap to be recorded') { epoch_history(1).last == %w[mysql/1 begun] }
+    wait('mariadbd to be adopted') { supervisor(1)&.dig('child', 'start_mode') == 'adopted' }
+    wait('the bootstrap to be recorded') { epoch_history(1).last == %w[mysql/1 manual] }
     [0, 2].each { |i| lab.start(i, await: false) }
     expect_refused(/AheadOfCluster/, times: 1)
     wait_healthy_among([0, 1])
@@ -186,12 +186,12 @@ RSpec.describe 'members with diverged data', type: :cluster do
     wait('two primaries') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } && synced?(2) }
     expect(lab.sql(2, "INSERT INTO ledger.entries VALUES ('other side')")).to be_ok
     pids = lab.instances.map { |i| lab.mariadbd(i) }
-    expect([ctl(0, 'status').status, ctl(0, 'status').out]).to match([12, a_string_matching(%r{SplitBrain.*mysql/0, mysql/1\s+\|\s+mysql/2}m)])
+    expect([ctl(0, 'status').status, ctl(0, 'status').text]).to match([12, a_string_matching(%r{SplitBrain.*mysql/0, mysql/1 \| mysql/2})])
     refused = errand
     expect(refused.values.map(&:status)).to eq([3, 3, 3]), errand_output(refused)
     expect(refused.values.map(&:out)).to all(include('SplitBrain'))
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq(pids)
-    wait('the manual promotion to be recorded') { epoch_history(2).last == ['mysql/2', 'begun'] }
+    wait('the manual promotion to be recorded') { epoch_history(2).last == %w[mysql/2 manual] }
     # A member that starts during the split brain joins neither side.
     lab.stop(1)
     lab.start(1, await: false)
@@ -205,7 +205,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     # A client of Cloud Foundry's API gets the refusal at once.
     expect(http(2, '/stop_mysql', method: 'POST', limit: 60).first).to eq(200)
     expect(http(2, '/start_mysql_join', method: 'POST', limit: 20)).to match([500, a_string_including('AheadOfCluster')])
-    wait('the fence to be released') { supervisor(2)['hold'].nil? }
+    wait('the fence to be released') { supervisor(2)['fence'].nil? }
     expect(ctl(2, 'rejoin', '--abandon-data', '--delete')).to be_ok
     wait_healthy
     expect_nothing_lost
@@ -223,7 +223,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     wait('mariadbd to exit') { lab.mariadbd(2).nil? }
     before = position(2)
     lab.start(2, await: false)
-    expect_refused(/OtherHistory/)
+    expect_refused(/StateUuidMismatch/)
     expect(position(2)).to eq(before)
     expect(lab.exec(2, 'ls', data_path(2)).out).to include('elsewhere')
     expect(ctl(2, 'rejoin', '--abandon-data', '--delete')).to be_ok
@@ -234,16 +234,16 @@ RSpec.describe 'members with diverged data', type: :cluster do
   it 'does not trust the position of an older copy of the data directory that was put back manually' do
     write(0, "on both #{SecureRandom.hex(4)}")
     lab.stop(2)
-    expect(lab.exec(2, 'cp', '-a', data_path(2), '/var/vcap/store/mariadb/of-another-day')).to be_ok
+    expect(lab.exec(2, 'cp', '-a', data_path(2), '/var/vcap/store/mariadb/older-copy')).to be_ok
     lab.start(2)
     wait_healthy
     write(0, "not in the copy #{SecureRandom.hex(4)}")
     lab.stop(2)
-    expect(lab.exec(2, 'sh', '-c', "rm -rf #{data_path(2)}; mv /var/vcap/store/mariadb/of-another-day #{data_path(2)}")).to be_ok
+    expect(lab.exec(2, 'sh', '-c', "rm -rf #{data_path(2)}; mv /var/vcap/store/mariadb/older-copy #{data_path(2)}")).to be_ok
     lab.start(2)
     wait_healthy
-    expect(log(2)).to match(/data.kept_aside .*somebody has put it there/)
-    lab.exec(2, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.kept-*')
+    expect(log(2)).to match(/data.quarantined .*the data directory was replaced/)
+    lab.exec(2, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.quarantined-*')
     expect_nothing_lost
   end
 
@@ -255,7 +255,7 @@ RSpec.describe 'members with diverged data', type: :cluster do
     suspect_after.call(14)
     # Make mysql/1 lag: one applier loops in a trigger while a variable is set, and the others wait for their turn to commit.
     rows(1, "SET wsrep_sync_wait = 1; SELECT * FROM stale.t; SET GLOBAL slave_run_triggers_for_rbr = YES, GLOBAL max_error_count = 7, SESSION wsrep_on = OFF;\n" \
-            "DELIMITER //\nCREATE TRIGGER stale.stands BEFORE INSERT ON stale.gate FOR EACH ROW WHILE @@global.max_error_count = 7 DO DO SLEEP(0.1); END WHILE//")
+            "DELIMITER //\nCREATE TRIGGER stale.blocker BEFORE INSERT ON stale.gate FOR EACH ROW WHILE @@global.max_error_count = 7 DO DO SLEEP(0.1); END WHILE//")
     rows(0, [*(1..12).map { |a| "INSERT INTO stale.gate VALUES (#{a})" }, 'UPDATE stale.t SET n = n + 1'].join('; '))
     wait('mysql/2 to apply the update') { value(2, 'SELECT n FROM stale.t') == '1' }
     view = wsrep(2, 'cluster_conf_id')

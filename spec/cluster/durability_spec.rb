@@ -21,7 +21,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
 
   def wait_positions_persisted
     before = wsrep(0, 'last_committed').to_i
-    wait('all members to persist their position') { lab.instances.all? { |i| member_state(i).dig('last_position').to_s.split(':').last.to_i >= before } }
+    wait('all members to persist their position') { lab.instances.all? { |i| member_state(i).dig('last_durable_position').to_s.split(':').last.to_i >= before } }
   end
 
   def start_mariadbd_manually(instance, *options)
@@ -52,7 +52,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     epochs = epoch_history(0)
     lab.isolate(0)
     expect([run.value.status, epoch_history(0)]).to eq([3, epochs]), run.value.to_s
-    expect(run.value.text).to include('The cluster may have served since your choice')
+    expect(run.value.text).to include('The cluster may have served clients since your choice')
     lab.heal
     wait_healthy(limit: 240)
     expect_nothing_lost
@@ -82,19 +82,19 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     # On its own mysql/0 committed only a view change. The operator abandons its data, whatever its position.
     lab.power_on(0)
     lab.start(0, await: false)
-    wait_detail('mysql/0', /AheadOfCluster|OtherHistory/)
+    wait_detail('mysql/0', /AheadOfCluster|StateUuidMismatch/)
     expect(ctl(0, 'rejoin', '--abandon-data', '--delete')).to be_ok
     wait_healthy
   end
 
   # Covers: A2
-  it 'makes a returning member wait for lagging peers instead of marking it superseded' do
+  it 'makes a returning member wait for lagging peers instead of marking it diverged' do
     [0, 1].each { |i| hold_session(i, 'LOCK TABLES ledger.entries READ') }
     10.times { |n| write(2, "acknowledged by mysql/2 alone #{n} #{SecureRandom.hex(4)}") }
     expect([0, 1].map { |i| (ledger - entries(i)).size }).to all(be >= 10)
     lab.kill(2)
-    wait_detail('mysql/2', /has applied \d+ so far/)
-    expect(member_state(2)['superseded']).to be_falsey
+    wait_detail('mysql/2', /has only applied up to \d+/)
+    expect(member_state(2)['diverged']).to be(false)
     lab.power_off(*lab.instances)
     lab.power_on(*lab.instances)
     start_all
@@ -104,9 +104,9 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
 
   # Otherwise a member with more commits would permanently consider itself ahead of the cluster. The model relies on this.
   # Covers: A2
-  it 'does not report applied_all on a partitioned member that still believes it is Primary' do
-    applied_all = -> { JSON.parse(http(2, '/v1/observation?applied').last).fetch('applied_all', false) }
-    wait('applied_all while mysql/2 is connected', &applied_all)
+  it 'does not report applied_all_delivered on a partitioned member that still believes it is Primary' do
+    applied_all = -> { JSON.parse(http(2, '/v1/observation?applied').last).fetch('applied_all_delivered', false) }
+    wait('applied_all_delivered while mysql/2 is connected', &applied_all)
     %w[inactive_timeout=PT120S suspect_timeout=PT100S].each { |longer| rows(2, "SET GLOBAL wsrep_provider_options='evs.#{longer}'") }
     isolate_and_wait(2)
     write(0, 'mysql/2 has not noticed')
@@ -117,7 +117,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
   # Covers: A3
   it 'does not count an empty member as a witness, so an excluded member cannot bootstrap a second cluster' do
     [1, 2].each { |i| lab.stop(i) }
-    write(0, 'left out with mysql/0')
+    write(0, 'excluded with mysql/0')
     ledger.pop
     lab.power_off(0)
     [1, 2].each { |i| lab.start(i, await: false) }
@@ -135,8 +135,8 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     recreated = Thread.new { lab.recreate(2, lose_disk: true) }
     wait('mysql/2 to wait with a new disk') { lab.vm(2).up? && supervisor(2)&.fetch('phase', nil) == 'waiting' }
     # The supervisor re-evaluates once a second.
-    from = supervisor(0)['phase_seconds']
-    wait('fifteen more evaluations on mysql/0') { lab.mariadbd(0) || supervisor(0)['phase_seconds'] >= from + 15 }
+    from = supervisor(0)['phase_elapsed_secs']
+    wait('fifteen more evaluations on mysql/0') { lab.mariadbd(0) || supervisor(0)['phase_elapsed_secs'] >= from + 15 }
     expect(lab.mariadbd(0)).to be_nil
     lab.exec(1, 'pkill', '-CONT', '-x', 'galera-agent')
     # The operator explicitly accepts the loss of the old disk of mysql/2 and the extra commits of mysql/0.
@@ -145,7 +145,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     expect(result.text).to include('Recovered'), result.to_s
     recreated.join
     wait_healthy_among([1, 2])
-    wait_detail('mysql/0', /AheadOfCluster|OtherHistory/)
+    wait_detail('mysql/0', /AheadOfCluster|StateUuidMismatch/)
     expect(ctl(0, 'rejoin', '--abandon-data', '--delete')).to be_ok
     wait_healthy
     expect_nothing_lost
@@ -210,7 +210,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.stop(2)
     lab.start(2, await: false)
     wait_healthy
-    expect(log(2)).not_to include('bootstrap.by_hand')
+    expect(log(2)).not_to include('bootstrap.manual')
   end
 
   { 'an empty address' => ["'--wsrep-cluster-address=gcomm://'", true], 'pc.wait_prim=no' => ["'--wsrep-cluster-address=gcomm://?pc.wait_prim=no'", false] }.each do |what, (option, flag)|
@@ -250,8 +250,8 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     crash_all
     close_group_port(1)
     start_all
-    wait('mysql/1 to start PC recovery') { supervisor(1)&.dig('child', 'mode') == 'restore_view' }
-    position = wait('the position of mysql/1') { observation(1).dig('position', 'position') }
+    wait('mysql/1 to start PC recovery') { supervisor(1)&.dig('child', 'start_mode') == 'pc_recovery' }
+    position = wait('the position of mysql/1') { observation(1).dig('position_status', 'position') }
     lab.members.each { |i| lab.monit(i, 'stop', 'mariadb') }
     wait('all supervisors and servers to exit') { lab.members.none? { |i| supervisor(i) || lab.mariadbd(i) } }
     open_group_port(1)
@@ -265,11 +265,11 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     before = epoch_history(1).size
     start_all
     wait_healthy
-    expect(wait('mysql/0 to persist the new epoch') { member_state(0)['lineage'][before] }).to include('by' => 'mysql/1', 'proof' => /by hand/)
+    expect(wait('mysql/0 to persist the new epoch') { member_state(0)['epoch_history'][before] }).to include('bootstrapped_member' => 'mysql/1', 'proof' => /manual bootstrap/)
     expect_nothing_lost
   end
 
-  it 'waits for a lost member whose bootstrap was announced, because it may have committed alone' do
+  it 'waits for a lost member whose bootstrap intent was recorded, because it may have committed alone' do
     [2, 1, 0].each { |i| lab.stop(i) }
     lab.power_off(0)
     [1, 2].each { |i| lab.start(i, await: false) }
@@ -278,13 +278,14 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     wait('their agents') { [1, 2].all? { |i| observation(i).any? } }
     # Follow the errand's steps up to the point where the others would join. The coordinator is then lost with mysql/1.
     operation_id = SecureRandom.uuid
-    fence = { order: operation_id, owner: 'bootstrap errand on mysql/1', reason: 'a beginning is announced' }
-    announcement = { id: SecureRandom.uuid, by: { name: 'mysql/1', id: lab.vm(1).instance['id'] } }
-    bootstrap = { id: announcement[:id], expect: supervisor(1)['position']['position'], proof: 'Forced', forced: true, left_out: ['mysql/0'], past: member_state(1)['lineage'] }
-    fence_for = ->(seconds) { [1, 2].each { |i| expect(http(i, '/v1/hold', method: 'POST', body: fence.merge(seconds: seconds)).first).to eq(200) } }
+    fence = { operation_id: operation_id, owner: 'bootstrap errand on mysql/1', reason: 'a bootstrap intent is being recorded' }
+    intent = { epoch_id: SecureRandom.uuid, bootstrap_member: { name: 'mysql/1', instance_id: lab.vm(1).instance['id'] } }
+    bootstrap = { epoch_id: intent[:epoch_id], expected_position: supervisor(1)['offline_position']['position'], proof: 'Forced', forced: true,
+                  excluded: ['mysql/0'], epochs: member_state(1)['epoch_history'] }
+    fence_for = ->(seconds) { [1, 2].each { |i| expect(http(i, '/v1/fence', method: 'POST', body: fence.merge(lease_secs: seconds)).first).to eq(200) } }
     fence_for.call(300)
-    expect(http(2, '/v1/announce', method: 'POST', body: { order: operation_id, beginning: announcement })).to match([200, a_string_including('remembered')])
-    expect(http(1, '/v1/start', method: 'POST', body: { order: operation_id, mode: 'bootstrap', begin: bootstrap }).first).to eq(202)
+    expect(http(2, '/v1/bootstrap-intent', method: 'POST', body: { operation_id: operation_id, intent: intent })).to match([200, a_string_including('recorded')])
+    expect(http(1, '/v1/start', method: 'POST', body: { operation_id: operation_id, mode: 'bootstrap', bootstrap: bootstrap }).first).to eq(202)
     wait('mysql/1 to be primary, alone') { synced?(1) }
     write(1, "by mysql/1 alone #{SecureRandom.hex(4)}")
     # Let the fence expire only after all earlier polls of mysql/2 have completed.
@@ -293,7 +294,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_on(0)
     lab.start(0, await: false)
     # As far as mysql/0 knows it was the last to leave, and a majority is reachable.
-    reason = /mysql\/1 \(it was ordered to bootstrap the cluster, and may have committed since\)/
+    reason = /mysql\/1 \(it was instructed to bootstrap the cluster and may have committed since\)/
     [0, 2].each { |i| wait_detail("mysql/#{i}", reason, 90) }
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)
@@ -317,7 +318,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_off(0)
     lab.power_on(0)
     lab.start(0, await: false)
-    wait_detail('mysql/0', /voted/)
+    wait_detail('mysql/0', /voted this member out as inconsistent/)
     expect(lab.exec(0, 'ls', data_path(0, 'ledger')).out).to include('vote.ibd')
     expect(ctl(0, 'rejoin', '--abandon-data')).to be_ok
     wait_healthy
@@ -346,7 +347,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     end
     lab.power_on(*lab.instances)
     start_all
-    lab.instances.each { |i| wait_detail(i, /PositionFellBack/) }
+    lab.instances.each { |i| wait_detail(i, /PositionRegressed/) }
     result = force_bootstrap(0, 'mysql/0')
     expect(result.text).to include('Recovered'), result.to_s
     wait_healthy
@@ -362,7 +363,7 @@ RSpec.describe 'durability of acknowledged commits', type: :cluster do
     lab.power_off(*lab.instances)
     lab.power_on(*lab.instances)
     start_all
-    lab.instances.each { |i| wait_detail(i, /PositionFellBack.*only drew from a sequence/) }
+    lab.instances.each { |i| wait_detail(i, /PositionRegressed.*only advanced a SEQUENCE/) }
     expect(force_bootstrap(0, 'mysql/0').text).to include('Recovered')
     wait_healthy
     expect_nothing_lost

@@ -12,7 +12,7 @@ require_relative 'support/cluster_helpers'
       expect(segments).to eq(%w[1 2 3 1].take(nodes))
       expect(wait_warning('EvenSizedCluster')).to start_with("#{nodes} votes")
       expect(lab.exec(1, *%w[tc qdisc add dev eth0 root tbf rate 256kbit burst 16kb latency 1s])).to be_ok
-      under_load(1) { write(0, 'beside a slow link') }
+      under_load(1) { write(0, 'over a slow link') }
       expect_nothing_lost
     ensure
       lab.exec(1, *%w[tc qdisc del dev eth0 root])
@@ -20,17 +20,17 @@ require_relative 'support/cluster_helpers'
 
     # The default is longer than any member waits before it acts automatically.
     def expect_no_action(seconds: 30)
-      before = lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['lineage'].size] }
+      before = lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['epoch_history'].size] }
       (seconds * 2).times do
         expect(lab.instances.map { |i| wsrep(i, 'cluster_status') }).not_to include('Primary')
         sleep 0.5
       end
-      expect(lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['lineage'].size] }).to eq(before)
+      expect(lab.instances.map { |i| [lab.mariadbd(i), member_state(i)['epoch_history'].size] }).to eq(before)
     end
 
     # Covers: Q1, Q2, Q12, Q13, H11
     it 'takes no action during the partition, reports why, and merges automatically once it heals' do
-      write(0, 'before the cut')
+      write(0, 'before the partition')
       left.product(right).each { |a, b| lab.cut_link(a, b) }
       wait('all members to be non-Primary') { lab.instances.all? { |i| wsrep(i, 'cluster_status') == 'non-Primary' } }
       expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('without quorum')").err).to include('WSREP has not yet prepared node for application use')

@@ -17,7 +17,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
 
   def diagnosis(from = 0) = JSON.parse(ctl(from, 'status', '--json').out).fetch('diagnosis')
   def pids = lab.instances.map { |i| lab.vm(i).up? && lab.mariadbd(i) }
-  def epoch_counts = lab.instances.map { |i| member_state(i)['lineage']&.size }
+  def epoch_counts = lab.instances.map { |i| member_state(i)['epoch_history']&.size }
 
   # Polls until one diagnosis has these cluster, member and warning codes, and the next `status` prints these messages and exits
   # with this status.
@@ -107,10 +107,10 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # Covers: S2, S14
   it 'warns about a slow disk early, and names it once it causes flow control' do
     slow_disk(2) do
-      expect_diagnosis('Healthy', 0, warnings: %w[SlowDisk], messages: [%r{SlowDisk: a small write and its sync: mysql/2 took \d{4,} ms}])
+      expect_diagnosis('Healthy', 0, warnings: %w[SlowDisk], messages: [%r{SlowDisk: slow write and fsync: mysql/2 took \d{4,} ms}])
       write_many(0, 100_000)
-      expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'FlowControlCulprit' },
-                       messages: [%r{all wait for mysql/2}, /its disk is slow: \d{4,} ms/, /Never bootstrap/])
+      expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'CausingFlowControl' },
+                       messages: [%r{paused by flow control from mysql/2}, /its disk is slow: \d{4,} ms/, /Never bootstrap/])
       lab.exec(0, 'pkill', '-x', 'mariadb')
     end
     wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' && diagnosis['code'] == 'Healthy' }
@@ -120,7 +120,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it 'reports a frozen file system without killing or restarting mariadbd' do
     hanging_disk(2) do
       expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'DiskFull', 'mysql/0' => 'MemberOk' },
-                       messages: [%r{disk of mysql/2 takes no writes}, /a small write has been hanging for \d\d s/, /Stop it if two others are Synced/])
+                       messages: [%r{disk of mysql/2 is not writable}, /a test write has been hanging for \d\d s/, /Stop it if two others are Synced/])
     end
     wait_healthy
     wait('the cluster to be Healthy') { diagnosis['code'] == 'Healthy' }
@@ -135,7 +135,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the lock to be taken') { rows(0, holder).any? }
     lab.exec(0, 'sh', '-c', session.call('ALTER TABLE x.locked ADD b INT'))
     expect_diagnosis('Degraded', 10, { 'mysql/0' => 'WritesStalled' },
-                     messages: [/writes have not got through for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/, /KILL/])
+                     messages: [/writes have been blocked for \d+ s: session \d+ \(ALTER\s+TABLE\)/, /held by session #{value(0, holder)} of vcap/, /KILL/])
     wait('the health check to fail') { http(0, '/', auth: false) == [503, 'writes-stalled'] && http(1, '/', auth: false).first == 200 }
   ensure
     lab.exec(0, 'pkill', '-x', 'mariadb')
@@ -150,9 +150,9 @@ RSpec.describe 'fault diagnosis', type: :cluster do
       wait('mysql/1 to go down') { !synced?(1) }
       wait_healthy
     end
-    expect_diagnosis('Healthy', 0, warnings: %w[DiesAgainAndAgain], messages: [%r{mysql/1: mariadbd died \d+ times within \d+ s, last with signal: 9}])
-    deaths = http(1, '/metrics').last[/^mariadb_galera_deaths_total (\d+)/, 1].to_i
-    expect(deaths).to be >= 3
+    expect_diagnosis('Healthy', 0, warnings: %w[RepeatedCrashes], messages: [%r{mysql/1: mariadbd crashed \d+ times within \d+ s, last exit signal: 9}])
+    crashes = http(1, '/metrics').last[/^mariadb_galera_crashes_total (\d+)/, 1].to_i
+    expect(crashes).to be >= 3
   end
 
   # Covers: T13
@@ -162,30 +162,30 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     wait('the table to replicate') { lab.sql(0, 'SELECT COUNT(*) FROM x.big').out.chomp == '30000' }
     full = "mount -t tmpfs -o size=1m none #{tmp} && chown vcap #{tmp} && dd if=/dev/zero of=#{tmp}/full bs=64k"
     lab.exec(0, 'sh', '-c', full)
-    expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, messages: [%r{#{tmp}: a small write fails: No space left}])
+    expect_diagnosis('Degraded', 10, { 'mysql/0' => 'DiskFull' }, messages: [%r{#{tmp}: a test write failed: No space left}])
     wait('the health check to fail', 60) { http(0, '/', auth: false) == [503, 'disk-fault'] }
     expect(lab.sql(0, 'ALTER TABLE x.big ADD INDEX ib (b)')).not_to be_ok
     lab.exec(0, 'sh', '-c', "umount #{tmp}")
     # One successful write is not enough for the health check to pass again.
     expect(wait('the disk fault to clear') { http(0, '/', auth: false).then { |it| it if it.last != 'disk-fault' } }).to eq([503, 'writes-stalled'])
-    expect_diagnosis('Healthy', 0, warnings: %w[DdlDiffers], messages: [%r{mysql/0 ignored the failure of a DDL}])
+    expect_diagnosis('Healthy', 0, warnings: %w[DdlErrorIgnored], messages: [%r{mysql/0 ignored an error in a DDL statement}])
   ensure
     lab.exec(0, 'sh', '-c', "umount #{tmp} 2>/dev/null; true")
   end
 
   # Covers: T13
   it 'warns about differing schemas without any log evidence, until they match again (chaos seed 15020)' do
-    schemas_match = -> { lab.members.map { |i| observation(i).dig('schema', 'print') }.then { |all| all.all? && all.uniq.one? } }
+    schemas_match = -> { lab.members.map { |i| observation(i).dig('schema', 'fingerprint') }.then { |all| all.all? && all.uniq.one? } }
     rows(1, 'DROP TABLE IF EXISTS x.big; CREATE TABLE x.odd (a INT PRIMARY KEY); CREATE TABLE x.words (a INT PRIMARY KEY, t TEXT, FULLTEXT (t))')
     # Preparing this view runs its function with the caller's privileges, so the agent must never open it.
     trap = 'CREATE OR REPLACE FUNCTION x.f() RETURNS INT DETERMINISTIC SQL SECURITY INVOKER'
     rows(1, "#{trap} RETURN 1; CREATE SQL SECURITY INVOKER VIEW x.trap AS SELECT ROUND(1.234, x.f())")
     rows(1, "DELIMITER //\n#{trap} BEGIN SET GLOBAL max_error_count = 77; RETURN 1; END")
     rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd ADD b INT')
-    under_load(0) { expect_diagnosis('Healthy', 0, warnings: %w[SchemasDiffer], messages: [%r{of mysql/0, mysql/2 differ from those of mysql/1}]) }
+    under_load(0) { expect_diagnosis('Healthy', 0, warnings: %w[SchemaMismatch], messages: [%r{of mysql/0, mysql/2 differ from those of mysql/1}]) }
     rows(1, 'SET SESSION wsrep_on=OFF; ALTER TABLE x.odd DROP b')
     wait('all to have the same tables', &schemas_match)
-    expect(diagnosis(0)['warnings'].map { |w| w['code'] }).not_to include('SchemasDiffer')
+    expect(diagnosis(0)['warnings'].map { |w| w['code'] }).not_to include('SchemaMismatch')
     expect(value(1, 'SELECT @@GLOBAL.max_error_count')).not_to eq('77')
     rows(1, 'DROP VIEW x.trap')
   end
@@ -225,8 +225,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     before = stall_events.call
     rows(0, 'INSERT INTO x.t (b) VALUES (606)')
     write_many(0, 200)
-    wait('the stall to exceed its time limit', 150) { sleep 2 and observation(2).dig('stalled', 'seconds').to_i > 70 }
-    expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'WritesStalled' }, messages: [%r{all wait for mysql/2}, /held by session #{holder} of forgets/])
+    wait('the stall to exceed its time limit', 150) { sleep 2 and observation(2).dig('write_stall', 'stalled_secs').to_i > 70 }
+    expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'WritesStalled' }, messages: [%r{paused by flow control from mysql/2}, /held by session #{holder} of forgets/])
     wait('the health check to fail') { http(2, '/', auth: false) == [503, 'writes-stalled'] }
     # While the account has an active session, this could be a dump that locks in one session and reads in another.
     rows(2, "KILL #{sessions["USER = 'forgets' AND ID <> #{holder}"].first}")
@@ -241,7 +241,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
 
   # Covers: T6
   it 'does not report a stall for steady writes, a slow link, a long query or a backup lock' do
-    stall_events = -> { lab.members.map { |i| log(i, 'galera-agent/galera-agent.log').scan(/writes-stalled|session\.ended/) } }
+    stall_events = -> { lab.members.map { |i| log(i, 'galera-agent/galera-agent.log').scan(/writes-stalled|session\.killed/) } }
     sleeping = ->(i, seconds) { rows(i, "SELECT ID FROM information_schema.PROCESSLIST WHERE STATE = 'User sleep' AND TIME >= #{seconds}").flatten }
     session = ->(i, statement) { lab.exec(i, 'sh', '-c', "#{client} -e 'SET wsrep_sync_wait = 1; #{statement}' >/dev/null 2>&1 &") }
     before = stall_events.call
@@ -261,8 +261,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
 
   # code => [variable, faulty value on mysql/2, normal value, expected message]
   { 'ReadOnly' => ['read_only', 'ON', 'OFF', /read_only is ON/],
-    'RejectingQueries' => ['wsrep_reject_queries', 'ALL', 'NONE', /turns clients away/],
-    'OutsideGalera' => ['wsrep_on', 'OFF', 'ON', /what is written to it reaches no other member/] }.each do |code, (variable, on, off, message)|
+    'RejectingQueries' => ['wsrep_reject_queries', 'ALL', 'NONE', /client queries are rejected/],
+    'WsrepDisabled' => ['wsrep_on', 'OFF', 'ON', /writes to it are not replicated/] }.each do |code, (variable, on, off, message)|
     # Covers: S2
     it "reports #{code} when #{variable} = #{on} on one member" do
       expect(lab.sql(2, "SET GLOBAL #{variable} = #{on}")).to be_ok
@@ -276,7 +276,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # Covers: S2
   it 'reports a running cluster without a usable member when all are read-only, and the errand does nothing' do
     lab.instances.each { |i| lab.sql(i, 'SET GLOBAL read_only = ON') }
-    expect_diagnosis('PrimaryNoUsableMember', 10, lab.instances.to_h { |i| [i, 'ReadOnly'] }, messages: [/no member of it takes clients/])
+    expect_diagnosis('PrimaryNoUsableMember', 10, lab.instances.to_h { |i| [i, 'ReadOnly'] }, messages: [/none of its members accepts clients/])
     expect(errand(0).values.map { |r| [r.status, r.out] }).to match([[0, a_string_including('No action')]])
   ensure
     lab.instances.each { |i| lab.sql(i, 'SET GLOBAL read_only = OFF') }
@@ -299,7 +299,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   # Covers: S4
   it 'warns when pc.ignore_sb is set' do
     lab.sql(1, "SET GLOBAL wsrep_provider_options='pc.ignore_sb=YES'")
-    expect_diagnosis('Healthy', 0, warnings: %w[PcIgnoreSbSet], messages: [%r{pc.ignore_sb is on at mysql/1}])
+    expect_diagnosis('Healthy', 0, warnings: %w[PcIgnoreSbSet], messages: [%r{pc.ignore_sb is enabled on mysql/1}])
   ensure
     lab.sql(1, "SET GLOBAL wsrep_provider_options='pc.ignore_sb=NO'")
   end
@@ -308,10 +308,10 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it 'warns about a member without a supervisor, which keeps serving and is adopted later' do
     lab.monit(2, 'unmonitor', 'mariadb')
     lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
-    expect_diagnosis('Healthy', 0, warnings: %w[SupervisorAbsent], messages: [%r{without galera-start on mysql/2}, /monit start mariadb/])
+    expect_diagnosis('Healthy', 0, warnings: %w[SupervisorNotRunning], messages: [%r{without its supervisor, galera-start, on mysql/2}, /monit start mariadb/])
   ensure
     lab.monit(2, 'start', 'mariadb')
-    wait('the supervisor to adopt mariadbd') { supervisor(2)&.dig('child', 'mode') == 'adopted' }
+    wait('the supervisor to adopt mariadbd') { supervisor(2)&.dig('child', 'start_mode') == 'adopted' }
   end
 
   # Covers: Q1, S4, S5, S7, H10, H11
@@ -319,15 +319,15 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.isolate(2)
     [0, 1].each { |i| cut_group(2, i) }
     expect_diagnosis('MinorityOnly', 12, { 'mysql/2' => 'NonPrimary' }, from: 2,
-                     messages: [%r{mysql/2 runs without quorum; 2 of the 3 members of the last primary view are not reachable}, /Never bootstrap/])
-    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberLost' }, warnings: %w[OneMoreLossLosesQuorum],
-                     messages: [/2 of 3 members/, %r{neither from here nor by mysql/0, mysql/1}])
+                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Never bootstrap/])
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberLost' }, warnings: %w[QuorumAtRisk],
+                     messages: [/2 of 3 members/, %r{not reachable from this VM or from mysql/0, mysql/1}])
     lab.heal
-    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MinorityPartitioned' }, warnings: %w[LinksCut],
-                     messages: [/cut off from the members that have one; it rejoins once the network is back/])
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MinorityPartitioned' }, warnings: %w[PeerLinksDown],
+                     messages: [/partitioned from the primary component; it rejoins once the network is back/])
     cut_group(1, 0)
     expect_diagnosis('AllNonPrimaryPartitioned', 12, lab.instances.to_h { |i| [i, 'NonPrimary'] },
-                     messages: [/in several components, and none has a quorum; links between them are cut/, /Never bootstrap: the halves would part/])
+                     messages: [/split into several components without quorum; links between them are down/, /Never bootstrap: the partitions would diverge/])
     heal_group
     wait_healthy
   ensure
@@ -340,7 +340,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     uuid = wsrep(2, 'gcomm_uuid')
     expect(lab.sql(0, "SET GLOBAL wsrep_provider_options='evs.evict=#{uuid}'")).to be_ok
     report = expect_diagnosis('Degraded', 10, { 'mysql/2' => 'Evicted' }, warnings: %w[EvictedMembers])
-    expect(report['warnings'].map { |w| w['code'] }).not_to include('LinksCut')
+    expect(report['warnings'].map { |w| w['code'] }).not_to include('PeerLinksDown')
     wait_healthy
     expect(log(2, 'mariadb/mariadb.err.log')[/.*evicted.*\z/m]).to include('IST received')
     expect(pids.first(2)).to eq(others)
@@ -354,24 +354,24 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.sql(1, 'SET SESSION wsrep_on=OFF; DROP TABLE x.t')
     expect(lab.sql(0, 'INSERT INTO x.t (b) VALUES (1)')).to be_ok
     report = expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' },
-                            messages: [/voted it out: its data differs from theirs, and the minority may be right; its data is kept until an operator decides/])
-    expect(report['warnings'].map { |w| w['code'] }).not_to include('LinksCut')
-    wait_detail('mysql/1', /the others voted this member out, because its data differs/)
+                            messages: [/lost an inconsistency vote: its data differs from the majority's, but may be the correct copy; the data is kept until an operator decides/])
+    expect(report['warnings'].map { |w| w['code'] }).not_to include('PeerLinksDown')
+    wait_detail('mysql/1', /the cluster voted this member out as inconsistent/)
     lab.monit(1, 'restart', 'mariadb')
     wait_detail('mysql/1', /refuse to join/)
-    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/its data differs from theirs, and the minority may be right; its data is kept until an operator decides/])
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/its data differs from the majority's, but may be the correct copy; the data is kept until an operator decides/])
     expect(lab.mariadbd(1)).to be_nil
     choices = ctl(1, 'rejoin')
-    expect([choices.status, choices.out]).to match([0, a_string_including('1. Give it up', 'the vote counts members')])
-    expect(choices.out).not_to include('3. Go on')
+    expect([choices.status, choices.text]).to match([0, a_string_including('1. Abandon and quarantine', 'the vote shows the majority, not who is right')])
+    expect(choices.out).not_to include('3. Bootstrap from this member')
 
     closed = 'add table inet sst; add chain inet sst in { type filter hook input priority 0; }; add rule inet sst in tcp dport 4444 drop'
     expect(lab.exec(1, 'nft', closed)).to be_ok
     expect(ctl(1, 'rejoin', '--abandon-data')).to be_ok
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstReceiving' })
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'SstStuck' },
-                     messages: [/nothing of its state has arrived for \d+ s; galera-start gives the transfer up after 30 s, and restarts it/])
-    wait('the SST to be aborted') { log(1).match?(/nothing of its state transfer has arrived for 3\d s/) }
+                     messages: [/has received no data for \d+ s; galera-start aborts it after 30 s and restarts mariadbd/])
+    wait('the SST to be aborted') { log(1).match?(/the state transfer has received no data for 3\d s/) }
     lab.exec(1, 'nft', 'delete table inet sst')
     wait_healthy
     expect([lab.mariadbd(0), lab.mariadbd(2)]).to eq(others)
@@ -385,11 +385,11 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it 'stops a running mariadbd before abandoning the data of a member outvoted by failing peers (chaos seeds 102, 1601)', restarts: true do
     [0, 2].each { |i| lab.sql(i, 'SET SESSION wsrep_on=OFF; INSERT INTO x.t VALUES (-1, 3)') }
     lab.sql(1, 'INSERT INTO x.t VALUES (-1, 4)')
-    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/It carried out what the others failed at: look what they failed with/])
-    expect(ctl(1, 'rejoin').text).to include('carried out what the others failed at', 'clients were told is committed')
+    expect_diagnosis('Degraded', 10, { 'mysql/1' => 'Inconsistent' }, messages: [/A statement succeeded here but failed on the others: check their error/])
+    expect(ctl(1, 'rejoin').text).to include('applied a write set that failed on the others', 'a commit that was acknowledged to a client')
     expect(lab.mariadbd(1)).not_to be_nil
     abandoned = ctl(1, 'rejoin', '--abandon-data')
-    expect([abandoned.status, abandoned.text]).to match([0, a_string_including('is ended first', 'Given up')])
+    expect([abandoned.status, abandoned.text]).to match([0, a_string_including('Stopping mariadbd first', 'Abandoned:')])
     wait_healthy
     expect(value(1, 'SELECT b FROM x.t WHERE a = -1')).to eq('3')
     lab.exec(1, 'sh', '-c', "rm -rf #{store}/mariadb/data.abandoned-*")
@@ -400,8 +400,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.exec(1, 'sh', '-c', '(socat TCP-LISTEN:4567,fork,reuseaddr /dev/null) >/dev/null 2>&1 &')
     lab.start(1, await: false)
     expect_diagnosis('Degraded', 10, { 'mysql/1' => 'MemberCrashLoop' },
-                     messages: [/mariadbd died \d times in a row before it was Synced, at last with: exit/])
-    wait_detail('mysql/1', /wait \S+: mariadbd died \d times in a row/)
+                     messages: [/mariadbd crashed \d times in a row before reaching Synced; last exit: exit/])
+    wait_detail('mysql/1', /wait \S+: mariadbd crashed \d times in a row/)
     lab.exec(1, 'pkill', '-x', 'socat')
     lab.monit(1, 'restart', 'mariadb')
     wait_healthy
@@ -411,11 +411,11 @@ RSpec.describe 'fault diagnosis', type: :cluster do
   it 'advises the operator at each stage as members go down one by one', restarts: true, bootstraps: true do
     write(0, 'before all stop')
     lab.stop(2)
-    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'AgentUnreachable' }, messages: [/its VM answers.*its jobs do not run/])
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'AgentUnreachable' }, messages: [/the VM is up.*its jobs are stopped/])
     lab.monit(2, 'start', 'galera-agent')
-    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberDown' }, warnings: %w[OneMoreLossLosesQuorum], messages: [/2 of 3 members/])
+    expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberDown' }, warnings: %w[QuorumAtRisk], messages: [/2 of 3 members/])
     lab.stop(1, skip_drain: true)
-    expect_diagnosis('DegradedToOne', 10, messages: [%r{mysql/0 is all that is left}, /Never stop the one member that is left: no other member serves/])
+    expect_diagnosis('DegradedToOne', 10, messages: [%r{mysql/0 is the last member of the primary component}, /Never stop the last member: no other member is serving/])
     lab.monit(0, 'unmonitor', 'mariadb')
     lab.kill(0)
     wait('mysql/0 to be down') { supervisor(0).nil? }
@@ -423,8 +423,8 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.monit(1, 'start', 'galera-agent')
     start_all
     lab.instances.each { |i| wait_phase(i, 'waiting') }
-    expect_diagnosis('AllDownMixed', 11, { 'mysql/0' => 'EmptyGvwstate', 'mysql/2' => 'StaleMember' },
-                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Never bootstrap a member by hand/])
+    expect_diagnosis('AllDownMixed', 11, { 'mysql/0' => 'GvwstateUnreadable', 'mysql/2' => 'StaleMember' },
+                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Never bootstrap a member manually/])
     expect(pids).to eq([nil, nil, nil])
     results = errand(0)
     expect(results.values.map(&:status)).to eq([0]), errand_output(results)
@@ -437,10 +437,10 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.instances.each { |i| wait_phase(i, 'waiting') }
     expect_diagnosis('AllDownClean', 11, messages: [/all were stopped cleanly/, /bosh run-errand bootstrap/])
     expect(pids).to eq([nil, nil, nil])
-    fence = { order: '00000000-0000-4000-8000-000000000007', owner: 'a test', reason: 'to look', seconds: 60 }
-    expect(http(2, '/v1/hold', method: 'POST', body: fence).first).to eq(200)
-    expect_diagnosis('RecoveryInProgress', 11, { 'mysql/2' => 'Held' }, messages: [/an order holds members/, /held by a test for \d+ s more: to look/])
-    expect(http(2, '/v1/release', method: 'POST', body: fence.slice(:order)).first).to eq(200)
+    fence = { operation_id: '00000000-0000-4000-8000-000000000007', owner: 'a test', reason: 'inspection', lease_secs: 60 }
+    expect(http(2, '/v1/fence', method: 'POST', body: fence).first).to eq(200)
+    expect_diagnosis('RecoveryInProgress', 11, { 'mysql/2' => 'Fenced' }, messages: [/members are fenced by an operation in progress/, /fenced by a test for another \d+ s: inspection/])
+    expect(http(2, '/v1/unfence', method: 'POST', body: fence.slice(:operation_id)).first).to eq(200)
     expect(errand(1).values.map(&:status)).to eq([0])
     wait_healthy
     expect_nothing_lost
@@ -453,7 +453,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     [1, 2].map { |i| Thread.new { lab.kill(i) } }.each(&:join)
     survivor = lab.mariadbd(0)
     expect_diagnosis('SurvivorNonPrimary', 12, { 'mysql/0' => 'NonPrimary' },
-                     messages: [%r{mysql/0 runs, and lost its quorum when mysql/1, mysql/2 went down}])
+                     messages: [%r{mysql/0 is running, but lost quorum when mysql/1, mysql/2 went down}])
     start_all([1, 2])
     wait_healthy
     expect(lab.mariadbd(0)).to eq(survivor)

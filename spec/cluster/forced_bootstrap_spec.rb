@@ -13,7 +13,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
 
   after do |example|
     next if example.exception
-    lab.members.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.abandoned-* /var/vcap/store/mariadb/data.kept-*') if lab.vm(i).up? }
+    lab.members.each { |i| lab.exec(i, 'sh', '-c', 'rm -rf /var/vcap/store/mariadb/data.abandoned-* /var/vcap/store/mariadb/data.quarantined-*') if lab.vm(i).up? }
     reset_cluster
   end
 
@@ -47,7 +47,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.power_off(2)
     start_all([0, 1])
-    expect(follow_advice(/PartialKnowledge: not reachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
+    expect(follow_advice(/NoPrimaryReachable: not reachable: mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
     lab.power_on(2)
     lab.start(2, await: false)
     follow_advice(/./, needs_operator: false)
@@ -57,7 +57,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
   it 'recovers when a supervisor is not running, by starting it' do
     outage
     start_all([0, 1])
-    follow_advice(/galera-start does not run on mysql\/2/)
+    follow_advice(/galera-start is not running on mysql\/2/)
     expect_nothing_lost
   end
 
@@ -91,16 +91,16 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     remove_saved_views
     lab.exec(2, 'sed', '-i', '-E', 's/^uuid:.*/uuid:    00000000-0000-0000-0000-000000000000/; s/^seqno:.*/seqno:   -1/', data_path(2, 'grastate.dat'))
     start_all
-    follow_advice(/cannot be bootstrapped automatically|died|DDL/)
+    follow_advice(/cannot be bootstrapped automatically|crashed|DDL/)
     expect_nothing_lost
   end
 
   it 'recovers when one member has the disk of another cluster' do
     outage
     lab.exec(2, 'sed', '-i', '-E', "s/^uuid:.*/uuid:    #{SecureRandom.uuid}/; s/^seqno:.*/seqno:   7/", data_path(2, 'grastate.dat'))
-    lab.exec(2, 'sh', '-c', "rm -f /var/vcap/store/mariadb/galera/memory.json* #{data_path(2, 'galera.cache')}")
+    lab.exec(2, 'sh', '-c', "rm -f /var/vcap/store/mariadb/galera/member-state.json* #{data_path(2, 'galera.cache')}")
     start_all
-    follow_advice(/DivergentHistories|OtherHistory|disagree|not known|unknown position/)
+    follow_advice(/DivergentHistories|StateUuidMismatch|not known|unknown position/)
     expect_nothing_lost
   end
 
@@ -109,7 +109,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     lab.exec(0, 'sed', '-i', 's/safe_to_bootstrap: 0/safe_to_bootstrap: 1/', data_path(0, 'grastate.dat'))
     lab.members.each { |i| lab.start(i, await: false) }
     follow_advice(/./, needs_operator: false)
-    wait('mysql/0 to be settled') { supervisor(0)&.values_at('phase', 'unsettled') == ['serving', nil] }
+    wait('mysql/0 to finish its post-sync steps') { supervisor(0)&.values_at('phase', 'pending_post_sync') == ['serving', nil] }
     expect(epoch_history(0).last).to eq(%w[mysql/2 LastToLeave]).or eq(%w[mysql/2 EveryMemberSeen])
     expect_nothing_lost
   end
@@ -148,16 +148,16 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     outage
     lab.power_off(2)
     start_all([0, 1])
-    follow_advice(/PartialKnowledge/, until_healthy: %w[mysql/0 mysql/1])
+    follow_advice(/NoPrimaryReachable/, until_healthy: %w[mysql/0 mysql/1])
     lab.power_off(0, 1)
     lab.power_on(2)
     lab.start(2, await: false)
-    expect(follow_advice(/PartialKnowledge/, until_healthy: %w[mysql/2]).abandoned).to match_array(%w[mysql/0 mysql/1])
+    expect(follow_advice(/NoPrimaryReachable/, until_healthy: %w[mysql/2]).abandoned).to match_array(%w[mysql/0 mysql/1])
     lab.power_off(2)
     lab.members.each { |i| FileUtils.rm_f(lab.vm(i).vcap('store/mariadb/data/gvwstate.dat')) }
     lab.power_on(*lab.members)
     lab.members.each { |i| lab.start(i, await: false) }
-    expect(follow_advice(/Diverged: the members were bootstrapped apart/).abandoned).not_to be_empty
+    expect(follow_advice(/Diverged: the members were bootstrapped separately/).abandoned).not_to be_empty
     expect_nothing_lost
   end
 
@@ -167,7 +167,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     wait('a view of two') { [0, 1].all? { |i| synced?(i, cluster_size: '2') } }
     lab.power_off(0, 1)
     lab.power_on(0, 1)
-    expect(follow_advice(/PartialKnowledge: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
+    expect(follow_advice(/NoPrimaryReachable: the state of mysql\/2/, until_healthy: %w[mysql/0 mysql/1]).abandoned).to eq(['mysql/2'])
     lab.power_on(2)
     follow_advice(/./, needs_operator: false)
     expect_nothing_lost
@@ -180,9 +180,9 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     wait('mysql/0 to lose quorum') { wsrep(0, 'cluster_status') == 'non-Primary' }
     [1, 2].map { |i| Thread.new { lab.exec(i, 'pkill', '-KILL', '-x', 'mariadbd') } }.each(&:join)
     expect(lab.sql(0, "SET GLOBAL wsrep_provider_options='pc.bootstrap=YES'")).to be_ok
-    [1, 2].each { |i| wait_detail("mysql/#{i}", /mysql\/0 was bootstrapped by hand/) }
+    [1, 2].each { |i| wait_detail("mysql/#{i}", /mysql\/0 was bootstrapped manually/) }
     open_group_port(0)
-    follow_advice(/mysql\/0 was bootstrapped by hand/)
+    follow_advice(/mysql\/0 was bootstrapped manually/)
     expect_nothing_lost
   end
 
@@ -194,7 +194,7 @@ RSpec.describe 'following the advice for a refused bootstrap', type: :cluster do
     expect(lab.exec(2, 'sh', '-c', "cat > #{file}", stdin: other)).to be_ok
     lab.monit(2, 'restart', 'galera-agent')
     start_all
-    wait_diagnose_output('mysql/0', /MembershipConfigMismatch.*`bosh recreate` a VM that a successful deployment left out/m)
+    wait_diagnose_output('mysql/0', /MembershipConfigMismatch.*`bosh recreate` any VM that a successful deployment skipped/m)
     lab.recreate(2, await: false)
     follow_advice(/./, needs_operator: false)
     expect_nothing_lost

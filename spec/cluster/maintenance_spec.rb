@@ -27,9 +27,9 @@ RSpec.describe 'maintenance mode', type: :cluster do
   def status(instance = 0) = ctl(instance, 'status').out.gsub(/\s+/, ' ')
   def events(instance, name) = lab.exec(instance, 'grep', '-c', "\"event\":\"#{name}\"", '/var/vcap/store/mariadb/galera/journal.jsonl').out.to_i
   # Returns { scope => state }, or {} if the agent does not answer.
-  def notice_states(instance)
+  def maintenance_states(instance)
     http_status, body = http(instance, '/v1/maintenance')
-    http_status == 200 ? JSON.parse(body)['notices'].to_h { |n| [n['scope'], n['is']] } : {}
+    http_status == 200 ? JSON.parse(body)['records'].to_h { |record| record.values_at('scope', 'type') } : {}
   end
 
   def pids = lab.instances.to_h { |i| [i, lab.mariadbd(i)] }
@@ -58,9 +58,9 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   # The supervisor clears a used override at its next probe. An unused one lasts for an hour.
-  def wait_override_used(instance) = wait('the maintenance override to be consumed', 10) { supervisor(instance)&.then { |it| it.dig('stance', 'permit').nil? } }
+  def wait_override_used(instance) = wait('the maintenance override to be consumed', 10) { supervisor(instance)&.then { |it| it.dig('maintenance_gate', 'override_owner').nil? } }
 
-  def adopted?(instance, pid) = supervisor(instance)&.dig('child')&.values_at('pid', 'mode') == [pid, 'adopted']
+  def adopted?(instance, pid) = supervisor(instance)&.dig('child')&.values_at('pid', 'start_mode') == [pid, 'adopted']
 
   describe 'for the whole cluster' do
     # Covers: H1, H3, H18
@@ -68,7 +68,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       output = switch_on('--for', '1h', on: 1)
       expect(output).to include('maintenance of the whole cluster is on, by alice: a new switch')
       expect(output).to include(*lab.instances.map { |i| "#{i} acknowledged" })
-      expect(lab.instances.map { |i| notice_states(i) }).to all(eq('cluster' => 'on'))
+      expect(lab.instances.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'on'))
       expect(lab.instances.map { |i| events(i, 'maintenance.on') }).to eq([1, 1, 1])
       # The health check answers from the last probe.
       wait('the health check to show maintenance') { JSON.parse(http(0, '/api/v1/status', auth: false).last).values_at('healthy', 'maintenance') == [true, true] }
@@ -90,7 +90,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       lab.instances.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-agent') }
       lab.instances.each { |i| lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start') }
       wait('every mariadbd to be adopted') { lab.instances.all? { |i| adopted?(i, before[i]) } }
-      wait('every agent to report maintenance again') { lab.instances.all? { |i| http(i, '/', auth: false).first == 200 && notice_states(i) == { 'cluster' => 'on' } } }
+      wait('every agent to report maintenance again') { lab.instances.all? { |i| http(i, '/', auth: false).first == 200 && maintenance_states(i) == { 'cluster' => 'on' } } }
       expect(pids).to eq(before)
     end
 
@@ -107,7 +107,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
         expect_result(forced, 3, 'Refused: a primary component exists')
       end
       wait_detail('mysql/2', /maintenance of the whole cluster is on/)
-      expect(supervisor(2).dig('stance', 'permit')).to be_nil
+      expect(supervisor(2).dig('maintenance_gate', 'override_owner')).to be_nil
       # The health check reports the real state, and adds that maintenance is on.
       wait('the health check to report stopped and maintenance') { http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/] }
       expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', '/var/vcap/jobs/maintenance/bin/run start --member mysql/2', 'warning Maintenance:')
@@ -118,7 +118,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       allowed = maintenance('start', '--member', 'mysql/2')
       expect([allowed.status, allowed.out]).to match([0, a_string_including('mysql/2 may start once')])
       wait_healthy
-      expect(events(2, 'maintenance.permit')).to eq(1)
+      expect(events(2, 'maintenance.override')).to eq(1)
       wait_override_used(2)
     end
 
@@ -139,10 +139,10 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect_no_start(*lab.instances) do
         lab.power_off(*lab.instances)
         lab.power_on(*lab.instances)
-        lab.instances.each { |i| wait_detail(i, /maintenance of the whole cluster is on.*otherwise: restore the saved view together/) }
+        lab.instances.each { |i| wait_detail(i, /maintenance of the whole cluster is on.*otherwise: PC recovery/) }
       end
       refused = maintenance('off', '--owner', 'alice')
-      expect_result(refused, 3, 'If maintenance ended now, automatically:', 'mysql/1 would restore the saved view together', 'Refused: not all is well')
+      expect_result(refused, 3, 'If maintenance ended now, this would happen automatically:', 'mysql/1 would run PC recovery', 'Refused: the cluster is not healthy')
       expect(lab.instances.map { |i| lab.mariadbd(i) }).to all(be_nil)
       output = switch_off('--owner', 'alice', '--force')
       expect(output).to include('mysql/2 acknowledged', 'Automatic recovery resumes after 3 more checks')
@@ -150,7 +150,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect(log(0)).to include('automatic recovery resumes after 3 more')
       expect_nothing_lost
       expect(epoch_history(0)).to eq(before)
-      expect(lab.instances.map { |i| notice_states(i) }).to all(eq('cluster' => 'off'))
+      expect(lab.instances.map { |i| maintenance_states(i) }).to all(eq('cluster' => 'off'))
     end
 
     # Covers: H9, H16
@@ -177,9 +177,9 @@ RSpec.describe 'maintenance mode', type: :cluster do
       lab.power_off(2)
       wait('a primary component of two') { [0, 1].all? { |i| wsrep(i, 'cluster_size') == '2' } }
       partial = maintenance('off', '--force')
-      expect_result(partial, 1, 'mysql/1 acknowledged', 'mysql/2 NOT acknowledged', 'takes it over from the others')
+      expect_result(partial, 1, 'mysql/1 acknowledged', 'mysql/2 NOT acknowledged', 'copies the change as soon as its agent reaches another member')
       lab.power_on(2)
-      wait('mysql/2 to adopt the newer notice') { notice_states(2) == { 'cluster' => 'off' } }
+      wait('mysql/2 to adopt the newer record') { maintenance_states(2) == { 'cluster' => 'off' } }
       wait_healthy
       lab.power_off(2)
       partial = maintenance('on', '--owner', 'alice', '--reason', 'r')
@@ -187,7 +187,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       lab.power_on(2)
       # The supervisor learns of maintenance from its peers before its own agent does.
       wait_detail('mysql/2', /maintenance of the whole cluster is on/)
-      wait('mysql/2 to adopt the newer notice') { notice_states(2) == { 'cluster' => 'on' } }
+      wait('mysql/2 to adopt the newer record') { maintenance_states(2) == { 'cluster' => 'on' } }
       expect(supervisor(2)['phase']).to eq('waiting')
       switch_off('--force')
       wait_healthy
@@ -216,15 +216,15 @@ RSpec.describe 'maintenance mode', type: :cluster do
     it 'counts as on when the maintenance file is unreadable, until the operator ends it with --force' do
       file = '/var/vcap/store/mariadb/galera/maintenance.json'
       lab.exec(1, 'sh', '-c', "echo '{' > #{file}")
-      wait('status to report the unreadable file') { status.include?('warning MaintenanceInconsistent: what mysql/1 knows of maintenance cannot be read') }
+      wait('status to report the unreadable file') { status.include?('warning MaintenanceInconsistent: the maintenance state of mysql/1 is unreadable') }
       expect_no_start(1) do
         lab.kill(1)
         wait_detail('mysql/1', /cannot be read .*counts as on/)
       end
       refused = maintenance('on', '--owner', 'alice', '--reason', 'r')
-      expect_result(refused, 3, 'cannot be read')
+      expect_result(refused, 3, 'the maintenance records of mysql/1 are unreadable')
       switch_off('--force')
-      expect(lab.exec(1, 'test', '-e', "#{file}.damaged")).to be_ok
+      expect(lab.exec(1, 'test', '-e', "#{file}.corrupt")).to be_ok
       wait_healthy
     end
   end
@@ -232,18 +232,18 @@ RSpec.describe 'maintenance mode', type: :cluster do
   describe 'enabling and ending' do
     # Covers: H4, H5
     it 'refuses to start during an operation, and keeps reporting that operation when forced' do
-      fence = { order: '00000000-0000-4000-8000-00000000000a', owner: 'a slow errand', reason: 'test', seconds: 300 }
-      http(2, '/v1/hold', method: 'POST', body: fence)
+      fence = { operation_id: '00000000-0000-4000-8000-00000000000a', owner: 'a slow errand', reason: 'test', lease_secs: 300 }
+      http(2, '/v1/fence', method: 'POST', body: fence)
       refused = maintenance('on', '--owner', 'alice', '--reason', 'r')
-      expect_result(refused, 3, 'Under way at this moment:', 'mysql/2: held by a slow errand: test', '--force')
-      expect(notice_states(0)['cluster']).not_to eq('on')
+      expect_result(refused, 3, 'Operations in progress:', 'mysql/2: fenced by a slow errand: test', '--force')
+      expect(maintenance_states(0)['cluster']).not_to eq('on')
       forced = switch_on('--force')
-      expect(forced).to include('Left undone, and now yours', 'mysql/2: held by a slow errand')
-      expect(status(1)).to include('warning UnfinishedOperation: mysql/2: held by a slow errand: test')
-      expect(http(2, '/v1/stop', method: 'POST', body: fence.slice(:order))).to be_refused_for_maintenance
-      expect(http(2, '/v1/release', method: 'POST', body: fence.slice(:order)).first).to eq(200)
+      expect(forced).to include('You must finish these manually', 'mysql/2: fenced by a slow errand')
+      expect(status(1)).to include('warning UnfinishedOperation: mysql/2: fenced by a slow errand: test')
+      expect(http(2, '/v1/stop', method: 'POST', body: fence.slice(:operation_id))).to be_refused_for_maintenance
+      expect(http(2, '/v1/unfence', method: 'POST', body: fence.slice(:operation_id)).first).to eq(200)
       wait('the warning about the operation to clear') { !status(1).include?('UnfinishedOperation') }
-      expect(http(2, '/v1/hold', method: 'POST', body: fence)).to be_refused_for_maintenance
+      expect(http(2, '/v1/fence', method: 'POST', body: fence)).to be_refused_for_maintenance
       switch_off
     end
 
@@ -258,11 +258,11 @@ RSpec.describe 'maintenance mode', type: :cluster do
         lab.monit(2, 'start', 'mariadb')
         wait_detail('mysql/2', /maintenance of the whole cluster is on/)
       end
-      expect(notice_states(0)['cluster']).to eq('on'), 'maintenance ended while a member was down'
+      expect(maintenance_states(0)['cluster']).to eq('on'), 'maintenance ended while a member was down'
       maintenance('start', '--member', 'mysql/2', '--reason', 'done')
       wait_healthy
-      wait('maintenance to end automatically') { lab.instances.all? { |i| notice_states(i)['cluster'] == 'off' } }
-      expect(maintenance('status').out).to include('is off, by its time being over, with all well and nothing to do')
+      wait('maintenance to end automatically') { lab.instances.all? { |i| maintenance_states(i)['cluster'] == 'off' } }
+      expect(maintenance('status').out).to include('is off, by expiry (healthy, no action pending)')
     end
 
     # Covers: H3
@@ -276,11 +276,11 @@ RSpec.describe 'maintenance mode', type: :cluster do
       deploy_errand(mode: 'off')
       results = lab.run_errand('maintenance')
       expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-      expect(lab.instances.map { |i| notice_states(i)['cluster'] }).to all(eq('off'))
+      expect(lab.instances.map { |i| maintenance_states(i)['cluster'] }).to all(eq('off'))
     end
 
     it 'rejects invalid input with a clear error and changes nothing' do
-      before = lab.instances.map { |i| observation(i)['maintenance']['notices'] }
+      before = lab.instances.map { |i| observation(i)['maintenance']['records'] }
       [
         [%w[on], /--reason/],
         [%w[on --reason r --for soon], /for/],
@@ -293,14 +293,14 @@ RSpec.describe 'maintenance mode', type: :cluster do
         result = maintenance(*arguments)
         expect([result.status, result.err]).to match([2, error])
       end
-      bad = { notices: [{ scope: 'cluster', epoch: 99, is: 'on', owner: ' ', reason: 'r', since: 1, until: 2 }] }
-      [bad, { notices: [{ scope: 'mysql/9', epoch: 99, is: 'off', by: 'x', at: 1 }] }, { notice: [] }, '{'].each do |body|
+      bad = { records: [{ scope: 'cluster', revision: 99, type: 'on', owner: ' ', reason: 'r', since: 1, until: 2 }] }
+      [bad, { records: [{ scope: 'mysql/9', revision: 99, type: 'off', ended_by: 'x', ended_at: 1 }] }, { record: [] }, '{'].each do |body|
         expect(http(0, '/v1/maintenance', method: 'POST', body: body)).to match([400, a_string_including('error')])
       end
-      old = { notices: [{ scope: 'cluster', epoch: 1, is: 'off', by: 'x', at: 1 }] }
-      expect(http(0, '/v1/maintenance', method: 'POST', body: old)).to match([409, a_string_including('a newer notice')])
-      expect(http(0, '/v1/permit', method: 'POST', body: { by: '', reason: 'r', seconds: 5 }).first).to eq(409)
-      expect(lab.instances.map { |i| observation(i)['maintenance']['notices'] }).to eq(before)
+      old = { records: [{ scope: 'cluster', revision: 1, type: 'off', ended_by: 'x', ended_at: 1 }] }
+      expect(http(0, '/v1/maintenance', method: 'POST', body: old)).to match([409, a_string_including('a newer maintenance record exists')])
+      expect(http(0, '/v1/maintenance/override', method: 'POST', body: { owner: '', reason: 'r', lease_secs: 5 }).first).to eq(409)
+      expect(lab.instances.map { |i| observation(i)['maintenance']['records'] }).to eq(before)
     end
   end
 end

@@ -18,8 +18,8 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     keys = { 'recipients' => [Lab.run!('age-keygen', '-y', stdin_data: identity)], 'identity' => identity }
     # A schedule that never fires during the test.
     yearly = "0 0 1 #{(Time.now.month + 5) % 12 + 1} *"
-    backup = { 's3' => store.properties, 'encryption' => keys, 'interval' => '1s', 'shipped_within' => '8s', 'schedule' => yearly, 'verify_schedule' => yearly }
-    lab.up(ops: [*BackupHelpers::OPS, File.join(RELEASE_DIR, 'templates/ops/backup-logs.yml')], properties: backup.transform_keys { |name| "backup.#{name}" })
+    backup = { 's3' => store.properties, 'encryption' => keys, 'interval' => '1s', 'archived_within' => '8s', 'schedule' => yearly, 'verify_schedule' => yearly }
+    lab.up(ops: [*BackupHelpers::OPS, File.join(RELEASE_DIR, 'templates/ops/backup-binlogs.yml')], properties: backup.transform_keys { |name| "backup.#{name}" })
     wait_peers_known
   end
 
@@ -34,7 +34,7 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
   def backup_names = store.keys.filter_map { |key| key[%r{full/(.*)/backup.json}, 1] }
   def segments = store.keys.grep(%r{/logs/})
   def wait_idle = wait('all backup runs to finish') { lab.members.none? { |i| File.exist?(lab.vm(i).path('/var/vcap/sys/run/backup/run.pid')) } }
-  def wait_protected = wait('a backup to be taken and verified', 180) { sleep(1) && backup_status(2).any? && warning_codes.grep(/Backup|Shipping/).empty? } && wait_idle
+  def wait_protected = wait('a backup to be taken and verified', 180) { sleep(1) && backup_status(2).any? && warning_codes.grep(/Backup|BinlogArchiving/).empty? } && wait_idle
   def dumped(*args) = expect_success(backup(1, 'dump', *args, '--database', 'ledger', '--table', 'entries')).out.scan(/\('([^']*)'\)/).flatten.sort
 
   # Starts a standalone server on the data that mysql/1 has unpacked, and lets it replicate from the cluster.
@@ -59,8 +59,8 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     encrypted = store.get(store.keys.grep(/data.mbstream.zst.age/).first)
     expect(Lab.run!('bash', '-o', 'pipefail', '-c', "age -d -i <(echo #{identity}) | zstd -d", stdin_data: encrypted, binmode: true)).to start_with('XBSTCK01')
     wrong = backup(0, 'verify', '--identity', '/dev/stdin', stdin: new_identity)
-    expect([wrong.status, wrong.err]).to match([1, /no private key fits/])
-    expect(backup(0, 'list').out).not_to include('DAMAGED')
+    expect(status_and_error(wrong)).to match([1, /no private key matches/])
+    expect(backup(0, 'list').out).not_to include('CORRUPT')
     expect_success(backup(0, 'verify', '--identity', '/dev/stdin', stdin: identity))
   end
 
@@ -68,19 +68,19 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     first = backup_names
     configure_backup([1], env: ["LD_PRELOAD=#{Dir['/usr/lib/*/faketime/libfaketime.so.1'].first}", 'FAKETIME=+10m', 'FAKETIME_DONT_FAKE_MONOTONIC=1'])
     under_load(0) do
-      wait('mysql/2 to archive binlogs') { backup_status(2).dig('shipping', 'is') == 'ships' }
+      wait('mysql/2 to archive binlogs') { backup_status(2).dig('archive_state', 'type') == 'archiving' }
       lab.power_off(2)
-      wait('mysql/1 to archive binlogs') { backup_status(1).dig('shipping', 'is') == 'ships' }
+      wait('mysql/1 to archive binlogs') { backup_status(1).dig('archive_state', 'type') == 'archiving' }
       lab.recreate(2, lose_disk: true)
     end
     # The SST may have disconnected the client after a last row was committed but not acknowledged.
     wait_healthy
     expect_nothing_lost
     ledger.replace(ledger_rows(0))
-    write(0, 'the first that mysql/2 is sure to have in its log')
-    wait('mysql/2 to be the only archiver again') { [1, 2].map { |i| backup_status(i).dig('shipping', 'is') } == %w[stands_by ships] }
+    write(0, 'the first that mysql/2 is sure to have in its binlog')
+    wait('mysql/2 to be the only archiver again') { [1, 2].map { |i| backup_status(i).dig('archive_state', 'type') } == %w[standby archiving] }
     lab.sql(0, 'CREATE DATABASE ledger')
-    rows(2, "SET wsrep_on = OFF; INSERT INTO ledger.entries VALUES ('of no cluster')")
+    rows(2, "SET wsrep_on = OFF; INSERT INTO ledger.entries VALUES ('not replicated')")
     write(1, 'before the crash')
     crash_all
     start_all
@@ -91,19 +91,19 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     wait('all members to report the same GTID') { lab.members.map { |i| gtid(i) }.uniq.size == 1 }
     expect(dumped(first.last, '--to-end')).to eq(ledger.sort)
     expect(backup_names).to eq(first)
-    rows(2, "SET wsrep_on = OFF; DELETE FROM ledger.entries WHERE note = 'of no cluster'")
+    rows(2, "SET wsrep_on = OFF; DELETE FROM ledger.entries WHERE note = 'not replicated'")
   end
 
   it 'reports a full or hung object store, does not block clients, and catches up afterwards' do
     store.while_full do
       write(0, 'while it is full')
-      expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, /QuotaExceeded/])
-      wait('both warnings') { (%w[BackupFailing LogShippingBehind] - warning_codes).empty? }
+      expect(status_and_error(backup(2, 'take'))).to match([1, /QuotaExceeded/])
+      wait('both warnings') { (%w[BackupFailing BinlogArchivingBehind] - warning_codes).empty? }
     end
     configure_backup([2], store_timeout: '3s')
     store.while_hung do
       write(0, 'while it hangs')
-      expect(backup(2, 'take').then { |it| [it.status, it.err] }).to match([1, /nothing has moved for 3 s/])
+      expect(status_and_error(backup(2, 'take'))).to match([1, /no progress for 3 s/])
     end
     configure_backup([2], store_timeout: '2m')
     wait_archived
@@ -121,15 +121,17 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     wait_archived
     expect(dumped(backup_names.first, '--to-gtid', last)).to eq(expected)
     expect(dumped('--to-time', time)).to eq(expected)
-    expect(backup(1, 'restore', '--to-time', (Time.now.utc + 3600).iso8601).err).to include('its logs do not reach that')
-    expect_a_replica_to_follow(expect_success(backup(1, 'unpack', '--to-gtid', last)).out[/`(SET .*)`/, 1])
+    # The same instant with a fraction and an offset: the offset must not be dropped.
+    expect(dumped('--to-time', Time.iso8601(time).getlocal('+02:00').iso8601(3))).to eq(expected)
+    expect(error_text(backup(1, 'restore', '--to-time', (Time.now.utc + 3600).iso8601))).to include('the recovery target is beyond the archived binlogs')
+    expect_a_replica_to_follow(expect_success(backup(1, 'unpack', '--to-gtid', last)).text[/`(SET [^`]*)`/, 1])
 
     # Two members may have archived the same segment.
     bytes = segments.group_by { |key| key[/\d{12}/] }.values.first.to_h { |key| [key, store.get(key)] }
     bytes.each { |key, content| store.put(key, content[..-9] + 'x' * 8) }
-    expect(backup(1, 'restore', backup_names.first, '--to-end').then { |it| [it.status, it.err] }).to match([1, /decryption error/])
+    expect(status_and_error(backup(1, 'restore', backup_names.first, '--to-end'))).to match([1, /decryption error/])
     bytes.each_key { |key| store.delete(key) }
-    expect(backup(1, 'restore', backup_names.first, '--to-end').err).to include('a file of its logs is missing')
+    expect(error_text(backup(1, 'restore', backup_names.first, '--to-end'))).to include('a binlog segment is missing')
   end
 
   it 'takes a new backup after an RSU schema change, so that the added column is not lost' do
@@ -157,16 +159,16 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     wait_archived
     mistake = backup(1, 'transactions').out[/(\S+) +DROP TABLE `ledger`.`entries`/, 1]
     plan = backup(1, 'restore', '--before-gtid', mistake)
-    expect(plan.text).to match(/First GTID #{mistake} of .* DROP TABLE/)
-    expect(expect_success(backup(1, *command_from_plan(plan))).text).to include('switched off in the restored data: ledger.nightly')
+    expect(plan.text).to match(/First GTID #{mistake} at .* DROP TABLE/)
+    expect(expect_success(backup(1, *command_from_plan(plan))).text).to include('disabled in the restored data: ledger.nightly')
     expect_ledger(ledger.dup)
     expect(rows(0, "SHOW TABLES FROM ledger; SHOW DATABASES LIKE 'injected'; SHOW SLAVE STATUS").flatten).to eq(%w[c entries noise s])
     expect(value(0, 'SELECT NEXTVAL(ledger.s)').to_i).to be > drawn
     wait_protected
     expect(backup(1, 'transactions', backup_names[-2]).text).to include('DROP TABLE', "transactions #{backup_names.last}")
-    expect(backup(1, 'restore', '--before-gtid', '0-1-999999').err.split.join(' ')).to include('are of two histories')
-    expect(backup(1, 'list').out.scan(/History +(\w+)/).flatten.uniq).to eq(%w[the ANOTHER])
-    expect(ctl(0, 'report').text).to include("The newest proven backup is #{backup_names.last}", "- #{backup_names[-2]}")
+    expect(error_text(backup(1, 'restore', '--before-gtid', '0-1-999999'))).to include('have different state UUIDs')
+    expect(backup(1, 'list').out.scan(/State UUID +(\w+)/).flatten.uniq).to eq(%w[same DIFFERENT])
+    expect(ctl(0, 'report').text).to include("The newest verified backup is #{backup_names.last}", "- #{backup_names[-2]}")
   end
 
   it 'restores into a new deployment with another name after a total loss, and refuses to run the errand twice' do
@@ -175,14 +177,14 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     name, deployment = backup_names.last, store.keys.first[%r{[^/]+}]
     lab.vms.each { |vm| vm.remove.then { vm.remove_disk } }
     File.write(other = File.join(lab.dir, 'other.yml'), [{ 'type' => 'replace', 'path' => '/name', 'value' => 'other' }].to_yaml)
-    properties = lab.properties.merge('mariadb.cluster_name' => 'anew', 'backup.schedule' => '', 'restore.of_deployment' => deployment, 'restore.to_end' => true)
+    properties = lab.properties.merge('mariadb.cluster_name' => 'anew', 'backup.schedule' => '', 'restore.from_deployment' => deployment, 'restore.to_end' => true)
     lab.deploy(nodes: 1, ops: [*BackupHelpers::OPS, other], properties: properties)
     plan = expect_success(lab.run_errand('restore').values.last).text
     expect(plan).to include(name, 'ALL its data', 'Nothing was changed')
-    confirmation = { 'cluster' => 'anew', 'history' => plan[/now of history (\S+)/, 1] }
-    lab.deploy(properties: properties.merge('restore.backup' => name, 'restore.give_up' => confirmation, 'restore.stop_the_cluster' => true))
+    confirmation = { 'restore.discard_newer_data' => 'anew', 'restore.only_state_uuid' => plan[/Cluster anew, state UUID (\S+)/, 1] }
+    lab.deploy(properties: properties.merge(confirmation, 'restore.backup' => name, 'restore.stop_the_cluster' => true))
     expect_success(lab.run_errand('restore').values.last)
     expect_ledger(ledger.dup)
-    expect(lab.run_errand('restore').values.last.then { |it| [it.status, it.text] }).to match([3, /may be carried out already/])
+    expect(lab.run_errand('restore').values.last.then { |it| [it.status, it.text] }).to match([3, /may already have run/])
   end
 end

@@ -67,7 +67,7 @@ RSpec.describe 'privilege separation', type: :cluster do
   it 'rejects a configuration file that a non-root user can write' do
     with_mariadb_stopped do
       sh("chown vcap #{member}")
-      expect([sh(start).status, sh(start).err]).to match([2, /member.yml: root does not believe it: .*member.yml belongs to another user than root/])
+      expect([sh(start).status, sh(start).err]).to match([2, /member.yml: unsafe to use as root: .*member.yml is owned by another user, not root/])
       expect(stat('/var/vcap/store/mariadb')).to eq('750 vcap')
     ensure
       sh("chown root:vcap #{member}")

@@ -158,7 +158,7 @@ RSpec.describe 'the proxy', type: :cluster do
     expect(peer_handshake('proxy/1')).to eq("200\n")
     expect(peer_handshake('mysql/1')).to be_nil
     # Check only the log since the adoption: earlier there was a time without a second proxy.
-    expect(proxy_log('proxy/0').rpartition('proxy.adopted').last).not_to include('proxy.apart')
+    expect(proxy_log('proxy/0').rpartition('proxy.adopted').last).not_to include('proxy.peer_down')
   end
 
   it 'switches over when the writer is drained, and does not switch back' do
@@ -200,7 +200,7 @@ RSpec.describe 'the proxy', type: :cluster do
       wait_writer(*members_except(writer))
     end
     expect(up?('proxy/1', writer)).to be(true)
-    expect(proxy_log('proxy/1')).to include('proxy.cut')
+    expect(proxy_log('proxy/1')).to include('proxy.sessions_closed')
     lab.heal
     wait_up(writer)
   end
@@ -211,22 +211,22 @@ RSpec.describe 'the proxy', type: :cluster do
       wait('the health port to be closed') { health('proxy/0') == ' 000' }
       wait('new clients to be refused') { !new_client('proxy/0').ok? }
       served = first_client.measure('draining') { first_client.wait_for_writes }
-      expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').to_s).to match(/this proxy drains|HAProxy does not run/)
+      expect(lab.exec('proxy/0', '/var/vcap/jobs/proxy/bin/reload').to_s).to match(/this proxy is draining|HAProxy is not running/)
       expect(served.errors).to eq([])
       expect(drain.value).to eq("0\n")
       lab.start('proxy/0')
     end
     RSpec.configuration.reporter.message("  #{stats}")
-    expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'no new clients')
-    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy has ended after (\d+)/).flatten.last.to_i).to be_between(19, 26)
+    expect(log('proxy/0', 'proxy/drain.log')).to include('job_shutdown', 'refusing new clients')
+    expect(log('proxy/0', 'proxy/drain.log').scan(/HAProxy exited after (\d+)/).flatten.last.to_i).to be_between(19, 26)
   end
 
   it 'passes the smoke tests through each proxy and on each member' do
     results = lab.run_errand('smoke-tests')
     expect(results.keys).to eq(lab.members)
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/0'].out).to include("proxy/1 (#{lab.address('proxy/1')}:3306): written and read back on #{current_writer}", "mysql/2 (#{lab.address('mysql/2')}:3306): has it",
-                                              'The cluster serves: written through 2 of 2, and each write read on 3 of 3.')
+    expect(results['mysql/0'].out).to include("proxy/1 (#{lab.address('proxy/1')}:3306): written and read back on #{current_writer}", "mysql/2 (#{lab.address('mysql/2')}:3306): replicated")
+    expect(results['mysql/0'].text).to include('The cluster is serving: wrote through 2 of 2 endpoints, and read each write on 3 of 3 members.')
     wait('the smoke test tables to be dropped') { value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0' }
   end
 
@@ -251,7 +251,7 @@ RSpec.describe 'the proxy', type: :cluster do
   it 'rejects clients at once while no member is healthy, and resumes automatically' do
     during('all members killed and started again') do
       crash_all
-      wait('the proxies to report no healthy member') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'no member is fit for clients 503' } }
+      wait('the proxies to report no healthy member') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'no healthy member 503' } }
       expect(dns_healthy('proxy/0', 'proxy').status).to eq(1)
       started_at = Process.clock_gettime(Process::CLOCK_MONOTONIC)
       refused = new_client('proxy/0')
@@ -264,7 +264,7 @@ RSpec.describe 'the proxy', type: :cluster do
 
   it 'has lost no acknowledged write' do
     clients.each(&:stop)
-    RSpec.configuration.reporter.message("  #{ledger.size} writes were acknowledged in all, 0 of them lost") if expect_nothing_lost
+    RSpec.configuration.reporter.message("  #{ledger.size} writes were acknowledged in total, 0 of them lost") if expect_nothing_lost
   end
 
   def members_except(member) = lab.members - [member]

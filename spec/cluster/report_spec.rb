@@ -37,7 +37,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
 
   # Covers: H15, K16
   it 'collects the documented files from all members, masks secrets, and prints the bundle path' do
-    lines = ["[ERROR] password=#{planted[:log]}", "[Note] the user's #{planted[:user]} by heart", "[Note] http://me:#{planted[:url]}@host/"]
+    lines = ["[ERROR] password=#{planted[:log]}", "[Note] the user's #{planted[:user]} in plain text", "[Note] http://me:#{planted[:url]}@host/"]
     lines.each { |line| lab.exec(1, 'sh', '-c', "echo \"$(date -u '+%Y-%m-%d %H:%M:%S') 0 $0\" >> /var/vcap/sys/log/mariadb/mariadb.err.log", line) }
     key = "-----BEGIN PRIVATE KEY-----\n#{planted[:key]}\n-----END PRIVATE KEY-----\n"
     lab.exec(1, 'sh', '-c', 'cat > /var/vcap/jobs/mariadb/config/extra.pem; chmod 644 /var/vcap/jobs/mariadb/config/extra.pem', stdin: key)
@@ -47,13 +47,13 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     result = lab.run_errand('report', instance: 'mysql/0').fetch('mysql/0')
     expect(result).to be_ok, result.to_s
     expect(result.out.bytesize).to be < 1_000_000
-    expect(result.out).to include('Healthy: ', 'Who reaches whom', 'mysql/1 open/open')
+    expect(result.out).to include('Healthy: ', 'Connectivity', 'mysql/1 open/open')
     files = unpacked(0, bundle_of(result.out))
-    %w[observation.json journal.jsonl memory.json grastate.dat mariadb.err.log galera-start.log galera-agent.log processes.txt sockets.txt disks.txt
+    %w[observation.json journal.jsonl member-state.json grastate.dat mariadb.err.log galera-start.log galera-agent.log processes.txt sockets.txt disks.txt
        data-directory.txt kernel.txt versions.txt sql/status.txt sql/variables.txt sql/provider-options.txt sql/connections.txt config/mariadb/my.cnf].each do |name|
       3.times { |n| expect(files["mysql-#{n}/#{name}"].to_s.strip).not_to be_empty, "mysql-#{n}/#{name}: #{files['missing.txt']}" }
     end
-    expect(files['mysql-1/mariadb.err.log']).to include('password=(masked)', "the user's (masked) by heart", 'http://me:(masked)@host/')
+    expect(files['mysql-1/mariadb.err.log']).to include('password=(masked)', "the user's (masked) in plain text", 'http://me:(masked)@host/')
     expect(files['mysql-1/config/mariadb/extra.pem']).to include('masked')
     expect(files['mysql-1/processes.txt']).to include('--password=(masked)')
     secrets = planted.values + [credentials(0).last]
@@ -78,9 +78,9 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     expect(Time.now - started_at).to be < 120
     expect([via_agent, without_agent]).to all(be_ok)
     missing = unpacked(0, bundle_of(via_agent.out))['missing.txt']
-    expect(missing).to match(%r{mysql/2: its agent's part: its agent does not answer.*refused}i).and match(%r{mysql/1: sql: SQL does not answer})
+    expect(missing).to match(%r{mysql/2: files from the agent: its agent does not answer.*refused}i).and match(%r{mysql/1: sql: cannot query the server})
     files = unpacked(2, bundle_of(without_agent.out))
-    expect(files['missing.txt']).to include('mysql/2: so this VM was looked at without it')
+    expect(files['missing.txt']).to include('mysql/2: collected directly on this VM instead')
     expect(files['mysql-2/mariadb.err.log'].to_s + files['mysql-2/sql/status.txt'].to_s).to include('wsrep_cluster_status')
   ensure
     lab.kill(1, 'CONT')
@@ -100,7 +100,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     expect(text).to include("mysql_up 1\n", "mysql_global_variables_max_connections 50\n")
     seqno = value(0, "SHOW STATUS LIKE 'wsrep_last_committed'") && wsrep(0, 'last_committed').to_i
     expect(text[/^mariadb_galera_seqno (\d+)/, 1].to_i).to be_between(1, seqno)
-    expect(text).to include('mariadb_galera_members_seen 3', 'mariadb_galera_bootstraps_total{proof="FirstDeploy"} 1', 'mariadb_galera_peer_reachable{peer="mysql/2",port="galera"} 1')
+    expect(text).to include('mariadb_galera_members_reachable 3', 'mariadb_galera_bootstraps_total{proof="FirstDeploy"} 1', 'mariadb_galera_peer_reachable{peer="mysql/2",port="galera"} 1')
     expect(http(0, '/v1/report?from=x').first).to eq(400)
   end
 
@@ -110,22 +110,22 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
       lab.exec(0, 'cat', '/var/vcap/store/mariadb/galera/diagnosis.jsonl').out.lines.last.to_s.include?('"code":"Healthy"')
     end
     hook('pre-bootstrap', 'echo "not today: $GALERA_MEMBER"; exit 3')
-    hook('on-diagnosis', 'cat >> /var/vcap/store/hooks/told; echo >> /var/vcap/store/hooks/told')
+    hook('on-diagnosis', 'cat >> /var/vcap/store/hooks/diagnoses; echo >> /var/vcap/store/hooks/diagnoses')
     lab.instances.each { |i| lab.exec(i, 'chown', 'vcap:vcap', hooks) }
     total_outage
     vetoed = wait('the hook to prevent a recovery') { lab.instances.find { |i| log(i).include?('Refused by a pre-bootstrap hook') } }
     expect(log(vetoed)).to match(/not today: mysql\/\d/)
     # Keep the outage going until two polls have confirmed it.
-    wait('the on-diagnosis hook to receive the outage') { lab.exec(0, 'cat', "#{hooks}/told").out.include?('"before":"Healthy"') }
+    wait('the on-diagnosis hook to receive the outage') { lab.exec(0, 'cat', "#{hooks}/diagnoses").out.include?('"previous_code":"Healthy"') }
     expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
-    expect(log(vetoed)).to match(/evidence (of how it was is kept in \S+ \(\d+ ms\)|is not complete after \d+ ms)/)
+    expect(log(vetoed)).to match(/incident report (collected in \S+ \(\d+ ms\)|is incomplete after \d+ ms)/)
     parent = '/var/vcap/store/mariadb/galera/incidents'
     bundle = wait('the incident report to be packed') { lab.exec(vetoed, 'sh', '-c', "ls #{parent}/*/bundle.tar.gz").out.lines.first&.chomp }
     files = unpacked(vetoed, bundle)
     expect(JSON.parse(files['diagnosis.json']).dig('diagnosis', 'code')).to match(/AllDown/)
-    expect(files['report.txt']).to include('asked for by automatic recovery by')
-    expect(files.keys.grep(/mariadb\.err\.log/).size + files['missing.txt'].to_s.scan("agent's part").size).to be >= 3
-    expect(ctl(vetoed, 'events').text).to include('an incident report was kept in', 'Refused by a pre-bootstrap hook')
+    expect(files['report.txt']).to include('requested by automatic recovery by')
+    expect(files.keys.grep(/mariadb\.err\.log/).size + files['missing.txt'].to_s.scan('files from the agent').size).to be >= 3
+    expect(ctl(vetoed, 'events').text).to include('incident report saved in', 'Refused by a pre-bootstrap hook')
   end
 
   it "runs the pre-bootstrap hook for a bootstrap through Cloud Foundry's API too" do
@@ -140,7 +140,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     hook('pre-bootstrap', 'sleep 77')
     results = errand('mysql/0')
     expect(results['mysql/0'].status).to eq(3), errand_output(results)
-    expect(results['mysql/0'].text).to match(/Refused by a pre-bootstrap hook|ended: Refused/)
+    expect(results['mysql/0'].text).to match(/Refused by a pre-bootstrap hook|finished: Refused/)
     wait('all hook processes to exit') { lab.instances.none? { |i| lab.exec(i, 'pgrep', '-fx', 'sleep 77').ok? } }
     expect(lab.instances.none? { |i| lab.mariadbd(i) }).to be(true)
   end
@@ -150,7 +150,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     hook('post-bootstrap', 'cat > /var/vcap/store/hooks/after')
     hook('pre-bootstrap', 'exit 0')
     # A member retries automatically every minute. The errand would follow such an attempt, which still runs the previous hook.
-    wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)&.slice('hold') == { 'hold' => nil } } }
+    wait('all fences to be released') { lab.instances.all? { |i| supervisor(i)&.slice('fence') == { 'fence' => nil } } }
     results = errand('mysql/0')
     expect(results['mysql/0'].status).to eq(0), errand_output(results)
     wait_healthy
@@ -158,21 +158,21 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     facts = JSON.parse(lab.exec(coordinator, 'cat', "#{hooks}/after").out)
     expect(facts).to include('proof' => a_string_starting_with('EveryMemberSeen'), 'result' => a_string_including('all 3 members are Synced'))
     logs = log(coordinator) + log(0, 'bootstrap/galera-bootstrap.log')
-    expect(logs).to include('evidence could not be kept, going on without')
+    expect(logs).to include('could not save an incident report, continuing')
     lab.instances.each { |i| lab.exec(i, 'rm', '-f', '/var/vcap/store/mariadb/galera/incidents') }
   end
 
   # Covers: S21
   it 'publishes a change of diagnosis to the hook, journal, metrics and events' do
     changes = wait('the on-diagnosis hook to receive Healthy') do
-      found = lab.exec(0, 'cat', "#{hooks}/told").out.lines.map(&:strip).reject(&:empty?).map { |l| JSON.parse(l) }
+      found = lab.exec(0, 'cat', "#{hooks}/diagnoses").out.lines.map(&:strip).reject(&:empty?).map { |l| JSON.parse(l) }
       found if found.last && found.last['code'] == 'Healthy'
     end
-    expect(changes.map { |c| c['before'] }).to include('Healthy')
+    expect(changes.map { |c| c['previous_code'] }).to include('Healthy')
     lines = ctl(0, 'events', '--since', '1h', '--json').out.lines.map { |l| JSON.parse(l) }
     expect(lines.map { |l| l['at'] }).to eq(lines.map { |l| l['at'] }.sort)
-    expect(lines.map { |l| l['event'] }).to include('diagnosis.changed', 'mariadbd.died', 'synced')
-    expect(ctl(0, 'events').out).to match(/verdict +Healthy: /)
+    expect(lines.map { |l| l['event'] }).to include('diagnosis.changed', 'mariadbd.crashed', 'synced')
+    expect(ctl(0, 'events').out).to match(/diagnosis +Healthy: /)
     expect(metrics(0)).to include('mariadb_galera_bootstraps_total{proof="EveryMemberSeen"} 1')
   end
 

@@ -21,7 +21,7 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
     expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
   end
 
-  # Covers: Q8, Q9
+  # Covers: K15, Q8, Q9
   it 'rolls out a configuration change and the mariadb-upgrade step one member at a time' do
     before = lab.members.to_h { |i| [i, log(i).lines.size] }
     # Pretend that an older server wrote the data.
@@ -32,6 +32,8 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
       expect(value(i, 'SELECT @@max_connections')).to eq('66')
       now = log(i).lines.drop(before[i]).join
       expect(now.scan(/view.changed .*primary=true size=1/)).to eq([]), "the cluster shrank to #{i} alone"
+      expect(now).to match(/view.changed .*primary=true size=3/)
+      expect(lab.exec(i, 'cat', '/var/vcap/store/mariadb/galera/journal.jsonl').out).to match(/view.changed/)
       expect(now).to include('upgrade.done')
       expect(lab.exec(i, 'cat', upgrade_info_file).out).not_to include('10.6.1')
       expect(log(i, 'mariadb/mariadb-upgrade.log')).to include('Phase')
@@ -52,10 +54,10 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
         seen = new_log.call.scan('upgrade.').size
         lab.exec('mysql/1', 'pkill', '-KILL', '-x', 'galera-start')
         wait('the upgrade to finish or yield') { new_log.call.scan('upgrade.').size > seen }
-        new_log.call.include?('upgrade.made_way')
+        new_log.call.include?('upgrade.yielded_to_applier')
       end
       lab.exec('mysql/0', 'pkill', '-KILL', '-x', 'mariadb')
-      wait('the upgrade to finish') { new_log.call.split('upgrade.made_way').last.include?('upgrade.done') }
+      wait('the upgrade to finish') { new_log.call.split('upgrade.yielded_to_applier').last.include?('upgrade.done') }
     end
     expect(stats.longest_gap).to be < 15
   ensure
@@ -75,7 +77,7 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
       lab.members.each do |i|
         lab.exec(i, 'sh', '-c', 'cd /var/vcap/packages/mariadb-galera/bin && cp mariadb-galera .next && mv .next mariadb-galera')
         lab.exec(i, 'pkill', '-KILL', '-x', 'galera-start|galera-agent')
-        wait('the supervisor to have adopted mariadbd') { supervisor(i)&.dig('child', 'mode') == 'adopted' }
+        wait('the supervisor to have adopted mariadbd') { supervisor(i)&.dig('child', 'start_mode') == 'adopted' }
         wait('the agent to be back') { http(i, '/', auth: false).first == 200 }
       end
     end

@@ -84,7 +84,7 @@ RSpec.describe 'seeded users', type: :cluster do
     wanted['users'].find { |user| user['name'] == 'metrics' }['password'] = 'the fourth secret'
     lab.exec(0, 'sh', '-c', "cat >#{seeds}", stdin: JSON.dump(wanted))
     lab.exec(0, 'pkill', '-KILL', '-x', 'galera-start')
-    wait('galera-start to report the wait') { supervisor(0)&.fetch('unsettled', nil).to_s.include?('may wait for a DDL') }
+    wait('galera-start to report the wait') { supervisor(0)&.fetch('pending_post_sync', nil).to_s.include?('may wait for a running DDL') }
     max_sessions = 0
     wait('the lock to be released', 120) { max_sessions = [max_sessions, sessions['%metrics%']].max and !locks.alive? }
     expect(max_sessions).to eq(1)

@@ -29,7 +29,7 @@ RSpec.describe 'a single-member cluster', type: :cluster do
   end
 
   it "is stopped and started through Cloud Foundry's single-node routes" do
-    wait('automatic recovery to release its fence') { supervisor(0)&.values_at('phase', 'hold') == ['serving', nil] }
+    wait('automatic recovery to release its fence') { supervisor(0)&.values_at('phase', 'fence') == ['serving', nil] }
     expect(http(0, '/stop_mysql', method: 'POST', limit: 60)).to eq([200, 'stop successful'])
     expect(http(0, '/start_mysql_single_node', method: 'POST', limit: 60)).to eq([200, 'single node start successful'])
     wait_healthy

@@ -16,7 +16,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect_nothing_lost
   end
 
-  def receiving?(instance) = observation(instance).dig('process', 'state_transfer') == true
+  def receiving?(instance) = observation(instance).dig('process', 'has_sst_script') == true
   def donor = lab.instances.find { |i| wsrep(i, 'local_state_comment') == 'Donor/Desynced' }
   def scripts(instance) = lab.exec(instance, 'pgrep', '-f', '[w]srep_sst_').out.split
 
@@ -37,10 +37,10 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     start_sst_to_mysql2
     lab.kill(2)
     wait_healthy(limit: 240)
-    expect(log(2)).to include('its full copy (SST) was interrupted, and starts again')
+    expect(log(2)).to include('the previous SST was interrupted and will be retried')
     wait('all SST scripts to exit') { lab.instances.all? { |i| scripts(i).empty? } }
     forecast = -> { JSON.parse(lab.exec(0, '/var/vcap/jobs/forecast/bin/run', '--json').out).dig('forecast', 'sst', 'last') }
-    measured = wait('the SST to be measured') { observation(2).dig('past', 'last_sst') }
+    measured = wait('the SST to be measured') { observation(2).dig('journal_stats', 'last_sst') }
     expect(measured).to include('seconds' => be >= 5, 'bytes' => be > 10 << 20)
     wait('the forecast to use the measurement') { forecast.call == measured }
   end
@@ -103,7 +103,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     lab.isolate(2)
     # TCP alone would take minutes to notice.
     wait("#{from} to be Synced again", 120) { synced?(from) }
-    wait('the donor to log the reason') { log(from).match?(/transfer.given_up .*its joiner is gone, or hangs/) }
+    wait('the donor to log the reason') { log(from).match?(/sst.aborted .*the joiner is gone or hung/) }
     wait('the SST scripts on the donor to exit') { scripts(from).empty? }
     # At shutdown, Galera waits for the receiver of an IST until TCP times out.
     lab.monit(from, 'stop', 'mariadb')
@@ -125,7 +125,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     ddl = Thread.new { lab.sql(0, 'DROP VIEW IF EXISTS ledger.slow', limit: 900) }
     wait('both members to be in the DDL') { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
     lab.recreate(2, await: false)
-    wait_detail(2, /first ends the DDL/)
+    wait_detail(2, /must finish a running DDL first/)
     expect(ddl.join(45)).to be_nil, 'the DDL must outlast join_stall_timeout'
     [0, 1].each { |i| lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data_path(i, 'ledger/slow.frm')) }
     expect(ddl.value).to be_ok
@@ -139,8 +139,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     write(0, 'mysql/2 does not have this')
     lab.close_port(2, 4568)
     lab.start(2, await: false)
-    wait('diagnose to report the stalled IST') { ctl(0, 'diagnose').out.match?(/IST\s+stands/) }
-    wait('the start to be aborted', 60) { log(2).include?('nothing has come of its start for') }
+    wait('diagnose to report the stalled IST') { ctl(0, 'diagnose').out.match?(/IST\s+stalled/) }
+    wait('the start to be aborted', 60) { log(2).include?('startup has made no progress for') }
     lab.heal
     wait_healthy(limit: 120)
     expect(lab.exec(2, 'ls', '/var/vcap/store/mariadb').out).not_to include('data.')
@@ -149,18 +149,18 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Covers: T14
   it 'does not choose a donor that lacks a tablespace file, so that the loss does not spread' do
     write(0, "before #{SecureRandom.hex(4)}")
-    lab.sql(0, 'CREATE TABLE ledger.whole (a INT PRIMARY KEY); INSERT INTO ledger.whole VALUES (1)')
-    wait('the row on mysql/1') { lab.sql(1, 'SELECT * FROM ledger.whole').out.strip == '1' }
+    lab.sql(0, 'CREATE TABLE ledger.intact (a INT PRIMARY KEY); INSERT INTO ledger.intact VALUES (1)')
+    wait('the row on mysql/1') { lab.sql(1, 'SELECT * FROM ledger.intact').out.strip == '1' }
     lab.stop(1)
-    remove_data_files(1, 'ledger/whole.ibd')
+    remove_data_files(1, 'ledger/intact.ibd')
     lab.start(1)
     wait_healthy
-    wait('mysql/1 to report the missing table') { observation(1)['missing_tables'] == ['ledger/whole'] }
+    wait('mysql/1 to report the missing table') { observation(1)['missing_tables'] == ['ledger/intact'] }
     expect(start_sst_to_mysql2).to eq('mysql/0')
     wait_healthy(limit: 240)
     # If the agent of mysql/1 answered late, mysql/0 is only preferred instead of chosen.
     expect(log(2)).to match(%r{donor.(chosen|preferred) .*from=mysql/0$})
-    expect(lab.sql(2, 'SELECT * FROM ledger.whole').out.strip).to eq('1')
+    expect(lab.sql(2, 'SELECT * FROM ledger.intact').out.strip).to eq('1')
     # Run the repair commands that diagnose prints.
     output = ctl(0, 'diagnose').out
     commands = output.match(/monit stop mariadb\n\s+(cd \S+)\n\s+(runuser .*)\n\s+monit start mariadb/)
@@ -169,8 +169,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(lab.exec(1, 'bash', '-c', commands.captures.join('; '))).to be_ok
     lab.start(1)
     wait_healthy(limit: 240)
-    expect(lab.sql(1, 'SELECT * FROM ledger.whole').out.strip).to eq('1')
-    lab.sql(0, 'DROP TABLE ledger.whole')
+    expect(lab.sql(1, 'SELECT * FROM ledger.intact').out.strip).to eq('1')
+    lab.sql(0, 'DROP TABLE ledger.intact')
   end
 
   # Members in a PC recovery can be at different positions, and one that is behind then requests a state transfer.
@@ -188,8 +188,8 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     wait('the SST to remove the data of mysql/2') { !File.exist?(lab.vm(2).path(data_path(2, 'ibdata1'))) }
     before = log(2).size
     lab.kill(2)
-    decided = wait('the next start of mysql/2') { log(2)[before..][/mode=RestoreView errors.*?mariadbd\.started/m] }
-    expect(decided).to match(/and starts again|a full copy \(SST\) follows/)
+    decided = wait('the next start of mysql/2') { log(2)[before..][/mode=PcRecovery errors.*?mariadbd\.started/m] }
+    expect(decided).to match(/SST was interrupted and will be retried|an SST follows/)
   end
 
   it 'restarts after a power loss of all members, once the two with data have recovered' do
@@ -220,9 +220,9 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   def with_slow_joiner_and_stale_member
     lab.stop(1)
     write(0, "mysql/1 does not have this #{SecureRandom.hex(4)}")
-    with_program_wrapper(1, 'wsrep_sst_mariabackup', 'touch /tmp/asks; sleep 33') do
+    with_program_wrapper(1, 'wsrep_sst_mariabackup', 'touch /tmp/sst-requested; sleep 33') do
       lab.start(1, await: false)
-      wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && lab.exec(1, 'rm', '/tmp/asks').ok? }
+      wait('mysql/1 to be in the view') { wsrep(0, 'cluster_size') == '3' && lab.exec(1, 'rm', '/tmp/sst-requested').ok? }
     end
     lab.isolate(2)
     wait('mysql/2 to leave the view') { synced?(0, cluster_size: '2') }
@@ -236,7 +236,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   # Covers: T2
   it 'does not let a stale member serve after the only up-to-date member leaves during a join' do
     with_slow_joiner_and_stale_member { lab.stop(0, skip_drain: true) }
-    expect(log(0)).to include('leave.alone')
+    expect(log(0)).to include('leave.isolated')
     expect(wsrep(2, 'cluster_status')).to eq('non-Primary')
     lab.start(0, await: false)
   end
@@ -256,7 +256,7 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   it 'aborts a start that reaches Synced and applies writes but never opens SQL (chaos seed 35001)' do
     cnf = lab.vm(2).path(lab.exec(2, 'realpath', '/var/vcap/jobs/mariadb/config/my.cnf').out.chomp)
     original = File.read(cnf)
-    aborts = -> { log(2).scan('nothing has come of its start for').size }
+    aborts = -> { log(2).scan('startup has made no progress for').size }
     before = aborts.call
     lab.stop(2)
     lab.exec(2, 'mkfifo', '-m', '644', '/var/vcap/sys/run/mariadb/hangs.sql')
@@ -271,13 +271,13 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   # Covers: T2
   it 'finishes stopping a member that isolated itself for shutdown before its supervisor was killed' do
-    mark = lab.vm(2).path('/var/vcap/sys/run/mariadb/leaves-alone')
+    mark = lab.vm(2).path('/var/vcap/sys/run/mariadb/isolate-before-stop')
     pid = lab.mariadbd(2)
-    started = lab.exec(2, 'cat', "/proc/#{pid}/stat").out.split(') ').last.split[19].to_i
-    File.write(mark, JSON.dump(pid: pid, started: started))
+    start_ticks = lab.exec(2, 'cat', "/proc/#{pid}/stat").out.split(') ').last.split[19].to_i
+    File.write(mark, JSON.dump(pid: pid, start_ticks: start_ticks))
     lab.sql(2, "SET GLOBAL wsrep_provider_options='pc.weight=255'")
     lab.sql(2, "SET GLOBAL wsrep_provider_options='gmcast.isolate=1'")
     lab.exec(2, 'pkill', '-KILL', '-x', 'galera-start')
-    wait('the new supervisor to stop mariadbd') { log(2).include?('it has left the others in order to end') }
+    wait('the new supervisor to stop mariadbd') { log(2).include?('a previous galera-start isolated mariadbd for a shutdown') }
   end
 end

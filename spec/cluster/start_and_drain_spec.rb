@@ -12,9 +12,9 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     it 'bootstraps only the bootstrap instance, and the others join', :core do
       modes = lab.instances.to_h { |i| [i, log(i).scan(/mariadbd.started .*mode=(\w+)/).flatten] }
       expect(modes).to eq('mysql/0' => ['Bootstrap'], 'mysql/1' => ['Join'], 'mysql/2' => ['Join'])
-      histories = lab.instances.map { |i| member_state(i)['lineage'] }
+      histories = lab.instances.map { |i| member_state(i)['epoch_history'] }
       expect(histories.uniq.size).to eq(1)
-      expect(histories.first.map { |i| [i['number'], i['by'], i['proof']] }).to eq([[1, 'mysql/0', 'FirstDeploy']])
+      expect(histories.first.map { |epoch| epoch.values_at('number', 'bootstrapped_member', 'proof') }).to eq([[1, 'mysql/0', 'FirstDeploy']])
     end
 
     it 'runs the Galera version that the release ships', :packages do
@@ -75,7 +75,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       lab.exec(1, 'cp', '-p', config, '/tmp/my.cnf')
       lab.exec(1, 'sh', '-c', "printf '[mysqld]\\nno-such-option=1\\n' >> #{config}")
       lab.kill(1)
-      wait_detail('mysql/1', /wait [12]0s: mariadbd died [34] times in a row .*mariadb.err.log; then join/, 120)
+      wait_detail('mysql/1', /wait [12]0s: mariadbd crashed [34] times in a row .*mariadb.err.log; then join/, 120)
       lab.exec(1, 'sh', '-c', "cat /tmp/my.cnf > #{config}")
       lab.monit(1, 'restart', 'mariadb')
       wait_healthy
@@ -111,7 +111,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
     it 'a new supervisor adopts the running mariadbd' do
       before = lab.mariadbd(0)
       lab.exec(0, 'pkill', '-KILL', '-x', 'galera-start')
-      wait('a new supervisor to adopt mariadbd') { supervisor(0)&.dig('child', 'mode') == 'adopted' }
+      wait('a new supervisor to adopt mariadbd') { supervisor(0)&.dig('child', 'start_mode') == 'adopted' }
       lab.exec(0, 'pkill', '-KILL', '-x', 'galera-agent')
       wait('the agent to be back') { http(0, '/', auth: false).first == 200 }
       expect(lab.mariadbd(0)).to eq(before)
@@ -128,7 +128,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       expect(supervisor(2)).to be_nil
       expect(lab.exec(2, 'pgrep', '-x', 'galera-start').ok?).to be(false)
       expect(lab.drain(2).strip).to end_with('0')
-      expect(log(2, 'mariadb/drain.log').lines.last).to match(/done after \d+\.\d s: nothing runs/)
+      expect(log(2, 'mariadb/drain.log').lines.last).to match(/done after \d+\.\d s: nothing is running/)
     ensure
       lab.monit(2, 'start', 'mariadb')
       wait_healthy
@@ -149,7 +149,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       # The agents can reach each other but Galera cannot, so all members wait in PC recovery.
       lab.instances.each { |i| close_group_port(i) }
       kill_all
-      wait('mysql/1 to wait in PC recovery') { supervisor(1)&.then { |s| s['phase'] == 'starting' && s.dig('child', 'mode') == 'restore_view' } }
+      wait('mysql/1 to wait in PC recovery') { supervisor(1)&.then { |s| s['phase'] == 'starting' && s.dig('child', 'start_mode') == 'pc_recovery' } }
       wait('the health check to report port 4567 open and 3306 closed') { http(1, '/').last.start_with?('waiting-for-primary:') }
       pid = lab.mariadbd(1)
       lab.kill(1, 'TERM')

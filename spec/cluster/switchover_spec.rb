@@ -12,7 +12,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   def connect(proxy) = Lab::Connection.new(lab, lab.address(proxy), user: 'client', password: 'secret', timeout: 20, connect_timeout: 20)
   def writers = proxies.map { |p| connect(p).then { |c| c.query('SELECT @@wsrep_node_name').dig(0, 0).tap { c.close } } }.uniq
   def proxy_reports(member) = wait("the agent of #{member}") { http(member, '/v1/proxies').then { |status, body| JSON.parse(body) if status == 200 } }
-  def wait_avoided(member, avoided) = wait("proxies to avoid #{member}: #{avoided}") { proxy_reports(member).map { |p| p['avoids'] } == [avoided, avoided] }
+  def wait_draining(member, draining) = wait("the proxies to report draining=#{draining} for #{member}") { proxy_reports(member).map { |p| p['is_draining_member'] } == [draining, draining] }
   def status_and_text(result) = [result.status, result.to_s.split.join(' ')]
   def run_ctl(member, *args) = status_and_text(ctl(member, *args, limit: 200))
 
@@ -20,7 +20,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   def current_writer(members = lab.members)
     wait('proxies and members to agree on one writer') do
       name, *others = writers
-      name if others.empty? && members.all? { |m| proxy_reports(m).map { |p| "mysql/#{p['writer']}" } == [name, name] }
+      name if others.empty? && members.all? { |m| proxy_reports(m).map { |p| "mysql/#{p['writer_index']}" } == [name, name] }
     rescue Lab::Connection::Lost
       nil
     end
@@ -67,7 +67,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'switches while no client is connecting, and kills a transaction that exceeds --wait' do
     from, open = current_writer, connect('proxy/0')
     open.query('BEGIN', "INSERT INTO ledger.entries VALUES ('too long')")
-    expect(run_ctl(0, *%w[writer move --wait 1s])).to match([0, /still at work: 1/])
+    expect(run_ctl(0, *%w[writer move --wait 1s])).to match([0, /still active: 1/])
     expect { wait('the session to be killed', 20) { open.query('SELECT 1').empty? } }.to raise_error(Lab::Connection::Lost)
     expect(writers).not_to include(from)
   end
@@ -77,7 +77,7 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'counts a session as ended only once it is gone, not when it was sent KILL' do
     idle = connect(0)
     id = Integer(idle.query('SELECT CONNECTION_ID()').dig(0, 0))
-    listed = ->(up_to) { JSON.parse(http(0, '/v1/close', method: 'POST', body: { up_to: up_to }).last).include?(id) }
+    listed = ->(max_id) { JSON.parse(http(0, '/v1/close-sessions', method: 'POST', body: { max_session_id: max_id }).last).include?(id) }
     wait('the session to be idle') { value(0, "SELECT COMMAND FROM information_schema.PROCESSLIST WHERE ID = #{id}") == 'Sleep' }
     expect(listed.call(id)).to be(true)
     wait('the session to be gone', 10) { !listed.call(0) }
@@ -87,12 +87,12 @@ RSpec.describe 'planned switchover', type: :cluster do
 
   it 'keeps serving while all members are draining, and draining expires automatically' do
     # Renew the request as a switchover does, because it expires after ten seconds.
-    wait('the proxies to avoid all members') do
-      lab.members.each { |m| http(m, '/v1/aside', method: 'POST', body: { on: true }) }
-      lab.members.all? { |m| proxy_reports(m).map { |p| p['avoids'] } == [true, true] }
+    wait('the proxies to drain all members') do
+      lab.members.each { |m| http(m, '/v1/drain-clients', method: 'POST', body: { draining: true }) }
+      lab.members.all? { |m| proxy_reports(m).map { |p| p['is_draining_member'] } == [true, true] }
     end
     expect(writers.size).to eq(1)
-    lab.members.each { |m| wait_avoided(m, false) }
+    lab.members.each { |m| wait_draining(m, false) }
   end
 
   it 'fails the health check of a Synced member that rejects queries' do
@@ -103,13 +103,13 @@ RSpec.describe 'planned switchover', type: :cluster do
   end
 
   it 'takes members out of rotation and back in, but never the last one' do
-    [1, 0].each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out/]) }
-    wait('the health check to report out') { http(0, '/', auth: false) == [503, 'out'] }
-    wait('the warning to name both members') { wait_warning('MemberOut').match?(%r{clients: mysql/0.*mysql/1\. }) }
+    [1, 0].each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out of rotation/]) }
+    wait('the health check to report out-of-rotation') { http(0, '/', auth: false) == [503, 'out-of-rotation'] }
+    wait('the warning to name both members') { wait_warning('MemberOutOfService').match?(%r{clients: mysql/0.*mysql/1\. }) }
     expect(run_ctl(2, 'member', 'out')).to match([3, /no other member can take/])
     expect(writers).to eq(['mysql/2'])
-    [0, 1].each { |m| expect(run_ctl(m, 'member', 'in')).to match([0, /is in/]) }
-    [0, 1].each { |m| wait_avoided(m, false) }
+    [0, 1].each { |m| expect(run_ctl(m, 'member', 'in')).to match([0, /is in rotation/]) }
+    [0, 1].each { |m| wait_draining(m, false) }
     expect(writers).to eq(['mysql/2'])
   end
 
@@ -120,13 +120,13 @@ RSpec.describe 'planned switchover', type: :cluster do
 
   def add_index(member, *options) = run_ctl(member, 'schema', 'change', *options, 'CREATE INDEX again ON ledger.entries (note(9))')
   def members_with_index = lab.members.select { |m| rows(m, 'SHOW INDEX FROM ledger.entries').flatten.include?('again') }
-  def server_processes = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'started') }
+  def server_processes = lab.members.map { |m| observation(m).fetch('process').values_at('pid', 'start_ticks') }
 
   it 'refuses a schema change while a session is still active' do
     member = (lab.members - [current_writer]).first
     open = connect(member).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
-    expect(add_index(member, '--compatible', '--wait', '1s')).to match([1, /still at work: 1.*the table is not changed/])
-    wait_avoided(member, false)
+    expect(add_index(member, '--compatible', '--wait', '1s')).to match([1, /still active: 1.*the table was not changed/])
+    wait_draining(member, false)
   ensure
     open&.close
   end
@@ -137,16 +137,16 @@ RSpec.describe 'planned switchover', type: :cluster do
     holder.query_once('BEGIN; SELECT COUNT(*) FROM ledger.entries')
     comment = -> { run_ctl(0, 'schema', 'change', '--compatible', "ALTER TABLE ledger.entries COMMENT 'held'") }
     comment_applied = -> { rows(0, 'SHOW CREATE TABLE ledger.entries').join.include?('held') }
-    expect(comment.call).to match([1, /held it in each of 3 tries/])
+    expect(comment.call).to match([1, /held it in each of 3 attempts/])
     expect(comment_applied.call).to be(false)
     wait_healthy
     again = Thread.new(&comment)
     tries = []
     wait('the second attempt') { (tries |= lab.persistent_client(0).query("SELECT ID FROM information_schema.PROCESSLIST WHERE STATE LIKE '%metadata lock'")).size > 1 }
     holder.close
-    expect(again.value).to match([0, /has held the table for 5 s.*The table is changed/])
+    expect(again.value).to match([0, /has held the table for 5 s.*The table was changed/])
     expect(comment_applied.call).to be(true)
-    wait_avoided(0, false)
+    wait_draining(0, false)
   ensure
     holder&.close
   end
@@ -156,8 +156,8 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(add_index(first)).to match([3, /add --compatible/])
     without_errors('schema change') { expect(add_index(first, '--compatible')).to match([0, /is Synced again/]) }
     expect(members_with_index).to eq([first])
-    expect(add_index(first, '--compatible')).to match([1, /did not end well on #{first}.*error 1061/])
-    expect(supervisor(first)['hold']).to be_nil
+    expect(add_index(first, '--compatible')).to match([1, /schema change failed on #{first}.*error 1061/])
+    expect(supervisor(first)['fence']).to be_nil
     wait_healthy
     (lab.members - [first]).each { |m| expect(add_index(m, '--compatible')).to match([0, /is Synced again/]) }
     expect(members_with_index).to eq(lab.members)
@@ -167,12 +167,12 @@ RSpec.describe 'planned switchover', type: :cluster do
     before, first = server_processes, (lab.members - [current_writer]).first
     open = connect(first).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
     restart = Thread.new { run_ctl(0, 'restart') }
-    wait('the restart to fence the first member') { supervisor(first)['hold'] || (raise "the restart ended early: #{restart.value}" unless restart.alive?) }
-    wait_avoided(first, true)
-    expect(run_ctl(1, 'restart')).to match([3, /is held by galera-ctl on mysql.0/])
+    wait('the restart to fence the first member') { supervisor(first)['fence'] || (raise "the restart ended early: #{restart.value}" unless restart.alive?) }
+    wait_draining(first, true)
+    expect(run_ctl(1, 'restart')).to match([3, /is fenced by galera-ctl on mysql.0/])
     rows(2, 'SET GLOBAL wsrep_desync = ON')
     open.close
-    expect(restart.value).to match([1, /ends at #{first} .*mysql.2 is not fit/])
+    expect(restart.value).to match([1, /aborted at #{first} .*mysql.2 cannot serve clients/])
     expect(server_processes).to eq(before)
   ensure
     lab.sql(2, 'SET GLOBAL wsrep_desync = OFF')
@@ -202,7 +202,7 @@ RSpec.describe 'planned switchover', type: :cluster do
     expect(add_index(0, '--compatible')).to match([3, /no proxy of this release checks mysql.0/])
   ensure
     proxies.each { |p| lab.exec(p, 'pkill', '-CONT', '-x', 'haproxy') }
-    lab.members.each { |m| wait_avoided(m, false) }
+    lab.members.each { |m| wait_draining(m, false) }
   end
 
   { 'the command' => ['galera-ctl'], "the writer's agent" => ['galera-agent'], 'a proxy' => ['haproxy|galera-proxy', 'proxy/0'] }.each do |victim, (programs, on)|
@@ -212,12 +212,12 @@ RSpec.describe 'planned switchover', type: :cluster do
       open = connect(from).tap { |c| c.query('BEGIN', 'SELECT COUNT(*) FROM ledger.entries') }
       with_clients("#{victim} killed") do
         move = Thread.new { run_ctl(from, 'writer', 'move') }
-        wait('the switchover to start') { proxy_reports(from).any? { |p| p['avoids'] } }
+        wait('the switchover to start') { proxy_reports(from).any? { |p| p['is_draining_member'] } }
         expect(lab.exec(on || from, 'pkill', '-KILL', '-x', programs)).to be_ok
         open.close
         move.join
         wait('the agent to answer') { observation(from).any? }
-        lab.members.each { |m| wait_avoided(m, false) }
+        lab.members.each { |m| wait_draining(m, false) }
       end
       current_writer
     end
@@ -232,20 +232,20 @@ RSpec.describe 'planned switchover', type: :cluster do
   it 'switches to a member that is out of rotation when drain leaves no other' do
     running = lab.members.select { |m| lab.vm(m).processes('mariadbd').any? }
     drained = current_writer(running)
-    (running - [drained]).each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out/]) }
-    with_clients('drain beside a member that is out') { lab.stop(drained) }
-    expect(log(drained, 'mariadb/drain.log')).to match(/All sessions have ended|Sessions still at work/)
+    (running - [drained]).each { |m| expect(run_ctl(m, 'member', 'out')).to match([0, /is out of rotation/]) }
+    with_clients('drain while the other member is out of rotation') { lab.stop(drained) }
+    expect(log(drained, 'mariadb/drain.log')).to match(/All sessions have ended|Sessions still active/)
     expect_nothing_lost(running - [drained])
     # The last member is alone, so a restarted agent must not wait for its peers before it reports healthy.
     last, = running - [drained]
     agent = -> { log(last, 'galera-agent/galera-agent.log') }
-    wait('the last member to serve') { http(last, '/', auth: false) == [200, 'out'] }
+    wait('the last member to serve') { http(last, '/', auth: false) == [200, 'out-of-rotation'] }
     lab.exec(last, 'pkill', '-STOP', '-x', 'galera-agent')
     before = agent.call.size
     lab.exec(last, 'pkill', '-KILL', '-x', 'galera-agent')
     # The first diagnosis comes ten seconds after the start. The very first health result means nothing, because no peer was
     # polled yet.
     new_log = wait('the new agent to log a diagnosis') { agent.call[before..].then { |it| it if it.include?('diagnosis.changed') } }
-    expect(new_log.lines.grep(/health\.changed.*word=out\b/)).to include(/fit=true/).and all(include('fit=true'))
+    expect(new_log.lines.grep(/health\.changed.*code=out-of-rotation\b/)).to include(/healthy=true/).and all(include('healthy=true'))
   end
 end

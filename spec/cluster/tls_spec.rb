@@ -24,12 +24,12 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
   end
 
   it "does not fill the error log with the agents' probes of the Galera port" do
-    expect(ctl(1, 'diagnose').text).to include('reaches every other, agent and group port')
+    expect(ctl(1, 'diagnose').text).to include('reaches every other on the agent and Galera ports')
     expect(log(0, 'mariadb/mariadb.err.log').scan('Failed to establish connection: unexpected eof').size).to be < 5
   end
 
   it 'warns about a certificate that expires soon' do
-    expect(wait_warning('CertificateEnds')).to include('tls.server.certificate ends in 9 days')
+    expect(wait_warning('CertificateExpiring')).to include('tls.server.certificate expires in 9 days')
     metrics = curl('--cert', agent_tls('client.pem'), '--key', agent_tls('client.key'), '--user', credentials(0).join(':'), path: '/metrics')
     expect(metrics.out).to match(/^mariadb_galera_certificate_days 9$/)
   end
@@ -53,7 +53,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
   it 'serves TLS clients through colocated proxies, which present a client certificate to the agents' do
     results = lab.run_errand('smoke-tests')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/2'].out).to include("mysql/1 (#{lab.address(1)}:3316): written and read back on mysql/0", 'written through 3 of 3')
+    expect(results['mysql/2'].text).to include("mysql/1 (#{lab.address(1)}:3316): written and read back on mysql/0", 'wrote through 3 of 3 endpoints')
     plain = lab.exec(1, 'mariadb', '--no-defaults', '-h', lab.address(0), '-P', '3316', '-u', 'smoke-tests', '-px', '--skip-ssl', '-e', 'SELECT 1')
     expect(plain.err).to include(refusal)
   end
@@ -80,7 +80,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     modes = start_modes_during { results = errand }
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
     expect(results.values.map(&:text)).to all(include('Note: mysql/2 has no data'))
-    expect(modes).to eq(%w[RestoreView RestoreView Join])
+    expect(modes).to eq(%w[JointBootstrap JointBootstrap Join])
     wait_healthy
     expect_nothing_lost
   end
@@ -118,10 +118,10 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
 
     it 'rejects a certificate that its CA has not signed' do
       install_replication_files(later)
-      wait('the rejection to be logged') { log(1).match?(/certificates.not_renewed .*UnknownIssuer/) }
+      wait('the rejection to be logged') { log(1).match?(/certificates.reload_failed .*UnknownIssuer/) }
       expect_certificates(earlier)
       install_replication_files(earlier)
-      wait('the valid certificate to be reloaded') { log(1).scan(/certificates\.\w+/).last == 'certificates.renewed' }
+      wait('the valid certificate to be reloaded') { log(1).scan(/certificates\.\w+/).last == 'certificates.reloaded' }
     end
 
     # Galera aborts such a start after 30 s, and every retry looks the same.
@@ -144,12 +144,12 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
       old, new = [earlier, later].map { |it| it['galera_ca']['certificate'] }
       before = [processes, failed_handshakes]
       under_load(0) do
-        replace({ old => old + new }, 'renewed')
-        replace(leaves('private_key'), 'not_renewed')
+        replace({ old => old + new }, 'reloaded')
+        replace(leaves('private_key'), 'reload_failed')
         expect_certificates(earlier)
         expect(logs.join).not_to include('PRIVATE KEY')
-        replace(leaves('certificate'), 'renewed')
-        replace({ old => '' }, 'renewed')
+        replace(leaves('certificate'), 'reloaded')
+        replace({ old => '' }, 'reloaded')
         written = value(0, 'SELECT COUNT(*) FROM ledger.entries')
         wait('the client to keep writing') { value(0, 'SELECT COUNT(*) FROM ledger.entries') != written }
       end

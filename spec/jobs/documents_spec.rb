@@ -8,7 +8,7 @@ require 'tmpdir'
 RSpec.describe 'References in documents and messages', type: :rendering do
   def read(path) = File.read(File.join(RELEASE_DIR, path))
 
-  documents = %w[README.md docs/forecast.md docs/runbook.md docs/interface.md docs/release.md docs/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
+  documents = %w[README.md CONTRIBUTING.md SECURITY.md docs/architecture.md docs/operations.md docs/known-limitations.md docs/forecast.md docs/runbook.md docs/interface.md docs/release.md docs/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
   texts = documents + Dir.children(File.join(RELEASE_DIR, 'jobs')).map { |job| "jobs/#{job}/spec" }
   sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR)
 
@@ -117,18 +117,31 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     expect(wrong).to eq({})
   end
 
-  it 'keep the README within 150 lines, with a status page taken from real output' do
+  it 'keep the README within 150 lines, and show status pages taken from real output' do
     expect(read('README.md').lines.size).to be <= 150
-    expect(read('spec/golden/pages/status-readme.txt')).to include(read('README.md')[/^(NoPrimaryReachable:.*?)^```/m, 1])
+    expect(read('spec/golden/pages/status-readme.txt')).to include(read('docs/operations.md')[/^(NoPrimaryReachable:.*?)^```/m, 1])
+  end
+
+  it 'link only to files and headings that exist' do
+    anchors = ->(path) { read(path).scan(/^#+ (.*)/).flatten.map { |heading| heading.downcase.gsub(/[^\w -]/, '').tr(' ', '-') } }
+    links = scan_files(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/, Dir.glob('{,docs/}*.md', base: RELEASE_DIR))
+    expect(links['README.md']).to include(['docs/architecture.md', 'proofs'])
+    broken = links.flat_map do |source, targets|
+      targets.filter_map do |file, anchor|
+        target = file.empty? ? source : File.join(File.dirname(source), file)
+        "#{source}: #{file}##{anchor}" unless File.exist?(File.join(RELEASE_DIR, target)) && (anchor.nil? || anchors.call(target).include?(anchor))
+      end
+    end
+    expect(broken).to eq([])
   end
 
   it 'name only properties that the job has' do
     jobs = { 'm' => 'mariadb', 'a' => 'galera-agent', 'p' => 'proxy', 's' => 'smoke-tests' }
     in_migration_guide = read('docs/coming-from-cf-mysql-and-pxc.md').scan(/`([maps]) ([a-z_.]+)/).map { |job, name| [jobs.fetch(job), name.chomp('.')] }
-    in_readme = read('README.md')[/^## Configure.*?^## /m].scan(/^\| ([a-z-]+) \| (`[^|]*)\|/).reject { |job, _| job == 'job' }
-    in_readme = in_readme.flat_map { |job, cell| cell.sub(/:.*/, '').scan(/`([a-z_.]+)[*`]/).flatten.map { |name| [job, name.chomp('.')] } }
-    expect(in_readme).to include(%w[mariadb gcache_size], %w[proxy stats])
-    missing = (in_migration_guide + in_readme).reject { |job, name| job_spec(job)['properties'].keys.any? { |p| p == name || p.start_with?("#{name}.") } }
+    in_operations = read('docs/operations.md')[/^## Common properties.*?^## /m].scan(/^\| ([a-z-]+) \| (`[^|]*)\|/).reject { |job, _| job == 'job' }
+    in_operations = in_operations.flat_map { |job, cell| cell.sub(/:.*/, '').scan(/`([a-z_.]+)[*`]/).flatten.map { |name| [job, name.chomp('.')] } }
+    expect(in_operations).to include(%w[mariadb gcache_size], %w[proxy stats])
+    missing = (in_migration_guide + in_operations).reject { |job, name| job_spec(job)['properties'].keys.any? { |p| p == name || p.start_with?("#{name}.") } }
     expect(missing).to eq([])
   end
 end

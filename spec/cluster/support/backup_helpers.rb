@@ -10,8 +10,10 @@ module BackupHelpers
 
   def backup(instance, *args, **options) = lab.exec(instance, RUN, *args, limit: 240, **options)
   def expect_success(result) = result.tap { expect(result.status).to eq(0), result.to_s }
+  def error_text(result) = result.err.split.join(' ')
+  def status_and_error(result) = [result.status, error_text(result)]
   def take_backup(instance) = expect_success(backup(instance, 'take')).text[/Taken: ([^,]+)/, 1]
-  def backup_status(instance) = observation(instance).dig('host', 'backups') || {}
+  def backup_status(instance) = observation(instance).dig('host', 'backup_status') || {}
   def warning_codes = ctl(0, 'status').out.scan(/^warning (\w+)/).flatten
   def ledger_rows(instance) = rows(instance, 'SET SESSION wsrep_sync_wait=1; SELECT note FROM ledger.entries').flatten.sort
   def gtid(instance = 0) = value(instance, 'SET SESSION wsrep_sync_wait=1; SELECT @@gtid_binlog_pos')[/\b0-\d+-\d+/]

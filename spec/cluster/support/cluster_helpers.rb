@@ -72,23 +72,23 @@ module ClusterSpec
     # Until a supervisor has seen Synced, it treats mariadbd as still starting and unable to handle SIGTERM.
     wait('the supervisors to report serving') { instances.all? { |i| [nil, 'serving'].include?(supervisor(i)&.fetch('phase', '')) } }
     # The epoch history is on disk once the member state names the current epoch.
-    wait('every member to persist its epoch') { instances.all? { |i| member_state(i)['incarnation'] && member_state(i)['joining'].nil? } }
+    wait('every member to persist its epoch') { instances.all? { |i| member_state(i)['own_epoch_id'] && member_state(i)['pending_join'].nil? } }
   end
 
   # A member persists a peer that became Synced after it only some seconds later. Until then different rules apply to the member.
   def wait_peers_known
     wait_healthy
-    wait('every member to persist all its peers') { lab.members.all? { |i| (lab.members - member_state(i)['company'].to_a.map { |it| it['name'] }).empty? } }
+    wait('every member to persist all its peers') { lab.members.all? { |i| (lab.members - member_state(i)['last_known_members'].to_a.map { |it| it['name'] }).empty? } }
   end
 
   # A power loss before the SST is flushed can leave torn files.
-  def wait_sst_flushed = wait('all SSTs to be flushed to disk') { lab.members.none? { |i| member_state(i)['copied'] } }
+  def wait_sst_flushed = wait('all SSTs to be flushed to disk') { lab.members.none? { |i| member_state(i)['unsynced_sst_boot_id'] } }
 
   # Like `wait_healthy`, for the given members while the others are down.
   def wait_healthy_among(indexes, limit: 120) = wait_healthy(indexes.map { |i| lab.vm(i).name }, limit: limit)
 
   def member_state(instance)
-    JSON.parse(File.read(lab.vm(instance).path('/var/vcap/store/mariadb/galera/memory.json')))['content']
+    JSON.parse(File.read(lab.vm(instance).path('/var/vcap/store/mariadb/galera/member-state.json')))['content']
   rescue Errno::ENOENT
     {}
   end
@@ -137,7 +137,7 @@ module ClusterSpec
 
   # Waits for the warning and returns its message.
   def wait_warning(code)
-    wait("the warning #{code}") { JSON.parse(ctl(0, 'status', '--json').out).dig('diagnosis', 'warnings').find { |w| w['code'] == code } }['sentence']
+    wait("the warning #{code}") { JSON.parse(ctl(0, 'status', '--json').out).dig('diagnosis', 'warnings').find { |w| w['code'] == code } }['message']
   end
 
   def supervisor(instance)
@@ -173,7 +173,7 @@ module ClusterSpec
 
   # Kills the member and leaves it down, with the view seqno in mysql.wsrep_cluster `by` ahead of its position.
   def kill_with_view_ahead(instance, by)
-    wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('hold') } }
+    wait('all fences to be released') { lab.members.none? { |i| supervisor(i)&.dig('fence') } }
     write(0, "before the view #{SecureRandom.hex(4)}")
     expect_nothing_lost
     lab.monit(instance, 'unmonitor', 'mariadb')
@@ -270,7 +270,7 @@ module ClusterSpec
   # Inserts rows continuously on this instance while the block runs, or until the connection fails. Adds the acknowledged rows to
   # the ledger and returns their number.
   def under_load(instance)
-    write(instance, "load begins #{SecureRandom.hex(4)}")
+    write(instance, "load starts #{SecureRandom.hex(4)}")
     name, acknowledged, stopping = SecureRandom.hex(4), [], false
     client = Lab::PersistentClient.new(lab.vm(instance), Lab::SOCKET_CLIENT)
     writer = Thread.new do
@@ -316,7 +316,7 @@ module ClusterSpec
   # retry is allowed. Returns the number of attempts.
   def expect_joint_bootstrap
     attempts = []
-    until attempts.last == ['RestoreView'] * lab.members.size
+    until attempts.last == ['JointBootstrap'] * lab.members.size
       expect(attempts.size).to be < 2, attempts.inspect
       break if attempts.size == 2 # under :aggregate_failures the expectation above does not raise
       attempts << yield
@@ -354,11 +354,11 @@ module ClusterSpec
 
   # Returns the size of the member's persisted last view, or nil if the supervisor has not seen the member catch up in that view.
   def persisted_view_size(instance)
-    view, caught_up = member_state(instance).values_at('last_view', 'caught_up')
-    view['members'].size if view && caught_up && caught_up['view'] == view.slice('representative', 'seq')
+    view, checkpoint = member_state(instance).values_at('last_primary_view', 'apply_checkpoint')
+    view['members'].size if view && checkpoint && checkpoint['view'] == view.slice('representative', 'seq')
   end
 
-  def epoch_history(instance) = member_state(instance)['lineage'].map { |i| [i['by'], i['proof'][/\w+/]] }
+  def epoch_history(instance) = member_state(instance)['epoch_history'].map { |epoch| [epoch['bootstrapped_member'], epoch['proof'][/\w+/]] }
   def data_path(instance, *file) = File.join('/var/vcap/store/mariadb/data', *file)
   def upgrade_info_file = data_path(nil, lab.series.name == '10.11' ? 'mysql_upgrade_info' : 'mariadb_upgrade_info')
   def remove_data_files(instance, *files) = lab.exec(instance, 'rm', '-rf', *files.map { |f| data_path(instance, f) })

@@ -18,9 +18,9 @@ RSpec.shared_examples 'an interrupted IST' do
   # Stalls the joiner before its SST script starts, so that no donor is waiting for it.
   def stall_joiner_before_transfer
     script = "wsrep_sst_#{value(0, 'SELECT @@wsrep_sst_method')}"
-    with_program_wrapper(2, script, 'touch /tmp/asks; sleep 600') do
+    with_program_wrapper(2, script, 'touch /tmp/requested; sleep 600') do
       lab.start(2, await: false)
-      wait('mysql/2 to request a state transfer') { lab.exec(2, 'rm', '/tmp/asks').ok? }
+      wait('mysql/2 to request a state transfer') { lab.exec(2, 'rm', '/tmp/requested').ok? }
     end
   end
 
@@ -41,7 +41,7 @@ RSpec.shared_examples 'an interrupted IST' do
     expect_no_sst do
       lab.close_port(2, 4568)
       lab.start(2, await: false)
-      wait('InnoDB to start and the supervisor to record the IST') { wsrep(2, 'local_state') == '1' && member_state(2).dig('joining', 'incremental') }
+      wait('InnoDB to start and the supervisor to record the IST') { wsrep(2, 'local_state') == '1' && member_state(2).dig('pending_join', 'is_ist') }
       lab.power_off(2)
       FileUtils.rm_r(lab.vm(2).vcap('sys/log'))
       lab.heal

@@ -11,11 +11,11 @@ use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof, sugg
 use protocol::rules::donors::select_donors;
 use protocol::rules::health::{HealthPolicy, evaluate_health, monit_status};
 use protocol::rules::join::check_join;
-use protocol::rules::leave::{LeaveIntent, PeerSummary, check_leave};
-use protocol::rules::pc_recovery::{check_pc_recovery, pc_recovery_members};
+use protocol::rules::leave::{BoshDeletionIntent, PeersByAvailability, check_leave};
+use protocol::rules::pc_recovery::{check_pc_recovery, members_ready_for_pc_recovery};
 use protocol::rules::post_start::{check_post_start, progress_marker};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
-use protocol::rules::primary_origin::{component_member_ids, determine_primary_origin};
+use protocol::rules::primary_origin::{bosh_identities_in_own_component, determine_primary_origin};
 use protocol::rules::startup::decide_start;
 use protocol::types::auto_recovery::AutoRecovery;
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
@@ -77,7 +77,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
     let (_, _) = (plan_bootstrap(cluster, peers), expected_joiners(cluster, peers));
     let (_, _, _) = (
         select_donors(None, peers),
-        pc_recovery_members(peers),
+        members_ready_for_pc_recovery(peers),
         decide_arbitrator_action(cluster, peers, None).to_string(),
     );
     for fence in [FenceCheck::RequireFencedBy(CF_COMPAT_OPERATION_ID)] {
@@ -117,19 +117,19 @@ fn run_member_rules(
         let _ = decide_start(cluster, auto, me, own, &others).to_string();
     }
     for deleted in [false, true] {
-        let intent = LeaveIntent { deployment_deleted: false, instance_deleted: deleted };
+        let intent = BoshDeletionIntent { deployment_deleted: false, instance_deleted: deleted };
         if let Err(refusal) = check_leave(own, &others, intent) {
             let _ = (refusal.to_string(), refusal.is_transient());
         }
     }
     let _ = (
         check_post_start(own, &others, Duration::ZERO, Duration::MAX),
-        PeerSummary::from_peers(own, &others).all_healthy(),
+        PeersByAvailability::from_peers(own, &others).all_serving_or_left(),
     );
     let _ = (
         progress_marker(own, Duration::ZERO),
         determine_primary_origin(&me.name, observations),
-        component_member_ids(&me.name, observations),
+        bosh_identities_in_own_component(&me.name, observations),
     );
     if let PrimaryComponents::One(primary) = find_primary_components(others.iter().filter_map(PeerStatus::observation))
     {

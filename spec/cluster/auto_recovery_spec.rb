@@ -49,6 +49,8 @@ RSpec.describe 'automatic recovery', type: :cluster do
       lab.cut_link(0, 1)
       wait('all members to be non-Primary') { lab.instances.none? { |i| wsrep(i, 'cluster_status') == 'Primary' } }
       wait('the health checks to report non-primary') { lab.instances.all? { |i| http(i, '/').last.start_with?('non-primary:') } }
+      quorum_failures = -> { log(0, 'mariadb/mariadb.err.log').scan('Failed to establish quorum').size }
+      failures_before = quorum_failures.call
       modes = start_modes_during([2]) do
         kill_all
         lab.instances.each { |i| wait_phase(i, 'waiting') }
@@ -57,8 +59,10 @@ RSpec.describe 'automatic recovery', type: :cluster do
         wait_healthy(limit: 180)
       end
       expect_nothing_lost
-      # mysql/2 joins, because its saved view is older.
-      expect(modes.uniq).to eq(['Join'])
+      # mysql/2 joins, because its saved view is older. If the other two are slow to connect, Galera's PC recovery fails
+      # and all three fall back to a joint bootstrap.
+      allowed = quorum_failures.call > failures_before ? [['Join'], ['JointBootstrap']] : [['Join']]
+      expect(allowed).to include(modes.uniq)
     ensure
       lab.heal
     end
@@ -329,7 +333,7 @@ RSpec.describe 'automatic recovery', type: :cluster do
       unnamed = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0')
       expect([unnamed.status, unnamed.text]).to match([3, a_string_including('could lose transactions of mysql/2', '--accept-missing mysql/2')])
       forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/2')
-      expect(forced.text).to include('Recovered in part: mysql/0 was bootstrapped', 'Excluded: mysql/2: any commits that only it has'), forced.to_s
+      expect(forced.text).to include('Recovered in part: mysql/0 was bootstrapped', 'Excluded: mysql/2: it may have unreplicated commits'), forced.to_s
       wait_healthy_among([0, 1])
       expect(member_state(1)['epoch_history'].last).to include('bootstrapped_member' => 'mysql/0', 'excluded' => [a_string_starting_with('mysql/2:')])
       write(1, 'the excluded member does not have this')

@@ -269,7 +269,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     wait('flow control') { wsrep(2, 'flow_control_requested') == 'true' }
     result = ctl(0, 'diagnose')
     # If the first poll fell between two pauses, the diagnosis is the same but unconfirmed, so run it again.
-    result = ctl(0, 'diagnose') if result.status == 10 && result.text.include?('s earlier it was')
+    result = ctl(0, 'diagnose') if result.status == 10 && result.text.include?('s earlier the diagnosis was')
     expect([result.status, result.text]).to match([10, a_string_matching(%r{PrimaryWritesStalled.*paused by flow control from mysql/2.*two polls, 5 s apart.*paused for \d\d %})])
   ensure
     lab.sql(2, "SET SESSION wsrep_on=OFF; DROP TRIGGER IF EXISTS x.slow; SET GLOBAL slave_run_triggers_for_rbr='NO'")
@@ -379,7 +379,7 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.monit(2, 'start', 'mariadb')
     wait_phase('mysql/2', 'waiting')
     lab.power_off(1)
-    expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([12, a_string_matching(%r{Automatic Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1 Never bootstrap manually})])
+    expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([12, a_string_matching(%r{Automatic Nothing, because mysql/1 cannot be reached.*Last resort.*--accept-missing mysql/1 Caution Do not bootstrap manually})])
     expect([0, 2].map { |i| lab.mariadbd(i) }).to eq([nil, nil])
     lab.power_on(1)
     lab.monit(1, 'start', 'mariadb')

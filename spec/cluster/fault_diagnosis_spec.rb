@@ -110,7 +110,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
       expect_diagnosis('Healthy', 0, warnings: %w[SlowDisk], messages: [%r{SlowDisk: slow write and fsync: mysql/2 took \d{4,} ms}])
       write_many(0, 100_000)
       expect_diagnosis('PrimaryWritesStalled', 10, { 'mysql/2' => 'CausingFlowControl' },
-                       messages: [%r{paused by flow control from mysql/2}, /its disk is slow: \d{4,} ms/, /Never bootstrap/])
+                       messages: [%r{paused by flow control from mysql/2}, /its disk is slow: \d{4,} ms/, /Caution Do not bootstrap/])
       lab.exec(0, 'pkill', '-x', 'mariadb')
     end
     wait('the receive queue to empty') { wsrep(2, 'local_recv_queue') == '0' && diagnosis['code'] == 'Healthy' }
@@ -319,7 +319,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.isolate(2)
     [0, 1].each { |i| cut_group(2, i) }
     expect_diagnosis('MinorityOnly', 12, { 'mysql/2' => 'NonPrimary' }, from: 2,
-                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Never bootstrap/])
+                     messages: [%r{mysql/2 is running without quorum; 2 of the 3 members of the last primary view are not reachable}, /Caution Do not bootstrap/])
     expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberLost' }, warnings: %w[QuorumAtRisk],
                      messages: [/2 of 3 members/, %r{not reachable from this VM or from mysql/0, mysql/1}])
     lab.heal
@@ -327,7 +327,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
                      messages: [/partitioned from the primary component; it rejoins once the network is back/])
     cut_group(1, 0)
     expect_diagnosis('AllNonPrimaryPartitioned', 12, lab.instances.to_h { |i| [i, 'NonPrimary'] },
-                     messages: [/split into several components without quorum; links between them are down/, /Never bootstrap: the partitions would diverge/])
+                     messages: [/split into several components without quorum; links between them are down/, /Caution Do not bootstrap: the partitions would diverge/])
     heal_group
     wait_healthy
   ensure
@@ -415,7 +415,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     lab.monit(2, 'start', 'galera-agent')
     expect_diagnosis('Degraded', 10, { 'mysql/2' => 'MemberDown' }, warnings: %w[QuorumAtRisk], messages: [/2 of 3 members/])
     lab.stop(1, skip_drain: true)
-    expect_diagnosis('DegradedToOne', 10, messages: [%r{mysql/0 is the last member of the primary component}, /Never stop the last member: no other member is serving/])
+    expect_diagnosis('DegradedToOne', 10, messages: [%r{mysql/0 is the last member of the primary component}, /Caution Do not stop the last member: no other member is serving/])
     lab.monit(0, 'unmonitor', 'mariadb')
     lab.kill(0)
     wait('mysql/0 to be down') { supervisor(0).nil? }
@@ -424,7 +424,7 @@ RSpec.describe 'fault diagnosis', type: :cluster do
     start_all
     lab.instances.each { |i| wait_phase(i, 'waiting') }
     expect_diagnosis('AllDownMixed', 11, { 'mysql/0' => 'GvwstateUnreadable', 'mysql/2' => 'StaleMember' },
-                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Never bootstrap a member manually/])
+                     messages: [/some were stopped cleanly, some were not/, /bosh run-errand bootstrap/, /Caution Do not bootstrap a member manually/])
     expect(pids).to eq([nil, nil, nil])
     results = errand(0)
     expect(results.values.map(&:status)).to eq([0]), errand_output(results)

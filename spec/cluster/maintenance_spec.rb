@@ -238,7 +238,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect_result(refused, 3, 'Operations in progress:', 'mysql/2: fenced by a slow errand: test', '--force')
       expect(maintenance_states(0)['cluster']).not_to eq('on')
       forced = switch_on('--force')
-      expect(forced).to include('You must finish these manually', 'mysql/2: fenced by a slow errand')
+      expect(forced).to include('Finish these operations manually', 'mysql/2: fenced by a slow errand')
       expect(status(1)).to include('warning UnfinishedOperation: mysql/2: fenced by a slow errand: test')
       expect(http(2, '/v1/stop', method: 'POST', body: fence.slice(:operation_id))).to be_refused_for_maintenance
       expect(http(2, '/v1/unfence', method: 'POST', body: fence.slice(:operation_id)).first).to eq(200)

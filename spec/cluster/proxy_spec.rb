@@ -56,7 +56,7 @@ RSpec.describe 'the proxy', type: :cluster do
   it 'routes all clients to one member, and inactive_port clients to another', :core do
     expect(writers.uniq).to eq(['mysql/0'])
     expect(%w[proxy/0 proxy/1].map { |p| new_client(p, 3307).out.chomp }).to eq(%w[mysql/2 mysql/2])
-    expect(health('proxy/0')).to eq('serves 200')
+    expect(health('proxy/0')).to eq('ok 200')
   end
 
   it 'balances readers over the non-writers, skips a lagging member, and falls back to the writer' do
@@ -138,7 +138,7 @@ RSpec.describe 'the proxy', type: :cluster do
     expect_writer_to_stay(writer)
     during('both proxies stopped at once and restarted by monit') do
       %w[proxy/0 proxy/1].map { |p| Thread.new { lab.exec(p, 'pkill', '-TERM', '-x', 'galera-proxy') } }.each(&:join)
-      wait('both proxies to be back') { %w[proxy/0 proxy/1].all? { |p| proxy_log(p).lines.grep(/proxy.starting/).last.include?("writer=#{writer}") && health(p) == 'serves 200' } }
+      wait('both proxies to be back') { %w[proxy/0 proxy/1].all? { |p| proxy_log(p).lines.grep(/proxy.starting/).last.include?("writer=#{writer}") && health(p) == 'ok 200' } }
     end
     expect_writer_to_stay(writer)
   end
@@ -225,7 +225,7 @@ RSpec.describe 'the proxy', type: :cluster do
     results = lab.run_errand('smoke-tests')
     expect(results.keys).to eq(lab.members)
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/0'].out).to include("proxy/1 (#{lab.address('proxy/1')}:3306): written and read back on #{current_writer}", "mysql/2 (#{lab.address('mysql/2')}:3306): replicated")
+    expect(results['mysql/0'].out).to include("proxy/1 (#{lab.address('proxy/1')}:3306): test row written and read back on #{current_writer}", "mysql/2 (#{lab.address('mysql/2')}:3306): replicated")
     expect(results['mysql/0'].text).to include('The cluster is serving: wrote through 2 of 2 endpoints, and read each write on 3 of 3 members.')
     wait('the smoke test tables to be dropped') { value(0, "SELECT COUNT(*) FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'smoke_tests'") == '0' }
   end
@@ -239,7 +239,7 @@ RSpec.describe 'the proxy', type: :cluster do
     wait('proxy/1 to be down') { health('proxy/1') == ' 000' }
     result = lab.run_errand('smoke-tests', instance: current_writer).values.first
     expect(result.status).to eq(1)
-    expect(result.out).to match(/#{gone} \(.*\): FAILED: connect/).and match(%r{^proxy/1 \(.*\): FAILED: connect}).and include("proxy/0 (#{lab.address('proxy/0')}:3306): written")
+    expect(result.out).to match(/#{gone} \(.*\): FAILED: could not connect/).and match(%r{^proxy/1 \(.*\): FAILED: could not connect}).and include("proxy/0 (#{lab.address('proxy/0')}:3306): test row written")
     expect(result.err).to match(/5 of 8 checks failed.*bosh run-errand diagnose/)
     lab.monit('proxy/1', 'start', 'proxy')
     start_all([gone])
@@ -259,7 +259,7 @@ RSpec.describe 'the proxy', type: :cluster do
       start_all
       wait_healthy
     end
-    wait('the proxies to serve') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'serves 200' } }
+    wait('the proxies to serve') { %w[proxy/0 proxy/1].all? { |p| health(p) == 'ok 200' } }
   end
 
   it 'has lost no acknowledged write' do

@@ -80,7 +80,7 @@ RSpec.describe 'incident reports, operator hooks, metrics and events', type: :cl
     missing = unpacked(0, bundle_of(via_agent.out))['missing.txt']
     expect(missing).to match(%r{mysql/2: files from the agent: its agent does not answer.*refused}i).and match(%r{mysql/1: sql: cannot query the server})
     files = unpacked(2, bundle_of(without_agent.out))
-    expect(files['missing.txt']).to include('mysql/2: collected directly on this VM instead')
+    expect(files['missing.txt']).to include("mysql/2: this member's files were collected directly on this VM instead")
     expect(files['mysql-2/mariadb.err.log'].to_s + files['mysql-2/sql/status.txt'].to_s).to include('wsrep_cluster_status')
   ensure
     lab.kill(1, 'CONT')

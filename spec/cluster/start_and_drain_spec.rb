@@ -215,7 +215,7 @@ RSpec.describe 'starting and stopping a member', type: :cluster do
       config = JSON.parse(lab.exec(2, 'cat', '/var/vcap/jobs/galera-agent/config/galera-agent.yml').out)
       lab.exec(2, 'sh', '-c', 'cat > /tmp/agent.yml', stdin: JSON.dump(config.merge('run_dir' => '/tmp/agent')))
       result = lab.exec(2, '/var/vcap/packages/mariadb-galera/bin/galera-agent', '--config', '/tmp/agent.yml')
-      expect([result.status, result.err]).to match([1, a_string_including('listen on 0.0.0.0:9200', 'in use')])
+      expect([result.status, result.err]).to match([1, a_string_including('could not listen on 0.0.0.0:9200', 'in use')])
     ensure
       lab.exec(2, 'pkill', '-CONT', '-x', 'galera-agent')
     end

@@ -53,7 +53,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
   it 'serves TLS clients through colocated proxies, which present a client certificate to the agents' do
     results = lab.run_errand('smoke-tests')
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/2'].text).to include("mysql/1 (#{lab.address(1)}:3316): written and read back on mysql/0", 'wrote through 3 of 3 endpoints')
+    expect(results['mysql/2'].text).to include("mysql/1 (#{lab.address(1)}:3316): test row written and read back on mysql/0", 'wrote through 3 of 3 endpoints')
     plain = lab.exec(1, 'mariadb', '--no-defaults', '-h', lab.address(0), '-P', '3316', '-u', 'smoke-tests', '-px', '--skip-ssl', '-e', 'SELECT 1')
     expect(plain.err).to include(refusal)
   end

@@ -11,12 +11,12 @@ RSpec.describe 'jobs backup and restore', type: :rendering do
   identity = Open3.capture3('age-keygen').first
   recipient = identity[/age1\w+/]
   {
-    { 'schedule' => 'at night' } => 'schedule: expected times as cron has them',
+    { 'schedule' => 'at night' } => 'schedule: expected a cron expression',
     { 'keep' => 0 } => 'keep: expected at least 1',
-    { 'directory' => '/tmp' } => 'expected a folder below mounted_at',
-    { 's3' => { 'bucket' => 'b', 'access_key_id' => 'a' } } => 'together or not at all',
+    { 'directory' => '/tmp' } => 'expected a path below mounted_at',
+    { 's3' => { 'bucket' => 'b', 'access_key_id' => 'a' } } => 'must be set together',
     { 's3' => { 'bucket' => 'b', 'endpoint' => 'store:9000' } } => 's3.endpoint: expected a URL',
-    { 'encryption' => { 'recipients' => [identity] } } => 'expected public keys of age',
+    { 'encryption' => { 'recipients' => [identity] } } => 'expected age public keys',
     { 'encryption' => { 'identity' => identity } } => 'nothing would be encrypted',
     { 'encryption' => { 'recipients' => [recipient] }, 'verify_schedule' => '0 5 * * *' } => 'needs encryption.identity'
   }.each do |properties, message|

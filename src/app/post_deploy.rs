@@ -6,27 +6,27 @@ use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::{log, observe, print_line};
-use node::bosh_hooks::{ClusterProgress, POLL_INTERVAL, WaitLogger};
+use node::bosh_hooks::{ClusterJoinProgressTracker, POLL_INTERVAL, WaitLogger};
 use node::coordinator::check_write_replicates;
 use protocol::exit::ProgramExit;
 use protocol::member_table;
-use protocol::rules::leave::PeerSummary;
+use protocol::rules::leave::PeersByAvailability;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::types::observation::PeerStatus;
 
 /// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
 /// all of them. Fails if no member makes progress for `timeouts.post_deploy`.
 pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
-    let (mut progress, mut logger) = (ClusterProgress::new(), WaitLogger::new());
+    let (mut progress, mut logger) = (ClusterJoinProgressTracker::new(), WaitLogger::new());
     let client = AgentClient::from_config(config);
     loop {
         let own = observe::observe_local_member(config)?;
         let others = AgentClient::poll_peers(config, false);
-        let peer_summary = PeerSummary::from_peers(&own, &others);
+        let peer_summary = PeersByAvailability::from_peers(&own, &others);
         let is_serving = own.wsrep.as_ref().is_some_and(WsrepStatus::can_serve_clients);
         let me = config.self_and_peers()?.0;
         let peers: Vec<PeerStatus> = std::iter::once(PeerStatus::from_observation(me, own)).chain(others).collect();
-        if is_serving && peer_summary.all_healthy() {
+        if is_serving && peer_summary.all_serving_or_left() {
             verify_cluster(config, &client, &peers)?;
             print_line!("{} {} is serving; {peer_summary}", log::now_rfc3339(), config.instance);
             return Ok(ProgramExit::Done);
@@ -60,7 +60,7 @@ fn verify_cluster(config: &MemberConfig, client: &AgentClient, peers: &[PeerStat
         let members: Vec<_> = primary.synced_members.iter().filter_map(|name| config.cluster.member(name)).collect();
         check_write_replicates(client, &members)?;
         let readers = primary.synced_members.join(", ");
-        print_line!("{} a write on {} was seen on {readers}", log::now_rfc3339(), config.instance);
+        print_line!("{} a write on {} was replicated to {readers}", log::now_rfc3339(), config.instance);
     }
     Ok(())
 }

@@ -4,19 +4,19 @@ use anyhow::{Context, Result};
 use galera::binlog::CommitId;
 use host::seed;
 use mysql::Conn;
-use protocol::backup::binlog_chain::{BinlogSegment, ChainBreak, ChainPosition, chain_end};
+use protocol::backup::binlog_chain::{BackupChainPosition, BinlogSegment, ChainBreak, last_commit_in_chain};
 use protocol::backup::manifest::StoredBackup;
 use protocol::backup::status::BinlogArchiveState;
 
 use crate::context::BackupContext;
-use crate::local_binlog::{BinlogRange, LocalBinlog};
+use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::repository::segment_key;
 
 /// Target size of an archived binlog segment. A segment ends with the first commit beyond this size.
 const SEGMENT_BYTES: u64 = 64 << 20;
 
 /// The last archived commit of a binlog chain, and its location in this member's binlog if known.
-pub(crate) struct ArchiveCursor {
+pub(crate) struct BinlogArchiveCursor {
     chain: String,
     last_commit: CommitId,
     local_range: Option<BinlogRange>,
@@ -37,7 +37,7 @@ enum SegmentRemainder {
 pub(crate) fn archive_pending_binlogs(
     context: &BackupContext,
     backups: &[StoredBackup],
-    saved_cursor: &mut Option<ArchiveCursor>,
+    saved_cursor: &mut Option<BinlogArchiveCursor>,
 ) -> Result<BinlogArchiveState> {
     let before = saved_cursor.take();
     let mut server = context.connect_to_server()?;
@@ -48,10 +48,11 @@ pub(crate) fn archive_pending_binlogs(
     let mut cursor = match before.filter(|cursor| cursor.chain == point.chain) {
         Some(cursor) => cursor,
         None => {
-            let last_commit = chain_end(&point.chain, backups, &context.repository.list_segments(Some(&point.chain))?)
-                .unwrap_or(point.last_commit);
+            let last_commit =
+                last_commit_in_chain(&point.chain, backups, &context.repository.list_segments(Some(&point.chain))?)
+                    .unwrap_or(point.last_commit);
             log = require_local_binlog(&mut server)?;
-            ArchiveCursor { chain: point.chain.clone(), last_commit, local_range: None }
+            BinlogArchiveCursor { chain: point.chain.clone(), last_commit, local_range: None }
         }
     };
     let mut marked = false;
@@ -63,7 +64,7 @@ pub(crate) fn archive_pending_binlogs(
             }
             SegmentRemainder::More => {}
             SegmentRemainder::WithoutSeqno if !marked => {
-                seed::commit_marker_transaction(&mut server).context("commit a marker transaction")?;
+                seed::commit_marker_transaction(&mut server).context("could not commit a marker transaction")?;
                 (log, marked) = (require_local_binlog(&mut server)?, true);
             }
             SegmentRemainder::Nothing | SegmentRemainder::WithoutSeqno => break,
@@ -73,23 +74,23 @@ pub(crate) fn archive_pending_binlogs(
     Ok(BinlogArchiveState::Archiving)
 }
 
-fn require_local_binlog(server: &mut Conn) -> Result<LocalBinlog> {
-    LocalBinlog::from_server(server)?
+fn require_local_binlog(server: &mut Conn) -> Result<BinlogFilesSnapshot> {
+    BinlogFilesSnapshot::from_server(server)?
         .context("the server's binlog is off or unusable: set binlog.enabled and binlog.gtid_mode in job mariadb")
 }
 
 fn archive_next_segment(
     context: &BackupContext,
-    log: &LocalBinlog,
-    newest: &ChainPosition,
-    cursor: &mut ArchiveCursor,
+    log: &BinlogFilesSnapshot,
+    newest: &BackupChainPosition,
+    cursor: &mut BinlogArchiveCursor,
 ) -> Result<SegmentRemainder> {
     let Some(from) = log.find_commit(cursor.last_commit, cursor.local_range.as_ref()) else {
         return Ok(SegmentRemainder::ChainBroken(ChainBreak::Gap));
     };
     let (mut ranges, mut pending) = (Vec::<BinlogRange>::new(), Vec::new());
     let (mut last, mut bytes, mut remainder) = ((cursor.last_commit, from.clone()), 0, SegmentRemainder::Nothing);
-    let chain_break = log.scan_until_break(&from, |entry, range| {
+    let chain_break = log.scan_until_chain_break(&from, |entry, range| {
         if range == from {
             return true;
         }

@@ -16,22 +16,22 @@ const SAMPLE_TABLES_QUERY: &str = "SELECT database_name, table_name FROM mysql.i
     ORDER BY clustered_index_size DESC LIMIT 20";
 
 /// Table checksums from before a backup, each with the table's `CREATE_TIME` and `UPDATE_TIME`.
-pub(crate) struct ChecksumSample(Vec<(TableChecksum, String)>);
+pub(crate) struct TableChecksumSample(Vec<(TableChecksum, String)>);
 
-impl ChecksumSample {
-    pub fn collect_before_backup(server: &mut Conn) -> Result<ChecksumSample> {
+impl TableChecksumSample {
+    pub fn collect_before_backup(server: &mut Conn) -> Result<TableChecksumSample> {
         let tables: Vec<(LossyText, LossyText)> = server.query(SAMPLE_TABLES_QUERY)?;
         let read = |(LossyText(database), LossyText(table)): &(LossyText, LossyText)| {
             let changed = table_change_times(server, database, table)?;
             Some((checksum_table(server, database, table).ok()??, changed))
         };
-        Ok(ChecksumSample(tables.iter().filter_map(read).collect()))
+        Ok(TableChecksumSample(tables.iter().filter_map(read).collect()))
     }
 
     /// Returns the checksums of the tables that have not changed since the sample was collected. Also compares the
     /// change times, because equal checksums are not enough: a queue table may be empty both before and after the
     /// backup.
-    pub fn into_unchanged(self, server: &mut Conn) -> Vec<TableChecksum> {
+    pub fn into_checksums_of_unchanged_tables(self, server: &mut Conn) -> Vec<TableChecksum> {
         let same = |(checksum, changed): &(TableChecksum, String)| {
             checksum_table(server, &checksum.database, &checksum.table).ok().flatten().as_ref() == Some(checksum)
                 && table_change_times(server, &checksum.database, &checksum.table).as_ref() == Some(changed)

@@ -10,7 +10,7 @@ use galera::timestamp::Timestamp;
 use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use host::{log, open_files};
 use protocol::backup::status::BackupTask;
 use protocol::exit::ProgramExit;
@@ -19,7 +19,7 @@ use crate::bbr::{self, BbrScript};
 use crate::codec::EncryptionKeys;
 use crate::config::{BackupConfig, RestoreErrandConfig};
 use crate::context::BackupContext;
-use crate::output::print_assigned_elsewhere;
+use crate::output::print_task_assigned_to_other_member;
 use crate::restore::RestoreArgs;
 use crate::restore_point::RestorePointArgs;
 use crate::{create, daemon, extract, list, verify};
@@ -131,7 +131,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     let context = prepare_context(arguments, config, member)?;
     match &arguments.command {
         None => create::create_backup_if_assigned(&context),
-        Some(BackupSubcommand::Take) => create::create_backup_locally(&context),
+        Some(BackupSubcommand::Take) => create::create_backup_and_prune(&context),
         Some(BackupSubcommand::List) => list::list_backups(&context),
         Some(BackupSubcommand::Transactions { backup, since }) => {
             list::list_transactions(&context, backup.as_deref(), *since)
@@ -166,7 +166,7 @@ fn run_restore_errand(config: &Path, errand: &RestoreErrandConfig, member: &Memb
     let chosen = errand.instance.as_ref().map_or(member.cluster.members.last(), |name| member.cluster.member(name));
     let chosen = chosen.ok_or_else(|| ConfigError::new("instance: expected the name of a member, such as mysql/0"))?;
     if chosen.name != member.instance {
-        print_assigned_elsewhere(&chosen.name, BackupTask::Restore);
+        print_task_assigned_to_other_member(&chosen.name, BackupTask::Restore);
         return Ok(ProgramExit::Done);
     }
     let base_args = ["galera-backup".into(), format!("--config={}", config.display()), "restore".into()];
@@ -212,17 +212,18 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
         }
         _ => {}
     }
-    let backup_paths = RequiredPaths {
+    let backup_paths = PathsToPrepare {
         directories: vec![&config.run_dir, &config.log_dir, &config.tmp_dir],
         root_owned_config_files: vec![&arguments.daemon.config],
-        ..RequiredPaths::default()
+        ..PathsToPrepare::default()
     };
-    std::env::set_current_dir(&work_dir).with_context(|| format!("enter {}", work_dir.display()))?;
+    std::env::set_current_dir(&work_dir)
+        .with_context(|| format!("could not change to directory {}", work_dir.display()))?;
     Daemon::reset_priority_and_session();
     open_files::raise_limit(member.max_open_files)?;
     prepare::prepare_and_drop_privileges(
         user,
-        &[backup_paths, prepare::member_required_paths(&member, &[&config.member])?],
+        &[backup_paths, prepare::member_paths_to_prepare(&member, &[&config.member])?],
     )?;
     BackupContext::new(config, member, keys, artifact)
 }

@@ -84,7 +84,7 @@ impl BackupContext {
         let path = self.config.log_dir.join(format!("{name}.log"));
         let file = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
         let file = file.and_then(|file| file.set_len(0).map(|()| file));
-        Ok((file.with_context(|| format!("create {}", path.display()))?, path))
+        Ok((file.with_context(|| format!("could not create {}", path.display()))?, path))
     }
 
     fn run_lock(&self) -> Daemon {

@@ -21,35 +21,35 @@ use host::state_store::StateStore;
 use host::{backup_status, clock, mariadbd, seed};
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::binlog_chain::{ChainPosition, chain_end};
+use protocol::backup::binlog_chain::{BackupChainPosition, last_commit_in_chain};
 use protocol::backup::manifest::{BackupManifest, StoredBackup, expired_backups};
 use protocol::backup::status::BackupTask;
 use protocol::exit::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 
-use crate::checksums::ChecksumSample;
+use crate::checksums::TableChecksumSample;
 use crate::context::BackupContext;
-use crate::local_binlog::{BinlogRange, LocalBinlog};
-use crate::output::{print_assigned_elsewhere, print_backup_removed, print_wrapped};
+use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
+use crate::output::{print_backup_removed, print_task_assigned_to_other_member, print_wrapped};
 use crate::prepare::wait_for_mariabackup;
 use crate::repository::data_key;
-use crate::rules::assignment::{NoBackupSource, is_restore_running, select_backup_source};
+use crate::rules::assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::stall_watchdog::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 
 /// Takes a backup if this member is the selected backup source. The errand runs on all instances, which all select the
 /// same member.
 pub fn create_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
     match select_backup_source(&context.poll_members()) {
-        Ok(chosen) if chosen == context.member.instance => create_backup_locally(context),
+        Ok(chosen) if chosen == context.member.instance => create_backup_and_prune(context),
         Ok(other) => {
-            print_assigned_elsewhere(other, BackupTask::Take);
+            print_task_assigned_to_other_member(other, BackupTask::Take);
             Ok(ProgramExit::Done)
         }
         Err(reason) => {
             let reason = match reason {
-                NoBackupSource::NoPrimary => "there is no primary component".into(),
-                NoBackupSource::SplitBrain => "there are two primary components".into(),
-                NoBackupSource::NoHealthyMember(members) => {
+                NoBackupSourceReason::NoPrimary => "there is no primary component".into(),
+                NoBackupSourceReason::SplitBrain => "there are two primary components".into(),
+                NoBackupSourceReason::NoHealthyMember(members) => {
                     format!("no member of the primary component ({}) is healthy", format_names(&members))
                 }
             };
@@ -60,7 +60,7 @@ pub fn create_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit>
 }
 
 /// Takes a backup from this member, then deletes expired backups and binlogs unless a restore is running.
-pub fn create_backup_locally(context: &BackupContext) -> Result<ProgramExit> {
+pub fn create_backup_and_prune(context: &BackupContext) -> Result<ProgramExit> {
     context.run_and_record_failure(BackupTask::Take, || {
         let (started_at, local_name) = (Instant::now(), &context.member.instance);
         print_wrapped(&format!(
@@ -126,21 +126,22 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
         bail!("table {table} has been missing on this member since its last SST");
     }
     let (sample, log_from, min_seqno) = query_with_timeout(context, |_, server| {
-        let from = LocalBinlog::from_server(server)?.and_then(|log| log.end_position());
+        let from = BinlogFilesSnapshot::from_server(server)?.and_then(|log| log.end_position());
         let before = sql::query_last_committed(server).context("the server reported no seqno")?;
-        seed::commit_marker_transaction(server).context("commit a marker transaction")?;
-        Ok((ChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
+        seed::commit_marker_transaction(server).context("could not commit a marker transaction")?;
+        Ok((TableChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
     })?;
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
     let (tool_log, data_bytes, (stored_bytes, sha256)) = stream_backup(context, &name)?;
-    if mariabackup_log::skipped_desync(&mariadbd::read_error_log_from(&context.member, error_log_offset)) {
+    if mariabackup_log::backup_ran_without_desync(&mariadbd::read_error_log_from(&context.member, error_log_offset)) {
         context.repository.remove_backup(&name)?;
         bail!("the server did not pause for the backup, so its position is not known");
     }
     let finished_at = clock::now();
     query_with_timeout(context, move |context, server| {
         // This causal read fails if the member was partitioned or evicted as inconsistent during the backup.
-        seed::read_heartbeat_token(server).context("check that this member is still in the primary component")?;
+        seed::read_heartbeat_token(server)
+            .context("could not check that this member is still in the primary component")?;
         let settings = server.query_first("SELECT VERSION(), @@lower_case_table_names")?;
         let (version, lower_case_table_names) = settings.context("the server reported no version")?;
         let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |LossyText(name)| name)?;
@@ -151,7 +152,7 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
         let chain_position = match log_from.zip(tool_log.binlog_coordinates) {
             Some((from, (file, length))) => {
                 let chain = continuable_chain(context, server, &backups)?.unwrap_or_else(|| name.clone());
-                LocalBinlog::from_server(server)?
+                BinlogFilesSnapshot::from_server(server)?
                     .and_then(|log| find_chain_position(&log.truncated_at(&file, length)?, &from, chain))
             }
             None => None,
@@ -170,7 +171,7 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
             tool_version: env!("CARGO_PKG_VERSION").into(),
             lower_case_table_names,
             databases,
-            table_checksums: sample.into_unchanged(server),
+            table_checksums: sample.into_checksums_of_unchanged_tables(server),
             recipients: context.config.recipients.clone(),
             data_bytes,
             stored_bytes,
@@ -199,21 +200,23 @@ fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[Stor
     let status = backup_status::read_backup_status(&context.member.paths.run_dir).unwrap_or_default();
     let newest = backups
         .last()
-        .filter(|newest| !status.archive_state.has_schema_change_since(&newest.manifest))
+        .filter(|newest| !status.archive_state.awaits_backup_after_schema_change(&newest.manifest))
         .and_then(|newest| newest.manifest.chain_position.as_ref());
-    let Some(ChainPosition { chain, .. }) = newest.filter(|_| context.config.archive_binlogs) else { return Ok(None) };
-    let end = chain_end(chain, backups, &context.repository.list_segments(Some(chain))?);
+    let Some(BackupChainPosition { chain, .. }) = newest.filter(|_| context.config.archive_binlogs) else {
+        return Ok(None);
+    };
+    let end = last_commit_in_chain(chain, backups, &context.repository.list_segments(Some(chain))?);
     // Wait until this member has applied everything that another member may have archived.
     seed::read_heartbeat_token(server)?;
-    let is_continuous = |(log, end): (LocalBinlog, _)| {
-        log.find_commit(end, None).is_some_and(|at| log.scan_until_break(&at, |_, _| true).is_none())
+    let is_continuous = |(log, end): (BinlogFilesSnapshot, _)| {
+        log.find_commit(end, None).is_some_and(|at| log.scan_until_chain_break(&at, |_, _| true).is_none())
     };
-    Ok(LocalBinlog::from_server(server)?.zip(end).is_some_and(is_continuous).then(|| chain.clone()))
+    Ok(BinlogFilesSnapshot::from_server(server)?.zip(end).is_some_and(is_continuous).then(|| chain.clone()))
 }
 
 /// Returns the chain position at the end of `log`, scanning from `from`. Returns `None` instead of an error, because a
 /// backup is useful even without a binlog position.
-fn find_chain_position(log: &LocalBinlog, from: &BinlogRange, chain: String) -> Option<ChainPosition> {
+fn find_chain_position(log: &BinlogFilesSnapshot, from: &BinlogRange, chain: String) -> Option<BackupChainPosition> {
     let (mut commit, mut without_seqno, mut gtid, mut time) = (None, 0, None, Timestamp(0));
     log.for_each_transaction(from, |transaction, _, _| {
         if transaction.gtid.domain_id == LOCAL_GTID_DOMAIN_ID {
@@ -224,7 +227,7 @@ fn find_chain_position(log: &LocalBinlog, from: &BinlogRange, chain: String) -> 
         true
     })
     .ok()?;
-    Some(ChainPosition {
+    Some(BackupChainPosition {
         chain,
         last_commit: commit?,
         transactions_after_commit: without_seqno,
@@ -251,7 +254,7 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
             .stdout(Stdio::piped())
             .stderr(log),
     )?;
-    let source = child.0.stdout.take().context("capture the output of mariadb-backup")?;
+    let source = child.0.stdout.take().context("could not capture the output of mariadb-backup")?;
     enlarge_pipe_buffer(&source);
     let bytes_read = Arc::new(AtomicU64::new(0));
     let throttled = ThrottledReader {

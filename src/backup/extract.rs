@@ -15,7 +15,10 @@ use crate::scratch_server::ScratchServer;
 use crate::stall_watchdog::KillOnDropChild;
 
 /// Unpacks a backup and replays its binlogs up to the restore point. No server is left running on the data.
-pub(crate) fn prepare_restore_point(context: &BackupContext, point: &RestorePoint) -> Result<PreparedDatadir> {
+pub(crate) fn unpack_and_replay_to_restore_point(
+    context: &BackupContext,
+    point: &RestorePoint,
+) -> Result<PreparedDatadir> {
     let data = prepare_datadir(context, &point.stored.manifest)?;
     replay_binlogs(context, &data, point)?;
     Ok(data)
@@ -35,7 +38,7 @@ pub fn dump_tables(
 ) -> Result<ProgramExit> {
     let point = args.resolve(&context.repository)?;
     context.run_exclusively(BackupTask::Restore, || {
-        let data = prepare_restore_point(context, &point)?;
+        let data = unpack_and_replay_to_restore_point(context, &point)?;
         print_extract_source(&point);
         let mut server = ScratchServer::start(context, &data)?;
         let database_options: &[&str] = if tables.is_empty() { &["--routines", "--events"] } else { &[] };
@@ -56,7 +59,7 @@ pub fn extract_datadir(context: &BackupContext, args: &RestorePointArgs) -> Resu
         (args.resolve(&context.repository)?, context.member.mariadb.data_dir.with_extension("unpacked"));
     ensure!(!destination.exists(), "{} exists already", destination.display());
     context.run_exclusively(BackupTask::Restore, || {
-        let data = prepare_restore_point(context, &point)?;
+        let data = unpack_and_replay_to_restore_point(context, &point)?;
         print_extract_source(&point);
         sync_filesystem(&data.path)?;
         rename_durably(&data.path, &destination)?;

@@ -5,7 +5,7 @@ use galera::timestamp::Timestamp;
 use host::print_line;
 use protocol::backup::binlog_chain::segments_to_replay;
 use protocol::backup::manifest::StoredBackup;
-use protocol::backup::restore_rules::current_state_uuids;
+use protocol::backup::restore_rules::current_state_uuid_candidates;
 use protocol::exit::ProgramExit;
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
@@ -19,7 +19,8 @@ use crate::rules::recovery_target::RecoveryTarget;
 pub fn list_backups(context: &BackupContext) -> Result<ProgramExit> {
     let (inventory, segments) = (context.repository.inventory()?, context.repository.list_segments(None)?);
     print_wrapped(&format!("Backups in {}: {}. Times are in UTC.", context.repository, inventory.backups.len()));
-    let current_uuids = current_state_uuids(context.poll_members().iter().filter_map(PeerStatus::observation));
+    let current_uuids =
+        current_state_uuid_candidates(context.poll_members().iter().filter_map(PeerStatus::observation));
     for stored in inventory.backups.iter().rev() {
         let last_archived = stored
             .manifest

@@ -10,7 +10,7 @@ use galera::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, CommitId,
 use host::log;
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::binlog_chain::{ChainBreak, ContinuityChecker};
+use protocol::backup::binlog_chain::{BinlogContinuityChecker, ChainBreak};
 
 use crate::binlog_reader::BinlogReader;
 
@@ -22,22 +22,25 @@ pub(crate) struct BinlogRange {
 }
 
 /// A snapshot of the names and lengths of the member's binlog files.
-pub(crate) struct LocalBinlog {
+pub(crate) struct BinlogFilesSnapshot {
     dir: PathBuf,
     files: Vec<(String, u64)>,
 }
 
-impl LocalBinlog {
+impl BinlogFilesSnapshot {
     /// Lists the server's binlog files. Returns `None` if the binlog is off or unsuitable for archiving, for example if
     /// its GTIDs do not distinguish replicated transactions from local ones.
-    pub fn from_server(server: &mut Conn) -> Result<Option<LocalBinlog>> {
+    pub fn from_server(server: &mut Conn) -> Result<Option<BinlogFilesSnapshot>> {
         let base: Option<String> = server.query_first(format!(
             "SELECT @@log_bin_basename FROM DUAL WHERE @@log_bin AND @@log_slave_updates AND @@wsrep_gtid_mode \
              AND @@global.gtid_domain_id = {LOCAL_GTID_DOMAIN_ID} AND @@binlog_checksum = 'CRC32' \
              AND NOT @@encrypt_binlog"
         ))?;
         let Some(base) = base else { return Ok(None) };
-        Ok(Some(LocalBinlog { dir: PathBuf::from(base).with_file_name(""), files: server.query("SHOW BINARY LOGS")? }))
+        Ok(Some(BinlogFilesSnapshot {
+            dir: PathBuf::from(base).with_file_name(""),
+            files: server.query("SHOW BINARY LOGS")?,
+        }))
     }
 
     /// Returns the binlog position at which the next transaction will be written.
@@ -46,14 +49,14 @@ impl LocalBinlog {
     }
 
     /// Returns this snapshot cut off at byte `length` of `file`; `None` if the snapshot does not contain that file.
-    pub fn truncated_at(mut self, file: &str, length: u64) -> Option<LocalBinlog> {
+    pub fn truncated_at(mut self, file: &str, length: u64) -> Option<BinlogFilesSnapshot> {
         self.files.truncate(self.files.iter().position(|(name, _)| name == file)?);
         self.files.push((file.to_owned(), length));
         Some(self)
     }
 
     fn open_range(&self, file: &str, bytes: &Range<u64>) -> Result<io::Take<File>> {
-        let mut opened = File::open(self.dir.join(file)).with_context(|| format!("open {file}"))?;
+        let mut opened = File::open(self.dir.join(file)).with_context(|| format!("could not open {file}"))?;
         opened.seek(SeekFrom::Start(bytes.start))?;
         Ok(opened.take(bytes.end.saturating_sub(bytes.start)))
     }
@@ -68,7 +71,7 @@ impl LocalBinlog {
     ) -> Result<bool> {
         let mut events = BinlogReader::at_offset(self.open_range(file, &bytes)?, bytes.start);
         let (mut transaction_start, mut before) = (bytes.start, bytes.start);
-        while let Some(event) = events.next_event().with_context(|| format!("read {file}"))? {
+        while let Some(event) = events.next_event().with_context(|| format!("could not read {file}"))? {
             if event == BinlogEventRole::TransactionStart {
                 transaction_start = before;
             }
@@ -103,12 +106,12 @@ impl LocalBinlog {
 
     /// Calls `visit` for each transaction starting at `from`, until it returns `false` or the binlog chain breaks.
     /// Returns the break, if any. A read error counts as a gap.
-    pub fn scan_until_break(
+    pub fn scan_until_chain_break(
         &self,
         from: &BinlogRange,
         mut visit: impl FnMut(BinlogTransaction, BinlogRange) -> bool,
     ) -> Option<ChainBreak> {
-        let (mut continuity, mut chain_break) = (ContinuityChecker::default(), Some(ChainBreak::Gap));
+        let (mut continuity, mut chain_break) = (BinlogContinuityChecker::default(), Some(ChainBreak::Gap));
         let read = self.for_each_transaction(from, |transaction, range, first| {
             chain_break = continuity.check_next(&transaction, first);
             chain_break.is_none() && visit(transaction, range)

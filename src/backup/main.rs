@@ -18,7 +18,7 @@ fn main() -> ExitCode {
         && command.as_os_str() == "manuals"
     {
         let written = write_manuals(share, PROGRAM, cli::Args::command());
-        let written = written.with_context(|| format!("write {}", share.display()));
+        let written = written.with_context(|| format!("could not write {}", share.display()));
         return host::cli::report_exit(PROGRAM, written.map(|()| ProgramExit::Done));
     }
     cli::main()

@@ -10,10 +10,10 @@ use std::process::Stdio;
 use anyhow::{Context, Result, bail, ensure};
 use galera::mariabackup_log::{MariabackupSummary, parse_summary};
 use host::datadir::RESTORE_DIR_SUFFIX;
-use host::mariadbd::{self, ProgressCounter, wait_with_stall_timeout};
+use host::mariadbd::{self, CancellableJobProgress, wait_with_stall_timeout};
 use host::observe::free_disk_bytes;
 use protocol::backup::manifest::BackupManifest;
-use protocol::backup::restore_rules::required_disk_bytes;
+use protocol::backup::restore_rules::disk_bytes_for_restore;
 
 use crate::context::BackupContext;
 use crate::repository::{CHUNK_BYTES, CorruptBackupError, backup_data_key};
@@ -51,14 +51,14 @@ fn staging_dir(context: &BackupContext) -> PathBuf {
 }
 
 /// Returns whether a staging directory exists, including a partly deleted one.
-pub(crate) fn has_leftovers(context: &BackupContext) -> bool {
+pub(crate) fn has_leftover_staging_dir(context: &BackupContext) -> bool {
     staging_dir(context).exists() || staging_dir(context).with_extension(REMOVING_EXTENSION).exists()
 }
 
 /// Removes the scratch server and staging directory left by a killed task. The caller must hold the task lock.
-pub(crate) fn remove_leftovers(context: &BackupContext) -> Result<()> {
+pub(crate) fn remove_scratch_server_and_staging_dir(context: &BackupContext) -> Result<()> {
     scratch_server::kill_orphaned_scratch_server(context);
-    remove_dir_atomically(&staging_dir(context)).context("remove the staging directory of an earlier run")
+    remove_dir_atomically(&staging_dir(context)).context("could not remove the staging directory of an earlier run")
 }
 
 /// Renames a directory and then deletes it, so that a supervisor that moves it concurrently gets all of it or nothing.
@@ -72,16 +72,21 @@ fn remove_dir_atomically(dir: &Path) -> std::io::Result<()> {
 
 /// Unpacks a backup into the staging directory and applies its redo log with `mariadb-backup --prepare`.
 pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) -> Result<PreparedDatadir> {
-    ensure_server_compatible(context, backup)?;
-    remove_leftovers(context)?;
-    let (free, needed) =
-        (free_disk_bytes(&context.member.paths.state_dir).unwrap_or(u64::MAX), required_disk_bytes(backup.data_bytes));
+    ensure_same_release_series(context, backup)?;
+    remove_scratch_server_and_staging_dir(context)?;
+    let (free, needed) = (
+        free_disk_bytes(&context.member.paths.state_dir).unwrap_or(u64::MAX),
+        disk_bytes_for_restore(backup.data_bytes),
+    );
     ensure!(free > needed, "this member's disk has {} MiB free, but the data needs {} MiB", free >> 20, needed >> 20);
     let mut data = PreparedDatadir { path: staging_dir(context), server_options: Vec::new() };
-    fs::DirBuilder::new().mode(0o750).create(&data.path).with_context(|| format!("create {}", data.path.display()))?;
+    fs::DirBuilder::new()
+        .mode(0o750)
+        .create(&data.path)
+        .with_context(|| format!("could not create {}", data.path.display()))?;
     extract_mbstream(context, backup, &data.path)?;
-    let options =
-        fs::read_to_string(data.path.join(BACKUP_CNF_FILE)).with_context(|| format!("read {BACKUP_CNF_FILE}"))?;
+    let options = fs::read_to_string(data.path.join(BACKUP_CNF_FILE))
+        .with_context(|| format!("could not read {BACKUP_CNF_FILE}"))?;
     let needed = |line: &&str| ALLOWED_OPTION_PREFIXES.iter().any(|name| line.starts_with(name)) && !line.contains('/');
     let options: Vec<&str> = options.lines().filter(needed).collect();
     // mariadb-backup reads this file regardless of its arguments, so the file itself must be filtered.
@@ -93,7 +98,7 @@ pub(crate) fn prepare_datadir(context: &BackupContext, backup: &BackupManifest) 
 }
 
 /// Fails unless the installed MariaDB version belongs to the same release series as the backup.
-pub(crate) fn ensure_server_compatible(context: &BackupContext, backup: &BackupManifest) -> Result<()> {
+pub(crate) fn ensure_same_release_series(context: &BackupContext, backup: &BackupManifest) -> Result<()> {
     let version = installed_server_version(context)?;
     ensure!(
         backup.matches_server_series(&version),
@@ -115,7 +120,7 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
     let mut unpacker = KillOnDropChild::spawn(
         context.mariadb_tool_command("mbstream").args(["-x", "-C"]).arg(destination).stdin(Stdio::piped()),
     )?;
-    let mut stream = unpacker.0.stdin.take().context("open the input of mbstream")?;
+    let mut stream = unpacker.0.stdin.take().context("could not open the input of mbstream")?;
     enlarge_pipe_buffer(&stream);
     context.repository.read_object(&backup_data_key(backup), Some(&backup.sha256), move |reader| {
         loop {
@@ -124,11 +129,12 @@ fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destinatio
                 return Ok(());
             }
             ensure_disk_reserve(destination)?;
-            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("write to mbstream");
+            let write_chunk = move || stream.write_all(&chunk).map(|()| stream).context("could not write to mbstream");
             stream = run_with_stall_timeout("mbstream", stall_timeout, || 0, write_chunk)?;
         }
     })?;
-    let status = wait_with_stall_timeout(&mut unpacker.0, "mbstream", stall_timeout, &ProgressCounter::default())?;
+    let status =
+        wait_with_stall_timeout(&mut unpacker.0, "mbstream", stall_timeout, &CancellableJobProgress::default())?;
     ensure!(status.success(), "mbstream ended with {status}");
     Ok(())
 }
@@ -141,7 +147,7 @@ fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, dat
             .arg(format!("--defaults-file={}", data.join(BACKUP_CNF_FILE).display()))
             .arg("--prepare")
             .arg(format!("--target-dir={}", data.display()))
-            .stdout(log.try_clone().context("duplicate the log file handle")?)
+            .stdout(log.try_clone().context("could not duplicate the log file handle")?)
             .stderr(log),
     )?;
     let found = wait_for_mariabackup(context, &mut child, &log_path)?.position;
@@ -152,12 +158,12 @@ fn run_mariabackup_prepare(context: &BackupContext, backup: &BackupManifest, dat
             backup.position
         )));
     }
-    for entry in fs::read_dir(data).with_context(|| format!("read {}", data.display()))? {
+    for entry in fs::read_dir(data).with_context(|| format!("could not read {}", data.display()))? {
         let entry = entry?;
         if entry.file_type()?.is_file()
             && LEFTOVER_FILE_PREFIXES.iter().any(|name| entry.file_name().to_string_lossy().starts_with(name))
         {
-            fs::remove_file(entry.path()).with_context(|| format!("remove {}", entry.path().display()))?;
+            fs::remove_file(entry.path()).with_context(|| format!("could not remove {}", entry.path().display()))?;
         }
     }
     Ok(())
@@ -170,9 +176,10 @@ pub(crate) fn wait_for_mariabackup(
     log_path: &Path,
 ) -> Result<MariabackupSummary> {
     let stall_timeout = context.member.timeouts.wsrep_recover_stall;
-    let status = wait_with_stall_timeout(&mut child.0, "mariadb-backup", stall_timeout, &ProgressCounter::default())?;
+    let status =
+        wait_with_stall_timeout(&mut child.0, "mariadb-backup", stall_timeout, &CancellableJobProgress::default())?;
     let tool_log = parse_summary(&String::from_utf8_lossy(
-        &fs::read(log_path).with_context(|| format!("read {}", log_path.display()))?,
+        &fs::read(log_path).with_context(|| format!("could not read {}", log_path.display()))?,
     ));
     let reason = tool_log.last_error.as_deref().unwrap_or("no error was logged");
     ensure!(

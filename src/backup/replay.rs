@@ -41,7 +41,7 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
     };
     let (dir, mut segments, mut applied) = (data.path.join(RELAY_DIR), point.segments.iter().peekable(), None);
     while segments.peek().is_some() {
-        fs::create_dir(&dir).with_context(|| format!("create {}", dir.display()))?;
+        fs::create_dir(&dir).with_context(|| format!("could not create {}", dir.display()))?;
         let (mut writer, mut last) = (BufWriter::new(File::create(dir.join(RELAY_LOG_FILE))?), None);
         writer.write_all(&BINLOG_MAGIC)?;
         while writer.stream_position()? < RELAY_BATCH_BYTES
@@ -64,7 +64,7 @@ pub(crate) fn replay_binlogs(context: &BackupContext, data: &PreparedDatadir, po
         writer.flush()?;
         last.map(|last| apply_relay_log(context, data, &dir, last)).transpose()?;
         applied = last.or(applied);
-        fs::remove_dir_all(&dir).with_context(|| format!("remove {}", dir.display()))?;
+        fs::remove_dir_all(&dir).with_context(|| format!("could not remove {}", dir.display()))?;
     }
     ensure!(
         applied == point.replay.last_applied.as_ref().map(|transaction| transaction.gtid),

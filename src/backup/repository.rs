@@ -75,7 +75,7 @@ impl BackupRepository {
     }
 
     fn list_keys(&self, dir: &str) -> Result<Vec<String>> {
-        self.storage.list(dir).with_context(|| format!("list {self}"))
+        self.storage.list(dir).with_context(|| format!("could not list {self}"))
     }
 
     pub(crate) fn inventory(&self) -> Result<BackupInventory> {
@@ -111,7 +111,7 @@ impl BackupRepository {
         if bytes.is_empty() {
             let read =
                 self.storage.open(key).and_then(|reader| Ok(reader.take(MAX_JSON_BYTES).read_to_end(&mut bytes)?));
-            read.with_context(|| format!("read {self}/{key}"))?;
+            read.with_context(|| format!("could not read {self}/{key}"))?;
         }
         Ok(serde_json::from_slice(&bytes).ok().inspect(|_| drop(cache().insert(key.to_owned(), bytes))))
     }
@@ -121,7 +121,7 @@ impl BackupRepository {
             upload.write_all(&serde_json::to_vec_pretty(value)?)?;
             upload.finish()
         });
-        written.with_context(|| format!("write {self}/{key}"))
+        written.with_context(|| format!("could not write {self}/{key}"))
     }
 
     /// Writes `backup.json`, which marks the backup as complete. Call this only after the backup's data is stored.
@@ -161,7 +161,7 @@ impl BackupRepository {
             let (upload, bytes, digest) = writer.into_inner().map_err(io::IntoInnerError::into_error)?.finish();
             upload.finish().map(|()| (bytes, digest))
         });
-        stored.with_context(|| format!("write {self}/{key}"))
+        stored.with_context(|| format!("could not write {self}/{key}"))
     }
 
     /// Passes the decrypted and decompressed object to `read_content`, which should read it to the end. Fails with
@@ -172,7 +172,7 @@ impl BackupRepository {
         sha256: Option<&str>,
         read_content: impl FnOnce(&mut dyn Read) -> Result<()>,
     ) -> Result<()> {
-        let error_context = || format!("read {self}/{key}");
+        let error_context = || format!("could not read {self}/{key}");
         let mut reader = BufReader::with_capacity(
             CHUNK_BYTES,
             HashingStream::new(self.storage.open(key).with_context(error_context)?),
@@ -200,7 +200,9 @@ impl BackupRepository {
     pub(crate) fn remove_backup(&self, name: &str) -> Result<()> {
         let mut keys = self.list_keys(&format!("full/{name}"))?;
         keys.sort_by_key(|key| *key != manifest_key(name));
-        keys.iter().try_for_each(|key| self.storage.remove(key)).with_context(|| format!("remove {name} from {self}"))
+        keys.iter()
+            .try_for_each(|key| self.storage.remove(key))
+            .with_context(|| format!("could not remove {name} from {self}"))
     }
 
     /// Deletes the binlog segments that no backup needs, including partly written ones. Deletes nothing while any
@@ -216,7 +218,7 @@ impl BackupRepository {
         });
         unneeded_keys
             .try_for_each(|key| self.storage.remove(key))
-            .with_context(|| format!("remove old binlogs from {self}"))
+            .with_context(|| format!("could not remove old binlogs from {self}"))
     }
 }
 

@@ -17,10 +17,10 @@ use protocol::format;
 use report::recorder::FullReportRecorder;
 
 use crate::context::BackupContext;
-use crate::extract::prepare_restore_point;
+use crate::extract::unpack_and_replay_to_restore_point;
 use crate::output::print_wrapped;
-use crate::output::restore::{RestorePlan, restore_proof_text};
-use crate::prepare::ensure_server_compatible;
+use crate::output::restore::{RestorePreview, restore_proof_text};
+use crate::prepare::ensure_same_release_series;
 use crate::restore_point::{RestorePoint, RestorePointArgs};
 use crate::scratch_server::assign_new_state_uuid;
 
@@ -49,8 +49,8 @@ impl RestoreArgs {
     pub fn run(&self, context: &BackupContext, options: &[String]) -> Result<ProgramExit> {
         let (point, peers, cluster) =
             (self.restore_point.resolve(&context.repository)?, context.poll_members(), &context.member.cluster.name);
-        ensure_server_compatible(context, &point.stored.manifest)?;
-        let plan = RestorePlan {
+        ensure_same_release_series(context, &point.stored.manifest)?;
+        let plan = RestorePreview {
             cluster,
             local_member: &context.member.instance,
             backup: &point.stored,
@@ -91,7 +91,7 @@ pub(crate) fn restore_cluster(
     }
     context.run_exclusively(BackupTask::Restore, || {
         print_line!("Restoring into a staging directory. Nothing is changed until that is done.");
-        let data = prepare_restore_point(context, point)?;
+        let data = unpack_and_replay_to_restore_point(context, point)?;
         let (position, events) = assign_new_state_uuid(context, &data)?;
         sync_filesystem(&data.path)?;
         let size_bytes = DataDir::new(&data.path).size_bytes()?;

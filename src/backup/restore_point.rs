@@ -5,7 +5,7 @@ use clap::Args;
 use galera::binlog::{BinlogEventRole, BinlogTransaction, CommitId, Gtid};
 use galera::timestamp::Timestamp;
 use host::cli;
-use protocol::backup::binlog_chain::{BinlogSegment, chain_end, segments_to_replay};
+use protocol::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
 use protocol::backup::manifest::StoredBackup;
 use protocol::text::wrap_indented;
 
@@ -61,7 +61,7 @@ pub(crate) fn select_backup(
         Some(name) => backups.iter().find(|stored| stored.manifest.name == name),
         None => target.best_backup(&backups).or(backups.first()),
     };
-    if let (None, Some(best), Some(rival)) = (name, found, target.ambiguous_backup(&backups)) {
+    if let (None, Some(best), Some(rival)) = (name, found, target.rival_backup_with_other_state_uuid(&backups)) {
         let message = format!(
             "specify the backup by name. {} and {} have different state UUIDs, and each may be followed by a \
              transaction with this GTID",
@@ -111,7 +111,8 @@ impl RestorePoint {
             reached = segment.last;
             segments.push(segment.clone());
         }
-        let has_later_segments = chain_end(&point.chain, &[], &archived).is_some_and(|end| end.seqno > reached.seqno);
+        let has_later_segments =
+            last_commit_in_chain(&point.chain, &[], &archived).is_some_and(|end| end.seqno > reached.seqno);
         let replay = planner.finish(has_later_segments).map_err(to_error)?;
         Ok(RestorePoint { stored, segments, replay })
     }
@@ -130,7 +131,7 @@ fn read_segment_transactions(
                 on_transaction(&transaction)?;
             }
         }
-        anyhow::ensure!(last == Some(segment.last), "the segment's last commit does not match its file name");
+        anyhow::ensure!(last == Some(segment.last), "the binlog segment's last commit does not match its file name");
         Ok(())
     })
 }

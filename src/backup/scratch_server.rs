@@ -11,7 +11,7 @@ use galera::position::Position;
 use host::datadir::DataDir;
 use host::files::{remove_durably, write_atomically};
 use host::log;
-use host::mariadbd::{ProgressCounter, wait_with_stall_timeout};
+use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::{ProcessHandle, kill_clients_of_socket};
 use host::random::random_uuid;
 use host::sql::{self, LossyText};
@@ -82,7 +82,7 @@ impl<'a> ScratchServer<'a> {
                 .args(&datadir.server_options)
                 .args(options)
                 .current_dir(&datadir.path)
-                .stdout(log.try_clone().context("duplicate the log file handle")?)
+                .stdout(log.try_clone().context("could not duplicate the log file handle")?)
                 .stderr(log),
         )?;
         let (pid, user) = (i32::try_from(process.0.id())?, context.member.mariadb.admin_user.clone());
@@ -148,7 +148,7 @@ impl<'a> ScratchServer<'a> {
             &mut self.process.0,
             "the temporary server",
             stall_timeout,
-            &ProgressCounter::default(),
+            &CancellableJobProgress::default(),
         )?;
         ensure!(status.success(), "the temporary server ended with {status}");
         Ok(())
@@ -191,9 +191,13 @@ pub(crate) fn assign_new_state_uuid(
     })?;
     server.stop()?;
     remove_durably(&data.path.join("galera.cache"))?;
-    let state =
-        DataDir::new(&data.path).inspect().grastate.content().cloned().context("Galera wrote no grastate.dat")?;
-    let position = Position::from_raw(state.uuid, state.seqno).context("Galera wrote no position")?;
+    let state = DataDir::new(&data.path)
+        .inspect()
+        .grastate
+        .content()
+        .cloned()
+        .context("Galera wrote no grastate.dat for the restored data")?;
+    let position = Position::from_raw(state.uuid, state.seqno).context("Galera wrote no position to grastate.dat")?;
     // This data was not the last to leave the real cluster, so it must not be marked as safe to bootstrap.
     let state = Grastate { safe_to_bootstrap: false, ..state };
     write_atomically(&data.path.join(grastate::FILE_NAME), state.render().as_bytes(), 0o640)?;

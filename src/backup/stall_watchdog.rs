@@ -42,7 +42,8 @@ pub(crate) fn run_with_stall_timeout<T: Send + 'static>(
 pub(crate) fn ensure_disk_reserve(dir: &Path) -> Result<()> {
     /// Disk space to keep free. On small disks the reserve is 5% of the capacity instead.
     const RESERVE_BYTES: u64 = 2 << 30;
-    let disk = nix::sys::statvfs::statvfs(dir).with_context(|| format!("check the free space of {}", dir.display()))?;
+    let disk = nix::sys::statvfs::statvfs(dir)
+        .with_context(|| format!("could not check the free space of {}", dir.display()))?;
     let (free, total) = (disk.blocks_available() * disk.fragment_size(), disk.blocks() * disk.fragment_size());
     ensure!(
         free > RESERVE_BYTES.min(total / 20),
@@ -72,7 +73,7 @@ pub(crate) struct KillOnDropChild(pub(super) Child);
 
 impl KillOnDropChild {
     pub(crate) fn spawn(command: &mut Command) -> Result<KillOnDropChild> {
-        command.spawn().map(KillOnDropChild).context("start setsid")
+        command.spawn().map(KillOnDropChild).context("could not start setsid")
     }
 
     /// Returns a counter that increases while the child process reads or writes.

@@ -13,7 +13,7 @@ use protocol::exit::ProgramExit;
 
 use crate::checksums::checksum_table;
 use crate::context::BackupContext;
-use crate::output::{format_gtid_and_time, print_assigned_elsewhere, print_wrapped};
+use crate::output::{format_gtid_and_time, print_task_assigned_to_other_member, print_wrapped};
 use crate::prepare::prepare_datadir;
 use crate::replay::replay_binlogs;
 use crate::repository::CorruptBackupError;
@@ -27,7 +27,7 @@ pub fn verify_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit>
     let bytes = context.repository.inventory()?.backups.last().map_or(0, |newest| newest.manifest.data_bytes);
     match select_verifier(&context.poll_members(), bytes).filter(|chosen| *chosen != context.member.instance) {
         Some(other) => {
-            print_assigned_elsewhere(other, BackupTask::Verify);
+            print_task_assigned_to_other_member(other, BackupTask::Verify);
             Ok(ProgramExit::Done)
         }
         None => verify_backup_locally(context, None),
@@ -100,11 +100,12 @@ fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
              WHERE TABLE_TYPE IN ('BASE TABLE', 'SYSTEM VERSIONED') \
              AND TABLE_SCHEMA NOT IN ('information_schema', 'performance_schema')",
         )
-        .context("list the tables")?;
+        .context("could not list the tables")?;
     let mut problems = Vec::new();
     for check in &tables {
         let statement = format!("EXECUTE IMMEDIATE _utf8mb4 X'{check}'");
-        let rows: Vec<(LossyText, String, String, LossyText)> = server.query(statement).context("check a table")?;
+        let rows: Vec<(LossyText, String, String, LossyText)> =
+            server.query(statement).context("could not check a table")?;
         let errors = rows.into_iter().filter(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error"));
         problems.extend(errors.map(|(LossyText(table), _, _, LossyText(text))| format!("{table}: {text}")));
     }

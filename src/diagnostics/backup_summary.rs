@@ -58,14 +58,15 @@ fn restore_hint(status: &ClusterBackupStatus) -> Option<String> {
         ""
     };
     Some(format!(
-        "Restore it only if no member has usable data. Show the plan on {member}: `{BACKUP_COMMAND} restore {}{logs}`",
+        "Restore this backup only if no member has usable data. Show the plan on {member}: `{BACKUP_COMMAND} restore \
+         {}{logs}`",
         backup.name
     ))
 }
 
 /// Describes the newest verified backup and the age of the binlog archive. Adds the restore command if `code` indicates
 /// possible data loss. Returns `None` if no member runs the `backup` job.
-pub fn render_backup_summary(peers: &[PeerStatus], code: ClusterCode) -> Option<String> {
+pub fn render_backup_summary_and_restore_hint(peers: &[PeerStatus], code: ClusterCode) -> Option<String> {
     let status = cluster_backup_status(peers)?;
     let archive_age_secs = status
         .archive_age_secs()
@@ -85,11 +86,11 @@ pub fn render_backup_section(peers: &[PeerStatus], code: ClusterCode) -> Vec<Str
     let row = |backup: &BackupSummary| {
         format!("- {}: {}", describe_backup(&status, backup), if backup.verified { "verified" } else { "not verified" })
     };
-    render_backup_summary(peers, code).into_iter().chain(backups.into_iter().map(row)).collect()
+    render_backup_summary_and_restore_hint(peers, code).into_iter().chain(backups.into_iter().map(row)).collect()
 }
 
 /// Returns the backup summary shown to an operator who is about to abandon a member's data.
 pub fn backup_summary_before_abandon(peers: &[PeerStatus]) -> String {
-    render_backup_summary(peers, DivergentHistories)
+    render_backup_summary_and_restore_hint(peers, DivergentHistories)
         .unwrap_or_else(|| "No backup is known: no member runs the backup job.".into())
 }

@@ -139,7 +139,7 @@ impl SavedView {
         ViewId { representative: self.representative, seq: self.seq }
     }
 
-    pub fn is_own_member_representative(&self) -> bool {
+    pub fn is_local_member_view_representative(&self) -> bool {
         self.representative.is_same_member(self.my_uuid)
     }
 

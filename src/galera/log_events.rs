@@ -83,7 +83,7 @@ const EVENT_PATTERNS: &[(&str, ErrorLogEvent, &str)] = &[
     (
         "Found more than one re-merged primary component candidate",
         ErrorLogEvent::Problem,
-        "several candidates for a re-merged primary component",
+        "cannot re-form the primary component: there are several candidates",
     ),
     ("No node with complete state", ErrorLogEvent::Problem, "no member of this component has the complete state"),
     (
@@ -100,8 +100,16 @@ const EVENT_PATTERNS: &[(&str, ErrorLogEvent, &str)] = &[
     ("failed to reach primary view", ErrorLogEvent::Problem, "found no primary component in time"),
     ("gcomm backend connection: 110", ErrorLogEvent::Problem, "found no primary component in time"),
     ("It may not be safe to bootstrap", ErrorLogEvent::Problem, "Galera refuses to bootstrap: safe_to_bootstrap is 0"),
-    ("Reversing history:", ErrorLogEvent::Problem, "has transactions that the cluster lacks; Galera aborts"),
-    ("is greater than group seqno", ErrorLogEvent::Problem, "has transactions that the cluster lacks; Galera aborts"),
+    (
+        "Reversing history:",
+        ErrorLogEvent::Problem,
+        "this member has transactions that the cluster lacks; Galera aborts",
+    ),
+    (
+        "is greater than group seqno",
+        ErrorLogEvent::Problem,
+        "this member has transactions that the cluster lacks; Galera aborts",
+    ),
     ("inconsistent with group. Leaving", ErrorLogEvent::Problem, "data is inconsistent with the cluster: voted out"),
     ("Inconsistent by consensus", ErrorLogEvent::Problem, "data is inconsistent with the cluster: voted out"),
     ("initiates vote on", ErrorLogEvent::Problem, "an inconsistency vote started"),

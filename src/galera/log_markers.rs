@@ -302,7 +302,7 @@ pub fn scan_last_run(log: &str) -> Vec<LogMarker> {
         let earlier = markers.iter().position(|e| e.kind == kind).map(|at| markers.remove(at));
         let count = earlier.as_ref().map_or(0, |e| e.count).saturating_add(1);
         let text = || line.trim().chars().take(MAX_LINE_CHARS).collect();
-        let last_line = earlier.filter(LogMarker::lost_vote_after_success).map_or_else(text, |e| e.last_line);
+        let last_line = earlier.filter(LogMarker::is_voted_out_for_successful_write).map_or_else(text, |e| e.last_line);
         markers.push(LogMarker { kind, last_line, count });
     }
     markers
@@ -311,7 +311,7 @@ pub fn scan_last_run(log: &str) -> Vec<LogMarker> {
 impl LogMarker {
     /// Returns whether this member was voted out for applying a write-set that failed on the others, for example
     /// because their disks were full (`galera/src/replicator_smm.cpp`).
-    pub fn lost_vote_after_success(&self) -> bool {
+    pub fn is_voted_out_for_successful_write(&self) -> bool {
         self.kind == LogMarkerKind::Inconsistent && self.last_line.contains("Vote 0 (success) on ")
     }
 }
@@ -376,7 +376,7 @@ fn is_tls_failure(line: &str) -> bool {
 }
 
 /// Returns whether the last logged component is primary, and its member count if the line has one.
-pub fn last_component(markers: &[LogMarker]) -> Option<(bool, Option<u32>)> {
+pub fn last_component_status(markers: &[LogMarker]) -> Option<(bool, Option<u32>)> {
     let last = markers
         .iter()
         .rev()
@@ -569,7 +569,7 @@ mod tests {
         let succeeded = "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote 0 (success) on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692 is inconsistent with group. Leaving cluster.";
         let failed = "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote fe9060369ebaa011 on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692 is inconsistent with group. Leaving cluster.";
         let after = "2026-12-01  0:20:41 7 [ERROR] WSREP: Inconsistent by consensus on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692";
-        let lost_vote = |log: &str| scan_last_run(log).iter().any(LogMarker::lost_vote_after_success);
+        let lost_vote = |log: &str| scan_last_run(log).iter().any(LogMarker::is_voted_out_for_successful_write);
         assert_eq!(
             [lost_vote(&format!("{succeeded}\n{after}")), lost_vote(&format!("{failed}\n{after}"))],
             [true, false]
@@ -692,7 +692,7 @@ mod tests {
                 (LogMarkerKind::NonPrimaryComponent, 2)
             ]
         );
-        assert_eq!(last_component(&found), Some((false, Some(3))));
+        assert_eq!(last_component_status(&found), Some((false, Some(3))));
         assert_eq!(scan_last_run(&"x".repeat(9)), []);
     }
 

@@ -39,7 +39,7 @@ pub fn parse_summary(output: &str) -> MariabackupSummary {
 
 /// Returns whether the server's error log shows that it kept committing during a backup, as an SST donor does.
 /// The reported backup position is then ahead of the data (by 14 commits in one measurement).
-pub fn skipped_desync(error_log: &str) -> bool {
+pub fn backup_ran_without_desync(error_log: &str) -> bool {
     error_log.contains("Server not desynched from group") && !error_log.contains("Server desynched from group")
 }
 
@@ -94,7 +94,7 @@ mod tests {
         let usual = "WSREP: Server desynched from group during BACKUP STAGE BLOCK_DDL.";
         let later = "WSREP: Server not desynched from group at BLOCK_DDL because WSREP_MODE_BF_MARIABACKUP is used.\n\
                      WSREP: Server desynched from group during BACKUP STAGE BLOCK_COMMIT.";
-        assert_eq!([donor, usual, later].map(skipped_desync), [true, false, false]);
+        assert_eq!([donor, usual, later].map(backup_ran_without_desync), [true, false, false]);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use protocol::rules::leave::LeaveIntent;
+use protocol::rules::leave::BoshDeletionIntent;
 use serde::{Deserialize, Serialize};
 
 use crate::config::MemberPaths;
@@ -34,13 +34,20 @@ impl BoshNextState {
     }
 
     /// Converts BOSH's next state into the input of the leave rule. An unset value means `keep`.
-    pub fn leave_intent(&self) -> LeaveIntent {
-        LeaveIntent { deployment_deleted: self.deployment == "delete", instance_deleted: self.instance == "delete" }
+    pub fn leave_intent(&self) -> BoshDeletionIntent {
+        BoshDeletionIntent {
+            deployment_deleted: self.deployment == "delete",
+            instance_deleted: self.instance == "delete",
+        }
     }
 
     /// Saves the next state for the drain script. The file is on a tmpfs, because it is obsolete after a reboot.
     pub fn save_for_drain(&self, paths: &MemberPaths) -> Result<()> {
-        write_atomically(&state_file_path(paths), &serde_json::to_vec(self).context("write the next state")?, 0o640)
+        write_atomically(
+            &state_file_path(paths),
+            &serde_json::to_vec(self).context("could not save BOSH's next state for the drain script")?,
+            0o640,
+        )
     }
 
     /// Loads the state that `pre-stop` saved. A missing, unreadable or expired file means that nothing is being
@@ -83,11 +90,11 @@ mod tests {
         scale_in.save_for_drain(&paths).unwrap();
         assert_eq!(
             BoshNextState::load_saved(&paths).leave_intent(),
-            LeaveIntent { deployment_deleted: false, instance_deleted: true }
+            BoshDeletionIntent { deployment_deleted: false, instance_deleted: true }
         );
         BoshNextState::remove_saved(&paths);
         assert_eq!(BoshNextState::load_saved(&paths), BoshNextState::default());
         std::fs::write(state_file_path(&paths), "{").unwrap();
-        assert_eq!(BoshNextState::load_saved(&paths).leave_intent(), LeaveIntent::default());
+        assert_eq!(BoshNextState::load_saved(&paths).leave_intent(), BoshDeletionIntent::default());
     }
 }

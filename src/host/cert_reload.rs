@@ -55,7 +55,7 @@ impl CertificateWatcher {
             .name("certificates".into())
             .spawn(watch_loop)
             .map(drop)
-            .context("watch certificates")
+            .context("could not watch certificates")
     }
 
     /// Reloads the files if they have changed, and returns the result if it should be logged. A certificate and its key

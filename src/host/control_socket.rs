@@ -133,7 +133,7 @@ pub fn send_request(run_dir: &Path, request: &ControlRequest) -> Result<ControlR
         write_line(&mut stream, request)?;
         read_line(&stream)
     };
-    exchange().with_context(|| format!("send a request to galera-start at {}", path.display()))
+    exchange().with_context(|| format!("could not send a request to galera-start at {}", path.display()))
 }
 
 /// Listens on the control socket in the background, and calls `handler` on a new thread for each request.
@@ -144,8 +144,9 @@ pub fn spawn_server(
     let path = socket_path(run_dir);
     // The caller holds the pid lock and is the only supervisor, so an existing socket is stale.
     files::remove_durably(&path)?;
-    let listener = UnixListener::bind(&path).with_context(|| format!("listen on {}", path.display()))?;
-    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o660)).context("set the socket's mode")?;
+    let listener = UnixListener::bind(&path).with_context(|| format!("could not listen on {}", path.display()))?;
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o660))
+        .context("could not set the permissions of the control socket")?;
     std::thread::Builder::new().name("socket".into()).spawn(move || {
         for stream in listener.incoming().flatten() {
             let handler = handler.clone();
@@ -172,13 +173,15 @@ fn handle_connection(mut stream: UnixStream, handler: impl Fn(ControlRequest) ->
 fn write_line(stream: &mut UnixStream, message: &impl Serialize) -> Result<()> {
     let mut line = serde_json::to_vec(message)?;
     line.push(b'\n');
-    stream.write_all(&line).context("send")
+    stream.write_all(&line).context("could not write to the control socket")
 }
 
 fn read_line<T: for<'a> Deserialize<'a>>(stream: &UnixStream) -> Result<T> {
     let mut line = String::new();
-    BufReader::new(stream.take(MAX_LINE_BYTES)).read_line(&mut line).context("receive")?;
-    serde_json::from_str(&line).context("parse the received message")
+    BufReader::new(stream.take(MAX_LINE_BYTES))
+        .read_line(&mut line)
+        .context("could not read from the control socket")?;
+    serde_json::from_str(&line).context("could not parse the received message")
 }
 
 #[cfg(test)]

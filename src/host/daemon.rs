@@ -90,16 +90,16 @@ impl Daemon {
             .write(true)
             .mode(0o640)
             .open(&self.lock_path)
-            .with_context(|| format!("open lock {}", self.lock_path.display()))?;
+            .with_context(|| format!("could not open lock file {}", self.lock_path.display()))?;
         match fcntl(&file, FcntlArg::F_OFD_SETLK(&whole_file_write_lock())) {
             Err(Errno::EAGAIN | Errno::EACCES) => return Ok(None),
-            other => other.with_context(|| format!("lock {}", self.lock_path.display()))?,
+            other => other.with_context(|| format!("could not lock {}", self.lock_path.display()))?,
         };
         // Record the PID for processes that find the file locked.
         file.set_len(0)
             .and_then(|()| file.rewind())
             .and_then(|()| write!(file, "{}", std::process::id()))
-            .context("write lock")?;
+            .context("could not write the lock file")?;
         write_atomically(&self.pid_path, format!("{}\n", std::process::id()).as_bytes(), 0o644)?;
         Ok(Some(PidLock { _lock: file, pid_path: self.pid_path.clone() }))
     }
@@ -150,11 +150,11 @@ impl Daemon {
             .append(true)
             .mode(0o640)
             .open(&self.log_path)
-            .with_context(|| format!("open log {}", self.log_path.display()))?;
+            .with_context(|| format!("could not open log {}", self.log_path.display()))?;
         let log_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
         let mut args = std::env::args_os();
         // Reuse argv[0], because the multi-call executable selects the program by that name.
-        let name = args.next().context("determine the path of this program")?;
+        let name = args.next().context("could not determine the path of this program")?;
         let program = if Path::new(&name).components().count() > 1 { path::absolute(&name)? } else { name.into() };
         let mut child = Command::new(program)
             .args(args.filter(|a| a != "--detach"))
@@ -162,16 +162,16 @@ impl Daemon {
             .envs(self.single_malloc_arena.then_some(("MALLOC_ARENA_MAX", "1")))
             .current_dir("/")
             .stdin(Stdio::null())
-            .stdout(log.try_clone().context("duplicate the log file descriptor")?)
+            .stdout(log.try_clone().context("could not duplicate the log file descriptor")?)
             .stderr(log)
             .spawn()
-            .with_context(|| format!("start {} in the background", self.name))?;
+            .with_context(|| format!("could not start {} in the background", self.name))?;
         let started_at = Instant::now();
         while started_at.elapsed() < PID_FILE_TIMEOUT {
             if self.find_running_process().is_some() {
                 return Ok(());
             }
-            if let Some(status) = child.try_wait().context("wait for the daemon")? {
+            if let Some(status) = child.try_wait().context("could not wait for the daemon")? {
                 // A successful exit means that the child lost the race for the lock to a concurrent start.
                 if status.success() {
                     return Ok(());

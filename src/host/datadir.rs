@@ -201,7 +201,7 @@ impl DataDir {
     }
 
     /// Returns the newest MariaDB release series that is known to have opened this data directory.
-    pub fn latest_release_series(&self) -> Result<Option<ReleaseSeries>> {
+    pub fn newest_series_that_opened_data(&self) -> Result<Option<ReleaseSeries>> {
         let read_series =
             |name: &&str| ReleaseSeries::find_in_version_text(&fs::read_to_string(self.path.join(name)).ok()?);
         Ok(UPGRADE_INFO_FILES.iter().filter_map(read_series).max().max(self.read_series_marker()?))
@@ -210,12 +210,12 @@ impl DataDir {
     fn read_series_marker(&self) -> Result<Option<ReleaseSeries>> {
         let path = self.path.join(SERIES_MARKER_FILE);
         let read = || ReleaseSeries::try_from(fs::read_to_string(&path)?).map_err(anyhow::Error::msg);
-        path.exists().then(read).transpose().with_context(|| format!("read {}", path.display()))
+        path.exists().then(read).transpose().with_context(|| format!("could not read {}", path.display()))
     }
 
     /// Records that a server of release `series` is about to open the data. The oldest supported series needs no
     /// marker.
-    pub fn write_series_marker(&self, series: ReleaseSeries) -> Result<()> {
+    pub fn write_release_series_marker(&self, series: ReleaseSeries) -> Result<()> {
         if series <= self.read_series_marker()?.unwrap_or(ReleaseSeries::V10_11) {
             return Ok(());
         }
@@ -223,7 +223,7 @@ impl DataDir {
     }
 
     /// Returns whether a mariabackup SST was started here. The SST script creates `.sst` before it deletes any data.
-    pub fn has_partial_sst(&self) -> bool {
+    pub fn has_sst_staging_dir(&self) -> bool {
         self.path.join(".sst").exists()
     }
 
@@ -321,18 +321,18 @@ impl DataDir {
     /// a primary component with its normal timeout instead of indefinitely.
     pub fn move_gvwstate_aside(&self, backup_dir: &Path) -> Result<()> {
         let from = self.path.join(gvwstate::FILE_NAME);
-        if !from.try_exists().with_context(|| format!("check for {}", from.display()))? {
+        if !from.try_exists().with_context(|| format!("could not check for {}", from.display()))? {
             return Ok(());
         }
         rename_durably(&from, &self.path.join("gvwstate.dat.saved"))?;
-        let content = fs::read(self.path.join("gvwstate.dat.saved")).context("read gvwstate.dat.saved")?;
+        let content = fs::read(self.path.join("gvwstate.dat.saved")).context("could not read gvwstate.dat.saved")?;
         write_atomically(&backup_dir.join("gvwstate.dat.saved"), &content, 0o640)
     }
 
     /// Reads `gvwstate.dat`, so that it can be restored after a shutdown deletes it. Returns `None` if it is missing or
     /// holds an unused synthetic view.
     pub fn read_gvwstate_text(&self) -> Result<Option<String>> {
-        let text = read_if_exists(&self.path.join(gvwstate::FILE_NAME)).context("read gvwstate.dat")?;
+        let text = read_if_exists(&self.path.join(gvwstate::FILE_NAME)).context("could not read gvwstate.dat")?;
         Ok(text.filter(|_| !self.has_unused_synthetic_view()))
     }
 
@@ -396,7 +396,7 @@ impl DataDir {
         let path = self.path.join(grastate::FILE_NAME);
         let before = match fs::read(&path) {
             Err(e) if e.kind() == std::io::ErrorKind::NotFound => Vec::new(),
-            other => other.with_context(|| format!("read {}", path.display()))?,
+            other => other.with_context(|| format!("could not read {}", path.display()))?,
         };
         write_atomically(&backup_dir.join("grastate.dat.saved"), &before, 0o640)?;
         let confirmed = Grastate { version: "2.1".into(), uuid: state_uuid, seqno: -1, safe_to_bootstrap: false };
@@ -405,9 +405,9 @@ impl DataDir {
 
     /// Removes `grastate.dat` and the gcache, so that Galera generates a new state UUID. Only done on an operator's
     /// request. `grastate.dat` is first copied to `backup_dir`.
-    pub fn reset_state_uuid(&self, backup_dir: &Path) -> Result<()> {
+    pub fn delete_grastate_and_gcache(&self, backup_dir: &Path) -> Result<()> {
         let path = self.path.join(grastate::FILE_NAME);
-        if let Some(before) = read_if_exists(&path).with_context(|| format!("read {}", path.display()))? {
+        if let Some(before) = read_if_exists(&path).with_context(|| format!("could not read {}", path.display()))? {
             write_atomically(&backup_dir.join("grastate.dat.saved"), before.as_bytes(), 0o640)?;
             remove_durably(&path)?;
         }
@@ -420,7 +420,7 @@ impl DataDir {
     }
 
     /// Estimates the size of an SST: the data directory without each member's own logs and caches.
-    pub fn sst_size_bytes(&self) -> Result<u64> {
+    pub fn estimate_sst_size_bytes(&self) -> Result<u64> {
         self.size_excluding(&["galera.cache", "gcache.page.", "mysql-bin.", "ib_logfile", "ibtmp"])
     }
 
@@ -444,7 +444,8 @@ impl DataDir {
             }
             Ok(bytes)
         }
-        dir_size(&self.path, excluded_prefixes).with_context(|| format!("measure {}", self.path.display()))
+        dir_size(&self.path, excluded_prefixes)
+            .with_context(|| format!("could not measure the size of {}", self.path.display()))
     }
 
     /// Returns the path `<data directory>.<suffix>`.
@@ -504,14 +505,14 @@ mod tests {
         fs::write(dir.path().join("mysql_upgrade_info"), "10.11.19-MariaDB").unwrap();
         let (old, new, fingerprint) = (ReleaseSeries::V10_11, ReleaseSeries::V11_8, data.fingerprint().unwrap());
         for (server, expected) in [(old, old), (new, new), (old, new)] {
-            data.write_series_marker(server).unwrap();
+            data.write_release_series_marker(server).unwrap();
             assert_eq!(
-                (data.latest_release_series().unwrap(), data.fingerprint().unwrap()),
+                (data.newest_series_that_opened_data().unwrap(), data.fingerprint().unwrap()),
                 (Some(expected), fingerprint)
             );
         }
         fs::write(dir.path().join(SERIES_MARKER_FILE), "").unwrap();
-        assert!(data.latest_release_series().is_err());
+        assert!(data.newest_series_that_opened_data().is_err());
     }
 
     #[test]
@@ -634,7 +635,7 @@ mod tests {
         }
         fs::create_dir(temp.path().join(".sst")).unwrap();
         assert_eq!(dir.fingerprint().unwrap(), fingerprint, "non-data files must not change the fingerprint");
-        assert!(dir.has_partial_sst());
+        assert!(dir.has_sst_staging_dir());
         let assert_changes_fingerprint = |change: &dyn Fn()| {
             let before = dir.fingerprint().unwrap();
             change();

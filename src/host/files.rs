@@ -20,7 +20,7 @@ pub fn read_tail(path: &Path, offset: u64, max_bytes: u64) -> io::Result<String>
 
 /// Writes a file atomically: writes and fsyncs a temporary file, renames it, then fsyncs the directory.
 pub fn write_atomically(path: &Path, content: &[u8], mode: u32) -> Result<()> {
-    write_and_rename(path, content, mode).with_context(|| format!("write {}", path.display()))
+    write_and_rename(path, content, mode).with_context(|| format!("could not write {}", path.display()))
 }
 
 fn write_and_rename(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
@@ -37,13 +37,13 @@ fn write_and_rename(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
 /// Renames a path within one file system and fsyncs the target's directory.
 pub fn rename_durably(from: &Path, to: &Path) -> Result<()> {
     let renamed = fs::rename(from, to).and_then(|()| sync_dir(parent_dir(to)));
-    renamed.with_context(|| format!("rename {} to {}", from.display(), to.display()))
+    renamed.with_context(|| format!("could not rename {} to {}", from.display(), to.display()))
 }
 
 /// Flushes the whole file system that contains `path` to disk (`syncfs`), including other programs' writes.
 pub fn sync_filesystem(path: &Path) -> Result<()> {
-    let opened = File::open(path).with_context(|| format!("open {}", path.display()))?;
-    nix::unistd::syncfs(&opened).with_context(|| format!("sync the disk of {}", path.display()))
+    let opened = File::open(path).with_context(|| format!("could not open {}", path.display()))?;
+    nix::unistd::syncfs(&opened).with_context(|| format!("could not sync the disk of {}", path.display()))
 }
 
 /// Removes a file and fsyncs its directory. A missing file is not an error.
@@ -52,7 +52,7 @@ pub fn remove_durably(path: &Path) -> Result<()> {
         Err(e) if e.kind() == io::ErrorKind::NotFound => return Ok(()),
         other => other.and_then(|()| sync_dir(parent_dir(path))),
     };
-    removed.with_context(|| format!("remove {}", path.display()))
+    removed.with_context(|| format!("could not remove {}", path.display()))
 }
 
 /// Reads a text file, or returns `None` if it does not exist. Invalid UTF-8 is replaced, and left for the parser to

@@ -121,9 +121,14 @@ impl Journal {
     /// rotation would overwrite the rotated file with a nearly empty one.
     fn rotate(&self) -> Result<()> {
         let path = self.path.with_extension("lock");
-        let file =
-            OpenOptions::new().create(true).append(true).mode(0o640).open(path).context("open the journal's lock")?;
-        let _locked = Flock::lock(file, FlockArg::LockExclusive).map_err(|(_, e)| e).context("lock the journal")?;
+        let file = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .mode(0o640)
+            .open(path)
+            .context("could not open the journal's lock")?;
+        let _locked =
+            Flock::lock(file, FlockArg::LockExclusive).map_err(|(_, e)| e).context("could not lock the journal")?;
         if self.needs_rotation() { rename_durably(&self.path, &self.path.with_extension("jsonl.1")) } else { Ok(()) }
     }
 
@@ -133,9 +138,13 @@ impl Journal {
         }
         let mut line = json!({ "at": log::now_rfc3339(), "event": event, "details": details }).to_string();
         line.push('\n');
-        let mut file =
-            OpenOptions::new().create(true).append(true).mode(0o640).open(&self.path).context("open journal")?;
-        file.write_all(line.as_bytes()).and_then(|()| file.sync_data()).context("write journal")
+        let mut file = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .mode(0o640)
+            .open(&self.path)
+            .context("could not open the journal")?;
+        file.write_all(line.as_bytes()).and_then(|()| file.sync_data()).context("could not write to the journal")
     }
 }
 

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use protocol::rules::incident_detector::{DetectedEvent, EventDetector};
+use protocol::rules::sst_oom_detector::{SstAndOomDetector, SstOrOomEvent};
 use protocol::types::journal_stats::{JournalStats, OOM_KILLED_EVENT, SST_MEASURED_EVENT, SstMeasurement};
 use protocol::types::observation::Observation;
 use serde_json::json;
@@ -24,8 +24,8 @@ const MAX_READ_INTERVAL: Duration = Duration::from_secs(30);
 #[derive(Debug, Default)]
 pub struct JournalMonitor {
     stats: JournalStats,
-    detector: EventDetector,
-    pending_events: Vec<DetectedEvent>,
+    detector: SstAndOomDetector,
+    pending_events: Vec<SstOrOomEvent>,
     next_read_at: Option<Instant>,
     reader_thread: Option<JoinHandle<(JournalStats, Duration)>>,
 }
@@ -56,11 +56,11 @@ impl JournalMonitor {
     }
 }
 
-fn record_detected_event(journal: &Journal, data_dir: &Path, event: DetectedEvent) {
+fn record_detected_event(journal: &Journal, data_dir: &Path, event: SstOrOomEvent) {
     match event {
-        DetectedEvent::OomKilled => journal.record_event(OOM_KILLED_EVENT, json!({})),
-        DetectedEvent::SstCompleted(seconds) => {
-            if let Ok(bytes) = DataDir::new(data_dir).sst_size_bytes() {
+        SstOrOomEvent::OomKilled => journal.record_event(OOM_KILLED_EVENT, json!({})),
+        SstOrOomEvent::SstCompleted(seconds) => {
+            if let Ok(bytes) = DataDir::new(data_dir).estimate_sst_size_bytes() {
                 journal.record_event(SST_MEASURED_EVENT, json!(SstMeasurement { at: clock::now(), bytes, seconds }));
             }
         }

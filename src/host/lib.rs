@@ -3,7 +3,7 @@
 //!
 //! - Program setup: [`cli`], [`config`], [`daemon`], [`log`], [`prepare`], [`signals`].
 //! - Persistent state: [`datadir`], [`state_store`], [`journal`], built on [`files`] and [`safe_path`].
-//! - The MariaDB server: [`mariadbd`], [`position_recovery`], [`processes`], [`sql`], [`seed`], [`upgrade`],
+//! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed`], [`upgrade`],
 //!   [`sst_stream`].
 //! - Monitoring: [`observe`], [`disk_probe`], [`write_stalls`] and the `*_monitor` modules.
 //! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
@@ -11,7 +11,6 @@
 pub mod agent_api;
 pub mod backup_status;
 pub mod bosh_next_state;
-pub mod capacity_monitor;
 pub mod cert_reload;
 pub mod cli;
 pub mod client_drain;
@@ -20,7 +19,6 @@ pub mod config;
 pub mod control_socket;
 pub mod daemon;
 pub mod datadir;
-pub mod datadir_refusal;
 pub mod disk_probe;
 pub mod dns;
 pub mod early_log;
@@ -32,10 +30,10 @@ pub mod manuals;
 pub mod mariadbd;
 pub mod memory_pressure;
 pub mod observe;
+pub mod offline_position;
 pub mod open_files;
 pub mod operator_hooks;
 pub mod ports;
-pub mod position_recovery;
 pub mod prepare;
 pub mod processes;
 pub mod random;
@@ -50,4 +48,5 @@ pub mod supervisor_poller;
 pub mod unix_connect;
 pub mod unsupported_tables;
 pub mod upgrade;
+pub mod write_rate_and_size_monitor;
 pub mod write_stalls;

@@ -31,7 +31,7 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     let mut command = server_command(config)?;
     if let Some(share) = config.mariadb.buffer_pool {
         // Computed here because the BOSH director, which renders the templates, does not know the VM's memory size.
-        let memory = nix::sys::sysinfo::sysinfo().context("read the VM's memory size")?.ram_total();
+        let memory = nix::sys::sysinfo::sysinfo().context("could not read the VM's memory size")?.ram_total();
         let bytes = (memory / 100 * u64::from(share.percent)).max(share.min_bytes);
         command.arg(format!("--innodb-buffer-pool-size={}M", bytes >> 20));
     }
@@ -49,7 +49,7 @@ pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Chi
     if *mode == StartMode::Bootstrap {
         command.arg("--wsrep-new-cluster");
     }
-    command.spawn().with_context(|| format!("start {}", config.mariadb.program.display()))
+    command.spawn().with_context(|| format!("could not start {}", config.mariadb.program.display()))
 }
 
 /// Kills a newly started `mariadbd` and its children. Used if the supervisor cannot monitor the process.
@@ -62,26 +62,26 @@ pub fn kill_process_group(pid: u32) {
 fn server_command(config: &MemberConfig) -> Result<Command> {
     // Record the series first: the server modifies the data long before `mariadb-upgrade` records its version.
     if let Some(series) = config.mariadb.series {
-        DataDir::new(&config.mariadb.data_dir).write_series_marker(series)?;
+        DataDir::new(&config.mariadb.data_dir).write_release_series_marker(series)?;
     }
     let error_log = open_error_log(config)?;
     let mut command = Command::new(&config.mariadb.program);
     command
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
         // SST scripts are looked up in PATH, and may be installed next to the server.
-        .env("PATH", search_path(config))
+        .env("PATH", path_env_with_mariadbd_dir(config))
         // Tags every descendant, so that it can be found even after it changes its process group or parent.
         .env(DATADIR_TAG_ENV_VAR, &config.mariadb.data_dir)
         .current_dir(&config.mariadb.data_dir)
         .stdin(Stdio::null())
-        .stdout(error_log.try_clone().context("duplicate the error log's file descriptor")?)
+        .stdout(error_log.try_clone().context("could not duplicate the error log's file descriptor")?)
         .stderr(error_log)
         .process_group(0);
     Ok(command)
 }
 
 /// Returns `PATH` with the directory of `mariadbd` prepended.
-pub(crate) fn search_path(config: &MemberConfig) -> String {
+pub(crate) fn path_env_with_mariadbd_dir(config: &MemberConfig) -> String {
     let system = std::env::var("PATH").unwrap_or_else(|_| "/usr/sbin:/usr/bin:/sbin:/bin".into());
     match config.mariadb.program.parent() {
         Some(bin) => format!("{}:{system}", bin.display()),
@@ -96,17 +96,17 @@ fn open_error_log(config: &MemberConfig) -> Result<File> {
         .append(true)
         .mode(0o640)
         .open(path)
-        .with_context(|| format!("open MariaDB's error log {}", path.display()))
+        .with_context(|| format!("could not open MariaDB's error log {}", path.display()))
 }
 
 /// Progress counter and cancellation flag for an offline job, such as position recovery, that can take an hour.
 #[derive(Debug, Default)]
-pub struct ProgressCounter {
+pub struct CancellableJobProgress {
     cancelled: AtomicBool,
     progress_count: AtomicU64,
 }
 
-impl ProgressCounter {
+impl CancellableJobProgress {
     /// Cancels the offline job: its running process is killed, and no further step is started.
     pub fn cancel(&self) {
         self.cancelled.store(true, Ordering::Relaxed);
@@ -128,10 +128,15 @@ pub fn read_server_version(config: &MemberConfig, stall_timeout: Duration) -> Re
     let description = format!("{} --version", program.display());
     let mut command = Command::new(program);
     command.args(["--no-defaults", "--version"]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let mut child = command.spawn().with_context(|| format!("run {description}"))?;
-    wait_with_stall_timeout(&mut child, &description, stall_timeout, &ProgressCounter::default())?;
+    let mut child = command.spawn().with_context(|| format!("could not run {description}"))?;
+    wait_with_stall_timeout(&mut child, &description, stall_timeout, &CancellableJobProgress::default())?;
     let mut output = String::new();
-    child.stdout.take().map(|out| out.take(500).read_to_string(&mut output)).transpose().context(description)?;
+    child
+        .stdout
+        .take()
+        .map(|out| out.take(500).read_to_string(&mut output))
+        .transpose()
+        .with_context(|| format!("could not read the output of {description}"))?;
     Ok(output.trim().to_owned())
 }
 
@@ -146,7 +151,7 @@ const RECOVERY_RETRY_DELAYS: [Duration; 3] =
 ///
 /// A run that is killed externally (by an operator or the OOM killer) reveals nothing about the data and is retried.
 /// Reporting an unknown position would lead the operator to proceed without this member's data.
-pub fn recover_position(config: &MemberConfig, progress: &ProgressCounter) -> Result<RecoveredPosition> {
+pub fn recover_position(config: &MemberConfig, progress: &CancellableJobProgress) -> Result<RecoveredPosition> {
     for delay in RECOVERY_RETRY_DELAYS {
         match run_wsrep_recover(config, progress)? {
             WsrepRecoverOutcome::Completed(recovered) => return Ok(recovered),
@@ -174,12 +179,12 @@ fn external_kill_signal(status: ExitStatus) -> Option<Signal> {
     [Signal::SIGKILL, Signal::SIGTERM].into_iter().find(|s| status.signal() == Some(*s as i32))
 }
 
-fn run_wsrep_recover(config: &MemberConfig, progress: &ProgressCounter) -> Result<WsrepRecoverOutcome> {
+fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -> Result<WsrepRecoverOutcome> {
     kill_orphaned_recovery(config)?;
     let datadir = DataDir::new(&config.mariadb.data_dir);
     // A tc.log torn by a power loss aborts every start, so recover with a temporary one. If a prepared transaction
     // needs the real log, the server reports that and fails. Otherwise the log held nothing of value.
-    let tc_log_corrupt = datadir.is_tc_log_corrupt().context("read tc.log")?;
+    let tc_log_corrupt = datadir.is_tc_log_corrupt().context("could not read tc.log")?;
     let temp_tc_log = config.paths.state_dir.join("recovery.tc.log");
     let output_path = config.paths.state_dir.join("recovery.log");
     // Use a separate log file, so that the result cannot be confused with a server's output.
@@ -189,7 +194,7 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &ProgressCounter) -> Resul
         .args(tc_log_corrupt.then(|| format!("--log-tc={}", temp_tc_log.display())))
         .arg(format!("--log-error={}", output_path.display()))
         .spawn()
-        .with_context(|| format!("start {} --wsrep-recover", config.mariadb.program.display()))?;
+        .with_context(|| format!("could not start {} --wsrep-recover", config.mariadb.program.display()))?;
     let status =
         wait_with_stall_timeout(&mut child, "position recovery", config.timeouts.wsrep_recover_stall, progress);
     remove_durably(&temp_tc_log)?;
@@ -197,7 +202,7 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &ProgressCounter) -> Resul
     if let Some(signal) = external_kill_signal(status) {
         return Ok(WsrepRecoverOutcome::Killed(signal));
     }
-    let output = fs::read(&output_path).with_context(|| format!("read {}", output_path.display()))?;
+    let output = fs::read(&output_path).with_context(|| format!("could not read {}", output_path.display()))?;
     let output = String::from_utf8_lossy(&output);
     match parse_recovered_position(&output) {
         Some(recovered) if status.success() => {
@@ -227,9 +232,14 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &ProgressCounter) -> Resul
 /// (sql/wsrep_server_service.cc, `log_view`). If it is killed in between, it aborts on every later IST (wsrep-lib,
 /// `sst_received`). Rewinding is safe because a view holds no client data and the IST delivers it again. A view that is
 /// further ahead would indicate commits beyond `position`, and is left unchanged.
-pub fn rewind_stored_view(config: &MemberConfig, position: Position, progress: &ProgressCounter) -> Result<()> {
+pub fn rewind_wsrep_cluster_view_seqno(
+    config: &MemberConfig,
+    position: Position,
+    progress: &CancellableJobProgress,
+) -> Result<()> {
     let (state_uuid, seqno) = (position.state_uuid(), position.seqno());
-    let mut statement = tempfile::tempfile_in(&config.paths.state_dir).context("create a temporary SQL file")?;
+    let mut statement =
+        tempfile::tempfile_in(&config.paths.state_dir).context("could not create a temporary SQL file")?;
     let row = format!("cluster_uuid = '{state_uuid}' AND view_seqno = {seqno} + 1");
     writeln!(statement, "UPDATE mysql.wsrep_cluster SET view_seqno = {seqno} WHERE {row};")?;
     statement.rewind()?;
@@ -242,7 +252,7 @@ pub fn rewind_stored_view(config: &MemberConfig, position: Position, progress: &
         .arg(format!("--log-error={}", log_path.display()))
         .stdin(statement)
         .spawn()
-        .with_context(|| format!("start {description}"))?;
+        .with_context(|| format!("could not start {description}"))?;
     let status = wait_with_stall_timeout(&mut child, description, config.timeouts.wsrep_recover_stall, progress)?;
     ensure!(status.success(), "{description} ended with {status}; see {}", log_path.display());
     Ok(())
@@ -267,12 +277,12 @@ pub fn wait_with_stall_timeout(
     child: &mut Child,
     description: &str,
     stall_timeout: Duration,
-    progress: &ProgressCounter,
+    progress: &CancellableJobProgress,
 ) -> Result<ExitStatus> {
-    let pid = i32::try_from(child.id()).context("convert the process ID")?;
+    let pid = i32::try_from(child.id()).context("could not convert the process ID")?;
     let (mut io_bytes, mut last_progress_at) = (0, Instant::now());
     loop {
-        if let Some(status) = child.try_wait().with_context(|| format!("wait for {description}"))? {
+        if let Some(status) = child.try_wait().with_context(|| format!("could not wait for {description}"))? {
             return Ok(status);
         }
         // Measure I/O, not CPU time: a torn Aria log makes the server spin forever.
@@ -290,7 +300,7 @@ pub fn wait_with_stall_timeout(
             continue;
         };
         kill_process_tree(pid);
-        child.wait().with_context(|| format!("wait for {description}"))?;
+        child.wait().with_context(|| format!("could not wait for {description}"))?;
         bail!("{description} {reason}");
     }
 }
@@ -316,7 +326,7 @@ pub fn to_failure_exit_code(status: ExitStatus) -> u8 {
 
 /// Fsyncs the MariaDB error log, so that its contents survive a power loss.
 pub fn sync_error_log(config: &MemberConfig) -> Result<()> {
-    open_error_log(config)?.sync_data().context("write MariaDB's error log to disk")
+    open_error_log(config)?.sync_data().context("could not write MariaDB's error log to disk")
 }
 
 /// Returns the size of the error log, which is the offset at which the next server run starts logging.
@@ -333,7 +343,7 @@ pub fn read_error_log_from(config: &MemberConfig, offset: u64) -> String {
 /// Returns the error log offset at which the run of process `pid` starts.
 ///
 /// Returns 0 if the log has no startup line, because a log rotated since the start contains only that run.
-pub fn run_start_offset(config: &MemberConfig, pid: i32) -> u64 {
+pub fn error_log_offset_of_run(config: &MemberConfig, pid: i32) -> u64 {
     match find_last_run_start(config) {
         (None, _) => 0,
         (Some((process, start_offset)), _) if process == pid => start_offset,
@@ -380,7 +390,7 @@ fn read_masked_error_log(config: &MemberConfig, offset: u64) -> std::io::Result<
 }
 
 /// Returns the markers that the last server run wrote to the error log. A missing marker proves nothing.
-pub fn last_run_markers(config: &MemberConfig) -> Vec<LogMarker> {
+pub fn last_run_log_markers(config: &MemberConfig) -> Vec<LogMarker> {
     scan_last_run(&read_error_log_from(config, 0))
 }
 
@@ -426,11 +436,12 @@ mod tests {
              for a in \"$@\"; do case $a in --log-error=*) echo '{recovered_line}' >\"${{a#*=}}\";; esac; done\n",
             dir.path().display()
         );
-        let found = recover_position(&test_config(dir.path(), &script), &ProgressCounter::default()).unwrap();
+        let found = recover_position(&test_config(dir.path(), &script), &CancellableJobProgress::default()).unwrap();
         assert!(matches!(found, RecoveredPosition::Known(position) if position.seqno() == 42), "{found:?}");
 
         let always = "#!/bin/sh\nkill -KILL $$\n";
-        let failed = recover_position(&test_config(dir.path(), always), &ProgressCounter::default()).unwrap_err();
+        let failed =
+            recover_position(&test_config(dir.path(), always), &CancellableJobProgress::default()).unwrap_err();
         assert!(failed.to_string().contains("killed repeatedly"), "{failed:#}");
     }
 
@@ -442,7 +453,7 @@ mod tests {
         let config = test_config(dir.path(), "");
         let log_of_run = |log: &[u8], pid| {
             fs::write(&config.mariadb.error_log, log).unwrap();
-            read_error_log_from(&config, run_start_offset(&config, pid))
+            read_error_log_from(&config, error_log_offset_of_run(&config, pid))
         };
         let first: &[u8] = b"\xff x\nStarting MariaDB 1 as process 7\nrsync SST completed on joiner\n";
         let second: &[u8] = b"Starting MariaDB 1 as process 8\nshort\n";

@@ -17,11 +17,11 @@ pub fn raise_limit_or_warn(wanted: u64) -> Result<()> {
 
 /// Raises the open file limit as close to `wanted` as possible without logging, and returns the new limit.
 pub fn raise_limit(wanted: u64) -> Result<u64> {
-    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).context("read the open file limit")?;
+    let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE).context("could not read the open file limit")?;
     if hard < wanted && setrlimit(Resource::RLIMIT_NOFILE, wanted, wanted).is_ok() {
         return Ok(wanted);
     }
     let limit = soft.max(wanted.min(hard));
-    setrlimit(Resource::RLIMIT_NOFILE, limit, hard).context("set the open file limit")?;
+    setrlimit(Resource::RLIMIT_NOFILE, limit, hard).context("could not set the open file limit")?;
     Ok(limit)
 }

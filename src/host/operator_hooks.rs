@@ -129,7 +129,7 @@ fn spawn_hook(hook: &Path, kind: OperatorHookKind, payload: &Value) -> Result<Ch
         command.env(format!("GALERA_{}", name.to_ascii_uppercase()), value);
     }
     command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).current_dir("/").process_group(0);
-    let mut child = command.spawn().context("start the hook")?;
+    let mut child = command.spawn().context("could not start the hook")?;
     let (stdin, payload) = (child.stdin.take(), payload.to_string());
     // Write on a thread, so that a hook that ignores stdin cannot block us. The pipe breaks when the hook exits.
     std::thread::spawn(move || stdin.map(|mut pipe| pipe.write_all(payload.as_bytes())));

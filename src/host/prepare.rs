@@ -18,19 +18,19 @@ use nix::unistd::{Gid, Uid, User, fchown};
 use crate::config::MemberConfig;
 use crate::files::{rename_durably, sync_filesystem};
 use crate::log;
-use crate::mariadbd::{ProgressCounter, search_path, wait_with_stall_timeout};
+use crate::mariadbd::{CancellableJobProgress, path_env_with_mariadbd_dir, wait_with_stall_timeout};
 use crate::observe::free_disk_bytes;
 use crate::safe_path::{self, SafeDirLookup};
 
 pub fn lookup_user(name: &str) -> Result<User> {
     User::from_name(name)
-        .with_context(|| format!("look up user {name}"))?
+        .with_context(|| format!("could not look up user {name}"))?
         .with_context(|| format!("there is no user {name} on this VM"))
 }
 
 /// Directories and files whose ownership and permissions must be set before a program starts.
 #[derive(Debug, Default)]
-pub struct RequiredPaths<'a> {
+pub struct PathsToPrepare<'a> {
     /// Directories to create, owned by the program's user.
     pub directories: Vec<&'a Path>,
     /// Files with secrets, to be made unreadable to other users.
@@ -39,19 +39,22 @@ pub struct RequiredPaths<'a> {
     pub root_owned_config_files: Vec<&'a Path>,
 }
 
-impl RequiredPaths<'_> {
+impl PathsToPrepare<'_> {
     /// Performs the steps that need root. Skips any path in which another user could have planted a link.
     fn prepare_as_root(&self, owner: &User) -> Result<()> {
         for directory in &self.directories {
             // Below a directory that others can write to, leave the work to the owner, who gains nothing from a link.
             if let SafeDirLookup::Opened(dir) = safe_path::open_dir_safely(directory, true)? {
-                set_owner_and_mode(&dir, owner.uid, owner.gid, 0o750)
-                    .with_context(|| format!("change the owner of {} to {}", directory.display(), owner.name))?;
+                set_owner_and_mode(&dir, owner.uid, owner.gid, 0o750).with_context(|| {
+                    format!("could not change the owner of {} to {}", directory.display(), owner.name)
+                })?;
             }
         }
         for file in self.private_files.iter().filter(|f| f.exists()) {
-            let (parent, name) =
-                file.parent().zip(file.file_name()).context("a private file has no parent directory")?;
+            let (parent, name) = file
+                .parent()
+                .zip(file.file_name())
+                .with_context(|| format!("{} has no parent directory", file.display()))?;
             if let SafeDirLookup::Opened(dir) = safe_path::open_dir_safely(parent, false)?
                 && safe_path::is_writable_only_by_root(&dir)?
             {
@@ -59,7 +62,7 @@ impl RequiredPaths<'_> {
                     if self.is_root_owned_config(file) { (Uid::from_raw(0), 0o640) } else { (owner.uid, 0o600) };
                 safe_path::open_file_no_follow(&dir, Path::new(name), OFlag::O_RDONLY, 0)
                     .and_then(|fd| set_owner_and_mode(&fd, user, owner.gid, mode))
-                    .with_context(|| format!("restrict the permissions of {}", file.display()))?;
+                    .with_context(|| format!("could not restrict the permissions of {}", file.display()))?;
             }
         }
         Ok(())
@@ -76,12 +79,12 @@ impl RequiredPaths<'_> {
         for directory in &self.directories {
             let mut builder = fs::DirBuilder::new();
             let created = builder.recursive(true).mode(0o750).create(directory);
-            created.with_context(|| format!("create directory {}", directory.display()))?;
+            created.with_context(|| format!("could not create directory {}", directory.display()))?;
         }
         for file in self.private_files.iter().filter(|f| !self.is_root_owned_config(f)) {
             if fs::metadata(file).is_ok_and(|meta| meta.uid() == Uid::effective().as_raw()) {
                 fs::set_permissions(file, fs::Permissions::from_mode(0o600))
-                    .with_context(|| format!("restrict the permissions of {}", file.display()))?;
+                    .with_context(|| format!("could not restrict the permissions of {}", file.display()))?;
             }
         }
         Ok(())
@@ -106,20 +109,20 @@ fn set_owner_and_mode(fd: &OwnedFd, owner: Uid, group: Gid, mode: u32) -> Result
 pub fn create_dir_for_user(name: &str, dir: &Path) {
     if Uid::effective().is_root()
         && let Ok(owner) = lookup_user(name)
-        && let Err(e) = (RequiredPaths { directories: vec![dir], ..RequiredPaths::default() }).prepare_as_root(&owner)
+        && let Err(e) = (PathsToPrepare { directories: vec![dir], ..PathsToPrepare::default() }).prepare_as_root(&owner)
     {
         log::info("chown.failed", &[("folder", &dir.display()), ("reason", &format!("{e:#}"))]);
     }
 }
 
 /// Prepares the required paths and permanently switches to the user `name`. Only the steps that need root run as root.
-pub fn prepare_and_drop_privileges(name: &str, required_paths: &[RequiredPaths]) -> Result<()> {
+pub fn prepare_and_drop_privileges(name: &str, required_paths: &[PathsToPrepare]) -> Result<()> {
     if Uid::effective().is_root() {
         let owner = lookup_user(name)?;
         required_paths.iter().try_for_each(|required_paths| required_paths.prepare_as_root(&owner))?;
     }
     drop_privileges(name)?;
-    required_paths.iter().try_for_each(RequiredPaths::prepare_as_owner)
+    required_paths.iter().try_for_each(PathsToPrepare::prepare_as_owner)
 }
 
 /// Permanently switches from root to the user `name`. Does nothing if already running as that user.
@@ -131,11 +134,11 @@ pub fn drop_privileges(name: &str) -> Result<()> {
     if !Uid::effective().is_root() {
         bail!("this program must be run as {name} or as root");
     }
-    let name = std::ffi::CString::new(wanted.name.as_str()).context("user name")?;
+    let name = std::ffi::CString::new(wanted.name.as_str()).context("the user name contains a NUL byte")?;
     nix::unistd::initgroups(&name, wanted.gid)
         .and_then(|()| nix::unistd::setgid(wanted.gid))
         .and_then(|()| nix::unistd::setuid(wanted.uid))
-        .with_context(|| format!("switch to user {}", wanted.name))?;
+        .with_context(|| format!("could not switch to user {}", wanted.name))?;
     if Uid::effective() != wanted.uid || Gid::effective() != wanted.gid {
         bail!("could not switch to user {}", wanted.name);
     }
@@ -144,13 +147,13 @@ pub fn drop_privileges(name: &str) -> Result<()> {
 
 /// Returns the paths that a member needs. `configuration` lists the configuration files passed to its programs. Fails
 /// if the persistent disk is not mounted.
-pub fn member_required_paths<'a>(config: &'a MemberConfig, configuration: &[&'a Path]) -> Result<RequiredPaths<'a>> {
+pub fn member_paths_to_prepare<'a>(config: &'a MemberConfig, configuration: &[&'a Path]) -> Result<PathsToPrepare<'a>> {
     let parent = config.mariadb.data_dir.parent().context("mariadb.data_dir has no parent directory")?;
     let paths = &config.paths;
     if let Some(disk) = &paths.persistent_disk {
         ensure_disk_mounted(disk)?;
     }
-    Ok(RequiredPaths {
+    Ok(PathsToPrepare {
         directories: vec![parent, &paths.state_dir, &paths.run_dir, &paths.log_dir, &paths.tmp_dir],
         private_files: &paths.private_files,
         root_owned_config_files: configuration.iter().copied().chain([&*paths.seed_file]).collect(),
@@ -161,7 +164,7 @@ pub fn member_required_paths<'a>(config: &'a MemberConfig, configuration: &[&'a 
 /// be lost with the VM.
 pub fn ensure_disk_mounted(disk: &Path) -> Result<()> {
     // Comparing device numbers would miss a bind mount, as used in containers.
-    let mounts = fs::read_to_string("/proc/self/mountinfo").context("read the mount table")?;
+    let mounts = fs::read_to_string("/proc/self/mountinfo").context("could not read the mount table")?;
     let disk = fs::canonicalize(disk).unwrap_or_else(|_| disk.to_owned());
     if mounts.lines().any(|line| line.split(' ').nth(4).is_some_and(|at| Path::new(at) == disk)) {
         return Ok(());
@@ -171,7 +174,7 @@ pub fn ensure_disk_mounted(disk: &Path) -> Result<()> {
 
 /// Fails if an external program that SST requires is not installed.
 pub fn ensure_sst_programs_installed(config: &MemberConfig) -> Result<()> {
-    let path = search_path(config);
+    let path = path_env_with_mariadbd_dir(config);
     let is_installed = |program: &String| path.split(':').any(|dir| Path::new(dir).join(program).is_file());
     match config.sst_programs.iter().find(|program| !is_installed(program)) {
         None => Ok(()),
@@ -204,13 +207,13 @@ pub fn ensure_space_for_new_datadir(config: &MemberConfig) -> Result<()> {
 ///
 /// The directory is built under another name and then renamed, so a crash never leaves a partial one. Fails early if
 /// `progress` is canceled.
-pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &ProgressCounter) -> Result<bool> {
+pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &CancellableJobProgress) -> Result<bool> {
     let data_dir = &config.mariadb.data_dir;
     let occupied = match fs::read_dir(data_dir) {
         Ok(mut entries) => entries.next().is_some(),
         Err(e) if e.kind() == std::io::ErrorKind::NotFound => false,
         Err(e) => {
-            return Err(e).with_context(|| format!("read data directory {}", data_dir.display()));
+            return Err(e).with_context(|| format!("could not read data directory {}", data_dir.display()));
         }
     };
     if occupied {
@@ -218,14 +221,15 @@ pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &ProgressCou
     }
     let staging_dir = data_dir.with_extension("initializing");
     if staging_dir.exists() {
-        fs::remove_dir_all(&staging_dir)
-            .with_context(|| format!("remove {}, left by an interrupted initialization", staging_dir.display()))?;
+        fs::remove_dir_all(&staging_dir).with_context(|| {
+            format!("could not remove {}, left by an interrupted initialization", staging_dir.display())
+        })?;
     }
     fs::create_dir(&staging_dir)
         .and_then(|()| fs::set_permissions(&staging_dir, fs::Permissions::from_mode(0o750)))
-        .with_context(|| format!("create {}", staging_dir.display()))?;
-    let mut output = tempfile::tempfile_in(&staging_dir).context("create a temporary file")?;
-    let captured = || output.try_clone().map(Stdio::from).context("duplicate a temporary file's descriptor");
+        .with_context(|| format!("could not create {}", staging_dir.display()))?;
+    let mut output = tempfile::tempfile_in(&staging_dir).context("could not create a temporary file")?;
+    let captured = || output.try_clone().map(Stdio::from).context("could not duplicate a temporary file's descriptor");
     let mut child = Command::new(&config.mariadb.install_program)
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
         .arg(format!("--datadir={}", staging_dir.display()))
@@ -236,7 +240,7 @@ pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &ProgressCou
         .stdout(captured()?)
         .stderr(captured()?)
         .spawn()
-        .with_context(|| format!("run {}", config.mariadb.install_program.display()))?;
+        .with_context(|| format!("could not run {}", config.mariadb.install_program.display()))?;
     let description = "data directory initialization";
     let status = wait_with_stall_timeout(&mut child, description, config.timeouts.wsrep_recover_stall, progress)?;
     if !status.success() {
@@ -244,7 +248,7 @@ pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &ProgressCou
         output
             .rewind()
             .and_then(|()| output.read_to_end(&mut captured))
-            .context("read the output of mariadb-install-db")?;
+            .context("could not read the output of mariadb-install-db")?;
         let captured = String::from_utf8_lossy(&captured);
         let lines = || captured.lines().map(str::trim).filter(|l| !l.is_empty());
         let reason = lines().find(|l| l.contains("ERROR")).or(lines().next_back()).unwrap_or("no output");
@@ -283,7 +287,7 @@ mod tests {
         fn prepare(&self, directories: &[&str], private: &[&str], configuration: &[&str]) -> Result<()> {
             let [directories, private_files, configuration] = [directories, private, configuration]
                 .map(|names| names.iter().map(|n| self.path(n)).collect::<Vec<_>>());
-            let required_paths = RequiredPaths {
+            let required_paths = PathsToPrepare {
                 directories: directories.iter().map(|d| &**d).collect(),
                 private_files: &private_files,
                 root_owned_config_files: configuration.iter().map(|c| &**c).collect(),

@@ -42,7 +42,7 @@ impl ProcessHandle {
             return Ok(());
         }
         ignore_esrch(kill(Pid::from_raw(self.pid), signal))
-            .with_context(|| format!("send {signal} to process {}", self.pid))
+            .with_context(|| format!("could not send {signal} to process {}", self.pid))
     }
 
     /// Sends a signal to the whole process group, including SST scripts, if the process leads one. Otherwise signals
@@ -53,7 +53,7 @@ impl ProcessHandle {
             return self.send_signal(signal);
         }
         ignore_esrch(killpg(Pid::from_raw(self.pid), signal))
-            .with_context(|| format!("send {signal} to process group {}", self.pid))
+            .with_context(|| format!("could not send {signal} to process group {}", self.pid))
     }
 }
 
@@ -196,7 +196,7 @@ fn parse_server_process(process_id: ProcessId, arguments: &[String]) -> ServerPr
 }
 
 /// Finds the top-level process of `program` that has `file` as an argument, ignoring its forked children.
-pub fn find_root_process(program: &str, file: &Path) -> Option<ProcessHandle> {
+pub fn find_top_level_process(program: &str, file: &Path) -> Option<ProcessHandle> {
     let matches_program = |pid: i32| {
         let arguments = read_cmdline(pid).unwrap_or_default();
         let name_matches = arguments.first().is_some_and(|a| Path::new(a).file_name().is_some_and(|n| n == program));

@@ -26,9 +26,12 @@ const MAX_SYMLINKS: u32 = 40;
 /// Returns the canonical form of `path`. Fails if any user other than root or the current user can modify or replace
 /// the file.
 pub fn resolve_trusted_path(path: &Path) -> Result<PathBuf> {
-    let real = fs::canonicalize(path).context("inspect the path")?;
+    let real = fs::canonicalize(path).context("could not resolve the path")?;
     for ancestor in real.ancestors() {
-        let (meta, shown) = (fs::symlink_metadata(ancestor).context("inspect the path")?, ancestor.display());
+        let (meta, shown) = (
+            fs::symlink_metadata(ancestor).context("could not inspect the path or a parent directory")?,
+            ancestor.display(),
+        );
         let trusted_owner = meta.uid() == 0 || meta.uid() == Uid::effective().as_raw();
         ensure!(trusted_owner, "{shown} is owned by another user, not root");
         let writable_by_others =
@@ -50,13 +53,14 @@ pub enum SafeDirLookup {
 /// Opens a directory without following anything that another user could have planted in its path. With `create`,
 /// missing directories are created.
 pub fn open_dir_safely(path: &Path, create: bool) -> Result<SafeDirLookup> {
-    walk_path(path, create).with_context(|| format!("{} {}", if create { "create" } else { "open" }, path.display()))
+    walk_path(path, create)
+        .with_context(|| format!("could not {} {}", if create { "create" } else { "open" }, path.display()))
 }
 
 fn walk_path(path: &Path, create: bool) -> Result<SafeDirLookup> {
     ensure!(path.is_absolute(), "expected an absolute path");
     let flags = OFlag::O_RDONLY | OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW | OFlag::O_CLOEXEC;
-    let root = || open("/", flags, Mode::empty()).context("open /");
+    let root = || open("/", flags, Mode::empty()).context("could not open /");
     let (mut dir, mut remaining, mut links) = (root()?, reversed_components(path), 0);
     while let Some(name) = remaining.pop() {
         if !is_writable_only_by_root(&dir)? {

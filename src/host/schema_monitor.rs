@@ -38,7 +38,7 @@ type SchemaScan = (SchemaSummary, DatadirFingerprint);
 
 /// Periodically checksums the local schema, so that schemas can be compared across members.
 #[derive(Debug)]
-pub struct SchemaMonitor(Mutex<SchemaMonitorState>);
+pub struct SchemaChecksumMonitor(Mutex<SchemaMonitorState>);
 
 #[derive(Debug)]
 struct SchemaMonitorState {
@@ -48,9 +48,9 @@ struct SchemaMonitorState {
     next_scan_at: Option<Instant>,
 }
 
-impl Default for SchemaMonitor {
-    fn default() -> SchemaMonitor {
-        SchemaMonitor(Mutex::new(SchemaMonitorState {
+impl Default for SchemaChecksumMonitor {
+    fn default() -> SchemaChecksumMonitor {
+        SchemaChecksumMonitor(Mutex::new(SchemaMonitorState {
             last_scan: None,
             last_scan_duration: Duration::ZERO,
             next_scan_at: Some(Instant::now() + MIN_SCAN_INTERVAL),
@@ -58,7 +58,7 @@ impl Default for SchemaMonitor {
     }
 }
 
-impl SchemaMonitor {
+impl SchemaChecksumMonitor {
     /// Returns the last schema summary without blocking, and starts a scan if one is due. The member must be Synced and
     /// have committed up to `seqno`.
     pub fn poll(self: &Arc<Self>, server: &MariaDbConfig, seqno: u64) -> Option<SchemaSummary> {

@@ -18,20 +18,20 @@ const HEARTBEAT_DATABASE: &str = "mariadb_galera";
 /// Records which `seed.yml` this member last applied. During a rolling deploy, a member that restarts with the old
 /// configuration must not revert the new passwords.
 #[derive(Debug)]
-pub struct SeedMarker {
+pub struct AppliedSeedDigest {
     path: PathBuf,
     applied_digest: Option<String>,
     current_digest: String,
 }
 
-impl SeedMarker {
+impl AppliedSeedDigest {
     /// Loads the digest of the last applied `seed.yml` from `state_dir`, and computes that of `seed_file`.
-    pub fn load(state_dir: &Path, seed_file: &Path) -> Result<SeedMarker> {
-        let text = std::fs::read(seed_file).with_context(|| format!("read {}", seed_file.display()))?;
+    pub fn load(state_dir: &Path, seed_file: &Path) -> Result<AppliedSeedDigest> {
+        let text = std::fs::read(seed_file).with_context(|| format!("could not read {}", seed_file.display()))?;
         let current_digest = Sha1::digest(text).iter().map(|byte| format!("{byte:02x}")).collect();
         let path = state_dir.join("seeded");
-        let applied_digest = read_if_exists(&path).with_context(|| format!("read {}", path.display()))?;
-        Ok(SeedMarker { path, applied_digest, current_digest })
+        let applied_digest = read_if_exists(&path).with_context(|| format!("could not read {}", path.display()))?;
+        Ok(AppliedSeedDigest { path, applied_digest, current_digest })
     }
 
     /// Returns whether this member has already applied the current `seed.yml`.
@@ -57,15 +57,15 @@ pub fn seed_databases_and_users(
     already_applied: bool,
 ) -> Result<Vec<String>> {
     // Reset `sql_mode`, so that quoting does not depend on the server's configuration.
-    connection.query_drop("SET SESSION sql_mode = ''").context("set the session's sql_mode")?;
+    connection.query_drop("SET SESSION sql_mode = ''").context("could not set the session's sql_mode")?;
     let mut changed = Vec::new();
     let existing: Vec<LossyText> =
-        connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("list databases")?;
+        connection.query("SELECT SCHEMA_NAME FROM information_schema.SCHEMATA").context("could not list databases")?;
     for database in wanted.databases.iter().map(String::as_str).chain([HEARTBEAT_DATABASE]) {
         if !existing.iter().any(|LossyText(name)| name == database) {
             connection
                 .query_drop(format!("CREATE DATABASE IF NOT EXISTS {}", quote_identifier(database)))
-                .with_context(|| format!("create database {database}"))?;
+                .with_context(|| format!("could not create database {database}"))?;
             changed.push(format!("database {database}"));
         }
     }
@@ -74,19 +74,19 @@ pub fn seed_databases_and_users(
             "SELECT 1 FROM information_schema.TABLES WHERE TABLE_SCHEMA = ? AND TABLE_NAME = 'heartbeat'",
             (HEARTBEAT_DATABASE,),
         )
-        .context("check for the heartbeat table")?;
+        .context("could not check for the heartbeat table")?;
     if heartbeat_table.is_none() {
         connection
             .query_drop(format!(
                 "CREATE TABLE IF NOT EXISTS {HEARTBEAT_DATABASE}.heartbeat \
                  (id INT PRIMARY KEY, token CHAR(36) NOT NULL) ENGINE=InnoDB"
             ))
-            .context("create the heartbeat table")?;
+            .context("could not create the heartbeat table")?;
         changed.push(format!("table {HEARTBEAT_DATABASE}.heartbeat"));
     }
     for user in &wanted.users {
         if seed_user(connection, user, already_applied)
-            .with_context(|| format!("seed user {}@{}", user.name, user.host))?
+            .with_context(|| format!("could not seed user {}@{}", user.name, user.host))?
         {
             changed.push(format!("user {}@{}", user.name, user.host));
         }
@@ -96,7 +96,7 @@ pub fn seed_databases_and_users(
             let account = format!("{}@{}", quote_literal(name), quote_literal(&host));
             connection
                 .query_drop(format!("DROP USER {account}"))
-                .with_context(|| format!("remove user {name}@{host}"))?;
+                .with_context(|| format!("could not remove user {name}@{host}"))?;
             changed.push(format!("removed user {name}@{host}"));
         }
     }
@@ -110,7 +110,7 @@ fn account_hosts(connection: &mut Conn, name: &str) -> Result<Vec<String>> {
             "SELECT Host FROM mysql.global_priv WHERE User = ? AND NOT COALESCE(JSON_VALUE(Priv, '$.is_role'), 0)",
             (name,),
         )
-        .with_context(|| format!("look up user {name}"))
+        .with_context(|| format!("could not look up user {name}"))
 }
 
 fn seed_user(connection: &mut Conn, user: &SeedUser, already_applied: bool) -> Result<bool> {

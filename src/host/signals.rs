@@ -10,12 +10,12 @@ use signal_hook::iterator::Signals;
 /// Uses a signal handler instead of blocking the signals. Child processes inherit blocked signals, and `garbd` does not
 /// unblock them, so it would never leave the cluster on SIGTERM.
 pub fn on_termination_signal(mut notify: impl FnMut() -> bool + Send + 'static) -> Result<()> {
-    let mut signals = Signals::new([SIGTERM, SIGINT]).context("catch signals")?;
+    let mut signals = Signals::new([SIGTERM, SIGINT]).context("could not install the signal handlers")?;
     // The parent process may have blocked these signals.
-    SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]).thread_unblock().context("unblock signals")?;
+    SigSet::from_iter([Signal::SIGTERM, Signal::SIGINT]).thread_unblock().context("could not unblock signals")?;
     std::thread::Builder::new()
         .name("signals".into())
         .spawn(move || signals.forever().all(|_| notify()))
-        .context("start the thread that waits for signals")?;
+        .context("could not start the thread that waits for signals")?;
     Ok(())
 }

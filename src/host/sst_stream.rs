@@ -27,21 +27,21 @@ impl fmt::Display for TruncatedStream {
 
 /// Compresses `input` to `output` with zstd.
 pub fn compress(mut input: impl Read, output: impl Write) -> Result<()> {
-    let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).context("start compression")?;
-    copy(&mut input, &mut encoder).and_then(|_| encoder.finish()?.flush()).context("send the state transfer")
+    let mut encoder = zstd::Encoder::new(output, ZSTD_LEVEL).context("could not start compression")?;
+    copy(&mut input, &mut encoder).and_then(|_| encoder.finish()?.flush()).context("could not send the state transfer")
 }
 
 /// Decompresses an SST stream if it is zstd-compressed, and passes it through [`repair_dropped_databases`]. Fails if
 /// the stream is truncated.
 pub fn decompress_and_repair(mut input: impl Read, output: impl Write) -> Result<()> {
-    let head = read_at_most(&mut input, ZSTD_MAGIC.len() as u64).context("receive the state transfer")?;
+    let head = read_at_most(&mut input, ZSTD_MAGIC.len() as u64).context("could not receive the state transfer")?;
     let all = head.chain(input);
     if head == ZSTD_MAGIC {
         repair_dropped_databases(zstd::Decoder::new(all)?, output)
     } else {
         repair_dropped_databases(all, output)
     }
-    .context("receive the state transfer")
+    .context("could not receive the state transfer")
 }
 
 /// Copies an mbstream, rewriting its trailing chunks as described in [`mbstream`]. Input in any other format is copied

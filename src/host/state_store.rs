@@ -68,7 +68,7 @@ impl StateStore {
     /// Copies the member state file unchanged into `target_dir`, if it exists.
     pub fn copy_member_state_to(&self, target_dir: &Path) -> Result<()> {
         let path = self.dir.join(STATE_FILE);
-        let text = read_if_exists(&path).with_context(|| format!("read {}", path.display()))?;
+        let text = read_if_exists(&path).with_context(|| format!("could not read {}", path.display()))?;
         text.map_or(Ok(()), |text| write_atomically(&target_dir.join(STATE_FILE), text.as_bytes(), 0o640))
     }
 
@@ -114,7 +114,8 @@ impl StateStore {
     pub fn load_maintenance(&self, read_at_unix_secs: u64, cluster: &ClusterTopology) -> LocalMaintenance {
         match self.read_versioned::<MaintenanceRecords>("maintenance.json") {
             Ok(records) => {
-                let records = records.unwrap_or_default().retain_members(|name| cluster.member(name).is_some());
+                let records =
+                    records.unwrap_or_default().retain_deployed_members(|name| cluster.member(name).is_some());
                 LocalMaintenance { records, read_error: None, read_at_unix_secs }
             }
             Err(e) => LocalMaintenance {
@@ -135,17 +136,17 @@ impl StateStore {
     }
 
     /// Loads the outcome of the last fenced operation. Returns `None` if the file is missing or unreadable.
-    pub fn load_last_outcome(&self) -> Option<OperationOutcome> {
+    pub fn load_last_operation_outcome(&self) -> Option<OperationOutcome> {
         self.read_versioned("outcome.json").ok().flatten()
     }
 
-    pub fn save_last_outcome(&self, outcome: &OperationOutcome) -> Result<()> {
+    pub fn save_last_operation_outcome(&self, outcome: &OperationOutcome) -> Result<()> {
         self.write_versioned("outcome.json", outcome)
     }
 
     fn read_versioned<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>> {
         let path = self.dir.join(name);
-        let Some(text) = read_if_exists(&path).with_context(|| format!("read {}", path.display()))? else {
+        let Some(text) = read_if_exists(&path).with_context(|| format!("could not read {}", path.display()))? else {
             return Ok(None);
         };
         let file: VersionedFile<T> = serde_json::from_str(&text)

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::types::schema::{TableSample, UnsupportedTables};
+use protocol::types::schema::{TableCountWithExamples, UnsupportedTables};
 
 use crate::datadir::DataDir;
 use crate::sql::{self, LossyText};
@@ -23,10 +23,13 @@ const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FO
 
 /// Finds the user tables that have no primary key or do not use InnoDB.
 pub fn find_unsupported_tables(connection: &mut Conn, data_dir: &Path) -> anyhow::Result<UnsupportedTables> {
-    let without_pk = TableSample::from_names(
+    let without_pk = TableCountWithExamples::from_names(
         connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyText(name)| name).map_err(sql::to_readable_error)?,
     );
-    Ok(UnsupportedTables { without_pk, not_innodb: TableSample::from_names(find_non_innodb_tables(data_dir)?) })
+    Ok(UnsupportedTables {
+        without_pk,
+        not_innodb: TableCountWithExamples::from_names(find_non_innodb_tables(data_dir)?),
+    })
 }
 
 fn find_non_innodb_tables(data_dir: &Path) -> std::io::Result<Vec<String>> {

@@ -16,9 +16,11 @@ use protocol::rules::upgrade_check::UpgradeBlocker;
 
 use crate::config::MemberConfig;
 use crate::datadir::DataDir;
-use crate::mariadbd::{ProgressCounter, read_server_version, search_path, wait_with_stall_timeout};
+use crate::mariadbd::{
+    CancellableJobProgress, path_env_with_mariadbd_dir, read_server_version, wait_with_stall_timeout,
+};
 use crate::sql::{self, QueryLogSettings, SqlProber};
-use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_client_progressing};
+use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::{log, processes};
 
 const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -46,7 +48,9 @@ enum UpgradeAttemptOutcome {
 /// Fails if the data was written by a newer MariaDB series than the installed one. The older server would modify the
 /// data before it detected the mismatch.
 pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
-    let Some(data_series) = DataDir::new(&config.mariadb.data_dir).latest_release_series()? else { return Ok(()) };
+    let Some(data_series) = DataDir::new(&config.mariadb.data_dir).newest_series_that_opened_data()? else {
+        return Ok(());
+    };
     match ReleaseSeries::find_in_version_text(&read_server_version(config, Duration::from_secs(30))?) {
         Some(server_series) if server_series < data_series => {
             bail!(
@@ -60,7 +64,7 @@ pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
 
 pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
     let path = &config.mariadb.defaults_file;
-    fs::read_to_string(path).with_context(|| format!("read {}", path.display()))
+    fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))
 }
 
 /// Fails if `my.cnf` has an option that MariaDB 11.8 rejects. The server opens the data before it rejects the option,
@@ -76,8 +80,12 @@ pub fn ensure_options_supported(config: &MemberConfig) -> Result<()> {
         bail!(UpgradeBlocker::RemovedOption(option, effect));
     }
     // Do the dry run only before the upgrade to 11.8: without the data, plugins added by `INSTALL SONAME` are unknown.
-    if DataDir::new(&config.mariadb.data_dir).latest_release_series()?.is_some_and(|data| data < ReleaseSeries::V11_8) {
-        let (succeeded, stderr) = dry_run_server_options(config).context("check the options with mariadbd --help")?;
+    if DataDir::new(&config.mariadb.data_dir)
+        .newest_series_that_opened_data()?
+        .is_some_and(|data| data < ReleaseSeries::V11_8)
+    {
+        let (succeeded, stderr) =
+            dry_run_server_options(config).context("could not check the options with mariadbd --help")?;
         let option = find_rejected_option(&stderr).map(str::to_owned);
         ensure!(succeeded && option.is_none(), UpgradeBlocker::ConfigRejected(option));
     }
@@ -92,7 +100,7 @@ fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
         .arg(format!("--datadir={}", empty.path().display()))
         .args(["--help", "--verbose"])
-        .env("PATH", search_path(config))
+        .env("PATH", path_env_with_mariadbd_dir(config))
         .stdin(Stdio::null())
         .stdout(Stdio::null())
         .stderr(File::create(&stderr_path)?)
@@ -101,7 +109,7 @@ fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
         &mut child,
         "mariadbd --help",
         config.timeouts.wsrep_recover_stall,
-        &ProgressCounter::default(),
+        &CancellableJobProgress::default(),
     )?;
     Ok((status.success(), String::from_utf8_lossy(&fs::read(stderr_path)?).into_owned()))
 }
@@ -126,7 +134,7 @@ pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) 
     }
     let log_settings = sql::get_query_log_settings(socket, user)
         .map_err(sql::to_readable_error)
-        .context("read the query log settings")?;
+        .context("could not read the query log settings")?;
     for attempt in 1..=MAX_ATTEMPTS {
         match run_mariadb_upgrade(config, log_settings, progress_count)? {
             UpgradeAttemptOutcome::Done => {
@@ -146,7 +154,7 @@ pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) 
                 );
                 sql::drop_system_tables_locally(socket, user, &corrupt_tables)
                     .map_err(sql::to_readable_error)
-                    .context("drop the corrupt system tables")?;
+                    .context("could not drop the corrupt system tables")?;
                 reason = error;
             }
             UpgradeAttemptOutcome::YieldedToApplier(blocked_applier) => {
@@ -154,7 +162,7 @@ pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) 
                     "upgrade.yielded_to_applier",
                     &[("attempt", &attempt), ("blocked_applier", &blocked_applier)],
                 );
-                reason = format!("it was stopped to unblock a Galera applier: {blocked_applier}");
+                reason = format!("mariadb-upgrade was stopped to unblock a Galera applier: {blocked_applier}");
                 std::thread::sleep(RETRY_DELAY);
             }
         }
@@ -175,20 +183,20 @@ fn run_mariadb_upgrade(
         .arg("--skip-ssl")
         .arg(format!("--socket={}", config.mariadb.socket.display()))
         .arg(format!("--user={}", config.mariadb.admin_user))
-        .env("PATH", search_path(config))
+        .env("PATH", path_env_with_mariadbd_dir(config))
         .current_dir(&config.mariadb.data_dir)
         // Child processes do the actual work, and must be killed together with it.
         .process_group(0)
         .stdin(Stdio::null())
-        .stdout(output.try_clone().context("duplicate the log file descriptor")?)
+        .stdout(output.try_clone().context("could not duplicate the log file descriptor")?)
         .stderr(output)
         .spawn()
-        .with_context(|| format!("start {}", config.mariadb.upgrade_program.display()))?;
+        .with_context(|| format!("could not start {}", config.mariadb.upgrade_program.display()))?;
     let prober = SqlProber::default();
     let (mut last_polled_at, mut previous): (Instant, Vec<ProcesslistSession>) = (Instant::now(), Vec::new());
     let mut last_progress_at = last_polled_at;
     loop {
-        match child.try_wait().context("wait for mariadb-upgrade")? {
+        match child.try_wait().context("could not wait for mariadb-upgrade")? {
             Some(status) if status.success() => return Ok(UpgradeAttemptOutcome::Done),
             Some(status) => {
                 let error = format!("mariadb-upgrade ended with {status}; see {}", path.display());
@@ -207,7 +215,7 @@ fn run_mariadb_upgrade(
                     kill_and_restore_log_settings(&mut child, config, log_settings);
                     return Ok(UpgradeAttemptOutcome::YieldedToApplier(blocked_applier));
                 }
-                if is_client_progressing(&previous, &current, &config.mariadb.admin_user) {
+                if is_user_session_progressing(&previous, &current, &config.mariadb.admin_user) {
                     progress_count.fetch_add(1, Ordering::Relaxed);
                     last_progress_at = Instant::now();
                 }
@@ -234,5 +242,5 @@ fn kill_and_restore_log_settings(child: &mut Child, config: &MemberConfig, log_s
 
 fn open_log_file(path: &std::path::Path) -> Result<File> {
     let file = OpenOptions::new().create(true).append(true).mode(0o640).open(path);
-    file.with_context(|| format!("open {}", path.display()))
+    file.with_context(|| format!("could not open {}", path.display()))
 }

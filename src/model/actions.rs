@@ -12,9 +12,9 @@ use protocol::supervisor::transitions::StartOptions;
 use protocol::supervisor::transitions::stop::StopReason;
 use protocol::types::observation::StartMode;
 
-use crate::coordinator::{advance_coordinator, execute_coordinator_command, step_coordinator};
+use crate::coordinator::{execute_coordinator_command, feed_result_to_coordinator, run_next_coordinator_command};
 use crate::world::{EffectInterruption, SimGrastate, SimNode, SimServerState, SimVmState, SimWorld, member_indices};
-use crate::{ModelRules, observe, operator};
+use crate::{OverridableRules, observe, operator};
 
 /// One step of the model. A bare `usize` is a member index, or a coordinator index in the coordinator actions.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -330,7 +330,7 @@ fn has_apply_backlog(node: &SimNode) -> bool {
 
 fn bootstrap_manually(world: &mut SimWorld, i: usize) {
     world.may_bootstrap_manually = false;
-    record_operator_decision(world, i, &[]);
+    record_operator_accepted_loss(world, i, &[]);
     // A manual bootstrap bypasses the protocol. The only remaining guarantee is that no data gets overwritten.
     world.operator_caused_split_brain = true;
     let node = &mut world.nodes[i];
@@ -353,7 +353,7 @@ fn spend_fault(world: &mut SimWorld) {
 }
 
 /// Applies `action`, then lets each running supervisor probe its server.
-pub fn apply_and_observe(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) {
+pub fn apply_action_and_probe_servers(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAction) {
     if let ModelAction::Interrupted { action, member, after_effects, power_off: power } = action {
         let before = world.clone();
         world.interruption =
@@ -376,7 +376,7 @@ pub fn apply_and_observe(rules: &ModelRules, world: &mut SimWorld, action: &Mode
         match world.nodes[i].server {
             SimServerState::PcRecovering => world.pending_joint_force = Some((i, accepted)),
             SimServerState::Live { .. } | SimServerState::Joining { .. } => {
-                record_operator_decision(world, i, &accepted)
+                record_operator_accepted_loss(world, i, &accepted)
             }
             SimServerState::Down => {}
         }
@@ -391,7 +391,7 @@ pub fn apply_and_observe(rules: &ModelRules, world: &mut SimWorld, action: &Mode
     }
 }
 
-fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) {
+fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAction) {
     match *action {
         ModelAction::BackToBack(ref actions) => actions.iter().for_each(|action| apply_action(rules, world, action)),
         ModelAction::Commit => commit_write(world),
@@ -485,7 +485,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
             spend_fault(world);
             world.set_promotion_in_flight(i, false);
         }
-        ModelAction::DrivePromotion(i) => world.drive_promotion(i),
+        ModelAction::DrivePromotion(i) => world.run_next_promotion_command(i),
         ModelAction::DecideNonPrimary(i) => {
             let (decision, peers) = rules.non_primary_decision(world, i);
             world.auto_started_in_maintenance |=
@@ -495,18 +495,18 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         }
         // The model has no clock, so a start can be aborted at any time. The reason does not matter.
         ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(AbortReason::NoPrimaryToJoin)),
-        ModelAction::RecordOrigin(i) => world.record_origin(i),
+        ModelAction::RecordOrigin(i) => world.record_epoch_history_after_sync(i),
         ModelAction::ApplyBacklog => {
             let lagging: Vec<usize> = world.member_range().filter(|i| has_apply_backlog(&world.nodes[*i])).collect();
             for i in lagging {
                 world.nodes[i].last_commit_flushed = true;
                 // A member that has recorded its component's origin also records each later view of that component.
                 if matches!(world.nodes[i].server, SimServerState::Live { origin_recorded: true, .. }) {
-                    world.record_origin(i);
+                    world.record_epoch_history_after_sync(i);
                 }
             }
         }
-        ModelAction::StepCoordinator(index) => step_coordinator(rules, world, index),
+        ModelAction::StepCoordinator(index) => run_next_coordinator_command(rules, world, index),
         ModelAction::CrashCoordinator(index) => {
             spend_fault(world);
             world.coordinators.remove(index);
@@ -518,7 +518,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
             if delivered && let Ok(command) = coordinator.machine.next_command() {
                 execute_coordinator_command(rules, world, &coordinator, &command);
             }
-            advance_coordinator(rules, world, &coordinator, CommandResult::Refused(String::new()));
+            feed_result_to_coordinator(rules, world, &coordinator, CommandResult::Refused(String::new()));
         }
         ModelAction::ExpireFence(i) => {
             if world
@@ -536,7 +536,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         }
         ModelAction::ForceBootstrap(i) => operator::force_bootstrap(rules, world, i),
         ModelAction::RetryForcedBootstrap => operator::retry_forced_bootstrap(world),
-        ModelAction::CheckAbandon(i) => operator::check_abandon(world, i),
+        ModelAction::CheckAbandon(i) => operator::precheck_abandon_data(world, i),
         ModelAction::DeliverAbandon => operator::deliver_abandon_request(world),
         ModelAction::RestoreBackup(i) => operator::restore_backup(rules, world, i),
         ModelAction::ManualBootstrap(i) => {
@@ -555,7 +555,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         ModelAction::DeliverStalePoll(index) => {
             let coordinator = world.coordinators[index].clone();
             let before = SimWorld { nodes: coordinator.nodes_before_fence.clone(), ..world.clone() };
-            advance_coordinator(
+            feed_result_to_coordinator(
                 rules,
                 world,
                 &coordinator,
@@ -597,7 +597,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
         for index in 0..world.coordinators.len() {
             let coordinator = world.coordinators[index].clone();
             if let Ok(CoordinatorCommand::Fence(_)) = coordinator.machine.next_command() {
-                let cluster = ModelRules::cluster_for(world);
+                let cluster = OverridableRules::cluster_for(world);
                 let statuses = rules
                     .distort_statuses(observe::poll_all_members(world, coordinator.host), FenceCheck::AssumeFenced);
                 let unfenced = find_proof(&BootstrapEvidence::new(cluster, &statuses, FenceCheck::AssumeFenced))
@@ -616,7 +616,7 @@ fn apply_action(rules: &ModelRules, world: &mut SimWorld, action: &ModelAction) 
 ///
 /// Waiting is legitimate after an operator's intervention or a lost disk, in maintenance mode, and while a VM is down,
 /// a member is isolated or a fence has not expired.
-pub fn is_deadlock_free(rules: &ModelRules, world: &SimWorld) -> bool {
+pub fn is_deadlock_free(rules: &OverridableRules, world: &SimWorld) -> bool {
     // If no member reached a checkpoint in the newest view, there is no bound on what an empty member had.
     let newest = world
         .nodes
@@ -661,7 +661,7 @@ fn commit_write(world: &mut SimWorld) {
     let id = world.next_commit_id;
     world.next_commit_id += 1;
     world.acknowledged_commits.push(id);
-    let serving: Vec<usize> = member_indices(members).filter(|i| world.nodes[*i].is_live()).collect();
+    let serving: Vec<usize> = member_indices(members).filter(|i| world.nodes[*i].accepts_sql()).collect();
     for (index, i) in serving.into_iter().enumerate() {
         let node = &mut world.nodes[i];
         node.commits.get_or_insert_default().push(id);
@@ -678,7 +678,7 @@ fn power_off_vm(world: &mut SimWorld, i: usize, loses_unflushed: bool) {
 
 /// Records that the operator bootstraps from member `i`, accepting the loss of commits that only the `accepted` members
 /// have.
-pub fn record_operator_decision(world: &mut SimWorld, i: usize, accepted: &[String]) {
+pub fn record_operator_accepted_loss(world: &mut SimWorld, i: usize, accepted: &[String]) {
     if world.primary_since_force {
         return;
     }

@@ -13,11 +13,11 @@ use protocol::supervisor::transitions::{Effect, StartOptions, Transitions};
 use protocol::types::fence::{Fence, FenceRefused, RequestedStartMode, grant_fence, renew_fence};
 use protocol::types::position_status::{PositionSource, PositionStatus};
 
-use crate::actions::record_operator_decision;
+use crate::actions::record_operator_accepted_loss;
 use crate::world::{
     MemberBitset, SimCoordinator, SimNode, SimServerState, SimVmState, SimWorld, member_indices, node_gcomm_uuid,
 };
-use crate::{ModelRules, observe};
+use crate::{OverridableRules, observe};
 
 /// Returns an operation ID that no member or coordinator refers to.
 pub fn unused_operation_id(world: &SimWorld) -> Uuid {
@@ -39,7 +39,7 @@ pub fn unused_operation_id(world: &SimWorld) -> Uuid {
 impl SimWorld {
     /// Starts a coordinator, for a supervisor or an errand, on the VM of member `host`.
     pub fn start_coordinator(&mut self, host: usize, force: Option<ForcedBootstrap>) {
-        let to_fence: Vec<usize> = self.member_range().filter(|j| can_reach(self, host, *j)).collect();
+        let to_fence: Vec<usize> = self.member_range().filter(|j| can_reach_agent(self, host, *j)).collect();
         let machine = Coordinator::new(unused_operation_id(self), force, &to_fence);
         let machine = if self.joint_bootstrap_disabled { machine.without_joint_bootstrap() } else { machine };
         let nodes_before_fence = if self.stale_answers { self.nodes.clone() } else { Vec::new() };
@@ -47,16 +47,16 @@ impl SimWorld {
     }
 }
 
-pub fn can_reach(world: &SimWorld, host: usize, i: usize) -> bool {
+pub fn can_reach_agent(world: &SimWorld, host: usize, i: usize) -> bool {
     world.is_agent_reachable(host, i) && world.nodes[i].vm == SimVmState::Up
 }
 
 /// Executes the next request or poll of coordinator `index`.
-pub fn step_coordinator(rules: &ModelRules, world: &mut SimWorld, index: usize) {
+pub fn run_next_coordinator_command(rules: &OverridableRules, world: &mut SimWorld, index: usize) {
     let coordinator = world.coordinators[index].clone();
     let Ok(command) = coordinator.machine.next_command() else { return };
     let result = execute_coordinator_command(rules, world, &coordinator, &command);
-    advance_coordinator(rules, world, &coordinator, result);
+    feed_result_to_coordinator(rules, world, &coordinator, result);
 }
 
 /// Coordinator timeouts. The values are arbitrary: they only have to be finite and long enough for the coordinator to
@@ -66,13 +66,13 @@ const TIMEOUTS: CoordinatorTimeouts =
 const LONG_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Passes `result` to the coordinator and runs it up to the next command whose timing can affect the outcome.
-pub fn advance_coordinator(
-    rules: &ModelRules,
+pub fn feed_result_to_coordinator(
+    rules: &OverridableRules,
     world: &mut SimWorld,
     coordinator: &SimCoordinator,
     mut result: CommandResult,
 ) {
-    let cluster = ModelRules::cluster_for(world);
+    let cluster = OverridableRules::cluster_for(world);
     let Some(index) =
         world.coordinators.iter().position(|c| c.machine.operation_id() == coordinator.machine.operation_id())
     else {
@@ -144,7 +144,7 @@ pub fn advance_coordinator(
 }
 
 /// Returns whether member `i` can make progress without a further command from the coordinator.
-fn can_make_progress(rules: &ModelRules, world: &SimWorld, i: usize) -> bool {
+fn can_make_progress(rules: &OverridableRules, world: &SimWorld, i: usize) -> bool {
     let node = &world.nodes[i];
     match node.server {
         _ if node.vm != SimVmState::Up || node.stale_view.is_some() => true,
@@ -161,7 +161,7 @@ fn can_make_progress(rules: &ModelRules, world: &SimWorld, i: usize) -> bool {
 }
 
 pub fn execute_coordinator_command(
-    rules: &ModelRules,
+    rules: &OverridableRules,
     world: &mut SimWorld,
     coordinator: &SimCoordinator,
     command: &CoordinatorCommand,
@@ -179,7 +179,7 @@ pub fn execute_coordinator_command(
         }
         CoordinatorCommand::Poll(_) => return CommandResult::Polled(rules.coordinator_poll(world, coordinator)),
         CoordinatorCommand::Send(i, message) => {
-            can_reach(world, coordinator.host, *i) && deliver_message(rules, world, coordinator, *i, message)
+            can_reach_agent(world, coordinator.host, *i) && deliver_message(rules, world, coordinator, *i, message)
         }
         CoordinatorCommand::RunPreBootstrap(_) | CoordinatorCommand::CheckWrite(_) => true,
     };
@@ -206,7 +206,7 @@ fn request_fence(
     grant: fn(Option<&Fence>, Fence) -> Result<Fence, FenceRefused>,
 ) -> CommandResult {
     match grant(world.nodes[i].fence.as_ref(), coordinator_fence(coordinator.machine.operation_id())) {
-        _ if !can_reach(world, coordinator.host, i) => CommandResult::Refused(String::new()),
+        _ if !can_reach_agent(world, coordinator.host, i) => CommandResult::Refused(String::new()),
         Err(FenceRefused::FencedByOther(fence)) => {
             CommandResult::FencedByOther(CoordinatorIdentity { operation_id: fence.operation_id, owner: fence.owner })
         }
@@ -220,7 +220,7 @@ fn request_fence(
 
 /// Delivers a possibly delayed command to member `i`. Returns whether the member accepted it.
 fn deliver_message(
-    rules: &ModelRules,
+    rules: &OverridableRules,
     world: &mut SimWorld,
     coordinator: &SimCoordinator,
     i: usize,
@@ -229,7 +229,7 @@ fn deliver_message(
     let operation_id = coordinator.machine.operation_id();
     let (node, inputs) = (&world.nodes[i], world.start_inputs(i));
     let position_status = match node.data_position() {
-        Some(position) if node.is_live() => PositionStatus::Known { position, source: PositionSource::LiveSql },
+        Some(position) if node.accepts_sql() => PositionStatus::Known { position, source: PositionSource::LiveSql },
         _ => node.position_status.clone(),
     };
     let context = RequestContext {
@@ -262,7 +262,7 @@ fn deliver_message(
         // A joint bootstrap takes effect only once its members have formed the view.
         match request.joint_bootstrap {
             Some(_) => world.pending_joint_force = Some((i, force.accept_missing.clone())),
-            None => record_operator_decision(world, i, &force.accept_missing),
+            None => record_operator_accepted_loss(world, i, &force.accept_missing),
         }
     }
     let own_group = |effect| match effect {
@@ -280,7 +280,7 @@ fn release_fences(world: &mut SimWorld, index: usize, fenced: &[usize]) {
     let coordinator = world.coordinators.remove(index);
     for i in fenced {
         let ours = world.nodes[*i].fence.as_ref().is_some_and(|f| f.operation_id == coordinator.machine.operation_id());
-        if ours && can_reach(world, coordinator.host, *i) {
+        if ours && can_reach_agent(world, coordinator.host, *i) {
             world.nodes[*i].fence = None;
         }
     }

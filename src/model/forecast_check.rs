@@ -3,22 +3,22 @@
 
 use std::collections::HashSet;
 
-use diagnostics::forecast::{FailureImpact, FailureKind, ForecastCase, RejoinMethod, forecast_failures};
+use diagnostics::forecast::{FailureImpact, FailureKind, RejoinMethod, ScenarioForecast, forecast_failures};
 use galera::table_test::check_all_rows;
 use protocol::fixtures::{member, reachable};
 
-use crate::actions::{ModelAction, apply_and_observe, enabled_actions};
+use crate::actions::{ModelAction, apply_action_and_probe_servers, enabled_actions};
 use crate::tests::world_after;
 use crate::world::{SimServerState, SimWorld, member_indices};
-use crate::{ModelRules, observe};
+use crate::{OverridableRules, observe};
 
 fn member_index(name: &String) -> usize {
     (0..8).position(|n| member(n).name == *name).unwrap()
 }
 
 /// Returns the forecast for `world`, assuming one AZ per member and a log flush at every commit.
-fn forecast_cases(world: &SimWorld) -> Vec<ForecastCase> {
-    let mut cluster = ModelRules::cluster_for(world).clone();
+fn forecast_cases(world: &SimWorld) -> Vec<ScenarioForecast> {
+    let mut cluster = OverridableRules::cluster_for(world).clone();
     cluster.members.iter_mut().for_each(|m| m.az = Some(m.name.clone()));
     let mut statuses = observe::poll_all_members(world, 0);
     for status in &mut statuses {
@@ -29,12 +29,12 @@ fn forecast_cases(world: &SimWorld) -> Vec<ForecastCase> {
     }
     // The model isolates at most one member. With one member per AZ, an AZ power loss equals a VM failure.
     let is_modeled =
-        |case: &ForecastCase| ![FailureKind::FullPartition, FailureKind::AzPowerLoss].contains(&case.failure.kind);
+        |case: &ScenarioForecast| ![FailureKind::FullPartition, FailureKind::AzPowerLoss].contains(&case.failure.kind);
     forecast_failures(&cluster, &statuses).unwrap().cases.into_iter().filter(is_modeled).collect()
 }
 
 /// Returns the state during the failure and the actions that repair it. Members that were already down stay down.
-fn apply_failure(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool) -> (SimWorld, Vec<ModelAction>) {
+fn apply_failure(baseline: &SimWorld, case: &ScenarioForecast, loses_unflushed: bool) -> (SimWorld, Vec<ModelAction>) {
     if case.failure.kind == FailureKind::AzPartition {
         return (
             world_after(baseline.clone(), &[ModelAction::Isolate(member_index(&case.failure.targets[0]))]),
@@ -42,7 +42,7 @@ fn apply_failure(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool
         );
     }
     let off: Vec<usize> =
-        case.failure.powered_off.iter().map(member_index).filter(|i| baseline.nodes[*i].is_live()).collect();
+        case.failure.powered_off.iter().map(member_index).filter(|i| baseline.nodes[*i].accepts_sql()).collect();
     let mut world = baseline.clone();
     // Simultaneous failures leave no time for an intermediate view. A single failure needs no special handling.
     if off.len() > 1 && 2 * off.len() >= member_indices(baseline.primary_components()[0]).count() {
@@ -67,7 +67,7 @@ fn quiescent_worlds(initial: SimWorld) -> Vec<SimWorld> {
         for action in actions.iter().filter(|action| !matches!(action, ModelAction::Boot(_) | ModelAction::HealNetwork))
         {
             let mut next = world.clone();
-            apply_and_observe(&ModelRules::PRODUCTION, &mut next, action);
+            apply_action_and_probe_servers(&OverridableRules::PRODUCTION, &mut next, action);
             is_quiescent &= next == world;
             frontier.extend(visited.insert(next.clone()).then_some(next));
         }
@@ -78,7 +78,7 @@ fn quiescent_worlds(initial: SimWorld) -> Vec<SimWorld> {
     quiescent
 }
 
-fn assert_forecast_matches_model(baseline: &SimWorld, case: &ForecastCase, loses_unflushed: bool) {
+fn assert_forecast_matches_model(baseline: &SimWorld, case: &ScenarioForecast, loses_unflushed: bool) {
     let serves = |world: &SimWorld| !world.primary_components().is_empty();
     let predicts_service = |impact: &FailureImpact| !matches!(impact, FailureImpact::StaysDown(_));
     let (world, repair) = apply_failure(baseline, case, loses_unflushed);

@@ -103,8 +103,8 @@ impl SimWorld {
             member_indices(members).filter(candidates).filter_map(data).max_by_key(Vec::len)
         };
         // In a "re-merge", Galera takes the data of a live member and ignores the members in PC recovery.
-        let is_live = |i: &usize| self.nodes[*i].is_live();
-        let most_advanced = primary_data.or_else(|| most_advanced(&is_live)).or_else(|| most_advanced(&with_state));
+        let accepts_sql = |i: &usize| self.nodes[*i].accepts_sql();
+        let most_advanced = primary_data.or_else(|| most_advanced(&accepts_sql)).or_else(|| most_advanced(&with_state));
         self.last_view_seq += 1;
         let all: Vec<Uuid> = member_indices(members).map(|i| self.nodes[i].gcomm_uuid).collect();
         for i in member_indices(members) {
@@ -326,7 +326,7 @@ impl SimWorld {
                 member_indices(present).all(|i| gvwstate(i).is_some_and(|peer_view| peer_view.is_same_view(view)));
             agree && view.members.len() == present.count_ones() as usize && view.members.iter().all(is_present)
         });
-        let with_state = |node: &SimNode| node.server == SimServerState::PcRecovering || node.is_live();
+        let with_state = |node: &SimNode| node.server == SimServerState::PcRecovering || node.accepts_sql();
         if member_indices(present).any(|i| with_state(&self.nodes[i])) && (pc_recovered || merged) {
             self.form_primary_component(present);
             if live == 0 {

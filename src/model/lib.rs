@@ -14,12 +14,13 @@
 //! - `world`, `actions`: the state of the model and its transitions.
 //! - `galera_sim`, `promotion`: simulated Galera.
 //! - `supervisor`, `coordinator`, `operator`, `observe`: adapters between the model and the production code.
-//! - `tests`, `reordering`, `forecast_check`: the model runs.
+//! - `tests`, `effect_order_check`, `forecast_check`: the model runs.
 //! - `proptests`, `regressions`: tests that span several rules and do not use the model checker.
 #![cfg(test)]
 
 mod actions;
 mod coordinator;
+mod effect_order_check;
 mod forecast_check;
 mod galera_sim;
 mod observe;
@@ -27,7 +28,6 @@ mod operator;
 mod promotion;
 mod proptests;
 mod regressions;
-mod reordering;
 mod supervisor;
 mod tests;
 mod world;
@@ -49,7 +49,7 @@ use crate::world::{SimCoordinator, SimWorld};
 
 /// Hooks through which a test can weaken a production rule, to verify that the checker then finds a violation.
 #[derive(Clone)]
-pub struct ModelRules {
+pub struct OverridableRules {
     /// Alters each polled status, including the member's own, before a rule reads it.
     distort_status: fn(PeerStatus, FenceCheck) -> PeerStatus,
     /// Returns the fence that a member applies to a request, given its actual fence and the request's operation ID.
@@ -60,8 +60,8 @@ pub struct ModelRules {
     new_group_on_force: bool,
 }
 
-impl ModelRules {
-    const PRODUCTION: ModelRules = ModelRules {
+impl OverridableRules {
+    const PRODUCTION: OverridableRules = OverridableRules {
         distort_status: |status, _| status,
         effective_fence: |fence, _| fence.cloned(),
         fence_before_bootstrap: true,
@@ -93,7 +93,13 @@ impl ModelRules {
             return (StartDecision::Wait(WaitReason::NoSyncedMember(Vec::new())), Vec::new());
         };
         (
-            startup::decide_start(ModelRules::cluster_for(world), AutoRecovery::Provable, &local_member, &own, &peers),
+            startup::decide_start(
+                OverridableRules::cluster_for(world),
+                AutoRecovery::Provable,
+                &local_member,
+                &own,
+                &peers,
+            ),
             peers,
         )
     }
@@ -105,7 +111,7 @@ impl ModelRules {
         };
         (
             startup::decide_without_primary(
-                ModelRules::cluster_for(world),
+                OverridableRules::cluster_for(world),
                 AutoRecovery::Provable,
                 &local_member,
                 &own,
@@ -119,7 +125,7 @@ impl ModelRules {
     /// `--accept-missing` names; `None` if forcing is refused.
     fn suggested_forced_bootstrap(&self, world: &SimWorld, i: usize) -> Option<ForcedBootstrap> {
         let (cluster, statuses) = (
-            ModelRules::cluster_for(world),
+            OverridableRules::cluster_for(world),
             self.distort_statuses(observe::poll_all_members(world, i), FenceCheck::AssumeFenced),
         );
         let force = ForcedBootstrap { node: format!("mysql/{i}"), ..ForcedBootstrap::default() };
@@ -157,7 +163,7 @@ const PRIMARY_AFTER_POWER_LOSS: &str = "a primary component forms after a power 
 /// A `stateright` model: a set of rules and the initial state to explore from.
 #[derive(Clone)]
 pub struct ProtocolModel {
-    rules: ModelRules,
+    rules: OverridableRules,
     initial_world: SimWorld,
 }
 
@@ -175,7 +181,7 @@ impl Model for ProtocolModel {
 
     fn next_state(&self, before: &SimWorld, action: ModelAction) -> Option<SimWorld> {
         let mut after = before.clone();
-        actions::apply_and_observe(&self.rules, &mut after, &action);
+        actions::apply_action_and_probe_servers(&self.rules, &mut after, &action);
         (after != *before).then_some(after)
     }
 

@@ -13,7 +13,7 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use galera::wsrep_recover::RecoveredPosition;
 use protocol::fixtures::{STATE_UUID, down_member, member, primary_member, refusing_peer, running, unreachable_peer};
 use protocol::rules::position::{
-    DatadirInspection, LastRunEvidence, determine_offline_position, has_unrecorded_bootstrap, is_joint_view_unused,
+    DatadirInspection, LastRunEvidence, determine_offline_position, has_unrecorded_bootstrap, joint_view_never_formed,
 };
 use protocol::state::DatadirFingerprint;
 use protocol::types::datadir::{DatadirState, FileState};
@@ -95,7 +95,7 @@ pub fn inspect_datadir(node: &SimNode) -> DatadirInspection {
     let at = |seqno| Position::new(node.state_uuid(), seqno);
     let unrecorded_bootstrap =
         has_unrecorded_bootstrap(&disk, member_state, &evidence).then(|| run.bootstrap_seqno.and_then(at));
-    let joint_view_unused = is_joint_view_unused(node.is_awaiting_joint_view(), &position_status, member_state);
+    let joint_view_unused = joint_view_never_formed(node.is_awaiting_joint_view(), &position_status, member_state);
     DatadirInspection {
         position_status,
         suspicion,
@@ -182,7 +182,7 @@ fn build_observation(world: &SimWorld, i: usize) -> Observation {
         node.last_commit_flushed && observation.wsrep.is_some() && node.stale_view.is_none();
     observation.disk = disk_snapshot(node);
     observation.member_state = node.member_state.clone();
-    observation = observation.with_expected_members(u32::try_from(world.nodes.len()).unwrap());
+    observation = observation.with_configured_cluster_size(u32::try_from(world.nodes.len()).unwrap());
     if world.maintenance_on {
         observation = observation.in_maintenance();
     }

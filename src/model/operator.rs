@@ -4,25 +4,26 @@ use galera::position::Position;
 use protocol::backup::restore_rules::{
     RestoreConsent, check_restore, forced_bootstrap_for_restore, plan_restore_epoch, uncontrollable_members,
 };
-use protocol::rules::bootstrap::{FenceCheck, ForceExpiry, ForcedBootstrap};
-use protocol::rules::join::{self, DataLoss};
+use protocol::rules::bootstrap::{FenceCheck, ForcedBootstrap, ForcedBootstrapExpiry};
+use protocol::rules::join::{self, AbandonDataLoss};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::supervisor::transitions::replace_data::{AbandonOptions, InstallBackupParams};
 use protocol::supervisor::transitions::stop::StopReason;
 use protocol::types::epoch::Epoch;
 use protocol::types::observation::PeerStatus;
 
-use crate::coordinator::{can_reach, coordinator_fence, unused_operation_id};
+use crate::coordinator::{can_reach_agent, coordinator_fence, unused_operation_id};
 use crate::world::{BACKUP_COMMITS, BACKUP_STATE_UUID, ForcedErrandRetry, MemberBitset, SimWorld, SupervisorMutation};
-use crate::{ModelRules, observe};
+use crate::{OverridableRules, observe};
 
 /// Runs the bootstrap errand on member `i` with the force options that the diagnosis would suggest.
-pub fn force_bootstrap(rules: &ModelRules, world: &mut SimWorld, i: usize) {
+pub fn force_bootstrap(rules: &OverridableRules, world: &mut SimWorld, i: usize) {
     world.may_force = false;
-    let (Some(force), mut expiry) = (rules.suggested_forced_bootstrap(world, i), ForceExpiry::default()) else {
+    let (Some(force), mut expiry) = (rules.suggested_forced_bootstrap(world, i), ForcedBootstrapExpiry::default())
+    else {
         return;
     };
-    expiry.remaining_force(force.clone(), &observe::poll_all_members(world, i));
+    expiry.update_and_get_valid_force(force.clone(), &observe::poll_all_members(world, i));
     world.pending_force_retry =
         world.may_retry_force.then(|| ForcedErrandRetry { host: i, force: force.clone(), expiry });
     world.start_coordinator(i, Some(force));
@@ -34,7 +35,7 @@ pub fn retry_forced_bootstrap(world: &mut SimWorld) {
     let statuses = observe::poll_all_members(world, host);
     let still_valid = match world.mutation {
         Some(SupervisorMutation::IgnoreForceExpiry) => Some(force),
-        _ => expiry.remaining_force(force, &statuses),
+        _ => expiry.update_and_get_valid_force(force, &statuses),
     };
     // While a primary component exists, the errand only waits for joiners. It retries if that component fails.
     match (find_primary_components(statuses.iter().filter_map(PeerStatus::observation)), still_valid) {
@@ -46,11 +47,11 @@ pub fn retry_forced_bootstrap(world: &mut SimWorld) {
 }
 
 /// Runs the check of `galera-ctl rejoin --abandon-data`. Any action can occur before the request is delivered.
-pub fn check_abandon(world: &mut SimWorld, i: usize) {
+pub fn precheck_abandon_data(world: &mut SimWorld, i: usize) {
     let statuses = observe::poll_all_members(world, i);
     let peers = statuses.iter().filter(|peer| peer.member.index as usize != i).filter_map(PeerStatus::observation);
     let own = observe::cached_observation(world, i);
-    if join::check_abandon(&own, &find_primary_components(peers)).is_ok_and(|loss| loss != DataLoss::NoData) {
+    if join::check_abandon(&own, &find_primary_components(peers)).is_ok_and(|loss| loss != AbandonDataLoss::NoData) {
         (world.may_abandon, world.pending_abandon) = (false, Some((i, own.position_status.upper_bound())));
     }
 }
@@ -72,12 +73,12 @@ pub fn deliver_abandon_request(world: &mut SimWorld) {
 ///
 /// Fencing and stopping the members is a single step, because it uses the same requests as a recovery. Installing the
 /// backup can be interrupted, and the bootstrap that follows uses an ordinary coordinator.
-pub fn restore_backup(rules: &ModelRules, world: &mut SimWorld, i: usize) {
+pub fn restore_backup(rules: &OverridableRules, world: &mut SimWorld, i: usize) {
     let (statuses, local_member) =
-        (observe::poll_all_members(world, i), &ModelRules::cluster_for(world).members[i].name);
+        (observe::poll_all_members(world, i), &OverridableRules::cluster_for(world).members[i].name);
     let consent =
         RestoreConsent { stop_cluster: true, accept_missing: uncontrollable_members(&statuses), only_state_uuid: None };
-    let mut fenced: Vec<usize> = world.member_range().filter(|j| can_reach(world, i, *j)).collect();
+    let mut fenced: Vec<usize> = world.member_range().filter(|j| can_reach_agent(world, i, *j)).collect();
     if check_restore(&statuses, local_member, &consent, 0).is_err()
         || fenced.iter().any(|j| world.nodes[*j].fence.is_some())
     {
@@ -123,8 +124,12 @@ pub fn restore_backup(rules: &ModelRules, world: &mut SimWorld, i: usize) {
     {
         return;
     }
-    let force =
-        forced_bootstrap_for_restore(ModelRules::cluster_for(world), &stopped_statuses(world), local_member, &consent);
+    let force = forced_bootstrap_for_restore(
+        OverridableRules::cluster_for(world),
+        &stopped_statuses(world),
+        local_member,
+        &consent,
+    );
     let force = match world.mutation {
         Some(SupervisorMutation::RestoreAcceptsAnyMissing) => {
             let accept_missing = [force.accept_missing, force.replaced_by_restore].concat();

@@ -3,8 +3,8 @@
 
 use std::time::{Duration, Instant};
 
-use protocol::supervisor::running::startup_watchdog::ServerTimeouts;
-use protocol::supervisor::running::{RunContext, RunningCommand, RunningEvent, RunningState};
+use protocol::supervisor::running::startup_watchdog::StartupTimeouts;
+use protocol::supervisor::running::{RunningCommand, RunningContext, RunningEvent, RunningState};
 use protocol::types::observation::StartMode;
 
 use crate::observe::cached_observation;
@@ -23,11 +23,11 @@ impl SimWorld {
     /// returned OK.
     pub fn next_promotion_command(&self, i: usize) -> Option<RunningCommand> {
         let node = &self.nodes[i];
-        let timeouts = ServerTimeouts { pc_recovery: Duration::MAX, stall: Duration::MAX };
+        let timeouts = StartupTimeouts { pc_recovery: Duration::MAX, stall: Duration::MAX };
         let operation_id = node.promotion.map(|promotion| promotion.operation_id);
-        let earlier_context = RunContext { member_state: &node.member_state, operation_id, timeouts };
+        let earlier_context = RunningContext { member_state: &node.member_state, operation_id, timeouts };
         let current_context =
-            RunContext { operation_id: node.fence.as_ref().map(|fence| fence.operation_id), ..earlier_context };
+            RunningContext { operation_id: node.fence.as_ref().map(|fence| fence.operation_id), ..earlier_context };
         let start = Instant::now();
         let mut server = RunningState::new(StartMode::Join, start);
         server.on_event(
@@ -48,7 +48,7 @@ impl SimWorld {
     }
 
     /// Executes the command that [`Self::next_promotion_command`] returns.
-    pub fn drive_promotion(&mut self, i: usize) {
+    pub fn run_next_promotion_command(&mut self, i: usize) {
         match self.next_promotion_command(i) {
             Some(RunningCommand::Promote) => self.set_promotion_in_flight(i, true),
             Some(_) => {

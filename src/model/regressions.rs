@@ -12,13 +12,14 @@ use protocol::rules::bootstrap::{
 };
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::join::{JoinAllowed, JoinRefused, check_join};
-use protocol::rules::leave::{LeaveIntent, LeaveRefused, check_leave};
+use protocol::rules::leave::{BoshDeletionIntent, LeaveRefused, check_leave};
 use protocol::rules::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use protocol::rules::position::{
-    DataSuspicion, DatadirInspection, LastRunEvidence, OfflinePosition, has_unrecorded_bootstrap, position_from_files,
+    DataSuspicion, DatadirInspection, LastRunEvidence, PositionOrRecoveryNeeded, has_unrecorded_bootstrap,
+    position_from_files,
 };
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
-use protocol::rules::primary_origin::{PrimaryOrigin, component_member_ids, determine_primary_origin};
+use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::{BootstrapIntent, MemberId, MemberState, MemberStateFields, PendingJoin};
 use protocol::supervisor::transitions::{Effect, EpochStamp, Transitions};
 use protocol::types::datadir::FileState;
@@ -80,12 +81,12 @@ fn manual_promotion_stays_unrecorded_across_view_changes() {
     };
     let v20 = saved_view_with_flag(1, 20, &[0, 1], true);
     let b = with_recorded_view_9(primary_member(1, 38, &[0, 1])).with_saved_view(v20.clone());
-    assert!(b.is_in_unrecorded_component());
+    assert!(b.is_primary_with_unknown_origin());
     // The supervisor sees the promoted view, and then the next one, which has no bootstrap flag.
     let b = with_recorded_view_9(primary_member(1, 50, &[1]))
         .with(|o| o.member_state.record_primary_view(v20.content().cloned().unwrap()))
         .with_saved_view(saved_view_with_flag(1, 21, &[1], false));
-    assert!(b.is_in_unrecorded_component());
+    assert!(b.is_primary_with_unknown_origin());
     assert!(matches!(determine_primary_origin("mysql/1", &[&b]), PrimaryOrigin::ManualBootstrap(_)));
     let c = down_member(2, 40);
     assert!(matches!(
@@ -132,7 +133,7 @@ fn pc_recovery_does_not_explain_manual_promotion() {
         o.member_state.last_primary_view = saved_view(0, 10, &[0, 1]).content().cloned();
     });
     let c = primary_member(2, 50, &[0, 2]).with_saved_view(saved_view_with_flag(2, 20, &[0, 2], true));
-    assert!(c.is_in_unrecorded_component() && a.is_in_unrecorded_component());
+    assert!(c.is_primary_with_unknown_origin() && a.is_primary_with_unknown_origin());
     assert!(!matches!(determine_primary_origin("mysql/2", &[&a, &c]), PrimaryOrigin::KnownToPeers(_)));
 }
 
@@ -142,7 +143,7 @@ fn pc_recovery_does_not_explain_manual_promotion() {
 fn view_from_pc_recovery_is_not_a_manual_promotion() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(0, 9, &[0, 1, 2]).content().cloned().unwrap());
-    member_state.prepare_server_start(true);
+    member_state.record_upcoming_server_start(true);
     let restored = saved_view_with_flag(0, 10, &[0, 1, 2], true).content().cloned().unwrap();
     assert!(member_state.knows_origin_of_saved_view(&restored));
     let mut died = member_state.clone();
@@ -153,7 +154,7 @@ fn view_from_pc_recovery_is_not_a_manual_promotion() {
     // A flagged view with different members cannot come from this PC recovery.
     let mut other = state_with_epochs(&[(1, 0)]);
     other.record_primary_view(saved_view(0, 9, &[0, 1]).content().cloned().unwrap());
-    other.prepare_server_start(true);
+    other.record_upcoming_server_start(true);
     other.record_primary_view(saved_view_with_flag(0, 10, &[0, 2], true).content().cloned().unwrap());
     assert!(other.unrecorded_bootstrap_view.is_some());
 }
@@ -164,7 +165,7 @@ fn failed_pc_recovery_does_not_hide_manual_bootstrap() {
     let log = "[Note] Starting MariaDB 10.11.19 source revision x as process 4711\n\
                [Note] WSREP: start_prim is enabled, turn off pc_recovery\n";
     let mut member_state = state_with_epochs(&[(1, 0)]);
-    member_state.prepare_server_start(true);
+    member_state.record_upcoming_server_start(true);
     member_state.set_started_process(ProcessId { pid: 17, start_ticks: 5 });
     member_state.resolve_pending_epoch(None);
     let a = down_member(0, 50).stopped_cleanly().with_member_state(member_state.clone());
@@ -191,7 +192,7 @@ fn failed_pc_recovery_is_not_a_graceful_leave() {
     check_all_rows(rows, |(restored, left, case)| {
         let mut member_state = state_with_epochs(&[(1, 0)]);
         member_state.record_primary_view(saved_view(0, 9, &[0, 1]).content().cloned().unwrap());
-        member_state.prepare_server_start(restored);
+        member_state.record_upcoming_server_start(restored);
         let transitions = Transitions {
             member_name: "mysql/0",
             cluster_name: "galera",
@@ -221,7 +222,7 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     let prior_epochs = member_state.epoch_history.clone();
     member_state.record_join_start(Position::new(STATE_UUID, 38), &prior_epochs, None, None);
-    member_state.prepare_server_start(false);
+    member_state.record_upcoming_server_start(false);
     member_state.set_started_process(ProcessId { pid: 17, start_ticks: 5 });
     let joiner = down_member(2, 38)
         .with_saved_view(saved_view_with_flag(2, 10, &[2], false))
@@ -371,7 +372,7 @@ fn pc_recovery_checks_for_removed_members() {
 // Covers: A5
 #[test]
 fn scale_in_keeps_only_copy_in_split_brain_and_maintenance() {
-    let scale_in = LeaveIntent { instance_deleted: true, ..LeaveIntent::default() };
+    let scale_in = BoshDeletionIntent { instance_deleted: true, ..BoshDeletionIntent::default() };
     let split = [reachable(primary_member(0, 50, &[0, 1])), reachable(primary_member(1, 50, &[0, 1]))];
     assert!(matches!(check_leave(&primary_member(2, 60, &[2]), &split, scale_in), Err(LeaveRefused::OnlyCopy { .. })));
     let alone = [reachable(down_member(0, 50).in_maintenance()), unreachable_peer(1)];
@@ -399,7 +400,10 @@ fn empty_datadir_after_interrupted_join_counts_as_no_data() {
     assert!(
         matches!(
             status,
-            OfflinePosition::Determined(PositionStatus::Unknown { reason: UnknownPositionReason::DatadirEmptied, .. })
+            PositionOrRecoveryNeeded::Determined(PositionStatus::Unknown {
+                reason: UnknownPositionReason::DatadirEmptied,
+                ..
+            })
         ),
         "{status:?}"
     );
@@ -621,7 +625,7 @@ fn non_primary_joiner_is_not_caught_up() {
     check_all_rows(
         [(false, true, "was Synced"), (true, false, "was receiving an IST")],
         |(joining, caught_up, case)| {
-            assert_eq!(lost(joining).is_caught_up_with(&view), caught_up, "{case}");
+            assert_eq!(lost(joining).has_all_commits_before_view(&view), caught_up, "{case}");
         },
     );
 }
@@ -749,7 +753,7 @@ fn force_must_name_members_that_may_have_bootstrapped() {
 // The member was just promoted manually, and its peers have not yet noticed that it left their view.
 #[test]
 fn scale_in_keeps_only_copy_in_undetected_split_brain() {
-    let scale_in = LeaveIntent { instance_deleted: true, ..LeaveIntent::default() };
+    let scale_in = BoshDeletionIntent { instance_deleted: true, ..BoshDeletionIntent::default() };
     let other_members = [reachable(primary_member(0, 50, &[0, 1, 2])), reachable(primary_member(1, 50, &[0, 1, 2]))];
     let alone = || primary_member(2, 55, &[2]);
     let recorded = alone().with_member_state(state_with_epochs(&[(1, 0), (9, 50)]));
@@ -769,7 +773,7 @@ fn pc_recovery_of_unobserved_view_is_not_manual() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(0, 9, &[0, 1, 2]).content().cloned().unwrap());
     member_state.resolve_pending_epoch(saved_view(0, 10, &[0, 1]).content());
-    member_state.prepare_server_start(true);
+    member_state.record_upcoming_server_start(true);
     member_state.record_primary_view(saved_view_with_flag(0, 11, &[0, 1], true).content().cloned().unwrap());
     assert!(member_state.unrecorded_bootstrap_view.is_none());
 }
@@ -841,7 +845,7 @@ fn pc_recovery_does_not_adopt_promotion_intent() {
         ..bootstrap_intent(Uuid::from_u128(9))
     });
     member_state.resolve_pending_epoch(saved_view(2, 9, &[0, 1, 2]).content());
-    member_state.prepare_server_start(true);
+    member_state.record_upcoming_server_start(true);
     member_state.record_primary_view(saved_view_with_flag(2, 10, &[0, 1, 2], true).content().cloned().unwrap());
     assert_eq!((member_state.own_epoch_id, member_state.unrecorded_bootstrap_view), (Some(Uuid::from_u128(1)), None));
 }
@@ -864,7 +868,7 @@ fn force_accepts_names_of_removed_members() {
     };
     let actual = prove_forced(&evidence, &named("mysql/1"));
     assert!(actual.is_ok(), "the cluster could never be bootstrapped: {actual:?}");
-    assert!(named("mysql/1").find_invalid_name(&shrunk).is_none());
+    assert!(named("mysql/1").find_member_name_error(&shrunk).is_none());
     assert!(matches!(prove_forced(&evidence, &named("mysql/7")), Err(BootstrapRefused::CannotForce(_))));
     // mysql/1 was asked to bootstrap before it was removed.
     let id = Uuid::from_u128(9);
@@ -906,13 +910,13 @@ fn requested_bootstrap_clears_unrecorded_view() {
         member_state.epoch_history.clone(),
     );
     member_state.set_pending_epoch(next, prior_epochs, false);
-    member_state.prepare_server_start(true);
+    member_state.record_upcoming_server_start(true);
     member_state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
     let alone = saved_view(0, 1, &[0]);
     member_state.commit_pending_epoch_in_view(alone.content(), Some(gcomm_uuid(0)));
     member_state.record_primary_view(alone.content().cloned().unwrap());
     let a = primary_member(0, 60, &[0]).with_saved_view(alone).with(|o| o.member_state = member_state.clone());
-    assert!(member_state.unrecorded_bootstrap_view.is_none() && !a.is_in_unrecorded_component());
+    assert!(member_state.unrecorded_bootstrap_view.is_none() && !a.is_primary_with_unknown_origin());
 }
 
 // Members that recorded the same epoch with different timestamps are not forked, even during a view change.
@@ -934,7 +938,7 @@ fn epoch_histories_are_compared_by_id() {
 fn view_after_manual_promotion_is_not_pc_recovery() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     member_state.record_primary_view(saved_view(0, 9, &[0, 1, 2]).content().cloned().unwrap());
-    member_state.prepare_server_start(true);
+    member_state.record_upcoming_server_start(true);
     member_state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
     let manual = saved_view_with_flag(0, 20, &[0, 2], true);
     member_state.record_primary_view(manual.content().cloned().unwrap());
@@ -942,14 +946,14 @@ fn view_after_manual_promotion_is_not_pc_recovery() {
         primary_member(0, 50, &[0, 2])
             .with_saved_view(manual)
             .with(|o| o.member_state = member_state)
-            .is_in_unrecorded_component()
+            .is_primary_with_unknown_origin()
     );
 }
 
 #[test]
 fn permanent_conditions_are_not_reported_as_transient() {
     let branch = |n, id| primary_member(n, 50, &[0, 1]).with_member_state(state_with_epochs(&[(1, 0), (id, 48)]));
-    let old = down_member(0, 9).with_recovery_failures(0).with(|o| {
+    let old = down_member(0, 9).with_position_recovery_failures(0).with(|o| {
         if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
             supervisor.position_recovery_failures = None;
         }
@@ -1014,8 +1018,10 @@ fn component_members_include_those_reporting_stale_views() {
     let own = primary_member(0, 50, &[0, 1, 2]).with_saved_view(saved_view(0, 9, &[0, 1, 2]));
     let lists_fewer = primary_member(2, 50, &[2]).with_saved_view(saved_view(2, 9, &[0, 1, 2]));
     let one_view_ago = primary_member(1, 50, &[0, 1]).with_saved_view(saved_view(1, 8, &[0, 1]));
-    let mut names: Vec<String> =
-        component_member_ids("mysql/0", &[&own, &lists_fewer, &one_view_ago]).into_iter().map(|c| c.name).collect();
+    let mut names: Vec<String> = bosh_identities_in_own_component("mysql/0", &[&own, &lists_fewer, &one_view_ago])
+        .into_iter()
+        .map(|c| c.name)
+        .collect();
     names.sort();
     assert_eq!(names, ["mysql/0", "mysql/1", "mysql/2"]);
 }

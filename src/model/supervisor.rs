@@ -8,19 +8,19 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use protocol::rules::leave::should_isolate_before_stop;
 use protocol::rules::position::detect_position_regression;
-use protocol::rules::primary_origin::{component_member_ids, determine_primary_origin};
+use protocol::rules::primary_origin::{bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::{ApplyCheckpoint, CleanShutdown, MemberState, SyncedSnapshot};
 use protocol::supervisor::transitions::stop::{
     PreShutdownSnapshot, RemainingComponent, ServerExit, ShutdownPlan, StopReason,
 };
 use protocol::supervisor::transitions::synced::ManualBootstrapEvidence;
 use protocol::supervisor::transitions::{
-    Effect, EpochStamp, JoinSample, PcRecoveryBaseline, ServerSnapshot, StartInputs, Transitions,
+    Effect, EpochStamp, JoinSample, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, Transitions,
 };
 use protocol::types::observation::{Observation, StartMode};
 
+use crate::effect_order_check::swap_effects;
 use crate::observe::{self, cached_observation, datadir_fingerprint, grastate_file, inspect_datadir};
-use crate::reordering::swap_effects;
 use crate::world::{
     BACKUP_COMMITS, SimGrastate, SimNode, SimPromotion, SimServerState, SimVmState, SimWorld, SupervisorMutation,
     member_id, member_indices, process_id,
@@ -71,12 +71,12 @@ impl SimWorld {
         (2..).map(Uuid::from_u128).find(|id| !known(id)).unwrap()
     }
 
-    pub fn start_inputs(&self, i: usize) -> StartInputs<'_> {
+    pub fn start_inputs(&self, i: usize) -> ServerStartInputs<'_> {
         let node = &self.nodes[i];
         let regressed_from =
             detect_position_regression(&node.position_status, &grastate_file(node), &node.member_state)
                 .map(|regression| regression.previous);
-        StartInputs {
+        ServerStartInputs {
             position: node.position_status.position(),
             regressed_from,
             saved_view: node.saved_view.as_ref(),
@@ -147,7 +147,7 @@ impl SimWorld {
                 }
                 Effect::QuarantineDatadir => {
                     node.replace_datadir(None, SimGrastate::default());
-                    if !self.update_state(i, MemberState::forget_local_data) {
+                    if !self.update_state(i, MemberState::reset_local_data_fields) {
                         return false;
                     }
                 }
@@ -247,10 +247,10 @@ impl SimWorld {
         }
     }
 
-    fn server_snapshot(&self, i: usize) -> ServerSnapshot<'_> {
+    fn server_snapshot(&self, i: usize) -> ServerProbeResult<'_> {
         let is_primary = observe::reported_component(&self.nodes[i]).is_some_and(|(_, primary)| primary);
         let local_state = if is_primary { WsrepLocalState::Synced } else { WsrepLocalState::Initialized };
-        ServerSnapshot {
+        ServerProbeResult {
             local_state,
             is_primary,
             gcomm_uuid: Some(self.nodes[i].gcomm_uuid),
@@ -265,7 +265,7 @@ impl SimWorld {
             return;
         }
         // mariadbd ignores SIGTERM until it accepts SQL connections.
-        let sql_was_open = self.nodes[i].is_live();
+        let sql_was_open = self.nodes[i].accepts_sql();
         if sql_was_open {
             self.isolate_from_joiners(i);
         }
@@ -321,7 +321,7 @@ impl SimWorld {
     /// Isolates member `i` before it stops, if all other members of its primary component are joiners.
     fn isolate_from_joiners(&mut self, i: usize) {
         let SimServerState::Live { component, primary: true, .. } = self.nodes[i].server else { return };
-        let only_complete_state = member_indices(component & !(1 << i)).all(|j| !self.nodes[j].is_live());
+        let only_complete_state = member_indices(component & !(1 << i)).all(|j| !self.nodes[j].accepts_sql());
         if self.mutation == Some(SupervisorMutation::SkipIsolateBeforeStop) {
             return;
         }
@@ -335,7 +335,7 @@ impl SimWorld {
 
     /// Runs the supervisor's step after Synced: determines how the primary component formed and records its epoch
     /// history.
-    pub fn record_origin(&mut self, i: usize) {
+    pub fn record_epoch_history_after_sync(&mut self, i: usize) {
         if self.nodes[i].stale_view.is_some() {
             return;
         }
@@ -364,7 +364,7 @@ impl SimWorld {
                 .as_ref()
                 .filter(|_| node.last_commit_flushed)
                 .map(|view| ApplyCheckpoint { view: view.id(), position }),
-            members: component_member_ids(MEMBER_NAMES[i], &observations),
+            members: bosh_identities_in_own_component(MEMBER_NAMES[i], &observations),
             expected_instance_ids: (0..8).map(|j| member_id(j).instance_id).collect(),
             datadir_identity: None,
         };

@@ -14,16 +14,16 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 use stateright::{Checker, HasDiscoveries, Path};
 
 use super::*;
-use crate::actions::apply_and_observe;
+use crate::actions::apply_action_and_probe_servers;
 use crate::world::SupervisorMutation;
 
 /// Explores all states reachable from `initial`, and returns the violated properties with their counterexample traces.
-pub fn violations(initial: SimWorld, rules: ModelRules) -> Vec<String> {
+pub fn find_property_violations(initial: SimWorld, rules: OverridableRules) -> Vec<String> {
     violations_within(usize::MAX, initial, rules)
 }
 
 /// Like [`violations`], but stops after `max_states`, because a weakened protocol can have an unbounded state space.
-fn violations_within(max_states: usize, initial: SimWorld, rules: ModelRules) -> Vec<String> {
+fn violations_within(max_states: usize, initial: SimWorld, rules: OverridableRules) -> Vec<String> {
     let (model, started_at) = (ProtocolModel { rules, initial_world: initial }, Instant::now());
     let checker = model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures);
     let checker = checker.target_state_count(max_states).spawn_bfs().join();
@@ -57,7 +57,7 @@ fn describe_failures(checker: &impl Checker<ProtocolModel>) -> Vec<String> {
 
 /// Runs `walks` random walks of up to 100 actions, and returns the first violated property with its trace.
 fn random_walk_violation(initial: &SimWorld, walks: u64) -> Option<String> {
-    let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: initial.clone() };
+    let model = ProtocolModel { rules: OverridableRules::PRODUCTION, initial_world: initial.clone() };
     (0..walks).find_map(|seed| {
         let (mut world, mut actions, mut rng) = (initial.clone(), Vec::new(), seed);
         for _ in 0..100 {
@@ -85,7 +85,7 @@ pub fn world_after(mut world: SimWorld, actions: &[ModelAction]) -> SimWorld {
     let faults = world.fault_budget;
     for action in actions {
         world.fault_budget += 1;
-        apply_and_observe(&ModelRules::PRODUCTION, &mut world, action);
+        apply_action_and_probe_servers(&OverridableRules::PRODUCTION, &mut world, action);
     }
     world.fault_budget = faults;
     world
@@ -95,7 +95,7 @@ fn power_off(member: usize) -> ModelAction {
     ModelAction::PowerOff { member, loses_unflushed: false }
 }
 
-pub fn power_cycle_without_views() -> Vec<ModelAction> {
+pub fn actions_for_power_cycle_without_gvwstate() -> Vec<ModelAction> {
     let mut actions = vec![POWER_LOSS];
     actions.extend((0..3).flat_map(|i| [ModelAction::DeleteGvwstate(i), ModelAction::Boot(i)]));
     actions
@@ -137,7 +137,7 @@ fn world_with_partial_heal() -> SimWorld {
     ];
     let actions =
         [&partitioned[..], &[power_off(0), power_off(1), ModelAction::Boot(0), ModelAction::Boot(1)]].concat();
-    world_after(SimWorld::healthy(3, 0, 2).with_galera_healing_first(), &actions)
+    world_after(SimWorld::healthy(3, 0, 2).with_galera_link_healing_before_agents(), &actions)
 }
 
 /// Returns a state in which mysql/0 runs without quorum, and the other two rebooted without `gvwstate.dat`.
@@ -191,7 +191,8 @@ fn run_coordinator_to_completion(initial: SimWorld) -> SimWorld {
 
 /// Returns a state in which mysql/0 has a commit that a forced bootstrap from mysql/1 discarded.
 pub fn world_with_diverged_member(faults: u8) -> SimWorld {
-    let forced = force_without_last_to_leave(SimWorld::healthy(3, faults, 2).without_joint_bootstrap());
+    let forced =
+        world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, faults, 2).without_joint_bootstrap());
     let refused =
         world_after(run_coordinator_to_completion(forced), &[ModelAction::Boot(0), ModelAction::DecideStart(0)]);
     assert!(refused.nodes[0].member_state.diverged);
@@ -206,15 +207,15 @@ const POWER_LOSS: ModelAction = ModelAction::PowerLoss { loses_unflushed: false 
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_with_two_faults() {
-    assert_eq!(violations(SimWorld::healthy(3, 2, 1), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(find_property_violations(SimWorld::healthy(3, 2, 1), OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // Covers: G9, H12, H13
 #[test]
 fn properties_hold_with_errand_and_one_fault() {
-    let errand = || SimWorld::healthy(3, 1, 1).with_errands(1);
-    assert_eq!(violations(errand(), ModelRules::PRODUCTION), [""; 0]);
-    assert_eq!(violations(errand().without_joint_bootstrap(), ModelRules::PRODUCTION), [""; 0]);
+    let errand = || SimWorld::healthy(3, 1, 1).with_bootstrap_errand_budget(1);
+    assert_eq!(find_property_violations(errand(), OverridableRules::PRODUCTION), [""; 0]);
+    assert_eq!(find_property_violations(errand().without_joint_bootstrap(), OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // A power loss or a disk error can strike between any two writes of a member.
@@ -223,17 +224,26 @@ fn properties_hold_with_errand_and_one_fault() {
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_when_effects_are_interrupted() {
     assert_eq!(
-        violations(SimWorld::healthy(3, 1, 1).with_interruptions().with_errands(1), ModelRules::PRODUCTION),
+        find_property_violations(
+            SimWorld::healthy(3, 1, 1).with_interrupted_effects().with_bootstrap_errand_budget(1),
+            OverridableRules::PRODUCTION
+        ),
         [""; 0]
     );
-    assert_eq!(violations(SimWorld::empty(3, 1, 1).with_interruptions(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(SimWorld::empty(3, 1, 1).with_interrupted_effects(), OverridableRules::PRODUCTION),
+        [""; 0]
+    );
 }
 
 // A joiner has a vote, and can end up as the only member of the primary component.
 // Covers: T2
 #[test]
 fn properties_hold_with_faults_during_state_transfers() {
-    assert_eq!(violations(SimWorld::healthy(3, 1, 1).with_slow_transfers(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(SimWorld::healthy(3, 1, 1).with_slow_transfers(), OverridableRules::PRODUCTION),
+        [""; 0]
+    );
 }
 
 // For a few seconds after losing its peers, a server still reports its old primary view.
@@ -241,7 +251,13 @@ fn properties_hold_with_faults_during_state_transfers() {
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_when_galera_detects_member_loss_late() {
-    assert_eq!(violations(SimWorld::healthy(3, 2, 1).with_slow_failure_detection(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(
+            SimWorld::healthy(3, 2, 1).with_slow_failure_detection(),
+            OverridableRules::PRODUCTION
+        ),
+        [""; 0]
+    );
 }
 
 // An observation from before the fence does not show the fence, so the coordinator must reject it.
@@ -249,7 +265,10 @@ fn properties_hold_when_galera_detects_member_loss_late() {
 #[test]
 fn properties_hold_with_stale_answers_from_before_the_fence() {
     assert_eq!(
-        violations(SimWorld::healthy(3, 1, 0).with_errands(1).with_stale_answers(), ModelRules::PRODUCTION),
+        find_property_violations(
+            SimWorld::healthy(3, 1, 0).with_bootstrap_errand_budget(1).with_stale_poll_answers(),
+            OverridableRules::PRODUCTION
+        ),
         [""; 0]
     );
 }
@@ -259,7 +278,10 @@ fn properties_hold_with_stale_answers_from_before_the_fence() {
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_with_corrupt_state_or_gvwstate() {
-    assert_eq!(violations(SimWorld::healthy(3, 2, 1).with_file_corruption(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(SimWorld::healthy(3, 2, 1).with_file_corruption(), OverridableRules::PRODUCTION),
+        [""; 0]
+    );
 }
 
 // The supervisor retries the promotion until it succeeds or the operation ends.
@@ -268,9 +290,9 @@ fn properties_hold_with_corrupt_state_or_gvwstate() {
 fn properties_hold_when_galera_drops_a_promotion() {
     for initial in [world_with_non_primary_survivor(0), world_with_non_primary_survivor(0).without_joint_bootstrap()] {
         assert_eq!(
-            violations(
+            find_property_violations(
                 world_after(advance_to_promotion(initial), &[ModelAction::DropPromotion(0)]),
-                ModelRules::PRODUCTION
+                OverridableRules::PRODUCTION
             ),
             [""; 0]
         );
@@ -285,9 +307,9 @@ fn properties_hold_when_promoted_member_leaves_immediately() {
     let actions =
         [ModelAction::DecideStart(1), ModelAction::CompletePromotion(0), ModelAction::Commit, ModelAction::BoshStop(0)];
     assert_eq!(
-        violations(
+        find_property_violations(
             world_after(advance_to_promotion(world_with_non_primary_survivor(0)), &actions),
-            ModelRules::PRODUCTION
+            OverridableRules::PRODUCTION
         ),
         [""; 0]
     );
@@ -296,13 +318,16 @@ fn properties_hold_when_promoted_member_leaves_immediately() {
 // Covers: T2
 #[test]
 fn properties_hold_when_galera_reconnects_before_the_agents() {
-    assert_eq!(violations(world_with_partial_heal(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(find_property_violations(world_with_partial_heal(), OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // Covers: Q11, G14
 #[test]
 fn properties_hold_with_forced_bootstrap_and_one_fault() {
-    assert_eq!(violations(SimWorld::healthy(3, 1, 1).with_forced_bootstrap(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(SimWorld::healthy(3, 1, 1).with_forced_bootstrap(), OverridableRules::PRODUCTION),
+        [""; 0]
+    );
 }
 
 // Only the data of named members may be lost, and a member without epoch history is not evidence for a proof.
@@ -321,7 +346,13 @@ fn properties_hold_with_forced_bootstrap_and_failing_agents() {
         ],
         vec![ModelAction::Commit, POWER_LOSS, ModelAction::Boot(0), ModelAction::Boot(1), ModelAction::FailAgent(0)],
     ] {
-        assert_eq!(violations(world_after(forced().with_failing_agents(), &actions), ModelRules::PRODUCTION), [""; 0]);
+        assert_eq!(
+            find_property_violations(
+                world_after(forced().with_failing_agents(), &actions),
+                OverridableRules::PRODUCTION
+            ),
+            [""; 0]
+        );
     }
     let joined = [
         ModelAction::BoshStop(1),
@@ -334,12 +365,18 @@ fn properties_hold_with_forced_bootstrap_and_failing_agents() {
         let crash = ModelAction::PowerOff { member: 2, loses_unflushed: true };
         let actions: Vec<ModelAction> =
             joined.iter().cloned().chain(transfer).chain([crash, ModelAction::Boot(2), power_off(0)]).collect();
-        assert_eq!(violations(world_after(forced().with_slow_transfers(), &actions), ModelRules::PRODUCTION), [""; 0]);
+        assert_eq!(
+            find_property_violations(
+                world_after(forced().with_slow_transfers(), &actions),
+                OverridableRules::PRODUCTION
+            ),
+            [""; 0]
+        );
     }
 }
 
 /// Returns a state in which mysql/0 left last and is still down, and the operator forces a bootstrap from mysql/1.
-pub fn force_without_last_to_leave(initial: SimWorld) -> SimWorld {
+pub fn world_with_force_while_last_to_leave_is_down(initial: SimWorld) -> SimWorld {
     let stopped = [
         ModelAction::BoshStop(2),
         ModelAction::BoshStop(1),
@@ -371,7 +408,10 @@ fn world_forced_beside_empty_disks() -> SimWorld {
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_when_forced_errand_retries() {
     assert_eq!(
-        violations(run_coordinator_to_completion(world_forced_beside_empty_disks()), ModelRules::PRODUCTION),
+        find_property_violations(
+            run_coordinator_to_completion(world_forced_beside_empty_disks()),
+            OverridableRules::PRODUCTION
+        ),
         [""; 0]
     );
 }
@@ -385,7 +425,13 @@ fn properties_hold_when_operator_abandons_data() {
     let behind =
         world_after(SimWorld::healthy(3, 1, 2), &[ModelAction::BoshStop(2), ModelAction::Commit, ModelAction::Boot(2)]);
     for initial in [behind, world_with_diverged_member(1)] {
-        assert_eq!(violations(initial.with_abandon().with_interruptions(), ModelRules::PRODUCTION), [""; 0]);
+        assert_eq!(
+            find_property_violations(
+                initial.with_abandon_data_action().with_interrupted_effects(),
+                OverridableRules::PRODUCTION
+            ),
+            [""; 0]
+        );
     }
 }
 
@@ -394,8 +440,20 @@ fn properties_hold_when_operator_abandons_data() {
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_when_operator_restores_a_backup() {
     let written = || world_after(SimWorld::healthy(3, 1, 1).with_backup_restore(), &[ModelAction::Commit]);
-    assert_eq!(violations(SimWorld { only_interruption_faults: true, ..written() }, ModelRules::PRODUCTION), [""; 0]);
-    assert_eq!(violations(world_after(written(), &[ModelAction::RestoreBackup(1)]), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(
+            SimWorld { only_interruption_faults: true, ..written() },
+            OverridableRules::PRODUCTION
+        ),
+        [""; 0]
+    );
+    assert_eq!(
+        find_property_violations(
+            world_after(written(), &[ModelAction::RestoreBackup(1)]),
+            OverridableRules::PRODUCTION
+        ),
+        [""; 0]
+    );
 }
 
 // The members that recorded the bootstrap intent must account for commits that only the lost member had.
@@ -403,7 +461,13 @@ fn properties_hold_when_operator_restores_a_backup() {
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_when_member_bootstraps_alone_and_is_lost() {
     for initial in [SimWorld::healthy(3, 1, 1), SimWorld::healthy(3, 1, 1).without_joint_bootstrap()] {
-        assert_eq!(violations(force_without_last_to_leave(initial), ModelRules::PRODUCTION), [""; 0]);
+        assert_eq!(
+            find_property_violations(
+                world_with_force_while_last_to_leave_is_down(initial),
+                OverridableRules::PRODUCTION
+            ),
+            [""; 0]
+        );
     }
 }
 
@@ -415,12 +479,12 @@ fn properties_hold_with_manual_bootstrap() {
         SimWorld::healthy(3, 0, 2).with_manual_bootstrap(),
         &[ModelAction::Commit, ModelAction::PowerLoss { loses_unflushed: true }],
     );
-    assert_eq!(violations(initial, ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
     let initial = world_after(
         SimWorld::healthy(3, 0, 2).with_manual_bootstrap(),
         &[ModelAction::BoshStop(0), ModelAction::Commit, ModelAction::BoshStop(1), ModelAction::BoshStop(2)],
     );
-    assert_eq!(violations(initial, ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(find_property_violations(initial, OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // The record of an aborted start must not account for a later manual bootstrap. mysql/1 is behind in every row.
@@ -450,28 +514,36 @@ fn properties_hold_with_manual_bootstrap_after_aborted_start() {
         (world_after(joining, &[BoshStop(1), BoshStop(2), BoshStop(0)]), "stopped during a join"),
     ];
     table_test::check_all_rows(rows, |(world, case)| {
-        assert_eq!(violations(world, ModelRules::PRODUCTION), [""; 0], "{case}")
+        assert_eq!(find_property_violations(world, OverridableRules::PRODUCTION), [""; 0], "{case}")
     });
 }
 
 // Covers: H1
 #[test]
 fn nothing_starts_automatically_in_maintenance() {
-    assert_eq!(violations(SimWorld::healthy(3, 2, 1).in_maintenance(), ModelRules::PRODUCTION), [""; 0]);
-    assert_eq!(violations(SimWorld::empty(3, 1, 0).in_maintenance(), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(
+        find_property_violations(SimWorld::healthy(3, 2, 1).in_maintenance(), OverridableRules::PRODUCTION),
+        [""; 0]
+    );
+    assert_eq!(
+        find_property_violations(SimWorld::empty(3, 1, 0).in_maintenance(), OverridableRules::PRODUCTION),
+        [""; 0]
+    );
 }
 
 // Covers: Q17
 #[test]
 fn properties_hold_with_faults_during_first_deploy() {
-    assert_eq!(violations(SimWorld::empty(3, 1, 1), ModelRules::PRODUCTION), [""; 0]);
+    assert_eq!(find_property_violations(SimWorld::empty(3, 1, 1), OverridableRules::PRODUCTION), [""; 0]);
 }
 
 // Covers: G9, H12, H13
 #[test]
 #[ignore = "run by ci/test --extended"]
 fn properties_hold_on_random_walks_with_up_to_five_members() {
-    for initial in [SimWorld::healthy(5, 4, 2).with_errands(1), SimWorld::healthy(4, 3, 2).with_forced_bootstrap()] {
+    for initial in
+        [SimWorld::healthy(5, 4, 2).with_bootstrap_errand_budget(1), SimWorld::healthy(4, 3, 2).with_forced_bootstrap()]
+    {
         assert_eq!(random_walk_violation(&initial, 3_000), None);
     }
 }
@@ -485,10 +557,10 @@ fn exhaustive_properties_hold_with_more_faults() {
         &[ModelAction::Commit, ModelAction::PowerLoss { loses_unflushed: true }],
     );
     let worlds = [
-        ("3 members, 2 faults, interrupted effects", SimWorld::healthy(3, 2, 1).with_interruptions()),
+        ("3 members, 2 faults, interrupted effects", SimWorld::healthy(3, 2, 1).with_interrupted_effects()),
         (
             "3 members, forced, 1 fault, interrupted effects",
-            SimWorld::healthy(3, 1, 1).with_interruptions().with_forced_bootstrap(),
+            SimWorld::healthy(3, 1, 1).with_interrupted_effects().with_forced_bootstrap(),
         ),
         ("3 members, 2 faults, slow transfers", SimWorld::healthy(3, 2, 1).with_slow_transfers()),
         ("3 members, 2 back-to-back faults", SimWorld::healthy(3, 2, 1).with_back_to_back_faults()),
@@ -501,10 +573,10 @@ fn exhaustive_properties_hold_with_more_faults() {
             SimWorld::healthy(3, 1, 1).with_forced_bootstrap().with_failing_agents(),
         ),
         ("3 members, backup restore, 1 fault", SimWorld::healthy(3, 1, 1).with_backup_restore()),
-        ("3 members, abandoned data, 2 faults", world_with_diverged_member(2).with_abandon()),
+        ("3 members, abandoned data, 2 faults", world_with_diverged_member(2).with_abandon_data_action()),
         ("3 members, forced beside new disks, retried, 1 fault", world_forced_beside_empty_disks()),
         ("3 members, first deploy, 2 faults", SimWorld::empty(3, 2, 1)),
-        ("3 members, errand, 2 faults", SimWorld::healthy(3, 2, 1).with_errands(1)),
+        ("3 members, errand, 2 faults", SimWorld::healthy(3, 2, 1).with_bootstrap_errand_budget(1)),
         ("3 members, forced, 2 faults", SimWorld::healthy(3, 2, 1).with_forced_bootstrap()),
         ("5 members, 1 fault", SimWorld::healthy(5, 1, 1)),
         ("3 members, 3 faults", SimWorld::healthy(3, 3, 1)),
@@ -518,7 +590,7 @@ fn exhaustive_properties_hold_with_more_faults() {
     let wanted = std::env::var("MODEL_WORLDS").unwrap_or_default();
     for (name, initial) in worlds.into_iter().filter(|(name, _)| name.contains(&wanted)) {
         let started_at = Instant::now();
-        let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: initial };
+        let model = ProtocolModel { rules: OverridableRules::PRODUCTION, initial_world: initial };
         // Search depth first: a breadth-first queue would hold millions of states and exceed 10 GiB.
         let checker =
             model.checker().threads(2).finish_when(HasDiscoveries::AnyFailures).timeout(limit).spawn_dfs().join();
@@ -531,7 +603,10 @@ fn exhaustive_properties_hold_with_more_faults() {
     for members in [3, 4, 5].into_iter().filter(|_| wanted.is_empty()) {
         let started_at = Instant::now();
         assert_eq!(
-            random_walk_violation(&SimWorld::healthy(members, 6, 3).with_errands(2).with_forced_bootstrap(), walks),
+            random_walk_violation(
+                &SimWorld::healthy(members, 6, 3).with_bootstrap_errand_budget(2).with_forced_bootstrap(),
+                walks
+            ),
             None
         );
         println!(
@@ -544,7 +619,7 @@ fn exhaustive_properties_hold_with_more_faults() {
 // Covers: S2
 #[test]
 fn primary_component_can_form_after_power_loss() {
-    let model = ProtocolModel { rules: ModelRules::PRODUCTION, initial_world: SimWorld::healthy(3, 1, 0) };
+    let model = ProtocolModel { rules: OverridableRules::PRODUCTION, initial_world: SimWorld::healthy(3, 1, 0) };
     model.checker().spawn_bfs().join().assert_any_discovery(PRIMARY_AFTER_POWER_LOSS);
 }
 
@@ -566,17 +641,17 @@ fn removing_any_rule_violates_a_property() {
         ModelAction::ForceBootstrap(2),
     ];
     let partitioned = [ModelAction::Isolate(0), ModelAction::Commit];
-    let (rules, mut undetected) = (ModelRules::PRODUCTION, Vec::new());
+    let (rules, mut undetected) = (OverridableRules::PRODUCTION, Vec::new());
     for (rule, rules, initial, expected_violations) in [
         (
             "an unreachable member may be ahead",
-            ModelRules { distort_status: assume_unreachable_is_behind, ..rules.clone() },
+            OverridableRules { distort_status: assume_unreachable_is_behind, ..rules.clone() },
             healthy(),
             &[AT_MOST_ONE_PRIMARY, PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
             "an emptied member may have been ahead",
-            ModelRules { distort_status: assume_empty_is_behind, ..rules.clone() },
+            OverridableRules { distort_status: assume_empty_is_behind, ..rules.clone() },
             world_after(
                 SimWorld::healthy(3, 1, 2),
                 &[
@@ -594,19 +669,19 @@ fn removing_any_rule_violates_a_property() {
         ),
         (
             "being in a view does not prove that earlier commits were applied",
-            ModelRules { distort_status: assume_backlog_applied, ..rules.clone() },
+            OverridableRules { distort_status: assume_backlog_applied, ..rules.clone() },
             healthy(),
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
             "a refused connection does not imply an empty disk",
-            ModelRules { distort_status: assume_refused_is_empty, ..rules.clone() },
+            OverridableRules { distort_status: assume_refused_is_empty, ..rules.clone() },
             world_after(healthy(), &[ModelAction::BoshStop(0), ModelAction::BoshStop(1), ModelAction::BoshStop(2)]),
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS][..],
         ),
         (
             "a join checks the epoch history",
-            ModelRules { distort_status: ignore_epoch_history, ..rules.clone() },
+            OverridableRules { distort_status: ignore_epoch_history, ..rules.clone() },
             world_after(
                 forced(),
                 &[
@@ -620,59 +695,61 @@ fn removing_any_rule_violates_a_property() {
         ),
         (
             "members are fenced and polled again before a bootstrap",
-            ModelRules { fence_before_bootstrap: false, effective_fence: accept_any_operation, ..rules.clone() },
-            world_after(healthy(), &power_cycle_without_views()).with_errands(1),
+            OverridableRules { fence_before_bootstrap: false, effective_fence: accept_any_operation, ..rules.clone() },
+            world_after(healthy(), &actions_for_power_cycle_without_gvwstate()).with_bootstrap_errand_budget(1),
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
             "a proof uses only observations taken after fencing",
-            ModelRules { distort_status: assume_fenced, ..rules.clone() },
-            world_after(SimWorld::healthy(3, 0, 0), &power_cycle_without_views()).with_stale_answers(),
+            OverridableRules { distort_status: assume_fenced, ..rules.clone() },
+            world_after(SimWorld::healthy(3, 0, 0), &actions_for_power_cycle_without_gvwstate())
+                .with_stale_poll_answers(),
             &[DECISIONS_FOLLOW_FENCE][..],
         ),
         (
             "a start request must match the fence and is single-use",
-            ModelRules { effective_fence: accept_any_operation, ..rules.clone() },
+            OverridableRules { effective_fence: accept_any_operation, ..rules.clone() },
             world_after(
-                world_after(healthy().without_joint_bootstrap(), &power_cycle_without_views()).with_errands(1),
+                world_after(healthy().without_joint_bootstrap(), &actions_for_power_cycle_without_gvwstate())
+                    .with_bootstrap_errand_budget(1),
                 &delayed_start_request(),
             ),
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
             "maintenance mode blocks automatic starts",
-            ModelRules { distort_status: ignore_maintenance, ..rules.clone() },
+            OverridableRules { distort_status: ignore_maintenance, ..rules.clone() },
             SimWorld::healthy(3, 2, 0).in_maintenance(),
             &[NO_AUTO_START_IN_MAINTENANCE][..],
         ),
         (
             "a new group name keeps excluded members out",
-            ModelRules { new_group_on_force: false, ..rules.clone() },
+            OverridableRules { new_group_on_force: false, ..rules.clone() },
             world_after(forced(), &[ModelAction::Isolate(2), ModelAction::Commit, power_off(0)]),
             &[NO_COMMITS_OVERWRITTEN][..],
         ),
         (
             "a recorded bootstrap intent may have been carried out",
-            ModelRules { distort_status: ignore_bootstrap_intents, ..rules.clone() },
-            force_without_last_to_leave(SimWorld::healthy(3, 1, 1).without_joint_bootstrap()),
+            OverridableRules { distort_status: ignore_bootstrap_intents, ..rules.clone() },
+            world_with_force_while_last_to_leave_is_down(SimWorld::healthy(3, 1, 1).without_joint_bootstrap()),
             // Two checker threads race, so either property can be reported first.
             &[PRIMARY_HAS_ACKNOWLEDGED_COMMITS, AT_MOST_ONE_PRIMARY][..],
         ),
         (
             "delivered commits may not be applied yet",
-            ModelRules { distort_status: assume_all_applied, ..rules.clone() },
+            OverridableRules { distort_status: assume_all_applied, ..rules.clone() },
             healthy(),
             &[NO_DEADLOCK][..],
         ),
         (
             "a member without epoch history is not evidence",
-            ModelRules { distort_status: assume_reliable_epoch_history, ..rules.clone() },
+            OverridableRules { distort_status: assume_reliable_epoch_history, ..rules.clone() },
             world_after(forced(), &lose_last_member_to_leave()),
             &[AT_MOST_ONE_PRIMARY][..],
         ),
         (
             "an open Galera port means that the member is running",
-            ModelRules { distort_status: ignore_galera_port, ..rules.clone() },
+            OverridableRules { distort_status: ignore_galera_port, ..rules.clone() },
             world_after(
                 forced().with_failing_agents(),
                 &[
@@ -687,7 +764,7 @@ fn removing_any_rule_violates_a_property() {
         ),
         (
             "a component of unknown origin is a manual bootstrap",
-            ModelRules { distort_status: assume_view_origin_known, ..rules.clone() },
+            OverridableRules { distort_status: assume_view_origin_known, ..rules.clone() },
             world_after(
                 healthy().with_manual_bootstrap(),
                 &[ModelAction::BoshStop(1), ModelAction::Commit, POWER_LOSS, ModelAction::Boot(1)],
@@ -705,7 +782,7 @@ fn removing_any_rule_violates_a_property() {
     assert!(undetected.is_empty(), "removing these rules violated no expected property: {undetected:#?}");
 }
 
-// Each row disables one action on the disk or the server. `reordering.rs` tests the order of those actions.
+// Each row disables one action on the disk or the server. `effect_order_check.rs` tests the order of those actions.
 // Covers: H12, T2
 #[test]
 #[ignore = "run by ci/test --extended"]
@@ -736,7 +813,8 @@ fn removing_any_effect_violates_a_property() {
             AT_MOST_ONE_PRIMARY,
         ),
     ] {
-        let violated = violations_within(MUTATION_MAX_STATES, initial.with_mutation(mutation), ModelRules::PRODUCTION);
+        let violated =
+            violations_within(MUTATION_MAX_STATES, initial.with_mutation(mutation), OverridableRules::PRODUCTION);
         assert!(
             violated.iter().any(|b| b.starts_with(expected_violations)),
             "mutation not detected: {mutation:?}: {violated:?}"
@@ -838,7 +916,7 @@ fn assume_view_origin_known(status: PeerStatus, _: FenceCheck) -> PeerStatus {
 }
 
 fn ignore_maintenance(status: PeerStatus, _: FenceCheck) -> PeerStatus {
-    map_observation(status, |observation| *observation = maintenance::without_maintenance(observation))
+    map_observation(status, |observation| *observation = maintenance::copy_with_maintenance_off(observation))
 }
 
 fn assume_fenced(status: PeerStatus, fence: FenceCheck) -> PeerStatus {

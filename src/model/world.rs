@@ -9,14 +9,14 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 use protocol::coordinator::Coordinator;
 use protocol::fixtures::{STATE_UUID, epoch_history, gcomm_uuid, member};
-use protocol::rules::bootstrap::{ForceExpiry, ForcedBootstrap};
+use protocol::rules::bootstrap::{ForcedBootstrap, ForcedBootstrapExpiry};
 use protocol::state::{MemberId, MemberState, MemberStateFields};
 use protocol::supervisor::transitions::PcRecoveryBaseline;
 use protocol::types::fence::Fence;
 use protocol::types::position_status::PositionStatus;
 use protocol::types::process::ProcessId;
 
-use crate::reordering::EffectKind;
+use crate::effect_order_check::EffectKind;
 
 /// A set of members, in which bit `i` is set for member `i`.
 pub type MemberBitset = u8;
@@ -143,7 +143,7 @@ pub struct SimCoordinator {
 pub struct ForcedErrandRetry {
     pub host: usize,
     pub force: ForcedBootstrap,
-    pub expiry: ForceExpiry,
+    pub expiry: ForcedBootstrapExpiry,
 }
 
 /// Interrupts an action of `member` after a number of effects, to simulate a power loss or a disk error.
@@ -317,7 +317,7 @@ impl SimNode {
     }
 
     /// Returns whether the server accepts SQL connections.
-    pub fn is_live(&self) -> bool {
+    pub fn accepts_sql(&self) -> bool {
         matches!(self.server, SimServerState::Live { .. })
     }
 
@@ -367,7 +367,7 @@ impl SimWorld {
         for i in world.member_range() {
             world.nodes[i].last_commit_flushed = true;
             world.probe_server(i);
-            world.record_origin(i);
+            world.record_epoch_history_after_sync(i);
         }
         world
     }
@@ -465,7 +465,7 @@ impl SimWorld {
         SimWorld { may_retry_force: true, ..self.with_forced_bootstrap() }
     }
 
-    pub fn with_abandon(self) -> SimWorld {
+    pub fn with_abandon_data_action(self) -> SimWorld {
         SimWorld { may_abandon: true, ..self }
     }
 
@@ -477,7 +477,7 @@ impl SimWorld {
         SimWorld { agents_may_fail: true, ..self }
     }
 
-    pub fn with_interruptions(self) -> SimWorld {
+    pub fn with_interrupted_effects(self) -> SimWorld {
         SimWorld { effects_may_be_interrupted: true, ..self }
     }
 
@@ -485,7 +485,7 @@ impl SimWorld {
         SimWorld { slow_transfers: true, ..self }
     }
 
-    pub fn with_galera_healing_first(self) -> SimWorld {
+    pub fn with_galera_link_healing_before_agents(self) -> SimWorld {
         SimWorld { galera_may_heal_first: true, ..self }
     }
 
@@ -497,7 +497,7 @@ impl SimWorld {
         SimWorld { slow_failure_detection: true, ..self }
     }
 
-    pub fn with_stale_answers(self) -> SimWorld {
+    pub fn with_stale_poll_answers(self) -> SimWorld {
         SimWorld { stale_answers: true, ..self }
     }
 
@@ -513,7 +513,7 @@ impl SimWorld {
         SimWorld { mutation: Some(mutation), ..self }
     }
 
-    pub fn with_errands(self, errand_budget: u8) -> SimWorld {
+    pub fn with_bootstrap_errand_budget(self, errand_budget: u8) -> SimWorld {
         SimWorld { errand_budget, ..self }
     }
 
@@ -549,7 +549,7 @@ impl SimWorld {
     }
 
     pub fn has_all_acknowledged_commits(&self, members: MemberBitset) -> bool {
-        member_indices(members).filter(|i| self.nodes[*i].is_live()).all(|i| {
+        member_indices(members).filter(|i| self.nodes[*i].accepts_sql()).all(|i| {
             self.acknowledged_commits.iter().all(|c| self.nodes[i].commits.as_ref().is_some_and(|d| d.contains(c)))
         })
     }

@@ -21,7 +21,7 @@ use crate::types::epoch::{Epoch, EpochHistory};
 use crate::types::fence::Fence;
 use crate::types::journal_stats::JournalStats;
 use crate::types::maintenance::{
-    LocalMaintenance, MaintenanceGateStatus, MaintenanceRecord, MaintenanceScope, MaintenanceSetting,
+    LocalMaintenance, MaintenanceExceptionStatus, MaintenanceRecord, MaintenanceScope, MaintenanceSetting,
     UnfinishedOperation,
 };
 use crate::types::member::{ClusterTopology, Member};
@@ -86,7 +86,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             child: None,
             view_age_secs: None,
             pending_post_sync: None,
-            maintenance_gate: MaintenanceGateStatus::default(),
+            maintenance_gate: MaintenanceExceptionStatus::default(),
             position_regression: None,
             tables_without_files: Vec::new(),
             position_recovery_failures: Some(0),
@@ -291,7 +291,7 @@ impl Observation {
     /// Sets the supervisor's maintenance override and remaining cooldown polls.
     pub fn with_maintenance_gate(mut self, override_owner: Option<&str>, polls_left: u8) -> Observation {
         if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
-            supervisor.maintenance_gate = MaintenanceGateStatus {
+            supervisor.maintenance_gate = MaintenanceExceptionStatus {
                 override_owner: override_owner.map(str::to_owned),
                 cooldown_polls_left: polls_left,
             };
@@ -305,7 +305,7 @@ impl Observation {
     }
 
     /// Sets the cluster size in the member's configuration.
-    pub fn with_expected_members(self, members: u32) -> Observation {
+    pub fn with_configured_cluster_size(self, members: u32) -> Observation {
         self.with(|o| {
             o.member.expected_members = cluster_of_size(members).members.into_iter().map(|m| m.name).collect()
         })
@@ -374,7 +374,7 @@ impl Observation {
     }
 
     /// Marks position recovery as having failed `failures` times.
-    pub fn with_recovery_failures(self, failures: u32) -> Observation {
+    pub fn with_position_recovery_failures(self, failures: u32) -> Observation {
         self.with_unknown_position(UnknownPositionReason::RecoveryFailed).with(|o| {
             if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
                 supervisor.position_recovery_failures = Some(failures);
@@ -506,15 +506,15 @@ pub fn instant_at_secs(secs: impl Into<f64>) -> Instant {
     *TEST_START + Duration::from_secs_f64(secs.into())
 }
 
-pub fn member_scope(n: u32) -> MaintenanceScope {
+pub fn member_maintenance_scope(n: u32) -> MaintenanceScope {
     MaintenanceScope::Member(format!("mysql/{n}"))
 }
 
-pub fn with_read_error(o: Observation) -> Observation {
+pub fn with_maintenance_read_error(o: Observation) -> Observation {
     o.with(|o| o.maintenance.read_error = Some("torn".into()))
 }
 
-pub fn forced_record(revision: u64) -> MaintenanceRecord {
+pub fn forced_maintenance_record(revision: u64) -> MaintenanceRecord {
     let unfinished = vec![UnfinishedOperation { member: "mysql/2".into(), description: "joining".into() }];
     MaintenanceRecord { unfinished, ..maintenance_on_record(MaintenanceScope::Cluster, revision) }
 }

@@ -38,7 +38,7 @@ fn member_row(peer: &PeerStatus) -> [String; 4] {
 /// Returns a short label for the member's wsrep state, or for its supervisor's phase if there is no wsrep status.
 fn state_label(observation: &Observation) -> String {
     match (&observation.wsrep, observation.supervisor.status()) {
-        (Some(wsrep), _) if !wsrep.wsrep_on => "outside Galera".into(),
+        (Some(wsrep), _) if !wsrep.wsrep_on => "wsrep_on=OFF".into(),
         (Some(wsrep), _) if wsrep.is_primary() => wsrep.local_state_comment.clone(),
         (Some(_), _) => "non-primary".into(),
         (None, Some(supervisor)) => format!("{:?}", supervisor.phase).to_lowercase(),

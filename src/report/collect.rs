@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Result, bail};
 use futures_util::future::join_all;
-use host::agent_api::client::{AgentClient, block_on};
-use host::agent_api::error_messages::AgentPollFailure;
+use host::agent_api::client::{AgentClient, agent_not_answering_message, block_on};
 use host::agent_api::routes;
 use protocol::types::member::Member;
 use reqwest::StatusCode;
 
-use super::member::{ReportChunk, ReportScope};
+use super::member::{ReportChunk, ReportWindowAndLimit};
 
 /// Maximum length of a response line, which holds one chunk. A real agent never sends a longer one.
 const MAX_LINE_BYTES: usize = 4 * 1024 * 1024;
@@ -23,7 +22,7 @@ const MAX_LINE_BYTES: usize = 4 * 1024 * 1024;
 pub fn collect_member_reports(
     client: &AgentClient,
     members: &[&Member],
-    scope: &ReportScope,
+    scope: &ReportWindowAndLimit,
     timeout: Duration,
     on_chunk: &mut dyn FnMut(&Member, ReportChunk) -> Result<()>,
 ) -> Vec<(String, String)> {
@@ -80,8 +79,8 @@ async fn fetch_member_report(
 /// Formats a fetch error. For HTTP errors it uses the root cause, because reqwest's own message only repeats the URL.
 fn describe_fetch_error(e: &anyhow::Error) -> String {
     match e.downcast_ref::<reqwest::Error>() {
-        Some(request) if request.is_timeout() => AgentPollFailure::ReportTimedOut.to_string(),
-        Some(_) => AgentPollFailure::RequestFailed(&e.root_cause()).to_string(),
+        Some(request) if request.is_timeout() => "its agent timed out while sending the report".into(),
+        Some(_) => agent_not_answering_message(e.root_cause()),
         None => format!("{e:#}"),
     }
 }

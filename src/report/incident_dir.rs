@@ -22,7 +22,7 @@ const MIN_FREE_BYTES: u64 = 256 * 1024 * 1024;
 pub fn create_report_dir(parent: &Path) -> Result<PathBuf> {
     if !parent.exists() {
         let created = fs::DirBuilder::new().recursive(true).mode(0o750).create(parent);
-        created.with_context(|| format!("create {}", parent.display()))?;
+        created.with_context(|| format!("could not create {}", parent.display()))?;
     }
     if free_disk_bytes(parent).is_some_and(|free| free < MIN_FREE_BYTES) {
         bail!("less than {} MiB are free in {}; not writing a report there", MIN_FREE_BYTES >> 20, parent.display());
@@ -30,7 +30,7 @@ pub fn create_report_dir(parent: &Path) -> Result<PathBuf> {
     let now = Timestamp::from(SystemTime::now()).to_string().replace(['-', ':'], "").replace(' ', "T");
     let id = random_uuid()?.to_string();
     let dir = parent.join(format!("{now}Z-{}", id.get(..8).unwrap_or_default()));
-    fs::DirBuilder::new().mode(0o750).create(&dir).with_context(|| format!("create {}", dir.display()))?;
+    fs::DirBuilder::new().mode(0o750).create(&dir).with_context(|| format!("could not create {}", dir.display()))?;
     Ok(dir)
 }
 
@@ -63,8 +63,11 @@ fn is_report_dir_name(dir: &Path) -> bool {
 /// Packs `dir` into `dir/bundle.tar.gz`, then deletes the packed files except those named in `keep_unpacked`.
 ///
 /// Uses the system's `tar`, which streams its output and is on every stemcell because BOSH itself needs it.
-pub fn pack_bundle(dir: &Path, keep_unpacked: &[&str]) -> Result<PathBuf> {
-    let (parent, name) = dir.parent().zip(dir.file_name()).context("the report directory has no parent")?;
+pub fn pack_bundle_and_delete_originals(dir: &Path, keep_unpacked: &[&str]) -> Result<PathBuf> {
+    let (parent, name) = dir
+        .parent()
+        .zip(dir.file_name())
+        .with_context(|| format!("report directory {} has no parent", dir.display()))?;
     // Write the archive outside `dir`: tar fails if a directory changes while it is being read.
     let temp_path = temp_bundle_path(dir);
     let bundle = dir.join("bundle.tar.gz");
@@ -75,16 +78,16 @@ pub fn pack_bundle(dir: &Path, keep_unpacked: &[&str]) -> Result<PathBuf> {
         .arg(parent)
         .arg(name)
         .stdin(Stdio::null())
-        .stdout(file.with_context(|| format!("create {}", temp_path.display()))?)
+        .stdout(file.with_context(|| format!("could not create {}", temp_path.display()))?)
         .output()
-        .context("run tar")?;
+        .context("could not run tar")?;
     if !output.status.success() {
         let _ = fs::remove_file(&temp_path);
         let stderr = String::from_utf8_lossy(&output.stderr);
         bail!("tar failed with {}: {}", output.status, stderr.lines().next().unwrap_or_default());
     }
-    fs::rename(&temp_path, &bundle).with_context(|| format!("rename the bundle to {}", bundle.display()))?;
-    for entry in fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))?.flatten() {
+    fs::rename(&temp_path, &bundle).with_context(|| format!("could not rename the bundle to {}", bundle.display()))?;
+    for entry in fs::read_dir(dir).with_context(|| format!("could not read {}", dir.display()))?.flatten() {
         let path = entry.path();
         let keep = path == bundle || keep_unpacked.iter().any(|name| path.ends_with(name));
         match path.is_dir() {
@@ -97,17 +100,17 @@ pub fn pack_bundle(dir: &Path, keep_unpacked: &[&str]) -> Result<PathBuf> {
 }
 
 /// Makes a finished report readable by its owner and group only, and removes the oldest reports beyond the limits.
-pub fn finalize_and_prune(dir: &Path) -> Result<()> {
+pub fn restrict_access_and_prune_old_reports(dir: &Path) -> Result<()> {
     restrict_permissions(dir)?;
     for entry in fs::read_dir(dir)?.flatten() {
         restrict_permissions(&entry.path())?;
     }
-    let parent = dir.parent().context("the report directory has no parent")?;
+    let parent = dir.parent().with_context(|| format!("report directory {} has no parent", dir.display()))?;
     let mut all = list_report_dirs(parent);
     let size = |dirs: &[PathBuf]| dirs.iter().map(|d| dir_size_bytes(d)).sum::<u64>();
     while all.len() > MAX_RETAINED_REPORTS || (all.len() > 1 && size(&all) > MAX_TOTAL_BYTES) {
         let oldest = all.remove(0);
-        fs::remove_dir_all(&oldest).with_context(|| format!("remove {}", oldest.display()))?;
+        fs::remove_dir_all(&oldest).with_context(|| format!("could not remove {}", oldest.display()))?;
         // A temporary bundle is left behind if the process was killed while packing.
         let _ = fs::remove_file(temp_bundle_path(&oldest));
     }
@@ -130,7 +133,7 @@ fn restrict_permissions(path: &Path) -> Result<()> {
     let mode = if meta.is_dir() { 0o750 } else { 0o640 };
     if !meta.is_symlink() {
         fs::set_permissions(path, fs::Permissions::from_mode(mode))
-            .with_context(|| format!("set permissions of {}", path.display()))?;
+            .with_context(|| format!("could not set permissions of {}", path.display()))?;
     }
     Ok(())
 }
@@ -153,8 +156,8 @@ mod tests {
         fs::create_dir(dir.join("mysql-0")).unwrap();
         fs::write(dir.join("mysql-0/x.log"), "x").unwrap();
         fs::write(dir.join("report.txt"), "summary").unwrap();
-        let bundle = pack_bundle(&dir, &["report.txt"]).unwrap();
-        finalize_and_prune(&dir).unwrap();
+        let bundle = pack_bundle_and_delete_originals(&dir, &["report.txt"]).unwrap();
+        restrict_access_and_prune_old_reports(&dir).unwrap();
         assert!(bundle.exists() && dir.join("report.txt").exists() && !dir.join("mysql-0").exists());
         assert_eq!(fs::metadata(&bundle).unwrap().permissions().mode() & 0o777, 0o640);
         let packed = Command::new("tar").arg("tzf").arg(&bundle).output().unwrap();
@@ -181,10 +184,10 @@ mod tests {
         let dir = create_report_dir(&parent).unwrap();
         symlink(&secret, dir.join("report.txt")).unwrap();
         symlink(&secret, temp_bundle_path(&dir)).unwrap();
-        assert!(pack_bundle(&dir, &["report.txt"]).is_err());
+        assert!(pack_bundle_and_delete_originals(&dir, &["report.txt"]).is_err());
         fs::remove_file(temp_bundle_path(&dir)).unwrap();
-        pack_bundle(&dir, &["report.txt"]).unwrap();
-        finalize_and_prune(&dir).unwrap();
+        pack_bundle_and_delete_originals(&dir, &["report.txt"]).unwrap();
+        restrict_access_and_prune_old_reports(&dir).unwrap();
         assert_eq!(fs::read_to_string(&secret).unwrap(), "root");
         assert_eq!(fs::metadata(&secret).unwrap().permissions().mode() & 0o777, 0o600);
     }

@@ -38,7 +38,7 @@ use protocol::types::member::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
-use self::member::{CollectionStopped, MemberReportCollector, ReportScope, SecretMasker};
+use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};
 use self::output::{IncidentSummary, render_connectivity_matrix, timeline_heading};
 use self::write::{ReportFileWriter, member_dir_name};
 
@@ -53,7 +53,7 @@ pub const UNPACKED_FILES: [&str; 2] = ["report.txt", "timeline.html"];
 pub struct IncidentReporter<'a> {
     pub cluster: &'a ClusterTopology,
     pub client: &'a AgentClient,
-    pub scope: ReportScope,
+    pub scope: ReportWindowAndLimit,
     /// Time allowed for each member to send its part of the report.
     pub member_timeout: Duration,
     /// Description of who requested the report, shown in its header.
@@ -113,7 +113,8 @@ impl IncidentReporter<'_> {
             })
         });
         match (result, write_error) {
-            (Ok(()), _) => writer.record_missing(&name, "collected directly on this VM instead".to_owned()),
+            (Ok(()), _) => writer
+                .record_missing(&name, "this member's files were collected directly on this VM instead".to_owned()),
             (Err(CollectionStopped), write_error) => {
                 writer.record_missing(&name, write_error.unwrap_or_else(|| "local collection was truncated".to_owned()))
             }
@@ -133,7 +134,7 @@ impl IncidentReporter<'_> {
         let write = |name: &str, text: &str| {
             let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o640).open(dir.join(name));
             let written = file.and_then(|mut f| f.write_all(text.as_bytes()));
-            written.with_context(|| format!("write {}", dir.join(name).display()))
+            written.with_context(|| format!("could not write {}", dir.join(name).display()))
         };
         let to_json = |peer: &PeerStatus| match peer.observation() {
             Some(observation) => serde_json::to_value(observation).unwrap_or_default(),
@@ -286,7 +287,7 @@ mod tests {
         let report = IncidentReporter {
             cluster: &cluster,
             client: &client,
-            scope: ReportScope { from: timestamp, to: timestamp, max_bytes: 1 },
+            scope: ReportWindowAndLimit { from: timestamp, to: timestamp, max_bytes: 1 },
             member_timeout: Duration::from_millis(10),
             requested_by: "a test, known-value-1".into(),
             local_member: None,

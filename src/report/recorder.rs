@@ -5,9 +5,9 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::Result;
 use galera::timestamp::Timestamp;
-use node::coordinator::{IncidentRecorder, IncidentRequest};
+use node::coordinator::{IncidentRecorder, IncidentReportRequest};
 
-use crate::member::{DEFAULT_REPORT_WINDOW, ReportScope, SecretMasker};
+use crate::member::{DEFAULT_REPORT_WINDOW, ReportWindowAndLimit, SecretMasker};
 use crate::{IncidentReporter, UNPACKED_FILES, incident_dir};
 
 /// Short, because the bootstrap waits for the collection.
@@ -22,11 +22,11 @@ impl IncidentRecorder for FullReportRecorder {
         incident_dir::has_report_newer_than(incidents_dir, age)
     }
 
-    fn save_report(&self, request: IncidentRequest, on_collected: &dyn Fn(&Path)) -> Result<PathBuf> {
+    fn save_report(&self, request: IncidentReportRequest, on_collected: &dyn Fn(&Path)) -> Result<PathBuf> {
         let to = Timestamp::from(SystemTime::now());
         let report = IncidentReporter {
             cluster: &request.cluster,
-            scope: ReportScope {
+            scope: ReportWindowAndLimit {
                 from: to.saturating_sub(DEFAULT_REPORT_WINDOW),
                 to,
                 max_bytes: MAX_MEMBER_REPORT_BYTES,
@@ -41,8 +41,8 @@ impl IncidentRecorder for FullReportRecorder {
         let member_reports = report.collect_into(&dir, request.peers)?;
         on_collected(&dir);
         report.write_analysis(&member_reports)?;
-        incident_dir::pack_bundle(&dir, &UNPACKED_FILES)?;
-        incident_dir::finalize_and_prune(&dir)?;
+        incident_dir::pack_bundle_and_delete_originals(&dir, &UNPACKED_FILES)?;
+        incident_dir::restrict_access_and_prune_old_reports(&dir)?;
         Ok(dir)
     }
 }

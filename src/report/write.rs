@@ -35,8 +35,10 @@ impl<'a> ReportFileWriter<'a> {
                     let opened = self.open_member_file(member, &file)?;
                     self.files.insert(key.clone(), opened);
                 }
-                let file = self.files.get_mut(&key).context("the report file is not open")?;
-                file.write_all(text.as_bytes()).with_context(|| format!("write to a file in {}", self.dir.display()))
+                let file =
+                    self.files.get_mut(&key).with_context(|| format!("report file {file} of {member} is not open"))?;
+                file.write_all(text.as_bytes())
+                    .with_context(|| format!("could not write to a file in {}", self.dir.display()))
             }
             ReportChunk::Missing { file, reason } => {
                 self.record_missing(member, format!("{file}: {reason}"));
@@ -61,14 +63,15 @@ impl<'a> ReportFileWriter<'a> {
         };
         anyhow::ensure!(parts.len() <= 5 && parts.iter().all(is_safe), "the agent sent an invalid file name: {file:?}");
         let path = self.dir.join(member_dir_name(member)).join(file);
-        let parent = path.parent().context("the report file has no parent directory")?;
+        let parent =
+            path.parent().with_context(|| format!("report file {} has no parent directory", path.display()))?;
         fs::DirBuilder::new()
             .recursive(true)
             .mode(0o750)
             .create(parent)
-            .with_context(|| format!("create {}", parent.display()))?;
+            .with_context(|| format!("could not create {}", parent.display()))?;
         let opened = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
-        opened.with_context(|| format!("write {}", path.display()))
+        opened.with_context(|| format!("could not write {}", path.display()))
     }
 }
 

@@ -95,7 +95,7 @@ fn check_grastate(content: &[u8]) {
 fn check_gvwstate(text: &str) {
     if let Ok(view) = SavedView::parse(text) {
         assert!(view.contains_member(view.my_uuid) && !view.my_uuid.is_nil() && view.is_same_view(&view));
-        let _ = (view.id(), view.is_own_member_representative());
+        let _ = (view.id(), view.is_local_member_view_representative());
         assert_json_round_trip(&view);
     }
 }
@@ -179,9 +179,9 @@ fn check_maintenance(content: &[u8]) {
 fn check_outcome(content: &[u8]) {
     disk::write_file("outcome.json", content);
     let store = StateStore::in_dir(disk::scratch_dir());
-    if let Some(outcome) = store.load_last_outcome() {
-        store.save_last_outcome(&outcome).expect("save");
-        assert_eq!(store.load_last_outcome(), Some(outcome));
+    if let Some(outcome) = store.load_last_operation_outcome() {
+        store.save_last_operation_outcome(&outcome).expect("save");
+        assert_eq!(store.load_last_operation_outcome(), Some(outcome));
     }
     disk::remove_file("outcome.json");
 }
@@ -219,7 +219,7 @@ fn check_next_state(content: &[u8]) {
 /// Parses the input as HAProxy's stick table and statistics, separated by an empty line, and as the writer map file.
 fn check_haproxy(text: &str) {
     let (table, statistics) = text.split_once("\n\n").unwrap_or((text, ""));
-    let _ = writer::parse_snapshot(table, statistics).misrouted_servers();
+    let _ = writer::parse_snapshot(table, statistics).servers_with_misrouted_sessions();
     if let Some(saved) = writer::parse_writer_map(text) {
         assert_eq!(writer::parse_writer_map(&writer::render_writer_map(Some(saved))), Some(saved));
     }

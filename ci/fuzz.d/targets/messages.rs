@@ -57,8 +57,8 @@ fuzz_target!(|data: &[u8]| -> Corpus {
         "start" => check_round_trip::<routes::StartBody>(content),
         "intent" => check_round_trip::<routes::BootstrapIntentBody>(content),
         "stop" => check_round_trip::<routes::StopBody>(content),
-        "departed" => check_round_trip::<routes::DepartedBody>(content),
-        "write_check" => check_round_trip::<routes::WriteCheckBody>(content),
+        "departed" => check_round_trip::<routes::PeerDepartedBody>(content),
+        "write_check" => check_round_trip::<routes::ReplicationCheckBody>(content),
         "maintenance" => check_maintenance(content),
         "override" => check_round_trip::<routes::MaintenanceOverrideBody>(content),
         "local_maintenance" => check_round_trip::<LocalMaintenance>(content),
@@ -85,7 +85,7 @@ fn check_unfence(content: &[u8]) {
 
 /// Runs the validation that the agent applies to an operator's maintenance request.
 fn check_maintenance(content: &[u8]) {
-    let Ok(body) = serde_json::from_slice::<routes::MaintenanceBody>(content) else { return };
+    let Ok(body) = serde_json::from_slice::<routes::MaintenanceUpdateBody>(content) else { return };
     for record in body.records.iter() {
         let _ = (record.validation_error(1_800_000_000), record.to_string(), record.owner());
     }

@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 use fuzz::{SECRET, disk, lossy_text, mutate, split_input};
 use galera::timestamp::Timestamp;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
-use report::member::{MemberReportCollector, ReportChunk, ReportScope};
+use report::member::{MemberReportCollector, ReportChunk, ReportWindowAndLimit};
 
 fuzz_mutator!(|data: &mut [u8], size: usize, max_size: usize, seed: u32| {
     mutate::mutate(data, size, max_size, seed, &["report"])
@@ -33,7 +33,7 @@ fn check_report(content: &str) {
         let file = File::options().write(true).open(data_file).expect("open a file");
         file.set_modified(UNIX_EPOCH - Duration::from_secs(86400)).expect("set the modification time");
     }
-    let scope = ReportScope { from: Timestamp(0), to: Timestamp(4_000_000_000_000), max_bytes: 1 << 20 };
+    let scope = ReportWindowAndLimit { from: Timestamp(0), to: Timestamp(4_000_000_000_000), max_bytes: 1 << 20 };
     let collector = MemberReportCollector { config: &config, observation: None, config_dirs: Vec::new(), scope };
     let mut output = String::new();
     let result = collector.stream_to(&mut |chunk| {

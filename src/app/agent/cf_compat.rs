@@ -20,7 +20,7 @@ use host::agent_api::commands::run_bootstrap_sequence;
 use host::agent_api::routes::{self, FenceBody, StartBody, UnfenceBody};
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest};
-use node::coordinator::{notify_hooks_of_result, pre_bootstrap_hook_veto};
+use node::coordinator::{run_hooks_for_external_bootstrap, spawn_result_hooks};
 use protocol::maintenance::{ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed};
 use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapProof, FenceCheck, find_proof};
 use protocol::rules::health::monit_status;
@@ -224,7 +224,7 @@ async fn run_bootstrap(agent: &AgentState, success: &str) -> Result<String, Stri
         Ok(()) => join_while_fenced(agent, success).await,
         Err(e) => Err(format!("{e:#}")),
     };
-    notify_hooks_of_result(&agent.member_config, CF_COMPAT_OWNER, &proof, &outcome);
+    spawn_result_hooks(&agent.member_config, CF_COMPAT_OWNER, &proof, &outcome);
     outcome
 }
 
@@ -234,7 +234,8 @@ async fn run_bootstrap(agent: &AgentState, success: &str) -> Result<String, Stri
 /// proof ensures that only one member is bootstrapped; this member joins it if it is a different one.
 fn request_bootstrap_with_proof(config: &MemberConfig) -> Result<(BootstrapProof, anyhow::Result<()>), String> {
     let client = AgentClient::from_config(config);
-    if let Some(reason) = pre_bootstrap_hook_veto(config, CF_COMPAT_OWNER, &obtain_bootstrap_proof(config, &client)?.0)
+    if let Some(reason) =
+        run_hooks_for_external_bootstrap(config, CF_COMPAT_OWNER, &obtain_bootstrap_proof(config, &client)?.0)
     {
         return Err(reason);
     }

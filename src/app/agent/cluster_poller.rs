@@ -183,7 +183,7 @@ impl ClusterPoller {
             "previous_code": previous_code,
             "message": message,
             "action": diagnosis.advice.first_steps_text(),
-            "forbidden_action": diagnosis.advice.forbidden_action_text(),
+            "forbidden_action": diagnosis.advice.caution_text(),
             "confidence": diagnosis.confidence,
             "instance": self.config.instance,
             "cluster": self.config.cluster.name,

@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use galera::uuid::Uuid;
 use host::agent_api::credentials::BasicAuthCredentials;
 use host::agent_api::responses::error_response;
-use host::agent_api::routes::{CloseSessionsBody, DRAIN_CLIENTS_LEASE, DrainClientsBody};
+use host::agent_api::routes::{CloseIdleSessionsBody, DRAIN_CLIENTS_LEASE, DrainClientsBody};
 use host::{client_drain, log};
 use protocol::rules::switchover::ProxyStatus;
 
@@ -98,7 +98,7 @@ pub(super) async fn handle_drain_clients(
 
 pub(super) async fn handle_close_idle_connections(
     State(agent): State<Arc<AgentState>>,
-    body: JsonBody<CloseSessionsBody>,
+    body: JsonBody<CloseIdleSessionsBody>,
 ) -> Response {
     let max_session_id = match body {
         Ok(Json(body)) => body.max_session_id,

@@ -21,9 +21,9 @@ const UNREACHABLE_GRACE_PERIOD: Duration = Duration::from_secs(5);
 
 /// Tracks whether another member is serving clients. Holds `None` unless this member is refusing clients.
 #[derive(Debug, Clone, Default)]
-pub(super) struct FallbackHealthMonitor(Arc<Mutex<Option<bool>>>);
+pub(super) struct ServingPeerMonitor(Arc<Mutex<Option<bool>>>);
 
-impl FallbackHealthMonitor {
+impl ServingPeerMonitor {
     /// Starts the polling thread. It signals `wake_observer` whenever the result changes, so that health is
     /// re-evaluated at once.
     pub(super) fn spawn(
@@ -31,8 +31,8 @@ impl FallbackHealthMonitor {
         policy: HealthPolicy,
         is_refusing_clients: impl Fn() -> bool + Send + 'static,
         wake_observer: SyncSender<()>,
-    ) -> Result<FallbackHealthMonitor> {
-        let monitor = FallbackHealthMonitor::default();
+    ) -> Result<ServingPeerMonitor> {
+        let monitor = ServingPeerMonitor::default();
         let shared = Arc::clone(&monitor.0);
         std::thread::Builder::new().name("fallback-health".into()).spawn(move || {
             let mut last_serving = BTreeMap::new();

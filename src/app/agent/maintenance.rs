@@ -9,10 +9,10 @@ use axum::Json;
 use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use diagnostics::maintenance_exit::expire_maintenance_records;
+use diagnostics::maintenance_exit::end_expired_maintenance_and_prune_operations;
 use host::agent_api::client::AgentClient;
 use host::agent_api::responses::error_response;
-use host::agent_api::routes::{AcceptedResponse, MaintenanceBody, MaintenanceOverrideBody};
+use host::agent_api::routes::{AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::control_socket::ControlRequest;
@@ -80,7 +80,7 @@ impl MaintenanceManager {
     }
 
     /// Stores the records that an operator sent, either all or none. Returns a description of them.
-    fn apply_operator_update(&self, body: MaintenanceBody) -> Result<String, MaintenanceUpdateError> {
+    fn apply_operator_update(&self, body: MaintenanceUpdateBody) -> Result<String, MaintenanceUpdateError> {
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let (now, mut local) = (unix_time_secs(), self.load_local_state());
         let validate = |record: &MaintenanceRecord| match &record.scope {
@@ -122,7 +122,7 @@ impl MaintenanceManager {
         if before == after {
             return Ok(());
         }
-        self.store.save_maintenance(after).context("save the maintenance records")?;
+        self.store.save_maintenance(after).context("could not save the maintenance records")?;
         for record in after.iter().filter(|n| before.for_scope(&n.scope) != Some(n)) {
             let event = if record.is_on() { "maintenance.on" } else { "maintenance.off" };
             log::warn(
@@ -139,14 +139,14 @@ impl MaintenanceManager {
     fn merge_peer_records(&self) {
         let others: Vec<&Member> =
             self.config.cluster.members.iter().filter(|m| m.name != self.config.instance).collect();
-        for (member, remote) in others.iter().zip(self.client().fetch_maintenance(&others)) {
+        for (member, remote) in others.iter().zip(self.client().fetch_maintenance_records(&others)) {
             let Ok(remote) = remote else { continue };
             let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
             let local = self.load_local_state();
             if local.read_error.is_some() {
                 return;
             }
-            let theirs = remote.records.retain_members(|name| self.is_member(name));
+            let theirs = remote.records.retain_deployed_members(|name| self.is_member(name));
             let after = local.records.clone().merged_with(&theirs);
             self.persist_or_log_error(&local.records, &after, &format!("the agent of {}", member.name));
         }
@@ -174,8 +174,12 @@ impl MaintenanceManager {
         let peers = self.client().poll_members(&members);
         let first = peers.iter().find(|v| v.observation().is_some());
         if first.is_some_and(|v| v.member.name == self.config.instance)
-            && let Some(after) =
-                expire_maintenance_records(&self.config.cluster, self.config.auto_recovery, &peers, now)
+            && let Some(after) = end_expired_maintenance_and_prune_operations(
+                &self.config.cluster,
+                self.config.auto_recovery,
+                &peers,
+                now,
+            )
         {
             let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
             let before = self.load_local_state();
@@ -204,7 +208,7 @@ pub(super) async fn handle_get_maintenance(State(agent): State<Arc<AgentState>>)
 
 pub(super) async fn handle_set_maintenance(
     State(agent): State<Arc<AgentState>>,
-    body: JsonBody<MaintenanceBody>,
+    body: JsonBody<MaintenanceUpdateBody>,
 ) -> Response {
     let body = match body {
         Ok(Json(body)) => body,

@@ -21,7 +21,8 @@ use tokio::time::{Instant, timeout_at};
 
 use super::server::AgentState;
 use report::member::{
-    CollectionStopped, DEFAULT_REPORT_WINDOW, MAX_MEMBER_REPORT_BYTES, MemberReportCollector, ReportChunk, ReportScope,
+    CollectionStopped, DEFAULT_REPORT_WINDOW, MAX_MEMBER_REPORT_BYTES, MemberReportCollector, ReportChunk,
+    ReportWindowAndLimit,
 };
 
 /// Time after which the report stream is cut off, even if it is incomplete.
@@ -48,7 +49,7 @@ impl ReportQuery {
                 "from" => params.from_ms = Some(number),
                 "to" => params.to_ms = Some(number),
                 "max_bytes" => params.max_bytes = Some(number),
-                _ => return Err(format!("{name}: expected from, to or max_bytes")),
+                _ => return Err(format!("unknown query parameter {name}: expected from, to or max_bytes")),
             }
         }
         Ok(params)
@@ -69,7 +70,7 @@ async fn handle_report(State(agent): State<Arc<AgentState>>, RawQuery(query): Ra
     };
     let now = Timestamp::from(std::time::SystemTime::now());
     let to = params.to_ms.map_or(now, Timestamp);
-    let scope = ReportScope {
+    let scope = ReportWindowAndLimit {
         from: params.from_ms.map_or(to.saturating_sub(DEFAULT_REPORT_WINDOW), Timestamp),
         to,
         max_bytes: params.max_bytes.unwrap_or(MAX_MEMBER_REPORT_BYTES).min(MAX_MEMBER_REPORT_BYTES),

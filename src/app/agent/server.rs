@@ -17,15 +17,15 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use galera::global_status::GlobalStatus;
 use galera::position::Position;
-use host::agent_api::connection_limits::accept_connections;
+use host::agent_api::connection_limits::serve_connections;
 use host::agent_api::credentials::BasicAuthCredentials;
 use host::agent_api::observer::MemberObserver;
 use host::agent_api::responses::{error_response, json_response, require_auth};
 use host::agent_api::routes::{
-    self, AcceptedResponse, BootstrapIntentBody, DepartedBody, FenceBody, StartBody, StopBody, UnfenceBody,
-    WriteCheckBody, WriteCheckResponse,
+    self, AcceptedResponse, BootstrapIntentBody, FenceBody, PeerDepartedBody, ReplicationCheckBody,
+    ReplicationCheckResponse, StartBody, StopBody, UnfenceBody,
 };
-use host::agent_api::tls::HttpsAcceptor;
+use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use host::config::{AgentConfig, MemberConfig};
 use host::control_socket::{self, ControlReply, ControlRequest};
 use host::{log, seed, sql};
@@ -41,7 +41,7 @@ use tokio::time::timeout;
 
 use super::cluster_poller::{self, ClusterPoll, SharedClusterPoll, latest_poll};
 use super::draining::{self, ClientDrainTracker};
-use super::fallback_health::FallbackHealthMonitor;
+use super::fallback_health::ServingPeerMonitor;
 use super::maintenance::{self, MaintenanceManager};
 use super::{cf_compat, metrics, relay, report, status_page};
 
@@ -94,24 +94,24 @@ pub(super) struct AgentState {
 
 /// Runs the agent until the process exits. Incident reports include the files in `config_dirs`, with secrets masked.
 pub fn serve(config: &AgentConfig, member: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<()> {
-    let acceptor = config.tls.as_ref().map(HttpsAcceptor::from_config).transpose()?;
+    let acceptor = config.tls.as_ref().map(TlsOrPlaintextAcceptor::from_config).transpose()?;
     let address = SocketAddr::new(config.listen.address, config.listen.port);
     // Bind first, so that the agent fails immediately if the port is in use.
-    let listener = std::net::TcpListener::bind(address).with_context(|| format!("listen on {address}"))?;
-    listener.set_nonblocking(true).context("prepare the listener")?;
+    let listener = std::net::TcpListener::bind(address).with_context(|| format!("could not listen on {address}"))?;
+    listener.set_nonblocking(true).context("could not prepare the listener")?;
     let agent = AgentState::start(config, member, config_dirs)?;
     log::info("agent.listening", &[("address", &address), ("tls", &acceptor.is_some())]);
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .max_blocking_threads(16)
         .build()
-        .context("create the async runtime")?;
+        .context("could not create the async runtime")?;
     runtime.block_on(async {
-        let listener = TcpListener::from_std(listener).context("prepare the listener")?;
+        let listener = TcpListener::from_std(listener).context("could not prepare the listener")?;
         // Let early requests queue until the first observation exists. Otherwise proxies would see a restarted agent as
         // unhealthy and disconnect the member's clients.
         agent.await_fresh_snapshot().await;
-        accept_connections(listener, acceptor, routes(agent)).await
+        serve_connections(listener, acceptor, routes(agent)).await
     })
 }
 
@@ -188,7 +188,7 @@ impl AgentState {
         let is_refusing_clients =
             move || recent().is_some_and(|s| s.observation.out_of_rotation || s.observation.stall_damping_active);
         let fallback =
-            FallbackHealthMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
+            ServingPeerMonitor::spawn(member_config.clone(), policy, is_refusing_clients, wake_observer.clone())?;
         let shared_poll = Arc::clone(&cluster_poll);
         std::thread::Builder::new().name("observer".into()).spawn(move || {
             let mut last: Option<MemberHealth> = None;
@@ -315,7 +315,7 @@ impl AgentState {
         let run_dir = self.member_config.paths.run_dir.clone();
         tokio::task::spawn_blocking(move || control_socket::send_request(&run_dir, &request))
             .await
-            .context("send a request to galera-start")?
+            .context("could not send a request to galera-start")?
     }
 }
 
@@ -339,7 +339,7 @@ async fn handle_health(
     headers: HeaderMap,
 ) -> Response {
     let health = match agent.latest_snapshot().filter(|_| query.as_deref() == Some(routes::QUERY_CURRENT)) {
-        Some(snapshot) => agent.health().for_readers(snapshot.observation.wsrep.as_ref()),
+        Some(snapshot) => agent.health().unhealthy_if_lagging(snapshot.observation.wsrep.as_ref()),
         None => agent.health(),
     };
     // With `http-check disable-on-404`, HAProxy keeps existing connections and sends no new ones.
@@ -430,7 +430,7 @@ async fn handle_stop(State(agent): State<Arc<AgentState>>, body: JsonBody<StopBo
     .await
 }
 
-async fn handle_departed(State(agent): State<Arc<AgentState>>, body: JsonBody<DepartedBody>) -> Response {
+async fn handle_departed(State(agent): State<Arc<AgentState>>, body: JsonBody<PeerDepartedBody>) -> Response {
     forward_to_supervisor(&agent, body, |b| ControlRequest::PeerLeftGracefully { member: b.member }).await
 }
 
@@ -467,8 +467,8 @@ pub(super) fn describe_supervisor_error(e: &anyhow::Error) -> String {
     }
 }
 
-async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody<WriteCheckBody>) -> Response {
-    let WriteCheckBody { token, write } = match body {
+async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody<ReplicationCheckBody>) -> Response {
+    let ReplicationCheckBody { token, write } = match body {
         Ok(Json(body)) => body,
         Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
     };
@@ -483,7 +483,7 @@ async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody
     })
     .await;
     match checked {
-        Ok(Ok(found)) => Json(WriteCheckResponse { found }).into_response(),
+        Ok(Ok(found)) => Json(ReplicationCheckResponse { found }).into_response(),
         Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),
         Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
     }

@@ -60,7 +60,7 @@ pub(super) async fn handle_status_page(State(agent): State<Arc<AgentState>>, Raw
 fn render_html(page: &StatusPage, forecast: &Result<FailureForecast, ForecastUnavailable>, live: bool) -> String {
     let diagnosis = page.diagnosis;
     let title = escape_html(&format!("{}: {}", page.cluster, diagnosis.code));
-    let poll_summary = escape_html(&html_text::observer_caption(page));
+    let poll_summary = escape_html(&html_text::poll_origin_and_time_caption(page));
     let (reload, to, switch) = match live {
         true => (r#"<meta http-equiv="refresh" content="10">"#, "?", html_text::STOP_RELOAD_LABEL),
         false => ("", "?live", html_text::START_RELOAD_LABEL),
@@ -169,7 +169,7 @@ mod tests {
     use diagnostics::diagnosis::diagnose;
     use diagnostics::forecast::forecast_failures;
     use protocol::fixtures::*;
-    use protocol::types::journal_stats::JournalStatsEntry;
+    use protocol::types::journal_stats::ParsedJournalLine;
     use protocol::types::observation::PollResult;
 
     use super::*;
@@ -178,7 +178,7 @@ mod tests {
     fn down_cluster_page_has_advice_and_escapes_peer_text() {
         let details = serde_json::json!({ "status": "<img>" });
         let crash =
-            JournalStatsEntry { at: "2026-11-21T08:00:00.123Z".into(), event: "mariadbd.crashed".into(), details };
+            ParsedJournalLine { at: "2026-11-21T08:00:00.123Z".into(), event: "mariadbd.crashed".into(), details };
         let peers = [
             reachable(down_member(0, 9).with(|o| o.journal_stats.recent_events = vec![crash.clone()])),
             unreachable_peer(1),

@@ -11,11 +11,11 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::garbd_log::GarbdComponent;
-use host::agent_api::connection_limits::accept_connections;
+use host::agent_api::connection_limits::serve_connections;
 use host::agent_api::credentials::BasicAuthCredentials;
 use host::agent_api::responses::{self, error_response, json_response};
 use host::agent_api::routes::ARBITRATOR;
-use host::agent_api::tls::HttpsAcceptor;
+use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use protocol::types::arbitrator::ArbitratorStatus;
 use tokio::net::TcpListener;
 
@@ -35,18 +35,20 @@ impl ArbitratorApiState {
 
 /// Runs the arbitrator's status API until the process exits.
 pub fn serve(config: &ArbitratorConfig, shared_status: SharedArbitratorStatus) -> Result<()> {
-    let acceptor = config.tls.as_ref().map(HttpsAcceptor::from_config).transpose()?;
+    let acceptor = config.tls.as_ref().map(TlsOrPlaintextAcceptor::from_config).transpose()?;
     let address = SocketAddr::new(config.listen.address, config.listen.port);
-    let listener = std::net::TcpListener::bind(address).with_context(|| format!("listen on {address}"))?;
-    listener.set_nonblocking(true).context("prepare the listener")?;
+    let listener = std::net::TcpListener::bind(address).with_context(|| format!("could not listen on {address}"))?;
+    listener.set_nonblocking(true).context("could not prepare the listener")?;
     let agents = &config.agents;
     let credentials = BasicAuthCredentials::new(&agents.username, &agents.password, agents.previous_password.as_ref());
     let state = Arc::new(ArbitratorApiState { credentials, shared_status });
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("create the async runtime")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("could not create the async runtime")?;
     runtime.block_on(async {
-        let listener = TcpListener::from_std(listener).context("prepare the listener")?;
-        accept_connections(listener, acceptor, routes(state)).await
+        let listener = TcpListener::from_std(listener).context("could not prepare the listener")?;
+        serve_connections(listener, acceptor, routes(state)).await
     })
 }
 

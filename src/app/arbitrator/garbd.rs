@@ -67,7 +67,7 @@ impl GarbdProcess {
     pub fn start(config: &ArbitratorConfig, group: &str) -> Result<GarbdProcess> {
         let path = garbd_log_path(config);
         let log = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
-        let log = log.with_context(|| format!("open {}", path.display()))?;
+        let log = log.with_context(|| format!("could not open {}", path.display()))?;
         let start_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
         let members = config.cluster.members.iter().map(|m| format!("{}:{}", m.address, config.garbd.galera_port));
         let child = Command::new(&config.garbd.program)
@@ -78,12 +78,12 @@ impl GarbdProcess {
             .arg(format!("--workdir={}", config.run_dir.display()))
             .current_dir(&config.run_dir)
             .stdin(Stdio::null())
-            .stdout(log.try_clone().context("duplicate the file descriptor of garbd.log")?)
+            .stdout(log.try_clone().context("could not duplicate the file descriptor of garbd.log")?)
             .stderr(log)
             .process_group(0)
             .spawn()
-            .with_context(|| format!("start {}", config.garbd.program.display()))?;
-        let pid = i32::try_from(child.id()).context("convert garbd's PID")?;
+            .with_context(|| format!("could not start {}", config.garbd.program.display()))?;
+        let pid = i32::try_from(child.id()).context("could not convert garbd's PID")?;
         let process = ProcessHandle::from_pid(pid)
             .with_context(|| format!("garbd exited immediately; see {}", path.display()))?;
         Ok(GarbdProcess::new(process, Some(child), group.to_owned(), path, start_offset))

@@ -150,10 +150,10 @@ impl ArbitratorSupervisor {
         // The last poll still reflects garbd's vote, so poll again before the next decision.
         self.last_polled_at = None;
         match garbd_kill_reason(&garbd.poll_status(self.config.garbd.galera_port), reason) {
-            None => garbd.stop_gracefully(self.config.stop_timeout).context("stop garbd gracefully"),
+            None => garbd.stop_gracefully(self.config.stop_timeout).context("could not stop garbd gracefully"),
             Some(reason) => {
                 log::info("garbd.killed", &[("reason", &reason)]);
-                garbd.kill().context("kill garbd")
+                garbd.kill().context("could not kill garbd")
             }
         }
     }

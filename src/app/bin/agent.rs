@@ -7,11 +7,11 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Parser;
 use host::cli::{self, DaemonArgs};
-use host::config::standalone::{self, CtlConfig};
+use host::config::standalone::{self, MemberOrStandaloneConfig};
 use host::config::{self, AgentConfig, MemberConfig};
 use host::daemon::Daemon;
 use host::log;
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use protocol::exit::ProgramExit;
 
 use crate::agent::server;
@@ -50,21 +50,21 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     // In a standalone setup, another tool manages mariadbd and its directories.
     let ctl_config = standalone::load_ctl_config(&config.member)?;
-    let is_supervised = matches!(ctl_config, CtlConfig::Member(_));
+    let is_supervised = matches!(ctl_config, MemberOrStandaloneConfig::Member(_));
     let member: MemberConfig = ctl_config.into_member_config()?;
     log::set_instance(&member.instance);
     Daemon::reset_priority_and_session();
     let configuration: [&Path; 2] = [&arguments.daemon.config, &config.member];
-    let agent_paths = RequiredPaths {
+    let agent_paths = PathsToPrepare {
         directories: vec![&config.run_dir, &config.log_dir],
         private_files: &config.private_files,
         root_owned_config_files: configuration.to_vec(),
     };
     // The agent reads the same private files as the supervisor, and may start before it after a reboot.
     let member_paths = if is_supervised {
-        prepare::member_required_paths(&member, &configuration)?
+        prepare::member_paths_to_prepare(&member, &configuration)?
     } else {
-        RequiredPaths {
+        PathsToPrepare {
             directories: vec![&member.paths.state_dir],
             private_files: &member.paths.private_files,
             root_owned_config_files: configuration.to_vec(),

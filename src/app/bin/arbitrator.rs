@@ -10,7 +10,7 @@ use clap::Parser;
 use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError};
 use host::daemon::Daemon;
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use host::{log, signals};
 use protocol::exit::ProgramExit;
 use protocol::types::arbitrator::ArbitratorStatus;
@@ -65,7 +65,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         return Ok(ProgramExit::Done);
     }
     Daemon::reset_priority_and_session();
-    let required_paths = RequiredPaths {
+    let required_paths = PathsToPrepare {
         directories: vec![&config.run_dir, &config.log_dir],
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.daemon.config],

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use host::cli;
 use host::config::{self, BootstrapConfig, ConfigError};
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use node::coordinator;
 use protocol::exit::ProgramExit;
 use protocol::rules::bootstrap::ForcedBootstrap;
@@ -66,11 +66,11 @@ fn run(arguments: &Args) -> anyhow::Result<ProgramExit> {
         new_state_uuid: arguments.new_state_uuid,
         ..ForcedBootstrap::default()
     });
-    if let Some(reason) = force.as_ref().and_then(|force| force.find_invalid_name(&config.cluster)) {
+    if let Some(reason) = force.as_ref().and_then(|force| force.find_member_name_error(&config.cluster)) {
         return Err(ConfigError::new(reason.to_string()).into());
     }
     // BOSH runs errands as root, but this one writes to directories that the unprivileged user can modify.
-    let required_paths = RequiredPaths {
+    let required_paths = PathsToPrepare {
         directories: vec![&config.log_dir],
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.config],

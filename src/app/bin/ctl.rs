@@ -8,7 +8,7 @@ use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
 use host::cli;
 use host::config::{MemberConfig, standalone};
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use nix::unistd::Uid;
 use protocol::exit::ProgramExit;
 use protocol::shell_commands;
@@ -94,15 +94,15 @@ fn run(arguments: Args) -> Result<ProgramExit> {
     }
     if let CtlSubcommand::Restore { args } = &arguments.command {
         return Err(Command::new(shell_commands::BACKUP_COMMAND).arg("restore").args(args).exec())
-            .context("run galera-backup (the backup job must be on this VM)");
+            .context("could not run the backup job");
     }
     let ctl_config = standalone::load_ctl_config(&arguments.config)?;
     // Run as the MariaDB user: the admin account uses unix_socket authentication, and no subcommand needs root.
     if let Some(user) = ctl_config.run_as_user().or(Uid::effective().is_root().then_some("root")) {
-        let required_paths = RequiredPaths {
+        let required_paths = PathsToPrepare {
             private_files: ctl_config.private_files(),
             root_owned_config_files: vec![&arguments.config],
-            ..RequiredPaths::default()
+            ..PathsToPrepare::default()
         };
         prepare::prepare_and_drop_privileges(user, &[required_paths])?;
     }
@@ -126,8 +126,8 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::Restart(args) => args.run(&config),
         CtlSubcommand::Schema(args) => args.run(&config),
         CtlSubcommand::Seqno => local::print_seqno(&config),
-        CtlSubcommand::State => local::print_state(&config),
-        CtlSubcommand::Healthy => local::check_health(&config),
+        CtlSubcommand::State => local::print_galera_check_state(&config),
+        CtlSubcommand::Healthy => local::print_local_health(&config),
         CtlSubcommand::UpgradeCheck => upgrade_check::run_upgrade_check(&config),
         CtlSubcommand::Rejoin(rejoin) => rejoin.run(&config),
         CtlSubcommand::Report(args) => args.run(&config),

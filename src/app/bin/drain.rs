@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig};
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use host::{cli, early_log, log};
 use node::bosh_hooks::drain;
 use protocol::exit::ProgramExit;
@@ -55,7 +55,7 @@ fn load_config_and_drop_root(arguments: &Args) -> Result<MemberConfig> {
     log::set_instance(&config.instance);
     // Run as the MariaDB user: the admin account uses unix_socket authentication, and that user owns the log directory.
     let required_paths =
-        RequiredPaths { directories: vec![&config.paths.log_dir, &config.paths.run_dir], ..RequiredPaths::default() };
+        PathsToPrepare { directories: vec![&config.paths.log_dir, &config.paths.run_dir], ..PathsToPrepare::default() };
     prepare::prepare_and_drop_privileges(&config.mariadb.user, &[required_paths])?;
     Ok(config)
 }

@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use clap::{Parser, Subcommand};
 use host::bosh_next_state::BoshNextState;
 use host::config::{self, MemberConfig, SeedConfig};
-use host::mariadbd::ProgressCounter;
+use host::mariadbd::CancellableJobProgress;
 use host::{cli, log, prepare, print_line, upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
 use node::bosh_hooks::{output, post_start, post_stop};
@@ -53,7 +53,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     let required_paths = match arguments.hook {
         BoshHook::PreStart => {
             config::load::<SeedConfig>(&config.paths.seed_file)?;
-            vec![prepare::member_required_paths(&config, &[&arguments.config])?]
+            vec![prepare::member_paths_to_prepare(&config, &[&arguments.config])?]
         }
         _ => Vec::new(),
     };
@@ -64,7 +64,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             upgrade::ensure_no_downgrade(&config)?;
             upgrade::ensure_options_supported(&config)?;
             prepare::ensure_space_for_new_datadir(&config)?;
-            prepare::initialize_datadir_if_empty(&config, &ProgressCounter::default())?;
+            prepare::initialize_datadir_if_empty(&config, &CancellableJobProgress::default())?;
             supervisor::write_bosh_start_marker(&config.paths.run_dir)?;
             Ok(ProgramExit::Done)
         }

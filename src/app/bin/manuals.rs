@@ -23,7 +23,7 @@ enum Args {
 
 pub fn main() -> ExitCode {
     cli::run_main(env!("CARGO_PKG_NAME"), |Args::Manuals { folder }| {
-        write_all_manuals(&folder).with_context(|| format!("write {}", folder.display()))
+        write_all_manuals(&folder).with_context(|| format!("could not write {}", folder.display()))
     })
 }
 

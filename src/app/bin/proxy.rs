@@ -7,12 +7,12 @@ use anyhow::Result;
 use clap::Parser;
 use host::cli::{self, DaemonArgs};
 use host::daemon::Daemon;
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use host::{config, log, open_files};
 use protocol::exit::ProgramExit;
 
 use crate::proxy::config::ProxyConfig;
-use crate::proxy::peer_acl::PeerAcl;
+use crate::proxy::peer_acl::PeerAclUpdater;
 use crate::proxy::{haproxy, lifecycle, supervisor};
 
 /// Time allowed for `--stop`. Covers stopping HAProxy, including the escalation to SIGKILL.
@@ -65,7 +65,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         prepare::drop_privileges(&config.user)?;
     }
     if arguments.healthy {
-        return Ok(if lifecycle::is_serving(&config) { ProgramExit::Done } else { ProgramExit::Failed });
+        return Ok(if lifecycle::has_healthy_member(&config) { ProgramExit::Done } else { ProgramExit::Failed });
     }
     if arguments.await_start {
         println!("{}", lifecycle::wait_for_startup(&config)?);
@@ -77,7 +77,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     Daemon::reset_priority_and_session();
     open_files::raise_limit_or_warn(config.open_files)?;
-    let required_paths = RequiredPaths {
+    let required_paths = PathsToPrepare {
         directories: vec![&config.run_dir, &config.log_dir, &config.data_dir],
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.daemon.config],
@@ -92,10 +92,10 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     // HAProxy does not start without the writer map and the peer ACL file.
     if !config.writer_map_path().exists() {
-        supervisor::save_writer(&config, None)?;
+        supervisor::save_writer_id(&config, None)?;
     }
     if arguments.prepare {
-        PeerAcl::resolve_and_write(&config)?;
+        PeerAclUpdater::resolve_and_write(&config)?;
         haproxy::validate_config(&config)?;
         return Ok(ProgramExit::Done);
     }

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use host::prepare::{self, RequiredPaths};
+use host::prepare::{self, PathsToPrepare};
 use host::{cli, config};
 use protocol::exit::ProgramExit;
 
@@ -35,10 +35,10 @@ fn run(arguments: &Args) -> anyhow::Result<ProgramExit> {
     if arguments.check_config {
         return Ok(ProgramExit::Done);
     }
-    let required_paths = RequiredPaths {
+    let required_paths = PathsToPrepare {
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.config],
-        ..RequiredPaths::default()
+        ..PathsToPrepare::default()
     };
     prepare::prepare_and_drop_privileges(&config.run_as_user, &[required_paths])?;
     smoke::run_smoke_test(&config)

@@ -50,7 +50,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     open_files::raise_limit_or_warn(config.max_open_files)?;
     prepare::prepare_and_drop_privileges(
         &config.mariadb.user,
-        &[prepare::member_required_paths(&config, &[&arguments.daemon.config])?],
+        &[prepare::member_paths_to_prepare(&config, &[&arguments.daemon.config])?],
     )?;
     if arguments.daemon.detach {
         daemon.spawn_detached()?;

@@ -64,7 +64,8 @@ impl EventsArgs {
     fn print_new_events(&self, journals: &mut [JournalTail]) -> Result<()> {
         let mut events: Vec<(Timestamp, String)> = Vec::new();
         for journal in journals {
-            let lines = journal.read_new_lines().with_context(|| format!("read {}", journal.path.display()))?;
+            let lines =
+                journal.read_new_lines().with_context(|| format!("could not read {}", journal.path.display()))?;
             for line in lines {
                 let Some(event) = parse_journal_line(&line).filter(|e| self.since.is_none_or(|since| e.at >= since))
                 else {

@@ -26,14 +26,14 @@ impl ForecastArgs {
     pub fn run(&self, config: &ClusterClientConfig) -> Result<ProgramExit> {
         let members: Vec<&Member> = config.cluster.members.iter().collect();
         let peers = AgentClient::new(&config.agents, config.agent_timeout, config.galera_port)
-            .poll_members_with_relay(&members);
+            .poll_members_with_relay_fallback(&members);
         let result = forecast_failures(&config.cluster, &peers);
         let text = match &result {
             _ if self.json => format!("{:#}", render_forecast_json(&config.cluster.name, &result)),
             Ok(result) => render_forecast_page(&config.cluster.name, result),
             Err(refusal) => wrap_indented("", &refusal.to_string()),
         };
-        writeln!(stdout(), "{text}").context("write to stdout")?;
+        writeln!(stdout(), "{text}").context("could not write to stdout")?;
         Ok(if result.is_ok() { ProgramExit::Done } else { ProgramExit::Refused })
     }
 }

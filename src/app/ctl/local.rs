@@ -4,9 +4,9 @@
 use anyhow::{Context, Result};
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
-use host::mariadbd::ProgressCounter;
+use host::mariadbd::CancellableJobProgress;
 use host::processes::find_mariadbd;
-use host::{observe, position_recovery, print_line};
+use host::{observe, offline_position, print_line};
 use protocol::exit::ProgramExit;
 use protocol::types::observation::{Observation, SupervisorPhase, SupervisorPoll};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
@@ -35,27 +35,27 @@ fn recover_position_offline(config: &MemberConfig, observation: &Observation) ->
     if find_mariadbd(&config.mariadb.defaults_file).is_some() {
         return Ok(observation.position_status.clone());
     }
-    let temp_dir = tempfile::tempdir().context("create a directory for the --wsrep-recover log")?;
+    let temp_dir = tempfile::tempdir().context("could not create a directory for the --wsrep-recover log")?;
     let mut config = config.clone();
     config.paths.state_dir = temp_dir.path().to_owned();
     config.mariadb.error_log = temp_dir.path().join("mariadb.err.log");
-    Ok(position_recovery::determine_offline_position(
+    Ok(offline_position::inspect_datadir_and_recover_position(
         &config,
         &observation.disk,
         &observation.member_state,
-        &ProgressCounter::default(),
+        &CancellableJobProgress::default(),
     )
     .position_status)
 }
 
 /// Prints this member's state in galera_check's terms: bootstrapping, running, initiating, locked or stopped.
-pub fn print_state(config: &MemberConfig) -> Result<ProgramExit> {
+pub fn print_galera_check_state(config: &MemberConfig) -> Result<ProgramExit> {
     print_line!("{}", galera_check_state(&observe::observe_local_member(config)?));
     Ok(ProgramExit::Done)
 }
 
 /// Runs the health check that the proxies use against the local agent, and prints the result.
-pub fn check_health(config: &MemberConfig) -> Result<ProgramExit> {
+pub fn print_local_health(config: &MemberConfig) -> Result<ProgramExit> {
     let (healthy, reason) = AgentClient::from_config(config).check_health(config.self_and_peers()?.0)?;
     print_line!("{reason}");
     Ok(if healthy { ProgramExit::Done } else { ProgramExit::Failed })

@@ -14,7 +14,7 @@ use protocol::types::member::Member;
 use serde::Deserialize;
 
 use super::TimeWindowArgs;
-use report::member::{MAX_MEMBER_REPORT_BYTES, ReportScope, SecretMasker};
+use report::member::{MAX_MEMBER_REPORT_BYTES, ReportWindowAndLimit, SecretMasker};
 use report::{IncidentReporter, UNPACKED_FILES, incident_dir};
 
 /// Timeout for downloading one member's part of the report.
@@ -72,7 +72,7 @@ impl ReportArgs {
         let report = IncidentReporter {
             cluster: &config.cluster,
             client: &client,
-            scope: ReportScope { from, to: add_clock_skew_margin(to), max_bytes: max_mib << 20 },
+            scope: ReportWindowAndLimit { from, to: add_clock_skew_margin(to), max_bytes: max_mib << 20 },
             member_timeout: MEMBER_TIMEOUT,
             requested_by: format!("galera-ctl report on {}", config.instance),
             local_member: Some(config),
@@ -83,10 +83,10 @@ impl ReportArgs {
         eprintln!("collecting from {} members, {from} to {to} UTC ...", members.len());
         let collected = report.collect_into(&dir, client.poll_members(&members))?;
         let summary = report.write_analysis(&collected)?;
-        let bundle = incident_dir::pack_bundle(&dir, &UNPACKED_FILES);
-        let bundle =
-            bundle.with_context(|| format!("pack the report; the collected files remain in {}", dir.display()))?;
-        incident_dir::finalize_and_prune(&dir)?;
+        let bundle = incident_dir::pack_bundle_and_delete_originals(&dir, &UNPACKED_FILES);
+        let bundle = bundle
+            .with_context(|| format!("could not pack the report; the collected files remain in {}", dir.display()))?;
+        incident_dir::restrict_access_and_prune_old_reports(&dir)?;
         print_line!("{summary}\nFull report:\n  {}\nTimeline:\n  {}/timeline.html", bundle.display(), dir.display());
         Ok(ProgramExit::Done)
     }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use anyhow::{Context, Result};
 use clap::Args;
-use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose, mark_flow_control_pauses};
+use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose, with_sustained_flow_control_marked};
 use diagnostics::status_page::{ColorMode, StatusDocument, StatusPage, summary};
 use host::agent_api::client::AgentClient;
 use host::config::standalone::ClusterClientConfig;
@@ -74,7 +74,7 @@ pub fn run_status(config: &ClusterClientConfig, args: &StatusArgs, verbosity: St
 fn poll_and_diagnose(config: &ClusterClientConfig, client: &AgentClient) -> DiagnosedPoll {
     let members: Vec<&Member> = config.cluster.members.iter().collect();
     let (polled_at, started_at) = (SystemTime::now(), Instant::now());
-    let peers = client.poll_members_with_relay(&members);
+    let peers = client.poll_members_with_relay_fallback(&members);
     let diagnosis = diagnose(&config.cluster, &peers);
     DiagnosedPoll { polled_at, started_at, peers, diagnosis }
 }
@@ -85,8 +85,10 @@ fn poll_and_confirm(config: &ClusterClientConfig, client: &AgentClient, previous
     if elapsed + Duration::from_millis(100) < CONFIRMATION_DELAY {
         return current;
     }
-    let second =
-        diagnose(&config.cluster, &mark_flow_control_pauses(&previous.peers, &current.peers, elapsed.as_secs()));
+    let second = diagnose(
+        &config.cluster,
+        &with_sustained_flow_control_marked(&previous.peers, &current.peers, elapsed.as_secs()),
+    );
     let diagnosis =
         confirm_diagnosis((&previous.diagnosis, &previous.peers), second, &current.peers, elapsed.as_secs());
     DiagnosedPoll { diagnosis, ..current }
@@ -114,7 +116,7 @@ fn print_status(
             Some(_) => serde_json::to_string(&StatusDocument::from_page(&page)),
             None => serde_json::to_string_pretty(&StatusDocument::from_page(&page)),
         }
-        .context("write JSON")?
+        .context("could not write JSON")?
     } else if verbosity == StatusVerbosity::Summary {
         summary::render_status_summary(peers, diagnosis, (terminal && rows > 0).then_some(rows))
     } else {
@@ -130,7 +132,7 @@ fn print_status(
         _ => format!("{text}\n"),
     };
     let mut out = stdout().lock();
-    out.write_all(shown.as_bytes()).and_then(|()| out.flush()).context("write to stdout")
+    out.write_all(shown.as_bytes()).and_then(|()| out.flush()).context("could not write to stdout")
 }
 
 /// Truncates `text` to a terminal with `rows` rows, so that the most important lines at the top do not scroll away.
@@ -141,7 +143,7 @@ fn truncate_to_terminal(text: &str, rows: usize) -> String {
         return text.to_owned();
     }
     let shown: Vec<&str> = text.lines().take(available_rows - 1).collect();
-    format!("{}\n{}", shown.join("\n"), summary::truncation_notice(total_rows + 1 - available_rows))
+    format!("{}\n{}", shown.join("\n"), summary::watch_truncation_notice(total_rows + 1 - available_rows))
 }
 
 fn color_mode_from_env() -> ColorMode {

@@ -7,9 +7,9 @@ use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain::{
-    drain_sessions, fetch_proxy_statuses, wait_for_proxies_until, wait_for_proxy_statuses, with_members_draining,
+    drain_finished_message, drain_started_message, fetch_proxy_statuses, wait_for_proxies_and_close_sessions,
+    wait_for_proxies_until, wait_for_proxy_statuses, with_members_draining,
 };
-use host::agent_api::switchover_message::SwitchoverMessage;
 use host::cli::{parse_duration, print_error};
 use host::config::MemberConfig;
 use host::{client_drain, print_line};
@@ -31,13 +31,13 @@ impl DrainGraceArgs {
     /// Closes the sessions of a draining member as they become idle. Returns the number still active when the grace
     /// period ends.
     pub(super) fn drain_clients(self, config: &MemberConfig, member: &Member) -> Result<usize> {
-        print_line!("{}", SwitchoverMessage::DrainingClients(&member.name));
-        let active_sessions = drain_sessions(
+        print_line!("{}", drain_started_message(&member.name));
+        let active_sessions = wait_for_proxies_and_close_sessions(
             &AgentClient::from_config(config),
             member,
             self.wait.unwrap_or(config.timeouts.drain_grace),
         )?;
-        print_line!("{}", SwitchoverMessage::ClientsDrained(active_sessions));
+        print_line!("{}", drain_finished_message(active_sessions));
         Ok(active_sessions)
     }
 }

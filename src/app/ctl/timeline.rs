@@ -35,7 +35,8 @@ pub struct TimelineArgs {
 impl TimelineArgs {
     pub fn run(&self) -> Result<ProgramExit> {
         let mut sources = Vec::new();
-        let is_folder = fs::metadata(&self.folder).with_context(|| format!("read {}", self.folder.display()))?.is_dir();
+        let is_folder =
+            fs::metadata(&self.folder).with_context(|| format!("could not read {}", self.folder.display()))?.is_dir();
         let root = if is_folder { self.folder.as_path() } else { self.folder.parent().unwrap_or(Path::new(".")) };
         if is_folder {
             collect_sources(&self.folder, root, MAX_DIR_DEPTH, &mut sources)?;
@@ -59,7 +60,7 @@ impl TimelineArgs {
 }
 
 fn collect_sources(dir: &Path, root: &Path, depth: usize, sources: &mut Vec<LogSource>) -> Result<()> {
-    let entries = fs::read_dir(dir).with_context(|| format!("read {}", dir.display()))?;
+    let entries = fs::read_dir(dir).with_context(|| format!("could not read {}", dir.display()))?;
     // Never follow symlinks: this may run as root in a directory that another user controls.
     let no_link = |entry: &fs::DirEntry| entry.file_type().is_ok_and(|kind| !kind.is_symlink());
     let mut paths: Vec<PathBuf> = entries.flatten().filter(no_link).map(|e| e.path()).collect();
@@ -89,7 +90,8 @@ fn load_source(path: &Path, root: &Path) -> Result<Option<LogSource>> {
     if !journal && !log {
         return Ok(None);
     }
-    let text = read_log_file(path, name.ends_with(".gz")).with_context(|| format!("read {}", path.display()))?;
+    let text =
+        read_log_file(path, name.ends_with(".gz")).with_context(|| format!("could not read {}", path.display()))?;
     let file = path.strip_prefix(root).unwrap_or(path).to_string_lossy().into_owned();
     let folder = path.parent().filter(|parent| *parent != root).and_then(Path::file_name);
     let stem = plain.split('.').next().unwrap_or(plain);

@@ -10,7 +10,7 @@ use protocol::exit::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
 use protocol::text::{wrap_after_prefix, wrap_indented};
-use protocol::types::schema::TableSample;
+use protocol::types::schema::TableCountWithExamples;
 
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
@@ -35,7 +35,7 @@ fn query_server_facts(server: &MariaDbConfig) -> mysql::Result<UpgradeServerInfo
             &mut connection,
             "SELECT CONCAT(User, '@', Host), plugin FROM mysql.user",
         )?,
-        system_versioned_tables: TableSample::from_names(
+        system_versioned_tables: TableCountWithExamples::from_names(
             connection.query_map(VERSIONED_TABLES_QUERY, |LossyText(name)| name)?,
         ),
     })

@@ -9,7 +9,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
-use host::processes::{ProcessHandle, find_root_process};
+use host::processes::{ProcessHandle, find_top_level_process};
 use host::unix_connect::connect_with_timeout;
 
 use super::config::ProxyConfig;
@@ -19,7 +19,7 @@ const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Finds the HAProxy master process that uses this configuration file, even if another process started it.
 pub fn find_master_process(config: &ProxyConfig) -> Option<ProcessHandle> {
-    find_root_process("haproxy", &config.haproxy_config)
+    find_top_level_process("haproxy", &config.haproxy_config)
 }
 
 /// Validates the configuration with `haproxy -c`. The error contains HAProxy's first alert.
@@ -29,7 +29,7 @@ pub fn validate_config(config: &ProxyConfig) -> Result<()> {
         .arg(&config.haproxy_config)
         .stdin(Stdio::null())
         .output()
-        .with_context(|| format!("run {}", config.program.display()))?;
+        .with_context(|| format!("could not run {}", config.program.display()))?;
     if output.status.success() {
         return Ok(());
     }
@@ -49,7 +49,7 @@ pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
         .stdout(open_log_file(config, "haproxy.log")?)
         .stderr(open_log_file(config, "haproxy.err.log")?)
         .spawn()
-        .with_context(|| format!("start {}", config.program.display()))?;
+        .with_context(|| format!("could not start {}", config.program.display()))?;
     i32::try_from(child.id())
         .ok()
         .and_then(ProcessHandle::from_pid)
@@ -59,7 +59,7 @@ pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
 fn open_log_file(config: &ProxyConfig, name: &str) -> Result<File> {
     let path = config.log_dir.join(name);
     let file = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
-    file.with_context(|| format!("open log {}", path.display()))
+    file.with_context(|| format!("could not open log {}", path.display()))
 }
 
 /// Sends a command to the current worker's admin socket and returns the response.
@@ -72,7 +72,7 @@ pub fn send_command(config: &ProxyConfig, command: &str) -> Result<String> {
         stream.read_to_string(&mut response)?;
         Ok(response)
     };
-    exchange().with_context(|| format!("send `{command}` to HAProxy"))
+    exchange().with_context(|| format!("could not send `{command}` to HAProxy"))
 }
 
 /// Queries HAProxy for the current writer and the state and session count of each server.

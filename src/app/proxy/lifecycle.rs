@@ -14,7 +14,7 @@ use nix::sys::signal::Signal;
 
 use super::config::ProxyConfig;
 use super::haproxy;
-use super::supervisor::{load_writer, save_writer, stop_haproxy, wait_for_exit};
+use super::supervisor::{load_writer_id, save_writer_id, stop_haproxy, wait_for_exit};
 
 /// Extra time that HAProxy gets to exit beyond its `hard-stop-after`, which is set to `drain.timeout`.
 const HARD_STOP_MARGIN: Duration = Duration::from_secs(5);
@@ -28,8 +28,9 @@ pub fn drain(config: &ProxyConfig) -> Result<String> {
         return Ok("HAProxy is not running".into());
     };
     let started_at = Instant::now();
-    let _no_reload =
-        block_reloads(config).inspect_err(|e| write_drain_log(config, format!("a reload may reopen the ports: {e:#}")));
+    let _no_reload = block_reloads(config).inspect_err(|e| {
+        write_drain_log(config, format!("could not block reloads, which may reopen the ports: {e:#}"))
+    });
     // If HAProxy does not answer, skip the delay for the load balancer.
     match haproxy::send_command(config, "disable frontend health") {
         Ok(_) => std::thread::sleep(config.timeouts.drain_delay),
@@ -63,19 +64,19 @@ fn block_reloads(config: &ProxyConfig) -> Result<Flock<File>> {
 /// Tries to take the lock that reloads hold shared and a drain holds exclusively; `None` if it is taken. Locking the
 /// directory itself works even on a full disk.
 fn try_lock_run_dir(config: &ProxyConfig, mode: FlockArg) -> Result<Option<Flock<File>>> {
-    let dir = File::open(&config.run_dir).with_context(|| format!("open {}", config.run_dir.display()))?;
+    let dir = File::open(&config.run_dir).with_context(|| format!("could not open {}", config.run_dir.display()))?;
     Ok(Flock::lock(dir, mode).ok())
 }
 
 /// Reloads HAProxy's configuration. Existing connections stay open for at most `drain.timeout`.
 pub fn reload(config: &ProxyConfig) -> Result<String> {
     let _no_drain = try_lock_run_dir(config, FlockArg::LockSharedNonblock)?
-        .context("not reloading, because this proxy is draining. Its next start reads all files")?;
+        .context("not reloading, because this proxy is draining. Its next start loads the new configuration")?;
     let master = haproxy::find_master_process(config).context("HAProxy is not running; start it with monit")?;
     haproxy::validate_config(config)?;
     // The new worker uses the writer map until the old worker has handed over its stick table.
-    let writer = haproxy::fetch_snapshot(config).map_or_else(|_| load_writer(config), |snapshot| snapshot.writer_id);
-    save_writer(config, writer)?;
+    let writer = haproxy::fetch_snapshot(config).map_or_else(|_| load_writer_id(config), |snapshot| snapshot.writer_id);
+    save_writer_id(config, writer)?;
     let before = worker_pid(config);
     master.send_signal(Signal::SIGUSR2)?;
     let started_at = Instant::now();
@@ -123,9 +124,9 @@ pub fn wait_for_startup(config: &ProxyConfig) -> Result<String> {
 }
 
 /// Returns whether this proxy has a healthy member to send clients to.
-pub fn is_serving(config: &ProxyConfig) -> bool {
+pub fn has_healthy_member(config: &ProxyConfig) -> bool {
     /// Must match the health page in `haproxy.cfg`.
-    const HEALTHY_BODY: &str = "serves";
+    const HEALTHY_BODY: &str = "ok";
     fetch_health_page(config.health_port).is_some_and(|body| body.trim() == HEALTHY_BODY)
 }
 
@@ -146,6 +147,6 @@ pub fn write_drain_log(config: &ProxyConfig, message: impl Display) {
     let path = config.log_dir.join("drain.log");
     let opened = OpenOptions::new().create(true).append(true).mode(0o640).open(&path);
     if let Err(e) = opened.and_then(|mut file| file.write_all(line.as_bytes())) {
-        eprintln!("write {}: {e}", path.display());
+        eprintln!("could not write {}: {e}", path.display());
     }
 }

@@ -21,7 +21,7 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Keeps HAProxy's peers ACL in step with the other proxies' current IP addresses.
 #[derive(Debug, Default)]
-pub struct PeerAcl {
+pub struct PeerAclUpdater {
     resolved_addresses: BTreeMap<String, IpAddr>,
     /// The addresses that HAProxy currently admits.
     applied_addresses: Vec<IpAddr>,
@@ -30,10 +30,10 @@ pub struct PeerAcl {
     disconnected_polls: BTreeMap<String, u32>,
 }
 
-impl PeerAcl {
+impl PeerAclUpdater {
     /// Resolves the other proxies and writes the ACL file that HAProxy reads at start and reload.
-    pub fn resolve_and_write(config: &ProxyConfig) -> Result<PeerAcl> {
-        let mut acl = PeerAcl::default();
+    pub fn resolve_and_write(config: &ProxyConfig) -> Result<PeerAclUpdater> {
+        let mut acl = PeerAclUpdater::default();
         acl.resolve_peers(&config.other_proxies);
         acl.applied_addresses = acl.sorted_addresses();
         write_acl_file(config, &acl.applied_addresses)?;
@@ -41,9 +41,12 @@ impl PeerAcl {
     }
 
     /// Loads the ACL that an adopted HAProxy is already using.
-    pub fn load_from_file(config: &ProxyConfig) -> PeerAcl {
+    pub fn load_from_file(config: &ProxyConfig) -> PeerAclUpdater {
         let list = read_if_exists(&config.peer_acl_path()).ok().flatten().unwrap_or_default();
-        PeerAcl { applied_addresses: list.lines().filter_map(|line| line.parse().ok()).collect(), ..PeerAcl::default() }
+        PeerAclUpdater {
+            applied_addresses: list.lines().filter_map(|line| line.parse().ok()).collect(),
+            ..PeerAclUpdater::default()
+        }
     }
 
     /// Resolves the other proxies every `RESOLVE_INTERVAL` and applies any change to HAProxy. A failed update is
@@ -130,7 +133,7 @@ fn apply_acl(config: &ProxyConfig, addresses: &[IpAddr]) -> Result<()> {
 
 fn write_acl_file(config: &ProxyConfig, addresses: &[IpAddr]) -> Result<()> {
     let lines: String = addresses.iter().map(|a| format!("{a}\n")).collect();
-    write_atomically(&config.peer_acl_path(), lines.as_bytes(), 0o640).context("write the peer ACL file")
+    write_atomically(&config.peer_acl_path(), lines.as_bytes(), 0o640).context("could not write the peer ACL file")
 }
 
 /// Parses HAProxy's `show peers` into each remote proxy's name and whether it is connected, in either direction.

@@ -15,7 +15,7 @@ use nix::sys::signal::Signal;
 use protocol::exit::ProgramExit;
 
 use super::config::{PeerProxy, ProxyConfig};
-use super::peer_acl::PeerAcl;
+use super::peer_acl::PeerAclUpdater;
 use super::writer::{self, HaproxySnapshot};
 use super::{haproxy, lifecycle};
 
@@ -38,17 +38,17 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
     let (master, peer_acl) = match haproxy::find_master_process(config) {
         Some(master) => {
             log::info("proxy.adopted", &[("pid", &master.pid)]);
-            (master, PeerAcl::load_from_file(config))
+            (master, PeerAclUpdater::load_from_file(config))
         }
         None => {
-            let admitted = PeerAcl::resolve_and_write(config)?;
+            let admitted = PeerAclUpdater::resolve_and_write(config)?;
             (start_with_initial_writer(config)?, admitted)
         }
     };
     let mut monitor = HaproxyMonitor {
         config,
         peer_acl,
-        saved_writer: load_writer(config),
+        saved_writer: load_writer_id(config),
         misrouted_history: Default::default(),
         pending_writer: None,
         saturated_frontends: Vec::new(),
@@ -70,8 +70,8 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
 fn start_with_initial_writer(config: &ProxyConfig) -> Result<ProcessHandle> {
     let peer_writers = query_peer_writers(&config.other_proxies, config.health_port)?;
     let is_member = |n| config.members.iter().any(|m| m.server_id == n);
-    let writer = writer::choose_initial_writer(&peer_writers, load_writer(config), is_member);
-    save_writer(config, writer)?;
+    let writer = writer::choose_initial_writer(&peer_writers, load_writer_id(config), is_member);
+    save_writer_id(config, writer)?;
     let name = writer.map_or("first healthy member", |w| config.member_name(w));
     log::info("proxy.starting", &[("writer", &name), ("from_peers", &peer_writers.len())]);
     haproxy::start_master(config)
@@ -105,20 +105,20 @@ pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
 }
 
 /// Returns the server ID of the persisted writer, or `None` if there is none or the file is unreadable.
-pub fn load_writer(config: &ProxyConfig) -> Option<u32> {
+pub fn load_writer_id(config: &ProxyConfig) -> Option<u32> {
     read_if_exists(&config.writer_map_path()).ok().flatten().and_then(|text| writer::parse_writer_map(&text))
 }
 
 /// Persists the writer's server ID in the map file that HAProxy reads at start and reload.
-pub fn save_writer(config: &ProxyConfig, writer: Option<u32>) -> Result<()> {
-    fs::create_dir_all(&config.data_dir).with_context(|| format!("create {}", config.data_dir.display()))?;
+pub fn save_writer_id(config: &ProxyConfig, writer: Option<u32>) -> Result<()> {
+    fs::create_dir_all(&config.data_dir).with_context(|| format!("could not create {}", config.data_dir.display()))?;
     write_atomically(&config.writer_map_path(), writer::render_writer_map(writer).as_bytes(), 0o640)
 }
 
 /// State that `galera-proxy` keeps between polls of HAProxy.
 struct HaproxyMonitor<'a> {
     config: &'a ProxyConfig,
-    peer_acl: PeerAcl,
+    peer_acl: PeerAclUpdater,
     saved_writer: Option<u32>,
     /// The misrouted servers found by the last two polls, oldest first.
     misrouted_history: [Vec<String>; 2],
@@ -135,7 +135,7 @@ impl HaproxyMonitor<'_> {
                 self.is_unreachable = false;
                 self.record_writer_change(&snapshot);
                 self.switch_writer_if_confirmed(snapshot.switchover_target(self.saved_writer));
-                self.close_misrouted_sessions(snapshot.misrouted_servers());
+                self.close_misrouted_sessions(snapshot.servers_with_misrouted_sessions());
                 self.log_saturation_changes(snapshot.saturated_frontends);
             }
             // The admin socket is briefly unavailable during a start or reload. Clients are not affected.
@@ -153,7 +153,7 @@ impl HaproxyMonitor<'_> {
         };
         let from = self.saved_writer.map_or("none", |w| self.config.member_name(w));
         log::info("proxy.writer", &[("from", &from), ("to", &self.config.member_name(writer))]);
-        match save_writer(self.config, Some(writer)) {
+        match save_writer_id(self.config, Some(writer)) {
             Ok(()) => self.saved_writer = Some(writer),
             Err(e) => log::error("proxy.writer_save_failed", &[("reason", &format!("{e:#}"))]),
         }
@@ -207,8 +207,10 @@ fn query_peer_writers(peers: &[PeerProxy], port: u16) -> Result<Vec<u32>> {
         let request = client.get(format!("http://{host}:{port}/writer"));
         async move { request.send().await.ok()?.text().await.ok()?.trim().parse().ok().filter(|n| *n != 0) }
     };
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("create the async runtime")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("could not create the async runtime")?;
     Ok(runtime.block_on(join_all(peers.iter().map(query))).into_iter().flatten().collect())
 }
 

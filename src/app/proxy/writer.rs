@@ -74,7 +74,7 @@ impl HaproxySnapshot {
     ///
     /// This happens if another proxy moves the writer while this one still sees the old writer as healthy; two writers
     /// would cause lock conflicts. Returns nothing while the writer is down, because HAProxy is about to fail over.
-    pub fn misrouted_servers(&self) -> Vec<String> {
+    pub fn servers_with_misrouted_sessions(&self) -> Vec<String> {
         let Some(writer) = self.writer_id else {
             return Vec::new();
         };
@@ -173,7 +173,7 @@ mod tests {
             (TABLE, STATISTICS.replace("UP 2/3", "DOWN"), vec![]),
             ("", STATISTICS.to_owned(), vec![]),
         ] {
-            assert_eq!(parse_snapshot(table, &statistics).misrouted_servers(), expected);
+            assert_eq!(parse_snapshot(table, &statistics).servers_with_misrouted_sessions(), expected);
         }
     }
 

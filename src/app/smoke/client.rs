@@ -42,12 +42,13 @@ impl SmokeSession {
                 SslOpts::default().with_root_cert_path(Some(tls.ca.clone())).with_danger_skip_domain_validation(true),
             );
         }
-        let mut connection =
-            Conn::new(options).map_err(to_readable_error).with_context(|| format!("connect as {}", config.user))?;
+        let mut connection = Conn::new(options)
+            .map_err(to_readable_error)
+            .with_context(|| format!("could not connect as {}", config.user))?;
         let served_by: Option<String> = connection
             .query_first("SELECT @@wsrep_node_name")
             .map_err(to_readable_error)
-            .context("query wsrep_node_name")?;
+            .context("could not query wsrep_node_name")?;
         Ok(SmokeSession {
             connection,
             database: config.database.clone(),
@@ -68,24 +69,24 @@ impl SmokeSession {
             .connection
             .exec_first("SELECT 1 FROM information_schema.SCHEMATA WHERE SCHEMA_NAME = ?", (&self.database,))
             .map_err(to_readable_error)
-            .context("look up the test database")?;
+            .context("could not look up the test database")?;
         // DDL briefly blocks the whole cluster, so avoid it if the database exists.
         if existing.is_none() {
             let statement = format!("CREATE DATABASE IF NOT EXISTS {}", quote_identifier(&self.database));
-            self.retry_on_deadlock(|c| c.query_drop(&statement)).context("create the test database")?;
+            self.retry_on_deadlock(|c| c.query_drop(&statement)).context("could not create the test database")?;
         }
         let statement = format!("CREATE TABLE {} (token CHAR(36) PRIMARY KEY) ENGINE=InnoDB", self.table);
-        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("create a table")
+        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("could not create the test table")
     }
 
     pub fn insert_token(&mut self) -> Result<()> {
         let (statement, token) = (format!("INSERT INTO {} VALUES (?)", self.table), self.token.clone());
-        self.retry_on_deadlock(|c| c.exec_drop(&statement, (&token,))).context("insert")
+        self.retry_on_deadlock(|c| c.exec_drop(&statement, (&token,))).context("could not insert the test row")
     }
 
     pub fn read_token(&mut self) -> Result<Option<String>> {
         let statement = format!("SELECT token FROM {}", self.table);
-        self.retry_on_deadlock(|c| c.query_first(&statement)).context("read back")
+        self.retry_on_deadlock(|c| c.query_first(&statement)).context("could not read back the test row")
     }
 
     /// Sets `wsrep_sync_wait`, so that later reads see everything that was committed on any member before them.
@@ -93,12 +94,12 @@ impl SmokeSession {
         self.connection
             .query_drop("SET SESSION wsrep_sync_wait = 1")
             .map_err(to_readable_error)
-            .context("set wsrep_sync_wait")
+            .context("could not set wsrep_sync_wait")
     }
 
     pub fn drop_table(&mut self) -> Result<()> {
         let statement = format!("DROP TABLE {}", self.table);
-        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("drop the test table")
+        self.retry_on_deadlock(|c| c.query_drop(&statement)).context("could not drop the test table")
     }
 
     /// Runs `step`, retrying on deadlock errors. Galera returns one for a statement that conflicts with another

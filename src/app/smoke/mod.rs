@@ -46,7 +46,7 @@ fn check_endpoint(config: &SmokeConfig, endpoint: &SqlEndpoint) -> (Vec<String>,
         Err(e) => return (vec![failure_line(endpoint, &e)], 1 + config.members.len()),
     };
     let (served_by, elapsed_ms) = (session.node_name.clone(), started_at.elapsed().as_millis());
-    let mut lines = vec![format!("{endpoint}: written and read back on {served_by} in {elapsed_ms} ms")];
+    let mut lines = vec![format!("{endpoint}: test row written and read back on {served_by} in {elapsed_ms} ms")];
     let mut failed = 0;
     for member in &config.members {
         lines.push(match verify_token_on_member(config, member, &session) {

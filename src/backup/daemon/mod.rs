@@ -91,8 +91,11 @@ impl BackupDaemon<'_> {
             let before = self.lock_state().archive_state.clone();
             // After a local schema change, other members keep archiving. This member must not continue from their
             // segments, because its rows match the altered tables.
-            let altered =
-                backups.iter().flatten().last().is_some_and(|newest| before.has_schema_change_since(&newest.manifest));
+            let altered = backups
+                .iter()
+                .flatten()
+                .last()
+                .is_some_and(|newest| before.awaits_backup_after_schema_change(&newest.manifest));
             let result = match backups.filter(|_| should_archive_binlogs(&peers, local_name)) {
                 _ if altered => Ok(before),
                 Some(backups) => binlog_archive::archive_pending_binlogs(self.context, &backups, &mut cursor),

@@ -6,7 +6,7 @@ use std::process::Stdio;
 use std::time::Instant;
 
 use anyhow::{Context, Result};
-use host::agent_api::proxy_drain::is_proxy_writer;
+use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::{clock, log};
 use protocol::backup::manifest::StoredBackup;
 use protocol::backup::status::{BackupTask, BackupTaskFailure};
@@ -15,7 +15,7 @@ use protocol::exit::ProgramExit;
 use super::BackupDaemon;
 use crate::config::CronSchedule;
 use crate::prepare;
-use crate::rules::assignment::{ScheduleState, due_tasks};
+use crate::rules::assignment::{DueTaskInputs, due_tasks};
 use crate::stall_watchdog::{KillOnDropChild, command_killed_with_parent};
 
 /// Number of consecutive polls in which a task must be due before it starts, because peer status is a few seconds old.
@@ -43,15 +43,15 @@ impl BackupDaemon<'_> {
                 }
             });
             let idle = run.is_none() && self.context.running_task().is_none();
-            if idle && prepare::has_leftovers(self.context) {
+            if idle && prepare::has_leftover_staging_dir(self.context) {
                 let cleared = self.context.run_exclusively(BackupTask::Verify, || {
-                    prepare::remove_leftovers(self.context).map(|()| ProgramExit::Done)
+                    prepare::remove_scratch_server_and_staging_dir(self.context).map(|()| ProgramExit::Done)
                 });
                 log::info("backup.leftovers_removed", &[("removed", &cleared.is_ok())]);
             }
             version = version.or_else(|| prepare::installed_server_version(self.context).ok());
             self.lock_state().server_version.clone_from(&version);
-            let writer = is_proxy_writer(&self.context.member);
+            let writer = is_local_member_proxy_writer(&self.context.member);
             self.lock_state().is_writer = writer;
             let task = self
                 .refresh_backup_list()
@@ -96,7 +96,7 @@ impl BackupDaemon<'_> {
         if last_backup_slot.or(last_verify_slot).is_none() && !config.archive_binlogs {
             return None;
         }
-        let schedule_state = ScheduleState {
+        let schedule_state = DueTaskInputs {
             now,
             last_backup_slot,
             last_verify_slot,
@@ -124,7 +124,7 @@ impl BackupDaemon<'_> {
 
 /// Starts a backup or verification in a child process, so that hung threads and memory are released when it exits.
 fn spawn_task(config: &Path, task: BackupTask) -> Result<KillOnDropChild> {
-    let program = std::env::args_os().next().context("find this program")?;
+    let program = std::env::args_os().next().context("could not determine the path of this program")?;
     let mut run = command_killed_with_parent(Path::new(&program));
     run.arg("--config").arg(config).arg(if task == BackupTask::Take { "take" } else { "verify" });
     KillOnDropChild::spawn(run.env_remove("MALLOC_ARENA_MAX").stdout(Stdio::null()).stderr(Stdio::null()))

@@ -17,7 +17,7 @@ pub(crate) fn print_wrapped(message: &str) {
     print_line!("{}", wrap_indented("", message));
 }
 
-pub(crate) fn print_assigned_elsewhere(member: &str, task: BackupTask) {
+pub(crate) fn print_task_assigned_to_other_member(member: &str, task: BackupTask) {
     print_wrapped(&format!("{member} is assigned to {task}. Nothing to do on this member."));
 }
 
@@ -83,7 +83,7 @@ pub fn render_backup_entry(stored: &StoredBackup, last_archived: Option<CommitId
     let logs =
         last_archived.map_or("none archived".into(), |last| format!("up to {}, seqno {}", last.time, last.seqno));
     let state_uuid_text = match current_uuids {
-        [] => "cannot be compared: no member reports the cluster's",
+        [] => "cannot be compared: no member reports a state UUID",
         _ if current_uuids.contains(&stored.manifest.position.state_uuid()) => "same as the cluster's",
         _ => "DIFFERENT from the cluster's",
     };

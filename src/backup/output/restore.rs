@@ -5,8 +5,8 @@ use std::fmt::{self, Display};
 use galera::timestamp::format_duration_ms;
 use protocol::backup::manifest::{BackupManifest, StoredBackup};
 use protocol::backup::restore_rules::{
-    cluster_state_uuid, data_discarded_by_restore, possibly_serving_members, removed_members, required_disk_bytes,
-    uncontrollable_members,
+    cluster_state_uuid, data_discarded_by_restore, disk_bytes_for_restore, possibly_serving_members,
+    removed_members_with_possible_commits, uncontrollable_members,
 };
 use protocol::format::format_bytes;
 use protocol::shell_commands::BACKUP_COMMAND;
@@ -16,7 +16,7 @@ use super::{format_gtid_and_time, format_labeled_line, format_restore_point, ren
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan};
 
 /// Description of a pending restore: the backup, the data to be discarded, the disk space and the steps.
-pub struct RestorePlan<'a> {
+pub struct RestorePreview<'a> {
     pub cluster: &'a str,
     /// Name of the member that restores the backup and bootstraps the cluster.
     pub local_member: &'a str,
@@ -25,9 +25,9 @@ pub struct RestorePlan<'a> {
     pub peers: &'a [PeerStatus],
 }
 
-impl Display for RestorePlan<'_> {
+impl Display for RestorePreview<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let RestorePlan { cluster, local_member: local_name, backup, replay, peers } = self;
+        let RestorePreview { cluster, local_member: local_name, backup, replay, peers } = self;
         let mut lines = vec!["What is restored".to_owned(), format_labeled_line("Backup", &backup.manifest.name)];
         lines.extend(render_backup_details(backup));
         let logs = replay
@@ -51,7 +51,7 @@ impl Display for RestorePlan<'_> {
         if !possibly_serving_members(peers).is_empty() {
             lines.push(format_labeled_line("Also", "everything that clients commit until the members are stopped"));
         }
-        let needed = required_disk_bytes(backup.manifest.data_bytes);
+        let needed = disk_bytes_for_restore(backup.manifest.data_bytes);
         lines.push(format!("\nDisk space (each member needs {}, plus what the binlogs add)", format_bytes(needed)));
         lines.extend(peers.iter().filter_map(|peer| {
             let free = peer.observation()?.host.free_bytes?;
@@ -59,7 +59,10 @@ impl Display for RestorePlan<'_> {
             Some(format_labeled_line(&peer.member.name, &format!("{} free{warning}", format_bytes(free))))
         }));
         let time = backup.verified_restore_secs().map_or("The duration has not been measured.".into(), |seconds| {
-            format!("Without binlogs, this took {}.", format_duration_ms(seconds.max(1).saturating_mul(1000)))
+            format!(
+                "At verification, without binlogs, this took {}.",
+                format_duration_ms(seconds.max(1).saturating_mul(1000))
+            )
         });
         lines.extend([
             "\nWhat happens".into(),
@@ -78,7 +81,7 @@ impl Display for RestorePlan<'_> {
     }
 }
 
-impl RestorePlan<'_> {
+impl RestorePreview<'_> {
     /// Renders the command line that confirms and runs this restore. `options` are extra arguments to include.
     pub fn render_confirm_command(&self, target: RecoveryTarget, options: &[String]) -> String {
         let mut args = vec![format!("{BACKUP_COMMAND} restore {}", self.backup.manifest.name)];
@@ -90,7 +93,7 @@ impl RestorePlan<'_> {
             RecoveryTarget::BeforeGtid(gtid) => Some(format!("--before-gtid {gtid}")),
         });
         args.extend_from_slice(options);
-        let excluded = [uncontrollable_members(self.peers), removed_members(self.peers)].concat();
+        let excluded = [uncontrollable_members(self.peers), removed_members_with_possible_commits(self.peers)].concat();
         args.extend(
             excluded.iter().filter(|name| *name != self.local_member).map(|name| format!("--accept-missing {name}")),
         );

@@ -6,7 +6,7 @@ use std::time::Duration;
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
 use protocol::backup::manifest::{BackupManifest, StoredBackup};
-use protocol::backup::restore_rules::{cluster_state_uuid, required_disk_bytes};
+use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
 use protocol::backup::status::{BackupTask, BinlogArchiveState, MemberBackupStatus};
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -14,7 +14,7 @@ use protocol::types::observation::{Observation, PeerStatus};
 
 /// The reason why no member can take a backup at the moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum NoBackupSource {
+pub enum NoBackupSourceReason {
     /// Without a primary component, a member's data may differ from what the cluster has committed.
     NoPrimary,
     /// There is more than one primary component.
@@ -48,17 +48,17 @@ fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: Ba
 }
 
 /// Returns the name of the member that should take the backup. `peers` must be in configuration order.
-pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSource> {
+pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSourceReason> {
     let observations = || peers.iter().filter_map(PeerStatus::observation);
     match find_primary_components(observations()) {
         PrimaryComponents::One(primary) => {
             let serving = || observations().filter(|observation| is_usable_source(observation));
             select_member(serving().filter(|observation| observation.missing_tables.is_empty()), BackupTask::Take)
                 .or_else(|| select_member(serving(), BackupTask::Take))
-                .ok_or(NoBackupSource::NoHealthyMember(primary.members))
+                .ok_or(NoBackupSourceReason::NoHealthyMember(primary.members))
         }
-        PrimaryComponents::None => Err(NoBackupSource::NoPrimary),
-        PrimaryComponents::Split(_) => Err(NoBackupSource::SplitBrain),
+        PrimaryComponents::None => Err(NoBackupSourceReason::NoPrimary),
+        PrimaryComponents::Split(_) => Err(NoBackupSourceReason::SplitBrain),
     }
 }
 
@@ -72,7 +72,7 @@ pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
             .backup_status
             .as_ref()
             .is_some_and(|status| status.running_task == Some(BackupTask::Verify));
-        is_verifying || observation.host.free_bytes.is_some_and(|free| free > required_disk_bytes(bytes))
+        is_verifying || observation.host.free_bytes.is_some_and(|free| free > disk_bytes_for_restore(bytes))
     };
     select_member(observations().filter(has_space), BackupTask::Verify)
         .or_else(|| select_member(observations(), BackupTask::Verify))
@@ -110,8 +110,11 @@ pub fn should_archive_binlogs(peers: &[PeerStatus], local_name: &str) -> bool {
 /// the `newest` backup, or if all members have tried to continue the chain and at least one reports a gap.
 fn is_chain_broken(peers: &[PeerStatus], newest: &BackupManifest) -> bool {
     let states = || peers.iter().filter_map(archive_state);
-    let has_gap = |state: &BinlogArchiveState| matches!(state, BinlogArchiveState::BinlogGap { backup } if *backup == newest.name);
-    states().any(|state| state.has_schema_change_since(newest))
+    let has_gap = |state: &BinlogArchiveState| match state {
+        BinlogArchiveState::BinlogGap { backup } => *backup == newest.name,
+        _ => false,
+    };
+    states().any(|state| state.awaits_backup_after_schema_change(newest))
         || states().any(has_gap)
             && !states().any(|state| matches!(state, BinlogArchiveState::Archiving | BinlogArchiveState::Standby))
 }
@@ -126,7 +129,7 @@ fn is_due(last: Option<Timestamp>, slot: Timestamp, now: Timestamp) -> bool {
 
 /// The schedules and local facts that determine which backup tasks are due.
 #[derive(Debug, Clone, Copy)]
-pub struct ScheduleState<'a> {
+pub struct DueTaskInputs<'a> {
     pub now: Timestamp,
     /// Most recent scheduled backup time; `None` without a backup schedule.
     pub last_backup_slot: Option<Timestamp>,
@@ -141,7 +144,7 @@ pub struct ScheduleState<'a> {
 /// Returns the tasks that the local member should start now, most urgent first. Backups from before a restore or an
 /// upgrade to another MariaDB series are ignored.
 pub fn due_tasks(
-    schedule: &ScheduleState,
+    schedule: &DueTaskInputs,
     backups: &[StoredBackup],
     peers: &[PeerStatus],
     local_name: &str,

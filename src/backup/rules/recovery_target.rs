@@ -5,7 +5,7 @@ use std::fmt::{self, Display};
 
 use galera::binlog::{BinlogTransaction, CommitId, Gtid};
 use galera::timestamp::Timestamp;
-use protocol::backup::binlog_chain::ChainPosition;
+use protocol::backup::binlog_chain::BackupChainPosition;
 use protocol::backup::manifest::{BackupManifest, StoredBackup};
 
 /// The point in time at which a restore stops applying binlogs.
@@ -67,7 +67,7 @@ impl Display for TargetUnreachable {
 impl RecoveryTarget {
     /// Returns the position in the binlog chain at which replay starts, or `None` if the backup alone reaches this
     /// target. Fails if the backup has no binlog position or is newer than the target.
-    pub fn replay_start(self, backup: &BackupManifest) -> Result<Option<&ChainPosition>, TargetUnreachable> {
+    pub fn replay_start(self, backup: &BackupManifest) -> Result<Option<&BackupChainPosition>, TargetUnreachable> {
         if self == RecoveryTarget::Backup {
             return Ok(None);
         }
@@ -90,7 +90,7 @@ impl RecoveryTarget {
 
     /// For a GTID target, returns a second candidate backup whose state UUID differs from that of
     /// [`Self::best_backup`]. The same GTID may identify a different transaction there.
-    pub fn ambiguous_backup(self, backups: &[StoredBackup]) -> Option<&StoredBackup> {
+    pub fn rival_backup_with_other_state_uuid(self, backups: &[StoredBackup]) -> Option<&StoredBackup> {
         let state_uuid = self.best_backup(backups)?.manifest.position.state_uuid();
         let rival = backups
             .iter()
@@ -120,7 +120,7 @@ pub struct ReplayPlan {
 /// Builds a [`ReplayPlan`] from archived transactions, which the caller passes in binlog order.
 #[derive(Debug)]
 pub struct ReplayPlanner<'a> {
-    start: &'a ChainPosition,
+    start: &'a BackupChainPosition,
     target: RecoveryTarget,
     /// Number of upcoming transactions that the backup already contains; `None` until `start.last_commit` is reached.
     remaining_in_backup: Option<u64>,
@@ -129,7 +129,7 @@ pub struct ReplayPlanner<'a> {
 
 impl<'a> ReplayPlanner<'a> {
     /// Creates a planner for a backup at `start`. `after` is the commit that precedes the first segment to be read.
-    pub fn new(start: &'a ChainPosition, after: CommitId, target: RecoveryTarget) -> ReplayPlanner<'a> {
+    pub fn new(start: &'a BackupChainPosition, after: CommitId, target: RecoveryTarget) -> ReplayPlanner<'a> {
         ReplayPlanner {
             start,
             target,

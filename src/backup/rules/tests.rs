@@ -13,7 +13,8 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use proptest::prelude::*;
 use protocol::backup::binlog_chain::{
-    BinlogSegment, ChainPosition, ContinuityChecker, chain_end, is_segment_expired, segments_to_replay,
+    BackupChainPosition, BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain,
+    segments_to_replay,
 };
 use protocol::backup::manifest::{
     BackupManifest, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
@@ -27,7 +28,7 @@ use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 
 use super::assignment::{
-    NoBackupSource, ScheduleState, due_tasks, is_restore_running, select_backup_source, select_verifier,
+    DueTaskInputs, NoBackupSourceReason, due_tasks, is_restore_running, select_backup_source, select_verifier,
     should_archive_binlogs,
 };
 use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
@@ -53,8 +54,8 @@ fn ddl(n: u64) -> BinlogTransaction {
     BinlogTransaction { seqno: None, ..commit(n) }
 }
 
-fn chain_position(n: u64, transactions_after_commit: u64) -> ChainPosition {
-    ChainPosition {
+fn chain_position(n: u64, transactions_after_commit: u64) -> BackupChainPosition {
+    BackupChainPosition {
         chain: "chain".into(),
         last_commit: commit_id(n),
         transactions_after_commit,
@@ -205,11 +206,11 @@ fn replay_follows_the_longest_gapless_segment_path() {
         assert_eq!(found, expected, "{case}");
     });
     assert_eq!(
-        chain_end("chain", &stored_backups("5 9"), &[]),
+        last_commit_in_chain("chain", &stored_backups("5 9"), &[]),
         Some(commit_id(5)),
         "a later backup does not advance the chain end"
     );
-    assert_eq!(chain_end("chain", &stored_backups("5 9"), &[segment((5, 7))]), Some(commit_id(7)));
+    assert_eq!(last_commit_in_chain("chain", &stored_backups("5 9"), &[segment((5, 7))]), Some(commit_id(7)));
 }
 
 #[test]
@@ -234,7 +235,7 @@ fn gaps_in_the_local_binlog_are_detected() {
         (BinlogTransaction { seqno: Some(5), ..commit(7) }, true, false, "applied again after a crash"),
     ];
     check_all_rows(rows, |(next, first_of_file, admitted, case)| {
-        let mut continuity = ContinuityChecker::default();
+        let mut continuity = BinlogContinuityChecker::default();
         assert!(continuity.check_next(&commit(5), true).or(continuity.check_next(&ddl(6), false)).is_none());
         assert_eq!(continuity.check_next(&next, first_of_file).is_none(), admitted, "{case}");
     });
@@ -339,8 +340,8 @@ fn backup_source_is_the_last_healthy_idle_member() {
             Ok("mysql/0"),
             "another member is already taking a backup",
         ),
-        (all_members(full), Err(NoBackupSource::NoHealthyMember(names)), "all disks are full"),
-        (all_members(|n| down_member(n, 9)), Err(NoBackupSource::NoPrimary), "no primary component"),
+        (all_members(full), Err(NoBackupSourceReason::NoHealthyMember(names)), "all disks are full"),
+        (all_members(|n| down_member(n, 9)), Err(NoBackupSourceReason::NoPrimary), "no primary component"),
         (
             cluster_with_third(synced(2).with(|observation| observation.missing_tables = vec!["a/t".into()])),
             Ok("mysql/1"),
@@ -388,7 +389,7 @@ fn verifier_needs_space_and_archiver_needs_quorum() {
 fn due_tasks_follow_schedule_and_chain_state() {
     use protocol::backup::status::BackupTask::Take;
     use protocol::backup::status::BackupTask::Verify;
-    let never = ScheduleState {
+    let never = DueTaskInputs {
         now: time(9),
         last_backup_slot: None,
         last_verify_slot: None,
@@ -396,8 +397,8 @@ fn due_tasks_follow_schedule_and_chain_state() {
         server_version: Some("10.11.20"),
     };
     let (both, logs) = (
-        ScheduleState { last_backup_slot: Some(time(5)), last_verify_slot: Some(time(5)), ..never },
-        ScheduleState { archive_binlogs: true, ..never },
+        DueTaskInputs { last_backup_slot: Some(time(5)), last_verify_slot: Some(time(5)), ..never },
+        DueTaskInputs { archive_binlogs: true, ..never },
     );
     let altered =
         with_backup_status(2, |item| item.archive_state = BinlogArchiveState::LocalSchemaChange { backup: "4".into() });
@@ -418,7 +419,7 @@ fn due_tasks_follow_schedule_and_chain_state() {
         (both, "90000*", all_members(synced), vec![Take, Verify], "clock skew of more than a day"),
         (both, "6h*", all_members(synced), vec![Take], "after a restore"),
         (
-            ScheduleState { server_version: Some("11.8.3"), ..both },
+            DueTaskInputs { server_version: Some("11.8.3"), ..both },
             "6*",
             all_members(synced),
             vec![Take],
@@ -495,7 +496,7 @@ fn restore_is_refused_without_consent_members_or_space() {
     check_all_rows(rows, |(peers, consent, expected)| {
         assert_eq!(check_restore(&peers, "mysql/0", &consent, 100), expected)
     });
-    assert_eq!(restore_rules::primary_members(&cluster_with_third(down_member(2, 9))), ["mysql/0", "mysql/1"]);
+    assert_eq!(restore_rules::primary_member_names(&cluster_with_third(down_member(2, 9))), ["mysql/0", "mysql/1"]);
     assert!(matches!(
         check_restore(&all_members(|n| synced(n).in_maintenance()), "mysql/0", &stop(), 0),
         Err(Maintenance(_))

@@ -54,8 +54,8 @@ impl S3Storage {
         }
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         Ok(S3Storage {
-            store: builder.build().context("s3")?,
-            runtime: Arc::new(runtime.context("create the async runtime")?),
+            store: builder.build().context("could not configure the S3 client")?,
+            runtime: Arc::new(runtime.context("could not create the async runtime")?),
             bucket_name: config.bucket.clone(),
             root: Path::from(format!("{}/{deployment}", config.prefix)),
             timeout,

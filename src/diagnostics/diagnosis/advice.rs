@@ -7,7 +7,7 @@ use protocol::backup::restore_rules::InterruptedRestore;
 use protocol::format::{capitalize_sentence, format_names};
 use protocol::operator_instruction::OperatorInstruction;
 use protocol::rules::bootstrap::plan::BootstrapWaitReason;
-use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, MemberBlocker};
+use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, MemberBlockerOrLoss};
 use protocol::rules::force_advice::ForceAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
@@ -58,8 +58,8 @@ impl OperatorAdvice {
         instructions.join(". ")
     }
 
-    /// Returns the prohibited action, phrased to follow the word "Never".
-    pub fn forbidden_action_text(&self) -> &'static str {
+    /// Returns what the operator must avoid, as a sentence that starts with "Do not", without the final period.
+    pub fn caution_text(&self) -> &'static str {
         self.prohibition.describe()
     }
 
@@ -86,7 +86,7 @@ impl OperatorAdvice {
         instruction.collect()
     }
 
-    /// Renders the advice as wrapped terminal lines labeled Automatic, First, Last resort and Never.
+    /// Renders the advice as wrapped terminal lines labeled Automatic, First, Last resort and Caution.
     pub fn render_lines(&self) -> Vec<String> {
         let plain = |text: String| OperatorInstruction { text, commands: Vec::new() };
         let mut lines =
@@ -97,7 +97,7 @@ impl OperatorAdvice {
         if let Some(last) = self.last_resort_instruction() {
             lines.extend(last.render_lines("  Last resort  "));
         }
-        lines.extend(plain(self.forbidden_action_text().to_owned()).render_lines("  Never        "));
+        lines.extend(plain(self.caution_text().to_owned()).render_lines("  Caution      "));
         lines
     }
 }
@@ -108,7 +108,7 @@ impl fmt::Display for OperatorAdvice {
         if let Some(last) = self.last_resort_text() {
             write!(f, "{last}. ")?;
         }
-        write!(f, "Never {}", self.forbidden_action_text())
+        write!(f, "Caution: {}", self.caution_text())
     }
 }
 
@@ -170,8 +170,8 @@ impl AutomaticAction {
                 text
             }
             AutomaticAction::FencesExpire(seconds) => format!(
-                "the fence owner continues. If it has crashed, the fences expire within {seconds} s, and the members \
-                 re-evaluate"
+                "the operation that fenced the members continues. If it has crashed, the fences expire within \
+                 {seconds} s, and the members re-evaluate"
             ),
             AutomaticAction::AbortStartupThen(then) => {
                 // Each member's own diagnosis already reports what it is busy with.
@@ -199,7 +199,7 @@ impl fmt::Display for AutomationBlocker {
             AutomationBlocker::BootstrapRefused(BootstrapRefused::Unreachable(members)) => {
                 // The member diagnoses already report unreachable agents, so only other reasons are spelled out.
                 let descriptions = members.iter().map(|(name, reason)| match reason {
-                    MemberBlocker::Unreachable(_) => name.clone(),
+                    MemberBlockerOrLoss::Unreachable(_) => name.clone(),
                     reason => format!("{name} ({reason})"),
                 });
                 write!(
@@ -280,9 +280,10 @@ impl OperatorStep {
                 MemberCode::MemberCrashLoop => on_each(names, "monit restart mariadb"),
                 _ => Vec::new(),
             },
-            OperatorStep::EndMaintenance(scopes) => {
-                scopes.iter().map(|scope| ShellCommand { member: None, command_line: scope.end_command() }).collect()
-            }
+            OperatorStep::EndMaintenance(scopes) => scopes
+                .iter()
+                .map(|scope| ShellCommand { member: None, command_line: scope.maintenance_off_command() })
+                .collect(),
             OperatorStep::OverrideMaintenance(names) => {
                 let start = |name: &String| format!("/var/vcap/jobs/maintenance/bin/run start --member {name}");
                 names.iter().map(|name| ShellCommand { member: None, command_line: start(name) }).collect()
@@ -333,25 +334,25 @@ impl fmt::Display for OperatorStep {
             OperatorStep::RunBootstrapErrand(Some(member)) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
-            OperatorStep::RemoveBlocker => f.write_str("fix the cause given under Automatic"),
+            OperatorStep::RemoveBlocker => f.write_str("fix what blocks automatic recovery (see Automatic above)"),
             OperatorStep::FinishRestore(InterruptedRestore { member, backup, .. }) => write!(
                 f,
                 "the restore of backup {backup} on {member} did not finish. If it is no longer running, run the same \
                  command again to finish it"
             ),
             OperatorStep::UndoRestore(InterruptedRestore { member, peer_with_all_commits: Some(other), .. }) => {
-                write!(f, "or undo it: {other} has all the old data. Run both commands on {member}")
+                write!(f, "or undo the restore: {other} has all the old data. Run both commands on {member}")
             }
             OperatorStep::UndoRestore(InterruptedRestore { member, .. }) => write!(
                 f,
-                "or undo it: {member} may have been ahead, so put its old data back. See \"If it is interrupted\" in \
-                 docs/backups.md"
+                "or undo the restore: {member} may have been ahead, so put its old data back. See \"If it is \
+                 interrupted\" in docs/backups.md"
             ),
             OperatorStep::DesignateBootstrapInstance => {
                 f.write_str("give one member `bootstrap: true`; BOSH does so for the first instance of the group")
             }
             OperatorStep::EndMaintenance(_) => f.write_str(
-                "maintenance is on, so nothing is started or recovered automatically. To end it (shows the \
+                "maintenance is on, so nothing is started or recovered automatically. To end it (the command shows the \
                  consequences first)",
             ),
             OperatorStep::OverrideMaintenance(members) => {
@@ -390,11 +391,11 @@ impl ProhibitedAction {
         match self {
             ProhibitedAction::DefaultForCode(code) => default_advice_text(code).forbidden_action,
             ProhibitedAction::BootstrapBeforeAllJobsRun => {
-                "bootstrap before all jobs run: with all members reachable, no guess is needed"
+                "Do not bootstrap before all jobs run: with all members reachable, no guess is needed"
             }
             ProhibitedAction::ManualBootstrapOrSigterm => {
-                "bootstrap a member manually (--wsrep-new-cluster), or send SIGTERM: mariadbd ignores it while \
-                 waiting, then obeys it in the middle of the recovery"
+                "Do not bootstrap a member manually (--wsrep-new-cluster). Do not send SIGTERM: mariadbd ignores it \
+                 while waiting, then obeys it in the middle of the recovery"
             }
         }
     }
@@ -427,7 +428,7 @@ pub(super) fn start_jobs_advice() -> OperatorAdvice {
 }
 
 /// Returns the operator steps for unhealthy members. Members that need the same remedy share one step.
-pub(super) fn steps_for_members<'a>(members: impl Iterator<Item = &'a MemberDiagnosis>) -> Vec<OperatorStep> {
+pub(super) fn steps_for_unhealthy_members<'a>(members: impl Iterator<Item = &'a MemberDiagnosis>) -> Vec<OperatorStep> {
     let mut steps: Vec<OperatorStep> = Vec::new();
     for member in members {
         // This member waits for a bootstrap to be recorded, which only the bootstrapped member's supervisor can do.
@@ -486,7 +487,7 @@ const MONIT_START_COMMAND: &str = "monit start mariadb";
 const FORCE_SST_COMMANDS: [&str; 4] = [
     "monit stop mariadb",
     "cd /var/vcap/store/mariadb",
-    "runuser -u vcap -- mv -T data data.abandoned-for-a-copy",
+    "runuser -u vcap -- mv -T data data.abandoned-for-sst",
     MONIT_START_COMMAND,
 ];
 /// Commands that restart a member without its stale `gvwstate.dat`, so that it joins its peers instead of blocking
@@ -525,86 +526,89 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         ClusterCode::NoAgentReachable => (
             "unknown from this VM",
             "check the network, DNS, password and certificates between this VM and the agents",
-            "conclude from this that the database is down",
+            "Do not assume that the database is down because its agents are unreachable",
         ),
         ClusterCode::MembershipConfigMismatch => (
             "nothing is bootstrapped",
             "let the deployment finish, then check again. If it fails or hangs, deploy the last successful manifest \
              (`bosh manifest`) so that all members have the same configuration. `bosh recreate` any VM that a \
              successful deployment skipped",
-            "bootstrap while members disagree on the member list",
+            "Do not bootstrap while members disagree on the member list",
         ),
         ClusterCode::SplitBrain => (
             "no member joins either side",
             "send clients to one side only, at once. Choose the side to keep. Stop every member of the other side \
              with `monit stop mariadb`, and copy their data. After `monit start mariadb` they wait; \
              `/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin` on each shows how it joins",
-            "bootstrap, or discard the data of either side before you have a copy of it",
+            "Do not bootstrap. Do not discard the data of either side before you have a copy of it",
         ),
         ClusterCode::NilStateUuid => (
             "no member joins",
             "take a backup, stop all members, then bootstrap from the member that you choose",
-            "trust a reported position (UUID:seqno) in this state",
+            "Do not trust a reported position (UUID:seqno) while the state UUID is all zeros",
         ),
         ClusterCode::Healthy => {
-            ("the cluster is serving clients", "nothing to do", "bootstrap: the cluster is running")
+            ("the cluster is serving clients", "nothing to do", "Do not bootstrap: the cluster is running")
         }
-        ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress => {
-            ("the operation in progress continues", "wait, then check again", "start or stop members meanwhile")
-        }
+        ClusterCode::BootstrapInProgress | ClusterCode::RecoveryInProgress => (
+            "the operation in progress continues",
+            "wait, then check again",
+            "Do not start or stop members while the recovery is in progress",
+        ),
         ClusterCode::PrimaryNoUsableMember => (
-            "a donor serves again once its backup or lock ends. No lock is released, and no setting is changed",
+            "a donor accepts clients again once its backup or lock ends. No lock is released, and no setting is \
+             changed",
             "fix the cause on each member: a backup, a session with a global read lock, wsrep_desync, \
              wsrep_reject_queries or read_only. If another member is joining, wait",
-            "bootstrap: the cluster is running",
+            "Do not bootstrap: the cluster is running",
         ),
         ClusterCode::PrimaryWritesStalled => (
             "flow control ends when the member catches up",
-            "check the named member: disk, long statements, locks. Stop it if two others are Synced",
-            "bootstrap: the cluster is running",
+            "check the member that stalls writes: disk, long statements, locks. Stop it if two others are Synced",
+            "Do not bootstrap: the cluster is running",
         ),
         ClusterCode::AgentsUnreachable => (
             "the database keeps serving; no recovery is needed",
             "check the agents and the network to them",
-            "restart a member for this",
+            "Do not restart a member only because its agent is unreachable",
         ),
         ClusterCode::DegradedToOne => (
             "members join once they run and reach the others",
             "bring the other members back",
-            "stop the last member: no other member is serving",
+            "Do not stop the last member: no other member is serving",
         ),
         ClusterCode::Degraded => (
             "members join once they run and reach the others",
             "check what each unhealthy member is waiting for",
-            "bootstrap, or stop a Synced member meanwhile",
+            "Do not bootstrap or stop a Synced member while degraded",
         ),
         ClusterCode::FirstDeploy => {
-            ("the designated member is bootstrapped, once", "wait", "bootstrap manually meanwhile")
+            ("the designated member is bootstrapped, once", "wait", "Do not bootstrap manually during the first deploy")
         }
         ClusterCode::MinorityOnly => (
             "members rejoin once the network is back",
             "check the network and the unreachable members: they may be serving clients",
-            "bootstrap manually, or restart a running member: it would lose its place in the view",
+            "Do not bootstrap manually. Do not restart a running member: it would lose its place in the view",
         ),
         ClusterCode::NoPrimaryReachable => (
             "",
             "bring back each unreachable member: `bosh start` if its jobs are stopped, `bosh cck` if its VM is gone",
-            "bootstrap manually (safe_to_bootstrap, pc.bootstrap): that skips all safety checks",
+            "Do not bootstrap manually (safe_to_bootstrap, pc.bootstrap): that skips all safety checks",
         ),
         ClusterCode::DivergentHistories => (
             "",
             "back up the data of every member, compare it, and choose the member that has the right data",
-            "choose by seqno: a higher one does not mean newer data here",
+            "Do not choose a member by seqno: after divergence, a higher seqno does not mean newer data",
         ),
         ClusterCode::AllNonPrimaryPartitioned => (
             "Galera merges the members once the network is back",
             "repair the network between the members, port 4567",
-            "bootstrap: the partitions would diverge permanently",
+            "Do not bootstrap: the partitions would diverge permanently",
         ),
         ClusterCode::NoRecoverablePosition => (
             "",
             "copy the data directory of the named members; then choose a member to bootstrap, or restore a backup",
-            "delete grastate.dat to force a start",
+            "Do not delete grastate.dat to force a start",
         ),
         ClusterCode::AllDownClean
         | ClusterCode::AllDownCrashed
@@ -612,10 +616,14 @@ fn default_advice_text(code: ClusterCode) -> DefaultAdviceText {
         | ClusterCode::AllNonPrimaryConnected
         | ClusterCode::AllStuckAtStartup
         | ClusterCode::SurvivorNonPrimary
-        | ClusterCode::NonPrimaryMixed => {
-            ("", CHECK_LOGS_ADVICE, "bootstrap a member manually (--wsrep-new-cluster): that skips all safety checks")
+        | ClusterCode::NonPrimaryMixed => (
+            "",
+            CHECK_LOGS_ADVICE,
+            "Do not bootstrap a member manually (--wsrep-new-cluster): that skips all safety checks",
+        ),
+        ClusterCode::Unknown => {
+            ("", CHECK_LOGS_ADVICE, "Do not bootstrap until you know which member is most advanced")
         }
-        ClusterCode::Unknown => ("", CHECK_LOGS_ADVICE, "bootstrap on a guess"),
     };
     DefaultAdviceText {
         automatic_action: Some(automatic).filter(|text| !text.is_empty()),
@@ -665,7 +673,7 @@ fn member_advice(code: MemberCode) -> &'static str {
         | MemberCode::StaleMember
         | MemberCode::GvwstateUnreadable => "wait",
         MemberCode::StuckAtStartup | MemberCode::MinorityPartitioned | MemberCode::NonPrimary => {
-            "check the network to it, port 4567"
+            "check the network to this member, port 4567"
         }
         MemberCode::ClusterNameMismatch => "check that its cluster_name matches the deployment's",
         MemberCode::TlsFailure => "check its certificates, those of its peers, and the CAs that each side trusts",
@@ -675,13 +683,13 @@ fn member_advice(code: MemberCode) -> &'static str {
         MemberCode::CausingFlowControl => {
             "check its disk and long-running statements; `galera-ctl member out` on its VM drains its clients"
         }
-        MemberCode::Flapping => "check the network to it",
+        MemberCode::Flapping => "check the network to this member",
         MemberCode::TooManyConnections => "find the client that leaks connections",
         MemberCode::SqlHung => "check its disk, and look for a session that holds a lock",
         MemberCode::AccessDenied => "restore the local administrator account that the agent logs in with",
         MemberCode::SqlFailing => "read its mariadb.err.log",
         MemberCode::RejectingQueries | MemberCode::ReadOnly => {
-            "check whether this was set manually and is still needed"
+            "check whether wsrep_reject_queries or read_only was set manually and is still needed"
         }
         MemberCode::WsrepDisabled => {
             "if clients wrote to it meanwhile, stop it and copy its data; otherwise run `SET GLOBAL wsrep_on=ON` on it"

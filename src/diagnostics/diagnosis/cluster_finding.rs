@@ -16,7 +16,7 @@ use super::codes::ClusterCode;
 pub enum ClusterFinding {
     NoAgentReachable {
         member_count: usize,
-        likely_cause: LikelyCause,
+        likely_cause: NoAgentReachableCause,
     },
     MembershipConfigMismatch,
     /// Several disjoint primary components exist. Holds the member names of each.
@@ -102,7 +102,7 @@ pub enum ClusterFinding {
 
 /// Most likely explanation when no member's agent is reachable.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum LikelyCause {
+pub enum NoAgentReachableCause {
     /// Every agent responded, but with an invalid response or as the wrong instance.
     WrongCredentials,
     /// Every VM refused the connection, so the VMs are up and the agents are not.
@@ -112,15 +112,17 @@ pub enum LikelyCause {
     Unknown,
 }
 
-impl fmt::Display for LikelyCause {
+impl fmt::Display for NoAgentReachableCause {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            LikelyCause::WrongCredentials => "all respond, but not validly: check password, certificates and addresses",
-            LikelyCause::AgentsNotRunning => "all VMs are up, but no agent is running on them",
-            LikelyCause::AzOutage => {
-                "all are in one availability zone: the zone or its network is down, or this VM is isolated"
+            NoAgentReachableCause::WrongCredentials => {
+                "all agents return invalid responses: check password, certificates and addresses"
             }
-            LikelyCause::Unknown => "power or the network is down, or this VM is isolated",
+            NoAgentReachableCause::AgentsNotRunning => "all VMs are up, but no agent is running on them",
+            NoAgentReachableCause::AzOutage => {
+                "all members are in one availability zone: the zone or its network is down, or this VM is isolated"
+            }
+            NoAgentReachableCause::Unknown => "power or the network is down, or this VM is isolated",
         })
     }
 }
@@ -299,16 +301,16 @@ impl fmt::Display for ClusterFinding {
                      reachable: {}",
                     format_names(unreachable)
                 )?;
-                connected_to_all
-                    .as_ref()
-                    .map_or(Ok(()), |member| write!(f, "; {member} is connected to all of them, and none has quorum"))
+                connected_to_all.as_ref().map_or(Ok(()), |member| {
+                    write!(f, "; {member} is connected to all unreachable members, and none has quorum")
+                })
             }
             ClusterFinding::DivergentHistoriesStateUuids => f.write_str("members have data with different state UUIDs"),
             ClusterFinding::DivergentHistoriesForked(divergence) => divergence.fmt(f),
             ClusterFinding::DivergentHistoriesSafeToBootstrap(members) => {
                 write!(
                     f,
-                    "{} each have safe_to_bootstrap set, which only the last member to leave can: they were \
+                    "{} each have safe_to_bootstrap set, but only the last member to leave should: they were \
                      bootstrapped separately",
                     format_names(members)
                 )

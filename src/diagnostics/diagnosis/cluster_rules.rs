@@ -8,7 +8,7 @@ use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SupervisorPhase};
 
 use super::advice::{self, AutomaticAction, OperatorAdvice};
-use super::cluster_finding::{ClusterFinding, LikelyCause, WriteStallCause};
+use super::cluster_finding::{ClusterFinding, NoAgentReachableCause, WriteStallCause};
 use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use super::context::{
     self, ClusterSnapshot, ServerState, accepts_clients, datadir_fault, server_state, server_uptime_secs,
@@ -76,7 +76,8 @@ pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> RuleMatch {
         let members =
             snapshot.member_diagnoses.iter().map(|m| ClusterEvidence::UnhealthyMember(Box::new(m.clone()))).collect();
         // The supervisors follow the bootstrap rules even if no code matches, and the health class reflects that.
-        let OperatorAdvice { automatic_action, blocked_by, .. } = no_primary_rules::recovery_advice(snapshot);
+        let OperatorAdvice { automatic_action, blocked_by, .. } =
+            no_primary_rules::advice_from_bootstrap_plan(snapshot);
         let advice = OperatorAdvice { automatic_action, blocked_by, ..advice::default_advice(ClusterCode::Unknown) };
         RuleMatch {
             confidence: Some(DiagnosisConfidence::Unknown),
@@ -94,19 +95,19 @@ fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         .iter()
         .all(|v| matches!(v.poll_result, PollResult::InvalidResponse(_) | PollResult::WrongInstance(_)))
     {
-        LikelyCause::WrongCredentials
+        NoAgentReachableCause::WrongCredentials
     } else if snapshot.peers.iter().all(|v| v.poll_result == PollResult::ConnectionRefused) {
-        LikelyCause::AgentsNotRunning
+        NoAgentReachableCause::AgentsNotRunning
     } else if zones.len() == 1 && snapshot.expected_member_count() > 1 {
-        LikelyCause::AzOutage
+        NoAgentReachableCause::AzOutage
     } else {
-        LikelyCause::Unknown
+        NoAgentReachableCause::Unknown
     };
     let listening = snapshot.peers.iter().filter(|v| v.galera_port == Some(PortProbe::Open));
     let listening: Vec<ClusterEvidence> =
         listening.map(|v| ClusterEvidence::GaleraPortOpen(v.member.name.clone())).collect();
     // Every VM refused the connection and no Galera port is open, so the jobs are known to be stopped.
-    let stopped = listening.is_empty() && likely_cause == LikelyCause::AgentsNotRunning;
+    let stopped = listening.is_empty() && likely_cause == NoAgentReachableCause::AgentsNotRunning;
     let finding = ClusterFinding::NoAgentReachable { member_count: snapshot.expected_member_count(), likely_cause };
     let matched = RuleMatch::new(finding, [snapshot.unreachable_evidence(), listening].concat());
     Some(if stopped { matched.with_advice(advice::start_jobs_advice()) } else { matched })
@@ -306,7 +307,7 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -
     let excluded =
         epoch.filter(|_| !snapshot.unreachable.is_empty()).map(|i| (i.bootstrapped_member.clone(), i.excluded.clone()));
     let automatic_action = AutomaticAction::Rejoin { needing_operator: names(stay), joining: names(join), excluded };
-    match advice::steps_for_members(snapshot.unhealthy_members()) {
+    match advice::steps_for_unhealthy_members(snapshot.unhealthy_members()) {
         steps if steps.is_empty() => defaults,
         // Donors serving a backup are still in the cluster, so no member has to rejoin.
         steps if snapshot.unhealthy_members().all(|m| m.code == MemberCode::Donor) => OperatorAdvice {
@@ -335,6 +336,9 @@ fn check_degraded(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
 }
 
 /// Returns true if every member is reachable and its server state satisfies `predicate`.
-pub(super) fn all_servers_match(snapshot: &ClusterSnapshot, predicate: impl Fn(ServerState) -> bool) -> bool {
+pub(super) fn all_reachable_with_server_state(
+    snapshot: &ClusterSnapshot,
+    predicate: impl Fn(ServerState) -> bool,
+) -> bool {
     snapshot.is_every_member_reachable() && snapshot.observations.iter().all(|o| predicate(context::server_state(o)))
 }

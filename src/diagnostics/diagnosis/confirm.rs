@@ -14,7 +14,11 @@ const STALLED_PAUSE_PERCENT: u64 = 80;
 
 /// Returns the second poll with `flow_control_active` set on all members if replication was paused for most of the
 /// interval. Flow control lets a few writes through between pauses, so a single poll can miss the stall.
-pub fn mark_flow_control_pauses(before: &[PeerStatus], now: &[PeerStatus], interval_secs: u64) -> Vec<PeerStatus> {
+pub fn with_sustained_flow_control_marked(
+    before: &[PeerStatus],
+    now: &[PeerStatus],
+    interval_secs: u64,
+) -> Vec<PeerStatus> {
     let is_mostly_paused = |evidence: &ClusterEvidence| {
         matches!(evidence, ClusterEvidence::ReplicationProgress { paused_percent, .. }
             if *paused_percent >= STALLED_PAUSE_PERCENT)
@@ -95,8 +99,9 @@ mod tests {
             [9, 10].map(|queue| diagnose(&cluster_of_size(3), &poll(queue, 0)).needs_second_poll),
             [false, true]
         );
-        let codes = [3900, 4000]
-            .map(|ms| diagnose(&cluster_of_size(3), &mark_flow_control_pauses(&poll(0, 0), &poll(10, ms), 5)).code);
+        let codes = [3900, 4000].map(|ms| {
+            diagnose(&cluster_of_size(3), &with_sustained_flow_control_marked(&poll(0, 0), &poll(10, ms), 5)).code
+        });
         assert_eq!(codes, [ClusterCode::Healthy, ClusterCode::PrimaryWritesStalled]);
     }
 }

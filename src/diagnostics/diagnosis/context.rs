@@ -1,6 +1,6 @@
 //! Facts derived from the members' observations, shared by all diagnosis rules.
 
-use galera::log_markers::{LogMarkerKind, last_component};
+use galera::log_markers::{LogMarkerKind, last_component_status};
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
@@ -154,7 +154,7 @@ impl<'a> ClusterSnapshot<'a> {
     }
 
     /// Returns the names of the reachable members that can, and of those that cannot, connect to member `name`.
-    pub(super) fn reachability_from_peers(&self, name: &str) -> (Vec<String>, Vec<String>) {
+    pub(super) fn split_peers_by_ability_to_reach(&self, name: &str) -> (Vec<String>, Vec<String>) {
         let (mut reachable_from, mut unreachable_from) = (Vec::new(), Vec::new());
         for observer in &self.observations {
             for ports in observer.peer_ports.iter().filter(|p| p.name == name) {
@@ -243,7 +243,7 @@ pub(super) fn server_state(observation: &Observation) -> ServerState {
 /// Returns true if `mariadbd` has listened on 4567 but not on 3306 for too long without reaching a primary component.
 /// If its uptime is unknown, the last component in the error log decides.
 fn is_stuck_at_startup(observation: &Observation) -> bool {
-    let last = last_component(&observation.log_findings);
+    let last = last_component_status(&observation.log_findings);
     let old = match server_uptime_secs(observation) {
         Some(seconds) => seconds >= STUCK_AT_STARTUP_SECS,
         None => last.is_some(),
@@ -266,7 +266,7 @@ pub(super) fn server_uptime_secs(observation: &Observation) -> Option<u64> {
 /// Returns the size of the member's non-primary component, from its wsrep status or its error log. `None` if the member
 /// is not known to be in one.
 pub(super) fn non_primary_component_size(observation: &Observation) -> Option<u32> {
-    match (&observation.wsrep, last_component(&observation.log_findings)) {
+    match (&observation.wsrep, last_component_status(&observation.log_findings)) {
         (Some(wsrep), _) if wsrep.cluster_status == WsrepClusterStatus::NonPrimary => Some(wsrep.data_member_count()),
         (None, Some((false, members))) => members,
         _ => None,
@@ -292,7 +292,7 @@ pub(super) fn datadir_fault(observation: &Observation) -> Option<DiskFault> {
 }
 
 /// Returns the fault if the temporary or log directory is not writable. Replication continues in that case.
-pub(super) fn ephemeral_disk_fault(observation: &Observation) -> Option<DiskFault> {
+pub(super) fn tmp_or_log_dir_fault(observation: &Observation) -> Option<DiskFault> {
     let tmp = observation.host.tmpdir_write_error.clone().map(DiskFault::TmpDirNotWritable);
     tmp.or_else(|| observation.host.logdir_write_error.clone().map(DiskFault::LogDirNotWritable))
 }
@@ -313,6 +313,6 @@ pub(super) fn gcomm_uuid(observation: &Observation) -> Option<Uuid> {
 }
 
 /// Returns the member's most recent error log line of the given kind, if any.
-pub(super) fn find_log_line(observation: &Observation, kind: LogMarkerKind) -> Option<&str> {
+pub(super) fn latest_error_log_line(observation: &Observation, kind: LogMarkerKind) -> Option<&str> {
     observation.log_findings.iter().find(|e| e.kind == kind).map(|e| e.last_line.as_str())
 }

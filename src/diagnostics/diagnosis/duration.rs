@@ -7,7 +7,7 @@ use super::codes::{ClusterCode, MemberCode};
 use super::context::{ClusterSnapshot, ServerState, server_state};
 
 /// Returns a lower bound on how long the member has been in its current state. A supervisor restart resets the timers.
-pub(super) fn member_state_age_secs(observation: &Observation) -> Option<u64> {
+pub(super) fn member_condition_age_secs(observation: &Observation) -> Option<u64> {
     let supervisor = observation.supervisor.status();
     match server_state(observation) {
         ServerState::Primary | ServerState::NonPrimary | ServerState::Disconnected => supervisor?.view_age_secs,
@@ -23,7 +23,7 @@ pub(super) fn member_state_age_secs(observation: &Observation) -> Option<u64> {
 
 /// Returns true if the supervisor records when this condition began. Conditions that arise without a view change, such
 /// as a long queue, a changed variable or refused connections, have no recorded start.
-pub(super) fn has_known_start_time(code: MemberCode) -> bool {
+pub(super) fn is_onset_time_recorded(code: MemberCode) -> bool {
     !matches!(
         code,
         MemberCode::DiskFull
@@ -42,20 +42,20 @@ pub(super) fn has_known_start_time(code: MemberCode) -> bool {
 }
 
 /// Returns the seconds since the primary component last changed or, without one, since any member last changed state.
-pub(super) fn cluster_state_age_secs(snapshot: &ClusterSnapshot, code: ClusterCode) -> Option<u64> {
+pub(super) fn cluster_condition_age_secs(snapshot: &ClusterSnapshot, code: ClusterCode) -> Option<u64> {
     // These conditions have no recorded start time.
     if matches!(code, ClusterCode::NoAgentReachable | ClusterCode::PrimaryWritesStalled) {
         return None;
     }
     if code != ClusterCode::Healthy
         && (snapshot.primary_counts_stopped_member()
-            || snapshot.unhealthy_members().any(|m| !has_known_start_time(m.code)))
+            || snapshot.unhealthy_members().any(|m| !is_onset_time_recorded(m.code)))
     {
         return None;
     }
     match snapshot.primary_component() {
-        Some(_) => snapshot.primary_members().filter_map(|(o, _)| member_state_age_secs(o)).min(),
-        None => snapshot.observations.iter().map(|o| member_state_age_secs(o)).min().flatten(),
+        Some(_) => snapshot.primary_members().filter_map(|(o, _)| member_condition_age_secs(o)).min(),
+        None => snapshot.observations.iter().map(|o| member_condition_age_secs(o)).min().flatten(),
     }
 }
 
@@ -65,7 +65,7 @@ pub(super) fn is_primary_view_stable(snapshot: &ClusterSnapshot) -> bool {
     const STABLE_VIEW_SECS: u64 = 5;
     snapshot
         .primary_members()
-        .filter_map(|(o, _)| member_state_age_secs(o))
+        .filter_map(|(o, _)| member_condition_age_secs(o))
         .min()
         .is_some_and(|seconds| seconds >= STABLE_VIEW_SECS)
 }

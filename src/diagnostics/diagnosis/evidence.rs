@@ -101,7 +101,7 @@ impl fmt::Display for ClusterEvidence {
             ClusterEvidence::ErrorLogLine(member, line) => write!(f, "{member}: {line}"),
             ClusterEvidence::ConfirmedBySecondPoll(seconds) => write!(f, "confirmed by two polls, {seconds} s apart"),
             ClusterEvidence::PreviousFinding(seconds, earlier) => {
-                write!(f, "{seconds} s earlier it was {}: {earlier}", earlier.code())
+                write!(f, "{seconds} s earlier the diagnosis was {}: {earlier}", earlier.code())
             }
             ClusterEvidence::ReplicationProgress { member, transactions, interval_secs, paused_percent } => {
                 write!(f, "{member} applied {transactions} transactions in {interval_secs} s")?;
@@ -154,9 +154,9 @@ impl fmt::Display for MemberEvidence {
             }),
             MemberEvidence::ReachableFrom(members) => write!(f, "reachable from {}", format_names(members)),
             MemberEvidence::UnreachableFrom(members) => write!(f, "not reachable from {}", format_names(members)),
-            MemberEvidence::InPrimaryComponent => f.write_str("the primary component counts it as a member"),
+            MemberEvidence::InPrimaryComponent => f.write_str("this member is still in the primary component's view"),
             MemberEvidence::PreviousFinding(seconds, then) => {
-                write!(f, "{seconds} s earlier it was {}: {then}", then.code())
+                write!(f, "{seconds} s earlier the diagnosis was {}: {then}", then.code())
             }
         }
     }

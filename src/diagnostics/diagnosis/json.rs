@@ -98,6 +98,6 @@ fn advice_to_json(advice: &OperatorAdvice) -> AdviceJson {
         prevented_by: advice.blocked_by.as_ref().map(ToString::to_string),
         last_resort: advice.last_resort_text(),
         commands: first.chain(last).collect(),
-        never: advice.forbidden_action_text(),
+        never: advice.caution_text(),
     }
 }

@@ -2,7 +2,7 @@
 
 use protocol::maintenance::{
     ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed, check_start_allowed,
-    peers_without_maintenance, unfinished_operations,
+    copy_peers_with_maintenance_off, unfinished_operations,
 };
 use protocol::rules::force_advice::ForceAdvice;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
@@ -31,7 +31,7 @@ pub(super) fn adjust_advice_for_maintenance(
     if !is_blocked || code == ClusterCode::Healthy {
         return advice;
     }
-    let without_maintenance = diagnose(snapshot.cluster, &peers_without_maintenance(snapshot.peers));
+    let without_maintenance = diagnose(snapshot.cluster, &copy_peers_with_maintenance_off(snapshot.peers));
     let advice = if without_maintenance.code == code { without_maintenance.advice } else { advice };
     let steps = [
         vec![OperatorStep::EndMaintenance(maintenance.active_scopes())],
@@ -39,7 +39,7 @@ pub(super) fn adjust_advice_for_maintenance(
         advice.steps,
     ]
     .concat();
-    let last_resort = advice.last_resort.map(ForceAdvice::with_maintenance);
+    let last_resort = advice.last_resort.map(ForceAdvice::with_during_maintenance_flag);
     OperatorAdvice {
         automatic_action: AutomaticAction::Nothing,
         blocked_by: Some(AutomationBlocker::Maintenance),

@@ -85,7 +85,7 @@ pub enum MemberFinding {
     JoiningStateRequested,
     /// The member is in Galera's Joined state: it has its state and is applying queued write-sets.
     JoiningCatchingUp,
-    Evicted(EvictionOutcome),
+    Evicted(EvictedMemberNextStep),
     ClusterNameMismatch,
     /// The TLS handshake with the Galera peers fails. Holds the error log line.
     TlsFailure(String),
@@ -143,7 +143,7 @@ pub enum MemberFinding {
     StaleMemberBehind(u64),
     /// The member is at the highest seqno, but its `gvwstate.dat` is older than a peer's.
     StaleMemberOlderView,
-    MemberDown(MemberSupervision),
+    MemberDown(SupervisorPresence),
 }
 
 /// A directory that `mariadbd` cannot write to. String fields hold the error from the write test.
@@ -174,7 +174,7 @@ impl fmt::Display for DiskFault {
 
 /// Next step for a member that Galera has evicted, which can rejoin only after a restart.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum EvictionOutcome {
+pub enum EvictedMemberNextStep {
     RestartedBySupervisor,
     /// The supervisor is not running, so an operator must restart `mariadbd`.
     NeedsManualRestart,
@@ -184,7 +184,7 @@ pub enum EvictionOutcome {
 
 /// Whether the supervisor is running on a member whose `mariadbd` is down.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum MemberSupervision {
+pub enum SupervisorPresence {
     /// The supervisor is running. Holds its status message.
     Supervised(String),
     /// The supervisor is not running. Holds the error from contacting it.
@@ -271,15 +271,15 @@ impl MemberFinding {
     pub fn is_unsupervised(&self) -> bool {
         matches!(
             self,
-            MemberFinding::MemberDown(MemberSupervision::Unsupervised(_))
+            MemberFinding::MemberDown(SupervisorPresence::Unsupervised(_))
                 | MemberFinding::Inconsistent { unsupervised: true, .. }
         )
     }
     /// Returns true if the finding's message already contains this evidence, so that it need not be listed again.
-    pub(super) fn already_states(&self, evidence: &MemberEvidence) -> bool {
+    pub(super) fn message_includes_evidence(&self, evidence: &MemberEvidence) -> bool {
         match (self, evidence) {
             (
-                MemberFinding::MemberDown(MemberSupervision::Supervised(detail)),
+                MemberFinding::MemberDown(SupervisorPresence::Supervised(detail)),
                 MemberEvidence::SupervisorDetail(same),
             ) => detail == same,
             (MemberFinding::Inconsistent { .. }, MemberEvidence::SupervisorDetail(detail)) => {
@@ -401,19 +401,21 @@ impl fmt::Display for MemberFinding {
             }
             MemberFinding::JoiningStateRequested => f.write_str("receiving a state transfer"),
             MemberFinding::JoiningCatchingUp => f.write_str("state transfer complete; catching up with the cluster"),
-            MemberFinding::Evicted(EvictionOutcome::Exited) => {
+            MemberFinding::Evicted(EvictedMemberNextStep::Exited) => {
                 f.write_str("evicted by its peers before mariadbd exited; it can be started again")
             }
             MemberFinding::Evicted(then) => write!(
                 f,
                 "evicted by its peers; it can rejoin only after a restart, and {}",
-                if *then == EvictionOutcome::RestartedBySupervisor {
+                if *then == EvictedMemberNextStep::RestartedBySupervisor {
                     "galera-start restarts it"
                 } else {
-                    "an operator must restart it, because galera-start does not run"
+                    "an operator must restart it, because galera-start is not running"
                 }
             ),
-            MemberFinding::ClusterNameMismatch => f.write_str("its cluster name differs from that of its peers"),
+            MemberFinding::ClusterNameMismatch => {
+                f.write_str("this member's cluster name differs from that of its peers")
+            }
             MemberFinding::TlsFailure(line) => write!(f, "the TLS handshake with its peers fails: {line}"),
             MemberFinding::StuckAtStartup { component_size, has_stale_view } => {
                 let group = component_size.map_or(String::new(), |size| format!(" of {size}"));
@@ -489,17 +491,18 @@ impl fmt::Display for MemberFinding {
             MemberFinding::StaleMemberNeedsSst(oldest) => {
                 write!(
                     f,
-                    "it lacks transactions before seqno {oldest}, the oldest available for IST, so it needs an SST"
+                    "this member lacks transactions before seqno {oldest}, the oldest available for IST, so it needs \
+                     an SST"
                 )
             }
             MemberFinding::StaleMemberBehind(by) => {
                 write!(f, "{by} transaction{} behind another member", if *by == 1 { "" } else { "s" })
             }
             MemberFinding::StaleMemberOlderView => f.write_str("its saved view is older than another member's"),
-            MemberFinding::MemberDown(MemberSupervision::Supervised(detail)) => {
+            MemberFinding::MemberDown(SupervisorPresence::Supervised(detail)) => {
                 write!(f, "mariadbd is down; galera-start: {detail}")
             }
-            MemberFinding::MemberDown(MemberSupervision::Unsupervised(reason)) => {
+            MemberFinding::MemberDown(SupervisorPresence::Unsupervised(reason)) => {
                 write!(f, "mariadbd is not running; {reason}")
             }
         }
@@ -525,7 +528,7 @@ fn write_inconsistent_message(f: &mut fmt::Formatter<'_>, succeeded_alone: bool,
         )?;
     }
     if unsupervised {
-        f.write_str(". galera-start is needed for that and is not running: run `monit start mariadb` first")?;
+        f.write_str(". galera-start must be running to resolve this: run `monit start mariadb` first")?;
     }
     Ok(())
 }
@@ -548,7 +551,7 @@ fn write_ist_progress(f: &mut fmt::Formatter<'_>, at: Option<(u64, u64)>, stall:
 fn write_stall_message(f: &mut fmt::Formatter<'_>, stall: &WriteStall) -> fmt::Result {
     write!(f, "writes have been blocked for {} s: {}", stall.stalled_secs, stall.blocked_statement)?;
     match (&stall.running_statement, stall.lock_holders.as_slice()) {
-        (Some(behind), _) => write!(f, ", and waits for {behind}, which is still running"),
+        (Some(behind), _) => write!(f, "; that statement waits for {behind}, which is still running"),
         (None, []) => Ok(()),
         (None, holders) if stall.lock_holders_confirmed => {
             write!(f, "; the lock is held by session {}", holders.join("; "))

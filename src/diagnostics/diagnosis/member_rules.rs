@@ -1,7 +1,7 @@
 //! Rules that diagnose a single member. The first match wins. A member outside the primary component is compared with
 //! that component.
 
-use galera::log_markers::{LogMarker, LogMarkerKind, last_component};
+use galera::log_markers::{LogMarker, LogMarkerKind, last_component_status};
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use protocol::rules::join::{JoinRefused, check_join};
@@ -13,11 +13,11 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
 use super::codes::MemberCode;
 use super::context::{
-    ClusterSnapshot, ServerState, datadir_fault, ephemeral_disk_fault, find_log_line, gcomm_uuid,
-    non_primary_component_size, server_state, slow_disk_write_ms,
+    ClusterSnapshot, ServerState, datadir_fault, gcomm_uuid, latest_error_log_line, non_primary_component_size,
+    server_state, slow_disk_write_ms, tmp_or_log_dir_fault,
 };
 use super::evidence::MemberEvidence;
-use super::member_finding::{EvictionOutcome, MemberFinding, MemberSupervision};
+use super::member_finding::{EvictedMemberNextStep, MemberFinding, SupervisorPresence};
 use super::{MemberDiagnosis, duration};
 
 /// Count in `wsrep_evs_delayed` at which a member is considered flapping rather than briefly delayed.
@@ -38,8 +38,10 @@ pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> 
         Some(observation) => reachable_member_evidence(snapshot, observation),
         None => unreachable_member_evidence(snapshot, peer),
     };
-    let age_secs =
-        peer.observation().filter(|_| duration::has_known_start_time(code)).and_then(duration::member_state_age_secs);
+    let age_secs = peer
+        .observation()
+        .filter(|_| duration::is_onset_time_recorded(code))
+        .and_then(duration::member_condition_age_secs);
     MemberDiagnosis { name: peer.member.name.clone(), code, finding, relayed_by, age_secs, evidence }
 }
 
@@ -65,7 +67,7 @@ fn unreachable_member_evidence(snapshot: &ClusterSnapshot, peer: &PeerStatus) ->
 }
 
 fn reachability_evidence(snapshot: &ClusterSnapshot, name: &str) -> Vec<MemberEvidence> {
-    let (reachable_from, unreachable_from) = snapshot.reachability_from_peers(name);
+    let (reachable_from, unreachable_from) = snapshot.split_peers_by_ability_to_reach(name);
     let reachable_from = (!reachable_from.is_empty()).then_some(MemberEvidence::ReachableFrom(reachable_from));
     reachable_from
         .into_iter()
@@ -75,7 +77,7 @@ fn reachability_evidence(snapshot: &ClusterSnapshot, name: &str) -> Vec<MemberEv
 
 /// Determines whether an unreachable member is down, only its agent is down, or the observer is partitioned.
 fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> MemberFinding {
-    let (reachable_from, unreachable_from) = snapshot.reachability_from_peers(&peer.member.name);
+    let (reachable_from, unreachable_from) = snapshot.split_peers_by_ability_to_reach(&peer.member.name);
     let port_open = peer.galera_port == Some(PortProbe::Open);
     match &peer.poll_result {
         PollResult::WrongInstance(_) => MemberFinding::IdentityMismatch(peer.unreachable_reason().unwrap_or_default()),
@@ -93,7 +95,7 @@ fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> Member
 
 fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
     let supervisor = observation.supervisor.status();
-    if let Some(fault) = datadir_fault(observation).or_else(|| ephemeral_disk_fault(observation)) {
+    if let Some(fault) = datadir_fault(observation).or_else(|| tmp_or_log_dir_fault(observation)) {
         return MemberFinding::DiskFull(fault);
     }
     if supervisor.is_some_and(|s| s.phase == SupervisorPhase::Stopping) {
@@ -121,7 +123,9 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
             check_isolation_cause(snapshot, observation).unwrap_or(MemberFinding::Disconnected)
         }
         ServerState::NoWsrepStatus => classify_sql_failure(observation),
-        ServerState::ReceivingState if find_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() => {
+        ServerState::ReceivingState
+            if latest_error_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() =>
+        {
             MemberFinding::SstStuckFailed { needs_restart: false }
         }
         ServerState::ReceivingState => classify_state_transfer(snapshot, observation),
@@ -135,7 +139,7 @@ fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> 
             MemberFinding::UnknownPositionRecoveryFailing(observation.position_status.clone())
         }
         ServerState::RecoveringPosition => MemberFinding::StartingPositionRecovery,
-        ServerState::Starting if find_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() => {
+        ServerState::Starting if latest_error_log_line(observation, LogMarkerKind::StateTransferFailed).is_some() => {
             MemberFinding::SstStuckFailed { needs_restart: true }
         }
         ServerState::Starting => check_join_failure(observation)
@@ -188,12 +192,12 @@ fn check_isolation_cause(snapshot: &ClusterSnapshot, observation: &Observation) 
         list.split(',').filter_map(|u| u.trim().parse::<Uuid>().ok()).any(|u| uuid.is_some_and(|m| m.is_same_member(u)))
     };
     let evicted = snapshot.primary_members().any(|(_, wsrep)| listed(&wsrep.evs_evict_list));
-    if evicted || find_log_line(observation, LogMarkerKind::Evicted).is_some() {
+    if evicted || latest_error_log_line(observation, LogMarkerKind::Evicted).is_some() {
         let supervised = observation.supervisor.status().is_some();
         return Some(MemberFinding::Evicted(if supervised {
-            EvictionOutcome::RestartedBySupervisor
+            EvictedMemberNextStep::RestartedBySupervisor
         } else {
-            EvictionOutcome::NeedsManualRestart
+            EvictedMemberNextStep::NeedsManualRestart
         }));
     }
     // An earlier handshake failure is irrelevant if the member has since connected to a peer.
@@ -208,8 +212,8 @@ fn check_isolation_cause(snapshot: &ClusterSnapshot, observation: &Observation) 
 fn check_join_failure(observation: &Observation) -> Option<MemberFinding> {
     // Only the tail of the log is scanned, and after a long run it has no component line either. Requiring the start
     // line excludes that case.
-    (find_log_line(observation, LogMarkerKind::ServerStarted).is_some()
-        && last_component(&observation.log_findings).is_none())
+    (latest_error_log_line(observation, LogMarkerKind::ServerStarted).is_some()
+        && last_component_status(&observation.log_findings).is_none())
     .then(|| check_handshake_failure(observation).or_else(|| check_crash_loop(observation)))?
 }
 
@@ -221,11 +225,11 @@ fn check_crash_loop(observation: &Observation) -> Option<MemberFinding> {
 }
 
 fn check_handshake_failure(observation: &Observation) -> Option<MemberFinding> {
-    if find_log_line(observation, LogMarkerKind::ClusterNameMismatch).is_some() {
+    if latest_error_log_line(observation, LogMarkerKind::ClusterNameMismatch).is_some() {
         return Some(MemberFinding::ClusterNameMismatch);
     }
-    let tls = find_log_line(observation, LogMarkerKind::TlsFailed)
-        .or_else(|| find_log_line(observation, LogMarkerKind::HandshakeFailed))?;
+    let tls = latest_error_log_line(observation, LogMarkerKind::TlsFailed)
+        .or_else(|| latest_error_log_line(observation, LogMarkerKind::HandshakeFailed))?;
     Some(MemberFinding::TlsFailure(tls.to_owned()))
 }
 
@@ -344,7 +348,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
         matches!(refused, JoinRefused::OwnPositionUnknown(_)) && is_position_recovery_pending(observation)
     };
     if let Some(refused) = refusal.filter(|refused| !is_pending(refused)) {
-        return match (&refused, find_log_line(observation, LogMarkerKind::ReversingHistory)) {
+        return match (&refused, latest_error_log_line(observation, LogMarkerKind::ReversingHistory)) {
             (JoinRefused::OwnPositionUnknown(_), Some(line)) => MemberFinding::AheadOfCluster(line.to_owned()),
             _ => MemberFinding::JoinRefused(refused),
         };
@@ -367,16 +371,16 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
         PositionStatus::Empty => return MemberFinding::NoData,
         PositionStatus::Known { .. } => {}
     }
-    if find_log_line(observation, LogMarkerKind::Evicted).is_some() {
-        return MemberFinding::Evicted(EvictionOutcome::Exited);
+    if latest_error_log_line(observation, LogMarkerKind::Evicted).is_some() {
+        return MemberFinding::Evicted(EvictedMemberNextStep::Exited);
     }
     if let FileState::Corrupt(reason) = &observation.disk.saved_view {
         return MemberFinding::GvwstateUnreadable(reason.clone());
     }
     check_stale(snapshot, observation).unwrap_or_else(|| {
         MemberFinding::MemberDown(match &observation.supervisor {
-            SupervisorPoll::Present(supervisor) => MemberSupervision::Supervised(supervisor.detail.clone()),
-            SupervisorPoll::Absent { reason } => MemberSupervision::Unsupervised(reason.clone()),
+            SupervisorPoll::Present(supervisor) => SupervisorPresence::Supervised(supervisor.detail.clone()),
+            SupervisorPoll::Absent { reason } => SupervisorPresence::Unsupervised(reason.clone()),
         })
     })
 }

@@ -45,13 +45,13 @@ use protocol::types::member::{ClusterTopology, join_names};
 use protocol::types::observation::PeerStatus;
 
 pub use self::advice::OperatorAdvice;
-pub use self::cluster_finding::{ClusterFinding, ClusterShutdownKind, LikelyCause, WriteStallCause};
+pub use self::cluster_finding::{ClusterFinding, ClusterShutdownKind, NoAgentReachableCause, WriteStallCause};
 pub use self::codes::{ClusterCode, DiagnosisConfidence, MemberCode, WarningCode};
-pub use self::confirm::{confirm_diagnosis, mark_flow_control_pauses};
+pub use self::confirm::{confirm_diagnosis, with_sustained_flow_control_marked};
 use self::context::ClusterSnapshot;
 pub use self::evidence::{BrokenPeerLink, ClusterEvidence, MemberConfigMismatch, MemberEvidence};
 pub use self::health_class::HealthClass;
-pub use self::member_finding::{DiskFault, EvictionOutcome, MemberFinding, MemberSupervision};
+pub use self::member_finding::{DiskFault, EvictedMemberNextStep, MemberFinding, SupervisorPresence};
 pub use self::warning::{AbsentArbitrator, ClusterWarning};
 
 /// Complete diagnosis of a cluster: its state, the evidence, operator advice, warnings and each member's state.
@@ -107,7 +107,7 @@ impl Diagnosis {
         let down = matches!(self.class, HealthClass::DownRecoverable | HealthClass::DownNeedsOperator);
         let describe = |member: &MemberDiagnosis| {
             let message = match &member.finding {
-                MemberFinding::MemberDown(MemberSupervision::Supervised(_)) if down => {
+                MemberFinding::MemberDown(SupervisorPresence::Supervised(_)) if down => {
                     "mariadbd is down, galera-start is running".into()
                 }
                 _ => member.message(),
@@ -153,7 +153,7 @@ impl MemberDiagnosis {
 
     /// Returns the evidence that the finding's message does not already contain.
     pub fn additional_evidence(&self) -> impl Iterator<Item = &MemberEvidence> {
-        self.evidence.iter().filter(|evidence| !self.finding.already_states(evidence))
+        self.evidence.iter().filter(|evidence| !self.finding.message_includes_evidence(evidence))
     }
 }
 
@@ -178,7 +178,7 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
         code,
         class: health_class::classify_health(code, &snapshot),
         finding: matched.finding,
-        age_secs: duration::cluster_state_age_secs(&snapshot, code),
+        age_secs: duration::cluster_condition_age_secs(&snapshot, code),
         advice: maintenance::adjust_advice_for_maintenance(
             &snapshot,
             code,

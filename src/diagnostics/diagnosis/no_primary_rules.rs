@@ -18,7 +18,7 @@ use super::advice::{
     self, AutomaticAction, AutomationBlocker, AwaitedEvent, OperatorAdvice, OperatorStep, ProhibitedAction,
 };
 use super::cluster_finding::{ClusterFinding, ClusterShutdownKind};
-use super::cluster_rules::{RuleMatch, all_servers_match};
+use super::cluster_rules::{RuleMatch, all_reachable_with_server_state};
 use super::codes::ClusterCode;
 use super::context::{ClusterSnapshot, ServerState, non_primary_component_size, server_state};
 use super::evidence::ClusterEvidence;
@@ -29,7 +29,7 @@ fn other_peers<'a>(snapshot: &'a ClusterSnapshot, own_name: &'a str) -> Vec<Peer
 }
 
 /// Builds the advice from the bootstrap plan: the automatic recovery, or the operator's steps if there is none.
-pub(super) fn recovery_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
+pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     let defaults = advice::default_advice(ClusterCode::AllDownCrashed);
     match plan_bootstrap(snapshot.cluster, snapshot.peers) {
         BootstrapPlan::Wait(progress) => OperatorAdvice {
@@ -81,7 +81,7 @@ fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: RuleMatch) -> RuleM
             OperatorAdvice { automatic_action: AutomaticAction::RecoveryInProgress(progress), ..defaults }
         }
         BootstrapPlan::Bootstrap(_) => {
-            OperatorAdvice { prohibition: defaults.prohibition, ..recovery_advice(snapshot) }
+            OperatorAdvice { prohibition: defaults.prohibition, ..advice_from_bootstrap_plan(snapshot) }
         }
         BootstrapPlan::Refuse(refusal) => refusal_advice(snapshot, defaults, refusal),
         BootstrapPlan::Healthy(_) | BootstrapPlan::PrimaryExists { .. } => defaults,
@@ -213,7 +213,9 @@ fn is_safe_at_highest_seqno(snapshot: &ClusterSnapshot, observation: &Observatio
 /// Matches if all members are running without quorum and are split into several components.
 pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let alive = snapshot.has_no_primary()
-        && all_servers_match(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::StuckAtStartup));
+        && all_reachable_with_server_state(snapshot, |l| {
+            matches!(l, ServerState::NonPrimary | ServerState::StuckAtStartup)
+        });
     let sizes: Vec<Option<u32>> = snapshot.observations.iter().map(|o| non_primary_component_size(o)).collect();
     let fewer =
         sizes.iter().flatten().any(|size| usize::try_from(*size).is_ok_and(|s| s < snapshot.expected_member_count()));
@@ -249,7 +251,8 @@ pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Optio
 
 /// Returns whether any member with data shut down cleanly, and whether any crashed. `None` unless all members are down.
 fn clean_and_crashed_flags(snapshot: &ClusterSnapshot) -> Option<(bool, bool)> {
-    (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::Down)).then_some(())?;
+    (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::Down))
+        .then_some(())?;
     let clean = |o: &&Observation| {
         matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. })
     };
@@ -262,7 +265,7 @@ fn all_down_match(snapshot: &ClusterSnapshot, shutdown_kind: ClusterShutdownKind
         ClusterFinding::AllDown { member_count: snapshot.expected_member_count(), shutdown_kind },
         snapshot.position_evidence(),
     )
-    .with_advice(recovery_advice(snapshot))
+    .with_advice(advice_from_bootstrap_plan(snapshot))
 }
 
 pub(super) fn check_all_down_clean(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
@@ -283,13 +286,15 @@ pub(super) fn check_all_down_mixed(snapshot: &ClusterSnapshot) -> Option<RuleMat
 }
 
 pub(super) fn check_all_non_primary_connected(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
-    (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::NonPrimary)).then(|| {
-        let matched = RuleMatch::new(
-            ClusterFinding::AllNonPrimaryConnected { member_count: snapshot.expected_member_count() },
-            snapshot.position_evidence(),
-        );
-        matched.with_advice(prepend_wait_step(AwaitedEvent::ComponentMerge, recovery_advice(snapshot)))
-    })
+    (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::NonPrimary)).then(
+        || {
+            let matched = RuleMatch::new(
+                ClusterFinding::AllNonPrimaryConnected { member_count: snapshot.expected_member_count() },
+                snapshot.position_evidence(),
+            );
+            matched.with_advice(prepend_wait_step(AwaitedEvent::ComponentMerge, advice_from_bootstrap_plan(snapshot)))
+        },
+    )
 }
 
 /// Makes waiting for `awaited` the first step of `base`, replacing any other wait step.
@@ -302,10 +307,12 @@ fn prepend_wait_step(awaited: AwaitedEvent, base: OperatorAdvice) -> OperatorAdv
 /// Matches if every `mariadbd` is stuck at startup. Galera never leaves this state; one recorded outage lasted two
 /// days.
 pub(super) fn check_all_stuck_at_startup(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
-    (snapshot.has_no_primary() && all_servers_match(snapshot, |l| l == ServerState::StuckAtStartup)).then(|| {
-        let finding = ClusterFinding::AllStuckAtStartup { member_count: snapshot.expected_member_count() };
-        RuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
-    })
+    (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::StuckAtStartup)).then(
+        || {
+            let finding = ClusterFinding::AllStuckAtStartup { member_count: snapshot.expected_member_count() };
+            RuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
+        },
+    )
 }
 
 fn stuck_startup_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
@@ -323,7 +330,10 @@ fn stuck_startup_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
 /// disruptive manual fix.
 fn stuck_startup_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     let supervised = snapshot.observations.iter().all(|o| o.supervisor.status().is_some());
-    let base = OperatorAdvice { prohibition: ProhibitedAction::ManualBootstrapOrSigterm, ..recovery_advice(snapshot) };
+    let base = OperatorAdvice {
+        prohibition: ProhibitedAction::ManualBootstrapOrSigterm,
+        ..advice_from_bootstrap_plan(snapshot)
+    };
     match (supervised, members_blocking_pc_recovery(snapshot)) {
         (true, _) => {
             let automatic_action = AutomaticAction::AbortStartupThen(Box::new(base.automatic_action.clone()));
@@ -355,12 +365,12 @@ fn members_blocking_pc_recovery(snapshot: &ClusterSnapshot) -> Option<Vec<String
 
 pub(super) fn check_survivor_non_primary(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let expected = snapshot.has_no_primary()
-        && all_servers_match(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::Down));
+        && all_reachable_with_server_state(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::Down));
     let survivors = snapshot.member_names_where(|o| server_state(o) == ServerState::NonPrimary);
     (expected && !survivors.is_empty()).then(|| {
         let down = snapshot.member_names_where(|o| server_state(o) == ServerState::Down);
         RuleMatch::new(ClusterFinding::SurvivorNonPrimary { survivors, down }, snapshot.position_evidence())
-            .with_advice(recovery_advice(snapshot))
+            .with_advice(advice_from_bootstrap_plan(snapshot))
     })
 }
 
@@ -377,7 +387,7 @@ pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<Rule
     };
     let stuck = snapshot
         .member_names_where(|o| matches!(server_state(o), ServerState::StuckAtStartup | ServerState::Disconnected));
-    (snapshot.has_no_primary() && all_servers_match(snapshot, known) && !stuck.is_empty()).then(|| {
+    (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, known) && !stuck.is_empty()).then(|| {
         RuleMatch::new(ClusterFinding::NonPrimaryMixed(stuck), stuck_startup_evidence(snapshot))
             .with_advice(stuck_startup_advice(snapshot))
     })

@@ -1,9 +1,9 @@
 //! Warnings about conditions that are harmless now but would make the next failure worse.
 
 use protocol::types::observation::Observation;
-use protocol::types::schema::{TableSample, UnsupportedTables};
+use protocol::types::schema::{TableCountWithExamples, UnsupportedTables};
 
-use super::context::{ClusterSnapshot, ephemeral_disk_fault};
+use super::context::{ClusterSnapshot, tmp_or_log_dir_fault};
 use super::warning::ClusterWarning;
 use super::warning_rules::LOW_DISK_BYTES;
 
@@ -16,7 +16,7 @@ pub(super) fn risk_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let non_empty = |names: Vec<String>| Some(names).filter(|names| !names.is_empty());
     // A disk that is already unwritable is reported as the member's finding instead.
     let is_nearly_full = |o: &Observation| {
-        ephemeral_disk_fault(o).is_none() && o.host.ephemeral_free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
+        tmp_or_log_dir_fault(o).is_none() && o.host.ephemeral_free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
     };
     let mut warnings = vec![
         non_empty(snapshot.member_names_where(|o| o.capacity.flushes_log_at_commit == Some(false)))
@@ -43,8 +43,8 @@ pub(super) fn risk_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
 /// Returns the selected table list from the member that reports the most such tables; `None` if all lists are empty.
 fn largest_table_list(
     snapshot: &ClusterSnapshot,
-    select: fn(&UnsupportedTables) -> &TableSample,
-) -> Option<TableSample> {
+    select: fn(&UnsupportedTables) -> &TableCountWithExamples,
+) -> Option<TableCountWithExamples> {
     let all = snapshot.observations.iter().filter_map(|o| Some(select(&o.schema.as_ref()?.unsupported_tables)));
     all.max_by_key(|tables| tables.count).filter(|tables| tables.count > 0).cloned()
 }
@@ -52,7 +52,7 @@ fn largest_table_list(
 /// Warns if one AZ holds at least half of the votes. Skips clusters with two votes, which cannot be spread better, and
 /// clusters in a single AZ, which get `MembersInOneAz`.
 fn check_quorum_in_one_az(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
-    let total_votes = snapshot.cluster.names_with_az().count();
+    let total_votes = snapshot.cluster.member_and_arbitrator_azs().count();
     let (zone, in_zone) = snapshot
         .cluster
         .members_by_az()
@@ -75,7 +75,10 @@ fn check_ist_window(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
 fn check_ist_window_against_downtime(snapshot: &ClusterSnapshot) -> Option<ClusterWarning> {
     let downtime_secs = snapshot.observations.iter().filter_map(|o| o.journal_stats.longest_peer_absence_secs).max()?;
     let steady = |o: &&Observation| {
-        o.capacity.write_rate.filter(|written| written.has_full_window())?.secs_to_fill_gcache(o.capacity.gcache_bytes?)
+        o.capacity
+            .write_rate
+            .filter(|written| written.is_long_enough_to_extrapolate())?
+            .secs_to_fill_gcache(o.capacity.gcache_bytes?)
     };
     let window_secs = snapshot.observations.iter().filter_map(steady).min()?;
     (window_secs < downtime_secs).then_some(ClusterWarning::IstWindowShortForDowntime { window_secs, downtime_secs })

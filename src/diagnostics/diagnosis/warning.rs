@@ -7,7 +7,7 @@ use protocol::format::{format_approx_duration, format_bytes, format_names, group
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::process::CrashStats;
-use protocol::types::schema::TableSample;
+use protocol::types::schema::TableCountWithExamples;
 
 use super::codes::WarningCode;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};
@@ -38,8 +38,8 @@ pub enum ClusterWarning {
     CommitsNotSynced(Vec<String>),
     EphemeralDiskNearlyFull(Vec<String>),
     MemberOutOfService(Vec<String>),
-    TablesNotInnoDb(TableSample),
-    TablesWithoutPrimaryKey(TableSample),
+    TablesNotInnoDb(TableCountWithExamples),
+    TablesWithoutPrimaryKey(TableCountWithExamples),
     QuorumInOneAz {
         zone: String,
         votes: usize,
@@ -225,9 +225,15 @@ impl fmt::Display for ClusterWarning {
                 write!(f, "{}; normal while a deployment runs", join_formatted(items, ToString::to_string))
             }
             ClusterWarning::SeveralDisksFull(members) => {
-                write!(f, "{}: a common cause, such as shared storage, is likely", format_names(members))
+                write!(
+                    f,
+                    "the disks of {} all have write faults: a common cause, such as shared storage, is likely",
+                    format_names(members)
+                )
             }
-            ClusterWarning::DiskNearlyFull(members) => write!(f, "less than 512 MiB free: {}", format_names(members)),
+            ClusterWarning::DiskNearlyFull(members) => {
+                write!(f, "less than 512 MiB free on the data disk: {}", format_names(members))
+            }
             ClusterWarning::SlowDisk(items) => write!(
                 f,
                 "slow write and fsync: {}; under load all members wait for the slowest",
@@ -241,9 +247,11 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::EphemeralDiskNearlyFull(members) => {
                 write!(f, "less than 512 MiB free for logs or temporary files: {}", format_names(members))
             }
-            ClusterWarning::TablesNotInnoDb(tables) => write!(f, "not InnoDB: {tables}. Such rows are not replicated"),
+            ClusterWarning::TablesNotInnoDb(tables) => {
+                write!(f, "tables that are not InnoDB: {tables}. Their rows are not replicated")
+            }
             ClusterWarning::TablesWithoutPrimaryKey(tables) => {
-                write!(f, "no primary key: {tables}. A large change to such a table can stall all writes")
+                write!(f, "tables with no primary key: {tables}. A large change to such a table can stall all writes")
             }
             ClusterWarning::QuorumInOneAz { zone, votes, total_votes } => {
                 write!(
@@ -318,11 +326,12 @@ impl fmt::Display for ClusterWarning {
                  differ: {line}"
             ),
             ClusterWarning::SchemaMismatch(groups) => {
-                let groups: Vec<String> = groups.iter().map(|group| group.join(", ")).collect();
+                let mut groups = groups.iter().map(|group| group.join(", "));
+                let first = groups.next().unwrap_or_default();
                 write!(
                     f,
-                    "tables, columns or indexes of {} (docs/runbook.md, Warnings)",
-                    groups.join(" differ from those of ")
+                    "tables, columns or indexes of {first} differ from those of {} (docs/runbook.md, Warnings)",
+                    groups.collect::<Vec<_>>().join(" differ from those of ")
                 )
             }
             ClusterWarning::PositionRegressed(member, regression) => write!(
@@ -392,7 +401,12 @@ impl fmt::Display for ClusterWarning {
             }
             ClusterWarning::BackupFailing(items) => f.write_str(&format_grouped_by_message(items)),
             ClusterWarning::BinlogArchivingBehind(seconds, items) => {
-                write!(f, "a restore may lack the last {}. {}", format_age(*seconds), format_grouped_by_message(items))
+                write!(
+                    f,
+                    "binlog archiving is behind, so a restore may lack the last {}. {}",
+                    format_age(*seconds),
+                    format_grouped_by_message(items)
+                )
             }
             ClusterWarning::EvictedMembers => {
                 f.write_str("members were evicted; after an outage such a cluster can fail to form a primary component")
@@ -404,7 +418,7 @@ impl fmt::Display for ClusterWarning {
                 write!(f, "{member} has safe_to_bootstrap set, but its position contradicts that: the flag is ignored")
             }
             ClusterWarning::Maintenance(record) => {
-                write!(f, "{record}; nothing is started or recovered automatically there")
+                write!(f, "{record}; nothing in maintenance is started or recovered automatically")
             }
             ClusterWarning::MaintenanceExpired(record, now) => write!(
                 f,
@@ -412,7 +426,7 @@ impl fmt::Display for ClusterWarning {
                  action is pending. To end it: `{}`",
                 record.scope,
                 format_unix_secs(*now),
-                record.scope.end_command()
+                record.scope.maintenance_off_command()
             ),
             ClusterWarning::MaintenanceInconsistent { scope, is_on, agreeing_count, reachable_count, disagreeing } => {
                 let (state, other) = if *is_on { ("on", "off") } else { ("off", "on") };
@@ -425,7 +439,7 @@ impl fmt::Display for ClusterWarning {
                 )
             }
             ClusterWarning::MaintenanceInconsistentUnreadable(member, reason) => {
-                write!(f, "the maintenance state of {member} is unreadable, which counts as on: {reason}")
+                write!(f, "the maintenance state of {member} is unreadable, so maintenance counts as on: {reason}")
             }
             ClusterWarning::UnfinishedOperation(operation) => operation.fmt(f),
         }

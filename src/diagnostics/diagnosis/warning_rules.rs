@@ -15,7 +15,7 @@ use protocol::types::observation::{Observation, PeerStatus};
 
 use super::cluster_rules::find_config_mismatches;
 use super::codes::{ClusterCode, MemberCode};
-use super::context::{ClusterSnapshot, datadir_fault, find_log_line, slow_disk_write_ms};
+use super::context::{ClusterSnapshot, datadir_fault, latest_error_log_line, slow_disk_write_ms};
 use super::warning::{AbsentArbitrator, ClusterWarning};
 use super::{maintenance, risk_rules};
 
@@ -125,8 +125,10 @@ fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
             && o.journal_stats.crashes_last_day >= REPEATED_CRASH_COUNT as usize
     });
     warnings.extend(daily.map(|o| ClusterWarning::RepeatedCrashesLastDay(name(o), o.journal_stats.crashes_last_day)));
-    let differs =
-        snapshot.observations.iter().filter_map(|o| Some((o, find_log_line(o, LogMarkerKind::DdlErrorIgnored)?)));
+    let differs = snapshot
+        .observations
+        .iter()
+        .filter_map(|o| Some((o, latest_error_log_line(o, LogMarkerKind::DdlErrorIgnored)?)));
     let elsewhere =
         differs.filter(|(_, line)| snapshot.observations.iter().any(|other| may_have_applied_ddl(other, line)));
     warnings.extend(elsewhere.map(|(o, line)| ClusterWarning::DdlErrorIgnored(name(o), line.to_owned())));
@@ -161,7 +163,7 @@ fn server_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
 /// at the time and did not log the same error.
 fn may_have_applied_ddl(observation: &Observation, line: &str) -> bool {
     let failure = |line: &str| line.split_once("Ignoring error").map(|(_, error)| error.to_owned());
-    let same = find_log_line(observation, LogMarkerKind::DdlErrorIgnored).and_then(failure) == failure(line);
+    let same = latest_error_log_line(observation, LogMarkerKind::DdlErrorIgnored).and_then(failure) == failure(line);
     let started_at = Timestamp::parse(&observation.observed_at)
         .zip(observation.process_uptime_secs)
         .map(|(at, age)| at.saturating_sub(Duration::from_secs(age)));
@@ -251,7 +253,8 @@ fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let failures: Vec<_> =
         statuses().filter_map(|(name, entry)| Some((name, entry.failures.first()?.clone()))).collect();
     let archiving = statuses().map(|(name, entry)| (name, entry.archive_state.clone())).collect();
-    let unknown = snapshot.primary_component().and_then(|primary| status.backup_of_unknown_cluster(&primary.epochs));
+    let unknown =
+        snapshot.primary_component().and_then(|primary| status.newest_backup_with_unknown_state_uuid(&primary.epochs));
     let ahead =
         || status.backup_ahead_of_cluster().map(|entry| ClusterWarning::BackupOfUnknownDataAhead(entry.name.clone()));
     let warnings = [

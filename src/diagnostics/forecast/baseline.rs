@@ -96,7 +96,7 @@ impl<'a> ForecastBaseline<'a> {
 
     /// Returns the names of all configured members and arbitrators.
     pub(super) fn instance_names(&self) -> Vec<String> {
-        self.cluster.names_with_az().map(|(name, _)| name.to_owned()).collect()
+        self.cluster.member_and_arbitrator_azs().map(|(name, _)| name.to_owned()).collect()
     }
 
     pub(super) fn non_voters(&self) -> Vec<String> {

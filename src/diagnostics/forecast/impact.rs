@@ -17,7 +17,7 @@ use super::simulate;
 
 /// One failure scenario and its predicted impact.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ForecastCase {
+pub struct ScenarioForecast {
     pub failure: FailureScenario,
     /// Impact while the failure lasts, which is permanent if it is never repaired.
     pub during_failure: FailureImpact,
@@ -135,7 +135,7 @@ pub enum FailureSeverity {
     NeedsOperator = 2,
 }
 
-impl ForecastCase {
+impl ScenarioForecast {
     pub fn severity(&self) -> FailureSeverity {
         match self.after_repair {
             FailureImpact::KeepsQuorum => FailureSeverity::NoOutage,
@@ -164,9 +164,9 @@ impl AutoRecoveryMethod {
     }
 }
 
-pub(super) fn forecast_case(baseline: &ForecastBaseline, failure: FailureScenario) -> ForecastCase {
+pub(super) fn forecast_scenario(baseline: &ForecastBaseline, failure: FailureScenario) -> ScenarioForecast {
     let commit_loss = commit_loss_risk(baseline, &failure);
-    let after = simulate::simulate_peers(baseline, &failure, &baseline.instance_names());
+    let after = simulate::simulate_peers_after_failure(baseline, &failure, &baseline.instance_names());
     if let Some(side) = failure.partitions.iter().find(|side| baseline.keeps_quorum(side)) {
         let disconnected =
             |o: &&Observation| baseline.voters.contains(&o.member.name) && !side.contains(&o.member.name);
@@ -174,7 +174,7 @@ pub(super) fn forecast_case(baseline: &ForecastBaseline, failure: FailureScenari
         let rejoins = disconnected.map(|o| (o.member.name.clone(), simulate_rejoin(baseline, o, &after))).collect();
         let primary_in_isolated_az =
             failure.kind == FailureKind::AzPartition && failure.partitions.first() == Some(side);
-        return ForecastCase {
+        return ScenarioForecast {
             failure,
             during_failure: FailureImpact::KeepsQuorum,
             after_repair: FailureImpact::KeepsQuorum,
@@ -187,18 +187,21 @@ pub(super) fn forecast_case(baseline: &ForecastBaseline, failure: FailureScenari
         failure
             .partitions
             .iter()
-            .map(|side| simulate_impact(baseline, &simulate::simulate_peers(baseline, &failure, side))),
+            .map(|side| simulate_impact(baseline, &simulate::simulate_peers_after_failure(baseline, &failure, side))),
     );
     let after_repair = match &during_failure {
         FailureImpact::RecoversAutomatically(_) => during_failure.clone(),
         _ if failure.powered_off.is_empty() => FailureImpact::RecoversAutomatically(AutoRecoveryMethod::ComponentMerge),
         // Forecast an automatic recovery only if it also works when the survivors are one commit behind.
-        _ => match simulate_impact(baseline, &simulate::with_in_flight_commit(&failure, baseline, &after)) {
-            stays_down @ FailureImpact::StaysDown(_) => stays_down,
-            _ => simulate_impact(baseline, &after),
-        },
+        _ => {
+            match simulate_impact(baseline, &simulate::with_failed_voters_one_commit_ahead(&failure, baseline, &after))
+            {
+                stays_down @ FailureImpact::StaysDown(_) => stays_down,
+                _ => simulate_impact(baseline, &after),
+            }
+        }
     };
-    ForecastCase {
+    ScenarioForecast {
         failure,
         during_failure,
         after_repair,

@@ -32,12 +32,13 @@ use protocol::types::observation::PeerStatus;
 use self::baseline::ForecastBaseline;
 pub use self::baseline::ForecastUnavailable;
 pub use self::impact::{
-    AutoRecoveryMethod, CommitLossRisk, FailureImpact, FailureSeverity, ForecastCase, RecoveryObstacle, RejoinMethod,
+    AutoRecoveryMethod, CommitLossRisk, FailureImpact, FailureSeverity, RecoveryObstacle, RejoinMethod,
+    ScenarioForecast,
 };
 pub use self::recommendations::Recommendation;
 pub use self::rolling_restart::RollingRestartForecast;
 pub use self::scenario::{FailureKind, FailureScenario};
-pub use self::transfers::{SST_BYTES_PER_SEC, StateTransferEstimate};
+pub use self::transfers::{SST_BYTES_PER_SEC, StateTransferMeasurements};
 
 /// Predicted response of the cluster to each failure scenario, with transfer estimates and recommendations.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -47,8 +48,8 @@ pub struct FailureForecast {
     /// Configured members and arbitrators that do not vote now. The forecast assumes that they stay out.
     pub non_voters: Vec<String>,
     /// One case per failure scenario. Cases of the same kind are adjacent.
-    pub cases: Vec<ForecastCase>,
-    pub transfers: StateTransferEstimate,
+    pub cases: Vec<ScenarioForecast>,
+    pub transfers: StateTransferMeasurements,
     /// Forecast of a BOSH rolling restart; `None` if the bootstrap instance is unknown.
     pub rolling_restart: Option<RollingRestartForecast>,
     /// Changes that would improve the forecast, most effective first.
@@ -56,7 +57,7 @@ pub struct FailureForecast {
 }
 
 impl FailureForecast {
-    pub fn cases_by_kind(&self) -> impl Iterator<Item = (FailureKind, &[ForecastCase])> {
+    pub fn cases_by_kind(&self) -> impl Iterator<Item = (FailureKind, &[ScenarioForecast])> {
         let kinds = self.cases.chunk_by(|a, b| a.failure.kind == b.failure.kind);
         kinds.filter_map(|cases| Some((cases.first()?.failure.kind, cases)))
     }
@@ -68,11 +69,11 @@ pub fn forecast_failures(
     peers: &[PeerStatus],
 ) -> Result<FailureForecast, ForecastUnavailable> {
     let baseline = ForecastBaseline::from_peers(cluster, peers)?;
-    let cases: Vec<ForecastCase> = scenario::all_scenarios(&baseline)
+    let cases: Vec<ScenarioForecast> = scenario::all_scenarios(&baseline)
         .into_iter()
-        .map(|failure| impact::forecast_case(&baseline, failure))
+        .map(|failure| impact::forecast_scenario(&baseline, failure))
         .collect();
-    let transfers = StateTransferEstimate::from_baseline(&baseline);
+    let transfers = StateTransferMeasurements::from_baseline(&baseline);
     let recommendations = recommendations::recommend_changes(&baseline, &cases, &transfers);
     Ok(FailureForecast {
         non_voters: baseline.non_voters(),

@@ -8,9 +8,9 @@ use protocol::types::auto_recovery::AutoRecovery;
 use protocol::types::capacity::TARGET_IST_WINDOW;
 
 use super::baseline::ForecastBaseline;
-use super::impact::{FailureSeverity, ForecastCase, RecoveryObstacle};
+use super::impact::{FailureSeverity, RecoveryObstacle, ScenarioForecast};
 use super::scenario::FailureKind;
-use super::transfers::StateTransferEstimate;
+use super::transfers::StateTransferMeasurements;
 
 /// A change that an operator can make to improve the cluster's tolerance of failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,8 +59,8 @@ impl fmt::Display for Recommendation {
 
 pub(super) fn recommend_changes(
     baseline: &ForecastBaseline,
-    cases: &[ForecastCase],
-    transfers: &StateTransferEstimate,
+    cases: &[ScenarioForecast],
+    transfers: &StateTransferMeasurements,
 ) -> Vec<Recommendation> {
     let (all_voting, instances) = (baseline.non_voters().is_empty(), baseline.instance_names().len());
     let az_causes_outage = cases

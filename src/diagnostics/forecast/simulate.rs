@@ -6,7 +6,7 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use protocol::rules::bootstrap::plan::STABLE_VIEW_SECS;
 use protocol::state::MemberState;
 use protocol::types::datadir::{DatadirState, FileState};
-use protocol::types::maintenance::{LocalMaintenance, MaintenanceGateStatus};
+use protocol::types::maintenance::{LocalMaintenance, MaintenanceExceptionStatus};
 use protocol::types::observation::{Observation, PeerStatus, PollResult, SqlProbe, SupervisorPhase, SupervisorPoll};
 use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
@@ -15,7 +15,7 @@ use super::scenario::FailureScenario;
 
 /// Returns the status of all members after `failure`, as seen by an observer that can reach only `reachable`. A member
 /// that lost power and is in `reachable` is simulated as just rebooted.
-pub(super) fn simulate_peers(
+pub(super) fn simulate_peers_after_failure(
     baseline: &ForecastBaseline,
     failure: &FailureScenario,
     reachable: &[String],
@@ -50,7 +50,7 @@ pub(super) fn simulate_peers(
 }
 
 /// Returns `peers` with the powered-off voters one commit ahead, as if it was in flight when the survivors lost quorum.
-pub(super) fn with_in_flight_commit(
+pub(super) fn with_failed_voters_one_commit_ahead(
     failure: &FailureScenario,
     baseline: &ForecastBaseline,
     peers: &[PeerStatus],
@@ -92,7 +92,8 @@ fn simulate_restart(o: &mut Observation) {
     }
     (o.wsrep, o.sql) = (None, SqlProbe::Closed { reason: String::new() });
     if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
-        (supervisor.phase, supervisor.maintenance_gate) = (SupervisorPhase::Waiting, MaintenanceGateStatus::default());
+        (supervisor.phase, supervisor.maintenance_gate) =
+            (SupervisorPhase::Waiting, MaintenanceExceptionStatus::default());
         (supervisor.child, supervisor.fence, supervisor.view_age_secs) = (None, None, None);
     }
 }

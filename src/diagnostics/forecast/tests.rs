@@ -6,7 +6,7 @@ use galera::table_test::check_all_rows;
 use galera::timestamp::Timestamp;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use protocol::fixtures::*;
-use protocol::rules::bootstrap::{BootstrapRefused, MemberBlocker};
+use protocol::rules::bootstrap::{BootstrapRefused, MemberBlockerOrLoss};
 use protocol::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
 use protocol::types::auto_recovery::AutoRecovery;
 use protocol::types::capacity::WriteRate;
@@ -29,7 +29,7 @@ fn topology_in_zones(zones: &[u32], serving: u32) -> TestTopology {
     cluster.members.iter_mut().zip(zones).for_each(|(m, zone)| m.az = Some(format!("z{zone}")));
     let serves = |n: u32| {
         let o = primary_member(n, 9 + u64::from(n), &voters)
-            .with_expected_members(all)
+            .with_configured_cluster_size(all)
             .with_phase(SupervisorPhase::Serving)
             .with_saved_view(saved_view(n, 4, &voters));
         o.caught_up_with_view().with(|o| {
@@ -91,7 +91,7 @@ impl TestTopology {
         forecast_failures(&self.0, &self.1).unwrap()
     }
 
-    fn find_case(&self, kind: FailureKind, targets: &str) -> ForecastCase {
+    fn find_case(&self, kind: FailureKind, targets: &str) -> ScenarioForecast {
         self.run_forecast()
             .cases
             .into_iter()
@@ -121,7 +121,7 @@ fn forecasts_impact_after_repair() {
     let lags = topology_in_zones(&[1, 2, 3], 2).map_members(|o| o.with(|o| o.member_state.apply_checkpoint = None));
     let unknown = BootstrapRefused::NotCaughtUp(vec![(
         "mysql/2".into(),
-        MemberBlocker::Unreachable(unreachable_peer(2).unreachable_reason().unwrap()),
+        MemberBlockerOrLoss::Unreachable(unreachable_peer(2).unreachable_reason().unwrap()),
     )]);
     let rows = [
         (three_members(), VmPowerLoss, "mysql/0", KeepsQuorum, "two of three keep quorum"),
@@ -488,7 +488,7 @@ fn sst_duration_is_estimated_from_last_sst() {
         assert_eq!(topology.run_forecast().transfers.sst_duration_secs(), Some(seconds), "{description}")
     });
     let text = render_forecast_page("galera", &three_members().map_member(0, took(1, 480, 30)).run_forecast());
-    assert!(text.contains("SST  About 7 min for 20 GiB. The last one took 30 s for 480 MiB."), "{text}");
+    assert!(text.contains("SST  About 7 min for 20 GiB. The last SST took 30 s for 480 MiB."), "{text}");
 }
 
 #[test]

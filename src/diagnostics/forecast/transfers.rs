@@ -14,7 +14,7 @@ const MIN_SST_SAMPLE_BYTES: u64 = 1 << 30;
 
 /// Measurements from which the IST window and SST duration are estimated. A field is `None` until a member reports it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct StateTransferEstimate {
+pub struct StateTransferMeasurements {
     /// Size of the smallest gcache, because any member may be the only available donor.
     pub gcache_bytes: Option<u64>,
     /// Write volume from the member with the longest measurement window. All members receive the same write-sets.
@@ -27,10 +27,10 @@ pub struct StateTransferEstimate {
     pub longest_downtime_secs: Option<u64>,
 }
 
-impl StateTransferEstimate {
-    pub(super) fn from_baseline(baseline: &ForecastBaseline) -> StateTransferEstimate {
+impl StateTransferMeasurements {
+    pub(super) fn from_baseline(baseline: &ForecastBaseline) -> StateTransferMeasurements {
         let capacities = || baseline.voting_members().map(|o| &o.capacity);
-        StateTransferEstimate {
+        StateTransferMeasurements {
             gcache_bytes: capacities().filter_map(|sample| sample.gcache_bytes).min(),
             write_volume: capacities().filter_map(|sample| sample.write_rate).max_by_key(|sample| sample.window_secs),
             data_bytes: capacities().filter_map(|sample| sample.datadir_bytes).max(),

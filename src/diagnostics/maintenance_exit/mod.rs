@@ -6,10 +6,10 @@ pub mod tests;
 
 use std::fmt;
 
-use protocol::maintenance::{ClusterMaintenance, peers_with_records};
+use protocol::maintenance::{ClusterMaintenance, copy_peers_with_maintenance_records};
 use protocol::rules::bootstrap::BootstrapProof;
 use protocol::rules::startup::{
-    NewerPrimaryMembers, NonPrimaryDecision, StartDecision, decide_start, decide_without_primary,
+    NonPrimaryDecision, PrimaryInNewGroup, StartDecision, decide_start, decide_without_primary,
 };
 use protocol::types::auto_recovery::AutoRecovery;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting};
@@ -41,7 +41,7 @@ pub enum DeferredAction {
     /// Bootstrap the cluster with this proof.
     Bootstrap(BootstrapProof),
     /// Stop the non-primary `mariadbd` and re-evaluate, because the listed members formed a newer primary component.
-    Restart(NewerPrimaryMembers),
+    Restart(PrimaryInNewGroup),
 }
 
 impl fmt::Display for DeferredAction {
@@ -93,7 +93,7 @@ pub fn predict_deferred_actions(
         scope: scope.clone(),
         unfinished: Vec::new(),
     };
-    let peers = peers_with_records(peers, &maintenance.records().clone().with_record(off_record));
+    let peers = copy_peers_with_maintenance_records(peers, &maintenance.records().clone().with_record(off_record));
     let observations = peers.iter().filter_map(PeerStatus::observation);
     observations
         .filter_map(|own| {
@@ -161,7 +161,7 @@ pub fn check_maintenance_exit(
 ///
 /// `now` is in Unix seconds. Returns the updated records, or `None` if nothing changed or a member's records are
 /// unreadable.
-pub fn expire_maintenance_records(
+pub fn end_expired_maintenance_and_prune_operations(
     cluster: &ClusterTopology,
     auto_recovery: AutoRecovery,
     peers: &[PeerStatus],

@@ -7,7 +7,8 @@ use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 use super::{
-    DeferredAction, DeferredMemberAction, check_maintenance_exit, expire_maintenance_records, predict_deferred_actions,
+    DeferredAction, DeferredMemberAction, check_maintenance_exit, end_expired_maintenance_and_prune_operations,
+    predict_deferred_actions,
 };
 use crate::diagnosis::diagnose;
 
@@ -16,7 +17,7 @@ use crate::diagnosis::diagnose;
 fn maintenance_ends_unforced_only_if_no_action_would_follow() {
     let pair = |n: u32| primary_member(n, 9, &[0, 1]).in_maintenance();
     let known = |n, seqno| down_member(n, seqno).with_member_state(state_with_epochs(&[(1, 0)])).in_maintenance();
-    let only_2 = |o: Observation| o.with_maintenance_records(&[maintenance_on_record(member_scope(2), 1)]);
+    let only_2 = |o: Observation| o.with_maintenance_records(&[maintenance_on_record(member_maintenance_scope(2), 1)]);
     let cluster_wide = MaintenanceScope::Cluster;
     let rows = [
         (
@@ -42,14 +43,14 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
         ),
         (
             vec![only_2(primary_of_three(0)), primary_of_three(1), primary_of_three(2)],
-            &member_scope(2),
+            &member_maintenance_scope(2),
             "",
             true,
             "maintenance of one healthy member",
         ),
         (
             vec![primary_member(0, 9, &[0, 1]), primary_member(1, 9, &[0, 1]), only_2(down_member(2, 9))],
-            &member_scope(2),
+            &member_maintenance_scope(2),
             "mysql/2: join",
             false,
             "maintenance of one member that is down",
@@ -60,10 +61,10 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
                 primary_member(1, 9, &[0, 1]),
                 down_member(2, 9).with_maintenance_records(&[
                     maintenance_on_record(cluster_wide.clone(), 1),
-                    maintenance_on_record(member_scope(2), 1),
+                    maintenance_on_record(member_maintenance_scope(2), 1),
                 ]),
             ],
-            &member_scope(2),
+            &member_maintenance_scope(2),
             "",
             false,
             "cluster-wide maintenance continues, so no action is pending, but the member is unhealthy",
@@ -86,13 +87,13 @@ fn maintenance_ends_unforced_only_if_no_action_would_follow() {
 fn expired_maintenance_ends_only_if_the_cluster_is_healthy() {
     let peers = |third: PeerStatus| {
         vec![
-            reachable(primary_of_three(0).with_maintenance_records(&[forced_record(1)])),
+            reachable(primary_of_three(0).with_maintenance_records(&[forced_maintenance_record(1)])),
             reachable(primary_of_three(1)),
             third,
         ]
     };
     let pair = || {
-        let pair = |n: u32| primary_member(n, 9, &[0, 1]).with_maintenance_records(&[forced_record(1)]);
+        let pair = |n: u32| primary_member(n, 9, &[0, 1]).with_maintenance_records(&[forced_maintenance_record(1)]);
         vec![reachable(pair(0)), reachable(pair(1)), reachable(down_member(2, 9))]
     };
     let rows = [
@@ -105,10 +106,16 @@ fn expired_maintenance_ends_only_if_the_cluster_is_healthy() {
         ),
         (peers(unreachable_peer(2)), 9999, None, "one member is unreachable"),
         (pair(), 9999, None, "one is down, and would join"),
-        (peers(reachable(with_read_error(primary_of_three(2)))), 9999, None, "one member's records are unreadable"),
+        (
+            peers(reachable(with_maintenance_read_error(primary_of_three(2)))),
+            9999,
+            None,
+            "one member's records are unreadable",
+        ),
     ];
     check_all_rows(rows, |(peers, now, expected, case)| {
-        let found = expire_maintenance_records(&cluster_of_size(3), AutoRecovery::Provable, &peers, now);
+        let found =
+            end_expired_maintenance_and_prune_operations(&cluster_of_size(3), AutoRecovery::Provable, &peers, now);
         let record = found.as_ref().and_then(|n| n.for_scope(&MaintenanceScope::Cluster));
         assert_eq!(record.map(|n| (n.is_on(), n.unfinished.len())), expected, "{case}");
         assert!(record.is_none_or(|n| n.revision == 2), "{case}: the revision must increase");

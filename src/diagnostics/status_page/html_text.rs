@@ -1,7 +1,7 @@
 //! Labels and text of the HTML status page. The markup is in `app/agent/status_page.rs`.
 
 use galera::timestamp::Timestamp;
-use protocol::types::journal_stats::JournalStatsEntry;
+use protocol::types::journal_stats::ParsedJournalLine;
 use protocol::types::observation::{PeerStatus, PortProbe, SupervisorPhase};
 
 use super::{StatusPage, connectivity, tables};
@@ -18,7 +18,7 @@ pub const START_RELOAD_LABEL: &str = "Reload every 10 s";
 pub const STOP_RELOAD_LABEL: &str = "Stop reloading";
 
 /// Returns the caption that states from which VM and at what time the cluster was polled.
-pub fn observer_caption(page: &StatusPage) -> String {
+pub fn poll_origin_and_time_caption(page: &StatusPage) -> String {
     format!("Polled from {} at {}.", page.observer, humantime::format_rfc3339_seconds(page.observed_at))
 }
 
@@ -45,7 +45,7 @@ pub fn member_detail_rows(peer: &PeerStatus) -> Vec<(&'static str, String)> {
 }
 
 /// Returns a journal entry's time, to the second, and its description. `None` if the timestamp is invalid.
-pub fn journal_event_row(entry: &JournalStatsEntry) -> Option<(String, String)> {
+pub fn journal_event_row(entry: &ParsedJournalLine) -> Option<(String, String)> {
     Some((
         Timestamp::parse(&entry.at)?.to_rfc3339().get(..19)?.replace('T', " "),
         describe_journal_event(&entry.event, &entry.details),

@@ -62,9 +62,9 @@ impl StatusPage<'_> {
             &wrap_sentences(most_advanced::render_most_advanced(self.peers, &self.diverged_members())),
         );
         section("Backups", &wrap_sentences(backup_summary::render_backup_section(self.peers, diagnosis.code)));
-        section("Members", &indent_lines(tables::render_runtime_table(self.peers)));
+        section("Members", &indent_lines(tables::render_process_and_galera_table(self.peers)));
         section("Arbitrators", &wrap_sentences(self.arbitrator_lines()));
-        section("Disks", &indent_lines(tables::render_disk_table(self.peers)));
+        section("Disks", &indent_lines(tables::render_state_files_and_disk_table(self.peers)));
         section(
             "Connectivity",
             &[

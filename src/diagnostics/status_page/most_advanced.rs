@@ -80,7 +80,7 @@ fn describe_position_source(source: PositionSource) -> String {
         PositionSource::LiveSql => "reported by the running server",
         PositionSource::CleanShutdown => "read from grastate.dat",
         PositionSource::WsrepRecover => "found in InnoDB by --wsrep-recover",
-        PositionSource::StartArgument => "mariadbd was started at it, and has applied nothing since",
+        PositionSource::StartArgument => "mariadbd's start position; nothing was applied since",
     };
     format!("{source}: {reason}")
 }
@@ -94,7 +94,9 @@ pub(super) fn render_most_advanced(peers: &[PeerStatus], diverged: &[&str]) -> V
     if !ranked {
         let names =
             if diverged.len() == peers.len() { "the members".into() } else { join_names(diverged.iter().copied()) };
-        lines.push(format!("cannot be determined by seqno: {names} diverged, so equal seqnos do not mean equal data"));
+        lines.push(format!(
+            "the newest data cannot be determined by seqno: {names} diverged, so equal seqnos do not mean equal data"
+        ));
     }
     if per_uuid.len() > 1 {
         lines.push(format!("{} state UUIDs, whose seqnos cannot be compared:", per_uuid.len()));
@@ -126,7 +128,7 @@ pub(super) fn render_most_advanced(peers: &[PeerStatus], diverged: &[&str]) -> V
     }
     let unreachable = join_names(peers.iter().filter(|v| v.observation().is_none()).map(|v| v.member.name.as_str()));
     if !unreachable.is_empty() {
-        lines.push(format!("not known, because not reachable: {unreachable}"));
+        lines.push(format!("position not known, because not reachable: {unreachable}"));
     }
     for peer in peers {
         match peer.observation().map(|observation| &observation.position_status) {

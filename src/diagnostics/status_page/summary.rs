@@ -18,7 +18,7 @@ pub fn render_status_summary(peers: &[PeerStatus], diagnosis: &Diagnosis, rows: 
     } else {
         ""
     };
-    let backups = backup_summary::render_backup_summary(peers, diagnosis.code)
+    let backups = backup_summary::render_backup_summary_and_restore_hint(peers, diagnosis.code)
         .map(|summary| format!("\n{}", wrap_indented("", &summary)))
         .unwrap_or_default();
     let full_text =
@@ -57,6 +57,6 @@ fn terminal_row_count(text: &str) -> usize {
 }
 
 /// Returns the last line shown in `--watch` mode if the page is `lines` lines too long for the terminal.
-pub fn truncation_notice(lines: usize) -> String {
+pub fn watch_truncation_notice(lines: usize) -> String {
     format!("({lines} more lines: run without --watch to see them)")
 }

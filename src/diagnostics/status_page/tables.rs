@@ -9,7 +9,7 @@ use protocol::types::observation::{Observation, PeerStatus, SqlProbe};
 use protocol::types::position_status::PositionStatus;
 
 /// Renders each member's process, ports, SQL probe, Galera state and position. Empty if no member is reachable.
-pub(super) fn render_runtime_table(peers: &[PeerStatus]) -> Vec<String> {
+pub(super) fn render_process_and_galera_table(peers: &[PeerStatus]) -> Vec<String> {
     if peers.iter().all(|peer| peer.observation().is_none()) {
         return Vec::new();
     }
@@ -34,7 +34,7 @@ pub(super) fn render_runtime_table(peers: &[PeerStatus]) -> Vec<String> {
 }
 
 /// Renders each reachable member's `grastate.dat`, `gvwstate.dat`, latest epoch, free space and write latency.
-pub(super) fn render_disk_table(peers: &[PeerStatus]) -> Vec<String> {
+pub(super) fn render_state_files_and_disk_table(peers: &[PeerStatus]) -> Vec<String> {
     let head = ["instance", "grastate.dat", "saved view", "epoch", "free", "write+sync"];
     let rows = peers.iter().filter_map(|peer| {
         let observation = peer.observation()?;

@@ -17,7 +17,7 @@ use crate::diagnosis::{WarningCode, confirm_diagnosis, diagnose};
 const SCHEMA: &str = include_str!("../../../docs/diagnose.schema.json");
 
 const HEADINGS: [&str; 6] =
-    ["What to do", "Automatic  ", "First  ", "Never  ", "Since when", "Who has the newest data"];
+    ["What to do", "Automatic  ", "First  ", "Caution  ", "Since when", "Who has the newest data"];
 
 fn primary_of_three(n: u32) -> Observation {
     primary_member(n, 9, &[0, 1, 2])
@@ -173,9 +173,9 @@ fn page_shows_evidence_for_the_diagnosis() {
         ("two state UUIDs", vec!["2 state UUIDs, whose seqnos cannot be compared", "no data: mysql/2"]),
         (
             "unknown positions",
-            vec!["not known: mysql/0, a crash in a DDL; at most", "not known, because not reachable: mysql/2"],
+            vec!["not known: mysql/0, a crash in a DDL; at most", "position not known, because not reachable: mysql/2"],
         ),
-        ("none reachable", vec!["no position is known", "conclude from this that the database is down"]),
+        ("none reachable", vec!["no position is known", "Do not assume that the database is down"]),
     ] {
         let peers: Vec<PeerStatus> = scenario(name)
             .into_iter()
@@ -203,7 +203,7 @@ fn large_cluster_lists_only_broken_links() {
             let others: Vec<u32> = members.iter().copied().filter(|m| m != n).collect();
             reachable(
                 primary_member(*n, 9, &members)
-                    .with_expected_members(9)
+                    .with_configured_cluster_size(9)
                     .with_peer_probes(&others, PortProbe::Open)
                     .with(|observation| {
                         if *n == 3 {
@@ -264,7 +264,7 @@ fn second_poll_confirms_diagnosis_or_reports_the_change() {
     assert_eq!((changed.code, changed.confidence), (ClusterCode::Healthy, DiagnosisConfidence::Unconfirmed));
     let evidence: Vec<String> = changed.evidence.iter().map(ToString::to_string).collect();
     let evidence = evidence.join("; ");
-    assert!(evidence.contains("5 s earlier it was AgentsUnreachable"), "{evidence}");
+    assert!(evidence.contains("5 s earlier the diagnosis was AgentsUnreachable"), "{evidence}");
     assert!(
         evidence.contains("mysql/0 applied 20 transactions in 5 s, and was paused for 80 % of that time"),
         "{evidence}"

@@ -12,7 +12,7 @@ pub fn timeline_title(cluster: &str) -> String {
 }
 
 /// Returns the subtitle with the time range and the number of members and events.
-pub fn describe_time_window(from: Timestamp, to: Timestamp, members: usize, events: usize) -> String {
+pub fn timeline_subtitle(from: Timestamp, to: Timestamp, members: usize, events: usize) -> String {
     let members = if members == 1 { "one member".to_owned() } else { format!("{members} members") };
     format!("{from} to {to} UTC, {members}, {events} events. Times are by each member's clock.")
 }

@@ -3,7 +3,7 @@
 use std::fmt::Write as _;
 
 use super::assets::{SCRIPT, STYLE};
-use super::captions::{NO_EVENTS, describe_time_window, timeline_title};
+use super::captions::{NO_EVENTS, timeline_subtitle, timeline_title};
 use super::svg::marker_shape;
 use super::{Timeline, TimelineEvent, TimelineEventKind};
 
@@ -16,9 +16,12 @@ impl Timeline {
     pub fn render_html(&self) -> String {
         let title = timeline_title(&escape_html(&self.cluster));
         let mut page = format!(
-            "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" content=\"width=device-width\">\n\
-             <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'\">\n\
-             <title>{title}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n<header>\n<h1>{title}</h1>\n<p class=\"window\">{}</p>\n</header>\n",
+            "<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<meta name=\"viewport\" \
+             content=\"width=device-width\">\n\
+             <meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; style-src 'unsafe-inline'; \
+             script-src 'unsafe-inline'\">\n\
+             <title>{title}</title>\n<style>\n{STYLE}</style>\n</head>\n<body>\n<header>\n<h1>{title}</h1>\n<p \
+             class=\"window\">{}</p>\n</header>\n",
             self.time_range_caption()
         );
         self.write_diagnosis(&mut page);
@@ -39,7 +42,7 @@ impl Timeline {
 
     fn time_range_caption(&self) -> String {
         match (self.events.first(), self.events.last()) {
-            (Some(first), Some(last)) => describe_time_window(first.at, last.at, self.lanes.len(), self.events.len()),
+            (Some(first), Some(last)) => timeline_subtitle(first.at, last.at, self.lanes.len(), self.events.len()),
             _ => NO_EVENTS.to_owned(),
         }
     }
@@ -48,7 +51,8 @@ impl Timeline {
         let Some(diagnosis) = &self.diagnosis else { return };
         let _ = write!(
             page,
-            "<section class=\"diagnosis\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">Based on {}. Confidence: {}.</p>\n",
+            "<section class=\"diagnosis\">\n<h2>{}</h2>\n<p><b>{}.</b></p>\n{}<p class=\"small\">{}. Confidence: \
+             {}.</p>\n",
             diagnosis.code,
             escape_html(&diagnosis.finding.to_string()),
             if self.diagnosed_from_agents {
@@ -101,7 +105,8 @@ impl Timeline {
         );
         let _ = write!(
             page,
-            "<tr id=\"e{index}\" class=\"{class}\"><td class=\"clock\"><time datetime=\"{clock}\">{shown}</time></td><td class=\"lane\">{}</td><td>{marker}</td><td>",
+            "<tr id=\"e{index}\" class=\"{class}\"><td class=\"clock\"><time \
+             datetime=\"{clock}\">{shown}</time></td><td class=\"lane\">{}</td><td>{marker}</td><td>",
             escape_html(self.lane_name(event.lane))
         );
         if event.evidence.is_empty() {
@@ -130,7 +135,8 @@ fn render_legend() -> String {
     ] {
         let _ = write!(
             out,
-            "<span><svg class=\"key band {class}\" viewBox=\"0 0 22 12\"><rect x=\".5\" y=\".5\" width=\"21\" height=\"11\"/></svg>{label}</span>"
+            "<span><svg class=\"key band {class}\" viewBox=\"0 0 22 12\"><rect x=\".5\" y=\".5\" width=\"21\" \
+             height=\"11\"/></svg>{label}</span>"
         );
     }
     for kind in [

@@ -3,11 +3,11 @@
 use galera::log_events::ErrorLogEvent;
 use galera::timestamp::Timestamp;
 
-use super::{EvidenceLine, TimelineEvent, TimelineEventKind};
+use super::{SupportingLogLine, TimelineEvent, TimelineEventKind};
 
 /// State of a member's `mariadbd` during one interval of the timeline.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum IntervalState {
+pub enum MariadbdIntervalState {
     Down,
     /// `mariadbd` was running only to recover its position (`--wsrep-recover`).
     RecoveringPosition,
@@ -24,7 +24,7 @@ pub struct StateInterval {
     pub lane: usize,
     pub from: Timestamp,
     pub to: Timestamp,
-    pub state: IntervalState,
+    pub state: MariadbdIntervalState,
     /// Number of members in the component; 0 unless the state is `Primary` or `NonPrimary`.
     pub component_size: u32,
 }
@@ -59,7 +59,7 @@ pub(super) fn insert_inferred_crashes(events: &mut Vec<TimelineEvent>, lane_coun
             }
         }
         for (index, when, evidence) in crashes.into_iter().rev() {
-            let text = "unclean exit before this time: a start follows without a shutdown".to_owned();
+            let text = "unclean exit before this time: mariadbd starts with no shutdown logged".to_owned();
             let log_event = Some(ErrorLogEvent::Crashed(String::new()));
             events.insert(
                 index,
@@ -73,27 +73,27 @@ pub(super) fn insert_inferred_crashes(events: &mut Vec<TimelineEvent>, lane_coun
 pub(super) fn build_intervals(events: &[TimelineEvent], lane_count: usize, end: Timestamp) -> Vec<StateInterval> {
     let mut intervals = Vec::new();
     for lane in 0..lane_count {
-        let mut current: Option<(Timestamp, IntervalState, u32)> = None;
+        let mut current: Option<(Timestamp, MariadbdIntervalState, u32)> = None;
         let mut recovering = false;
         for event in events.iter().filter(|e| e.lane == lane) {
             let Some(log_event) = &event.log_event else { continue };
             let next = match log_event {
                 ErrorLogEvent::PositionRecoveryStarted => {
                     recovering = true;
-                    Some((IntervalState::RecoveringPosition, 0))
+                    Some((MariadbdIntervalState::RecoveringPosition, 0))
                 }
                 ErrorLogEvent::ServerStarted(_) if recovering => {
                     recovering = false;
-                    Some((IntervalState::RecoveringPosition, 0))
+                    Some((MariadbdIntervalState::RecoveringPosition, 0))
                 }
-                ErrorLogEvent::ServerStarted(_) => Some((IntervalState::Starting, 0)),
+                ErrorLogEvent::ServerStarted(_) => Some((MariadbdIntervalState::Starting, 0)),
                 ErrorLogEvent::Component { is_primary: true, member_count } => {
-                    Some((IntervalState::Primary, *member_count))
+                    Some((MariadbdIntervalState::Primary, *member_count))
                 }
                 ErrorLogEvent::Component { is_primary: false, member_count } => {
-                    Some((IntervalState::NonPrimary, *member_count))
+                    Some((MariadbdIntervalState::NonPrimary, *member_count))
                 }
-                ErrorLogEvent::Stopped | ErrorLogEvent::Crashed(_) => Some((IntervalState::Down, 0)),
+                ErrorLogEvent::Stopped | ErrorLogEvent::Crashed(_) => Some((MariadbdIntervalState::Down, 0)),
                 _ => None,
             };
             let Some((state, members)) = next else { continue };
@@ -112,9 +112,9 @@ pub(super) fn build_intervals(events: &[TimelineEvent], lane_count: usize, end: 
     intervals
 }
 
-impl EvidenceLine {
+impl SupportingLogLine {
     /// Creates the evidence for line `number` of `file`, truncating the text to 400 characters.
-    pub(super) fn new(file: &str, number: usize, text: &str) -> EvidenceLine {
-        EvidenceLine { location: format!("{file}:{number}"), text: text.chars().take(400).collect() }
+    pub(super) fn new(file: &str, number: usize, text: &str) -> SupportingLogLine {
+        SupportingLogLine { location: format!("{file}:{number}"), text: text.chars().take(400).collect() }
     }
 }

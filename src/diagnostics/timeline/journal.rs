@@ -5,7 +5,7 @@ use galera::timestamp::Timestamp;
 use serde_json::Value;
 
 use super::journal_text::{describe_journal_event, json_value_to_text};
-use super::{EvidenceLine, LogSource, TimelineEvent, TimelineEventKind};
+use super::{LogSource, SupportingLogLine, TimelineEvent, TimelineEventKind};
 
 /// Parses all events of a journal. Malformed lines are skipped, because a crash may have truncated the last one.
 pub fn parse_journal(source: &LogSource) -> Vec<TimelineEvent> {
@@ -13,7 +13,7 @@ pub fn parse_journal(source: &LogSource) -> Vec<TimelineEvent> {
     lines
         .filter_map(|(index, line)| {
             let (event, number) = (parse_journal_line(line)?, index.saturating_add(1));
-            Some(TimelineEvent { evidence: vec![EvidenceLine::new(&source.file, number, line)], ..event })
+            Some(TimelineEvent { evidence: vec![SupportingLogLine::new(&source.file, number, line)], ..event })
         })
         .collect()
 }

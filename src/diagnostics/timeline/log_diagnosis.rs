@@ -187,7 +187,7 @@ impl FinalLogState {
                 }
                 ErrorLogEvent::ConnectedToCluster(position) => end.connected_position = Some(position.clone()),
                 ErrorLogEvent::View { seq, members, .. } => {
-                    end.view = (members.iter().map(|m| names.replace_ids_with_names(m)).collect(), seq.clone());
+                    end.view = (members.iter().map(|m| names.replace_node_uuids_with_names(m)).collect(), seq.clone());
                 }
                 ErrorLogEvent::ReadyForConnections => end.is_sql_open = true,
                 ErrorLogEvent::Synced => end.is_synced = true,

@@ -95,7 +95,7 @@ impl MemberNameIndex {
     }
 
     /// Replaces each known Galera node UUID in `text`, full or abbreviated, with the member's name.
-    pub(super) fn replace_ids_with_names(&self, text: &str) -> String {
+    pub(super) fn replace_node_uuids_with_names(&self, text: &str) -> String {
         let mut out = String::with_capacity(text.len());
         let (mut rest, mut inside_word) = (text, false);
         while let Some(c) = rest.chars().next() {
@@ -134,7 +134,7 @@ mod tests {
             ("746e46f3-8f76-11e7-9c1c-a220eabab4ba:7", "746e46f3-8f76-11e7-9c1c-a220eabab4ba:7"),
             ("x08bc8243 08bc82431 a-08bc8243 ü08bc8243", "x08bc8243 08bc82431 a-08bc8243 ümysql/0"),
         ] {
-            assert_eq!(names.replace_ids_with_names(text), expected);
+            assert_eq!(names.replace_node_uuids_with_names(text), expected);
         }
     }
 }

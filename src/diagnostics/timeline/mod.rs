@@ -76,7 +76,7 @@ pub enum TimelineEventKind {
 
 /// A raw log or journal line that supports a timeline event.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct EvidenceLine {
+pub struct SupportingLogLine {
     /// Source of the line, as `file:line`.
     pub location: String,
     pub text: String,
@@ -92,7 +92,7 @@ pub struct TimelineEvent {
     pub kind: TimelineEventKind,
     /// Description of the event, with Galera node UUIDs replaced by member names.
     pub text: String,
-    pub evidence: Vec<EvidenceLine>,
+    pub evidence: Vec<SupportingLogLine>,
     /// The equivalent error log event, used to derive state intervals; `None` if there is none.
     log_event: Option<ErrorLogEvent>,
 }
@@ -162,7 +162,11 @@ impl Timeline {
         for source in sources.iter().filter(|s| s.kind == LogSourceKind::Journal) {
             let lane = lane_of(&names.lane_for_source(source));
             let in_range = journal::parse_journal(source).into_iter().filter(|e| is_in_range(e.at));
-            events.extend(in_range.map(|e| TimelineEvent { lane, text: names.replace_ids_with_names(&e.text), ..e }));
+            events.extend(in_range.map(|e| TimelineEvent {
+                lane,
+                text: names.replace_node_uuids_with_names(&e.text),
+                ..e
+            }));
         }
         // The sort is stable, so a member's events within one second keep their log order.
         events.sort_by_key(|e| e.at);
@@ -176,12 +180,12 @@ impl Timeline {
         Timeline { cluster, lanes, events, intervals, notes: context.notes, diagnosis, diagnosed_from_agents }
     }
 
-    /// Describes the source of the diagnosis, phrased to follow "Based on".
+    /// Returns a sentence that names the source of the diagnosis, without final punctuation.
     fn diagnosis_basis(&self) -> &'static str {
         if self.diagnosed_from_agents {
-            "the state of the agents and processes at collection time"
+            "Based on the state of the members' agents and processes at collection time"
         } else {
-            "the end of the logs alone (a member without a log counts as not reachable)"
+            "Based on the end of the logs alone (a member without a log counts as not reachable)"
         }
     }
 
@@ -214,7 +218,7 @@ fn append_log_events<'a>(
 ) {
     let first = events.len();
     for log in in_range {
-        let line = EvidenceLine { location: format!("{file}:{}", log.line_number), text: log.raw_line.clone() };
+        let line = SupportingLogLine { location: format!("{file}:{}", log.line_number), text: log.raw_line.clone() };
         let continued = events.last_mut().filter(|_| log.event == ErrorLogEvent::Continuation);
         if let Some(before) = continued {
             before.evidence.push(line);
@@ -225,10 +229,11 @@ fn append_log_events<'a>(
         }
         let text = match &log.event {
             ErrorLogEvent::View { is_primary, representative, seq, members } => {
-                let member_names: Vec<String> = members.iter().map(|m| names.replace_ids_with_names(m)).collect();
-                describe_view(*is_primary, seq, &names.replace_ids_with_names(representative), &member_names)
+                let member_names: Vec<String> =
+                    members.iter().map(|m| names.replace_node_uuids_with_names(m)).collect();
+                describe_view(*is_primary, seq, &names.replace_node_uuids_with_names(representative), &member_names)
             }
-            _ => names.replace_ids_with_names(&log.description),
+            _ => names.replace_node_uuids_with_names(&log.description),
         };
         let repeated = events.get_mut(first..).unwrap_or_default().iter_mut().rev().take(4);
         if let Some(before) = repeated.into_iter().find(|e| e.text == text && log.timestamp.millis_since(e.at) < 60_000)

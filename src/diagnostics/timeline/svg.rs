@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use galera::timestamp::{Timestamp, format_duration_ms};
 
 use super::html::escape_html;
-use super::intervals::IntervalState;
+use super::intervals::MariadbdIntervalState;
 use super::{Timeline, TimelineEvent, TimelineEventKind};
 
 const WIDTH: f64 = 1160.0;
@@ -137,7 +137,7 @@ impl Timeline {
             let (from, to) = (scale.x_position(interval.from), scale.x_position(interval.to));
             let width = (to - from).max(2.0);
             let (class, short) = interval_class_and_label(interval.state, interval.component_size);
-            let counted = matches!(interval.state, IntervalState::Primary | IntervalState::NonPrimary);
+            let counted = matches!(interval.state, MariadbdIntervalState::Primary | MariadbdIntervalState::NonPrimary);
             let label = if counted { format!("{short} in component") } else { short.clone() };
             let title = format!(
                 "{label}, {} to {} ({})",
@@ -209,13 +209,13 @@ impl Timeline {
     }
 }
 
-fn interval_class_and_label(state: IntervalState, members: u32) -> (&'static str, String) {
+fn interval_class_and_label(state: MariadbdIntervalState, members: u32) -> (&'static str, String) {
     match state {
-        IntervalState::Down => ("down", "down".into()),
-        IntervalState::RecoveringPosition => ("recovering", "recovering position".into()),
-        IntervalState::Starting => ("starting", "starting".into()),
-        IntervalState::Primary => ("primary", format!("primary, {members}")),
-        IntervalState::NonPrimary => ("nonprimary", format!("no quorum, {members}")),
+        MariadbdIntervalState::Down => ("down", "down".into()),
+        MariadbdIntervalState::RecoveringPosition => ("recovering", "recovering position".into()),
+        MariadbdIntervalState::Starting => ("starting", "starting".into()),
+        MariadbdIntervalState::Primary => ("primary", format!("primary, {members}")),
+        MariadbdIntervalState::NonPrimary => ("nonprimary", format!("no quorum, {members}")),
     }
 }
 

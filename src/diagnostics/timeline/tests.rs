@@ -1,6 +1,6 @@
 //! Tests of the timeline, using a recorded outage, synthetic logs and hostile log content.
 
-use super::intervals::IntervalState;
+use super::intervals::MariadbdIntervalState;
 use super::*;
 use crate::diagnosis::{ClusterCode, DiagnosisConfidence, MemberCode};
 
@@ -31,18 +31,19 @@ fn recorded_outage_is_diagnosed_from_its_log() {
     let own = diagnosis.members.iter().find(|m| m.name == "node").unwrap();
     assert_eq!(own.code, MemberCode::StuckAtStartup);
     assert!(
-        diagnosis.finding.to_string().contains("node is connected to all of them, and none has quorum"),
+        diagnosis.finding.to_string().contains("node is connected to all unreachable members, and none has quorum"),
         "{diagnosis}"
     );
-    let states: Vec<(IntervalState, u32)> = timeline.intervals.iter().map(|b| (b.state, b.component_size)).collect();
+    let states: Vec<(MariadbdIntervalState, u32)> =
+        timeline.intervals.iter().map(|b| (b.state, b.component_size)).collect();
     assert_eq!(
         states,
         [
-            (IntervalState::RecoveringPosition, 0),
-            (IntervalState::Starting, 0),
-            (IntervalState::NonPrimary, 1),
-            (IntervalState::NonPrimary, 2),
-            (IntervalState::NonPrimary, 3)
+            (MariadbdIntervalState::RecoveringPosition, 0),
+            (MariadbdIntervalState::Starting, 0),
+            (MariadbdIntervalState::NonPrimary, 1),
+            (MariadbdIntervalState::NonPrimary, 2),
+            (MariadbdIntervalState::NonPrimary, 3)
         ]
     );
     assert!(timeline.events.iter().all(|e| e.kind != TimelineEventKind::Crash), "a --wsrep-recover run is not a crash");

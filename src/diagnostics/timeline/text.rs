@@ -14,8 +14,7 @@ impl Timeline {
         if let Some(diagnosis) = &self.diagnosis {
             let summary =
                 if self.diagnosed_from_agents { diagnosis.to_string() } else { diagnosis.render_without_advice() };
-            let _ =
-                writeln!(out, "{}\n{summary}\n", wrap_indented("", &format!("Based on {}:", self.diagnosis_basis())));
+            let _ = writeln!(out, "{}\n{summary}\n", wrap_indented("", &format!("{}:", self.diagnosis_basis())));
         }
         for note in &self.notes {
             let _ = writeln!(out, "{}", wrap_indented("", &format!("note: {note}")));

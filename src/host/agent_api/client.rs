@@ -15,7 +15,6 @@ use reqwest::{Certificate, Identity, RequestBuilder, Response, StatusCode};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::error_messages::AgentPollFailure;
 use super::routes::{self, ARBITRATOR, AcceptedResponse, ErrorResponse};
 use super::tls;
 use crate::config::{AgentClientConfig, AgentClientTls, MemberConfig, Secret};
@@ -24,7 +23,7 @@ use crate::ports::probe_port_async;
 
 impl AgentClient {
     /// Fetches each member's maintenance records concurrently. The results are in the order of `members`.
-    pub fn fetch_maintenance(&self, members: &[&Member]) -> Vec<Result<LocalMaintenance>> {
+    pub fn fetch_maintenance_records(&self, members: &[&Member]) -> Vec<Result<LocalMaintenance>> {
         self.get_from_all(members, routes::MAINTENANCE)
     }
 }
@@ -110,7 +109,7 @@ impl AgentClient {
     ///
     /// Finishes within one request timeout, plus half a second if a direct poll uses all of it. Use for diagnosis only:
     /// decisions must be based on a member's direct response.
-    pub fn poll_members_with_relay(&self, members: &[&Member]) -> Vec<PeerStatus> {
+    pub fn poll_members_with_relay_fallback(&self, members: &[&Member]) -> Vec<PeerStatus> {
         let started_at = Instant::now();
         let mut peers = self.poll_members(members);
         let remaining = self.timeout.saturating_sub(started_at.elapsed()).max(SLOW_RESPONSE_THRESHOLD);
@@ -244,7 +243,9 @@ impl AgentClient {
             )
             .await
         })?
-        .with_context(|| format!("send {} request to the agent of {}", route.trim_start_matches("/v1/"), member.name))
+        .with_context(|| {
+            format!("could not send {} request to the agent of {}", route.trim_start_matches("/v1/"), member.name)
+        })
     }
 
     /// Posts a command to a member's agent and returns the message in its response.
@@ -348,7 +349,8 @@ fn build_client_and_url(
 }
 
 fn with_tls(builder: reqwest::ClientBuilder, files: &AgentClientTls) -> Result<reqwest::ClientBuilder> {
-    let read = |path: &std::path::Path| std::fs::read(path).with_context(|| format!("read {}", path.display()));
+    let read =
+        |path: &std::path::Path| std::fs::read(path).with_context(|| format!("could not read {}", path.display()));
     let authorities = Certificate::from_pem_bundle(&read(&files.ca)?)
         .with_context(|| format!("{} contains no certificates", files.ca.display()))?;
     let mut builder = builder.tls_certs_only(authorities);
@@ -358,7 +360,7 @@ fn with_tls(builder: reqwest::ClientBuilder, files: &AgentClientTls) -> Result<r
         identity_pem.extend(read(key)?);
         builder = builder.identity(
             Identity::from_pem(&identity_pem)
-                .with_context(|| format!("load certificate {} and its key", certificate.display()))?,
+                .with_context(|| format!("could not load certificate {} and its key", certificate.display()))?,
         );
     }
     Ok(builder)
@@ -393,13 +395,14 @@ fn reached_tls_handshake(error: &anyhow::Error) -> bool {
     find_tls_error(error).is_some() || matches!(error_kind, Some(BrokenPipe | ConnectionReset | UnexpectedEof))
 }
 
+/// Formats the status of a member whose agent could not be reached. Callers put the member's name before it.
+pub fn agent_not_answering_message(cause: impl std::fmt::Display) -> String {
+    format!("its agent does not answer: {cause}")
+}
+
 /// Formats a failed agent request as a message for the operator.
 pub fn describe_error(error: &anyhow::Error) -> String {
-    if is_unreachable(error) {
-        AgentPollFailure::RequestFailed(&describe_root_cause(error)).to_string()
-    } else {
-        format!("{error:#}")
-    }
+    if is_unreachable(error) { agent_not_answering_message(describe_root_cause(error)) } else { format!("{error:#}") }
 }
 
 /// Formats the root cause of a failed request, without the HTTP library's context.
@@ -432,7 +435,7 @@ async fn parse_response<A: DeserializeOwned>(mut response: Response) -> Result<A
         }
     }
     if status.is_success() {
-        return serde_json::from_slice(&body).context("this version cannot parse the response");
+        return serde_json::from_slice(&body).context("this version cannot parse the agent's response");
     }
     let message = serde_json::from_slice::<ErrorResponse>(&body).map(|p| p.error);
     let message = message.unwrap_or_else(|_| String::from_utf8_lossy(&body).chars().take(200).collect());
@@ -444,8 +447,10 @@ async fn parse_response<A: DeserializeOwned>(mut response: Response) -> Result<A
 
 /// Runs a future to completion on the current thread, in a temporary Tokio runtime.
 pub fn block_on<T>(future: impl Future<Output = T>) -> Result<T> {
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().context("create the async runtime")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("could not create the async runtime")?;
     let output = runtime.block_on(future);
     // Do not wait for blocking tasks whose results are no longer needed.
     runtime.shutdown_background();

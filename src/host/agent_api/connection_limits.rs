@@ -26,7 +26,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
-use super::tls::{AcceptedStream, HttpsAcceptor};
+use super::tls::{AcceptedStream, TlsOrPlaintextAcceptor};
 use super::write_timeout::WriteTimeoutStream;
 use crate::log;
 
@@ -139,7 +139,11 @@ impl Drop for SlotGuard {
 }
 
 /// Accepts and serves HTTP(S) connections until the process exits.
-pub async fn accept_connections(listener: TcpListener, acceptor: Option<HttpsAcceptor>, routes: Router) -> Result<()> {
+pub async fn serve_connections(
+    listener: TcpListener,
+    acceptor: Option<TlsOrPlaintextAcceptor>,
+    routes: Router,
+) -> Result<()> {
     let table = Arc::new(Mutex::new(ConnectionTable::default()));
     let authenticated_count = Arc::default();
     loop {
@@ -188,7 +192,12 @@ async fn wait_for_anonymous_timeout(limit: Duration, auth: &ConnectionAuth) {
 }
 
 /// Serves one connection. TLS and HTTP errors close the connection and are otherwise ignored.
-async fn serve_connection(stream: TcpStream, acceptor: Option<HttpsAcceptor>, routes: Router, auth: ConnectionAuth) {
+async fn serve_connection(
+    stream: TcpStream,
+    acceptor: Option<TlsOrPlaintextAcceptor>,
+    routes: Router,
+    auth: ConnectionAuth,
+) {
     let _ = stream.set_nodelay(true);
     let mut http = hyper::server::conn::http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(32 * 1024);
@@ -239,7 +248,7 @@ mod tests {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
             runtime.block_on(async {
                 let listener = TcpListener::from_std(listener).unwrap();
-                accept_connections(listener, None, Router::new().route("/", get(|| async { "synced" }))).await
+                serve_connections(listener, None, Router::new().route("/", get(|| async { "synced" }))).await
             })
         });
         address

@@ -15,7 +15,6 @@ use protocol::types::process::CrashStats;
 
 use super::client::AgentClient;
 use super::port_probe::PeerPortProber;
-use crate::capacity_monitor::CapacityMonitor;
 use crate::config::{ConfigError, MemberConfig};
 use crate::datadir::DataDir;
 use crate::disk_probe::DiskWriteProbe;
@@ -23,9 +22,10 @@ use crate::journal::Journal;
 use crate::journal_monitor::JournalMonitor;
 use crate::mariadbd::{error_log_size_bytes, read_error_log_from};
 use crate::observe::{free_disk_bytes, observe_files_and_processes, try_poll_supervisor};
-use crate::schema_monitor::SchemaMonitor;
+use crate::schema_monitor::SchemaChecksumMonitor;
 use crate::sql::SqlProber;
 use crate::supervisor_poller::SupervisorPoller;
+use crate::write_rate_and_size_monitor::WriteRateAndSizeMonitor;
 use crate::write_stalls::{WriteStallContext, WriteStallDetector};
 use crate::{backup_status, clock, memory_pressure, ports};
 
@@ -65,9 +65,9 @@ pub struct MemberObserver {
     log_scan: Mutex<(u64, ErrorLogScan)>,
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
     write_stalls: Mutex<WriteStallCache>,
-    capacity_monitor: Mutex<CapacityMonitor>,
+    capacity_monitor: Mutex<WriteRateAndSizeMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
-    schema_monitor: Arc<SchemaMonitor>,
+    schema_monitor: Arc<SchemaChecksumMonitor>,
     /// Time of the last counted `mariadbd` crash, and the number of crashes since the observer was created.
     crash_counter: Mutex<(Timestamp, u64)>,
 }

@@ -9,7 +9,7 @@ use protocol::rules::switchover::{ProxyStatus, all_proxies_drained};
 use protocol::types::member::Member;
 
 use super::client::AgentClient;
-use super::routes::{self, CloseSessionsBody, DrainClientsBody};
+use super::routes::{self, CloseIdleSessionsBody, DrainClientsBody};
 use crate::config::MemberConfig;
 use crate::random::random_uuid;
 
@@ -26,7 +26,7 @@ const SHORT_SESSION_GRACE: Duration = Duration::from_secs(1);
 /// Fetches the status that each proxy sent in its last health check of `member`.
 pub fn fetch_proxy_statuses(client: &AgentClient, member: &Member) -> Result<Vec<ProxyStatus>> {
     let response = client.get_from_all(&[member], routes::PROXIES).pop().context("no response")?;
-    response.with_context(|| format!("fetch the proxy status from the agent of {}", member.name))
+    response.with_context(|| format!("could not fetch the proxy status from the agent of {}", member.name))
 }
 
 /// Like [`fetch_proxy_statuses`], but waits briefly for at least one proxy. For commands that refuse to run without
@@ -43,7 +43,7 @@ pub fn wait_for_proxy_statuses(client: &AgentClient, member: &Member) -> Result<
 }
 
 /// Returns whether any proxy is known to use the local member as its writer.
-pub fn is_proxy_writer(config: &MemberConfig) -> bool {
+pub fn is_local_member_proxy_writer(config: &MemberConfig) -> bool {
     let Ok((me, _)) = config.self_and_peers() else { return false };
     fetch_proxy_statuses(&AgentClient::from_config(config), me)
         .is_ok_and(|statuses| statuses.iter().any(|proxy| proxy.writer_index == Some(me.index)))
@@ -59,7 +59,7 @@ pub fn wait_for_proxies_until(
     while !condition(&fetch_proxy_statuses(client, member)?) {
         ensure!(
             started_at.elapsed() < PROXY_WAIT_TIMEOUT,
-            "the proxies did not apply the change within {} s. Check haproxy.log on each proxy",
+            "the proxies did not apply the routing change within {} s. Check haproxy.log on each proxy",
             PROXY_WAIT_TIMEOUT.as_secs()
         );
         sleep(POLL_INTERVAL);
@@ -102,10 +102,10 @@ pub fn with_members_draining<T>(
 
 /// Waits for the proxies to stop using a draining member, then closes each client session between transactions. Returns
 /// the number of sessions still active after `grace`.
-pub fn drain_sessions(client: &AgentClient, member: &Member, grace: Duration) -> Result<usize> {
+pub fn wait_for_proxies_and_close_sessions(client: &AgentClient, member: &Member, grace: Duration) -> Result<usize> {
     wait_for_proxies_until(client, member, |statuses| all_proxies_drained(member, statuses))?;
     let close = |max_session_id| {
-        client.post::<_, Vec<u64>>(member, routes::CLOSE_SESSIONS, &CloseSessionsBody { max_session_id })
+        client.post::<_, Vec<u64>>(member, routes::CLOSE_SESSIONS, &CloseIdleSessionsBody { max_session_id })
     };
     // Sessions that connect later are readers, or bypass the proxies.
     let Some(last) = close(0)?.into_iter().max() else { return Ok(0) };
@@ -121,4 +121,17 @@ pub fn drain_sessions(client: &AgentClient, member: &Member, grace: Duration) ->
         }
     }
     Ok(0)
+}
+
+/// Formats the line that a switchover or BOSH drain prints before it drains clients from `member`.
+pub fn drain_started_message(member: &str) -> String {
+    format!("Draining clients from {member}. Open transactions can finish first.")
+}
+
+/// Formats the line that a switchover or BOSH drain prints after it has drained a member's clients.
+pub fn drain_finished_message(active_sessions: usize) -> String {
+    match active_sessions {
+        0 => "All sessions have ended.".into(),
+        _ => format!("Sessions still active: {active_sessions}. The grace period has expired."),
+    }
 }

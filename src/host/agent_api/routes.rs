@@ -92,13 +92,13 @@ pub struct UnfenceBody {
     pub operation_id: Uuid,
     /// Result of the operation, stored for other callers that are waiting for it.
     #[serde(default)]
-    pub outcome: Option<OutcomeBody>,
+    pub outcome: Option<FencedOperationOutcomeBody>,
 }
 
 /// Final result of a fenced operation, such as a run of the bootstrap errand.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct OutcomeBody {
+pub struct FencedOperationOutcomeBody {
     pub exit_code: u8,
     /// The final message that the operation printed.
     pub message: String,
@@ -158,7 +158,7 @@ pub struct StopBody {
 /// Notification that a peer has left the cluster gracefully ([`DEPARTED`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct DepartedBody {
+pub struct PeerDepartedBody {
     /// The name of the member that left.
     pub member: String,
 }
@@ -175,7 +175,7 @@ pub struct DrainClientsBody {
 /// Request to close idle client sessions ([`CLOSE_SESSIONS`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct CloseSessionsBody {
+pub struct CloseIdleSessionsBody {
     /// Highest connection ID that may be closed. 0 only lists the sessions.
     pub max_session_id: u64,
 }
@@ -183,7 +183,7 @@ pub struct CloseSessionsBody {
 /// Request to write or read a replication check token ([`WRITE_CHECK`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct WriteCheckBody {
+pub struct ReplicationCheckBody {
     pub token: Uuid,
     /// `true` writes the token; `false` only checks whether it has arrived.
     pub write: bool,
@@ -191,7 +191,7 @@ pub struct WriteCheckBody {
 
 /// Result of a replication check ([`WRITE_CHECK`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct WriteCheckResponse {
+pub struct ReplicationCheckResponse {
     /// Whether the token is present in this member's database.
     pub found: bool,
 }
@@ -199,7 +199,7 @@ pub struct WriteCheckResponse {
 /// Request to update a member's maintenance mode records ([`MAINTENANCE`]).
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct MaintenanceBody {
+pub struct MaintenanceUpdateBody {
     /// The maintenance records to store. Each must be newer than the member's own.
     pub records: MaintenanceRecords,
     /// Whether to quarantine the member's maintenance file and replace it if it is unreadable.

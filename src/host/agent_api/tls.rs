@@ -26,7 +26,7 @@ pub fn install_crypto_provider() {
 
 /// Accepts HTTPS connections, and also plain HTTP on the same port if `allow_plaintext` is set.
 #[derive(Clone)]
-pub struct HttpsAcceptor {
+pub struct TlsOrPlaintextAcceptor {
     tls: watch::Receiver<TlsAcceptor>,
     also_plain: bool,
 }
@@ -36,10 +36,10 @@ pub(crate) enum AcceptedStream<S> {
     Tls(Box<TlsStream<S>>),
 }
 
-impl HttpsAcceptor {
+impl TlsOrPlaintextAcceptor {
     /// Builds the acceptor and starts a thread that reloads changed certificates. `client_ca` makes client certificates
     /// mandatory, unless `allow_plaintext` is set.
-    pub fn from_config(files: &ListenTls) -> Result<HttpsAcceptor> {
+    pub fn from_config(files: &ListenTls) -> Result<TlsOrPlaintextAcceptor> {
         let (reloader, files_to_reload) = (CertificateWatcher::new(files.files(), false), files.clone());
         let (sender, tls) = watch::channel(build_tls_acceptor(files)?);
         reloader.spawn(move || {
@@ -47,7 +47,7 @@ impl HttpsAcceptor {
                 .and_then(|()| build_tls_acceptor(&files_to_reload))
                 .map(|next| drop(sender.send_replace(next)))
         })?;
-        Ok(HttpsAcceptor { tls, also_plain: files.allow_plaintext })
+        Ok(TlsOrPlaintextAcceptor { tls, also_plain: files.allow_plaintext })
     }
 
     /// Accepts a connection as TLS or plaintext, depending on its first byte. No HTTP request starts like a TLS
@@ -80,13 +80,13 @@ pub fn validate_tls_files(files: &ListenTls) -> Result<()> {
         .and_then(|leaf| {
             verify_server_cert_signed_by_trust_anchor(&leaf, &roots, intermediates, UnixTime::now(), algorithms.all)
         })
-        .with_context(|| format!("verify {} against {}", files.certificate.display(), ca.display()))
+        .with_context(|| format!("could not verify {} against {}", files.certificate.display(), ca.display()))
 }
 
 fn load_root_store(path: &Path) -> Result<RootCertStore> {
     let mut roots = RootCertStore::empty();
     for certificate in load_certificates(path)? {
-        roots.add(certificate).with_context(|| format!("load the CA certificate in {}", path.display()))?;
+        roots.add(certificate).with_context(|| format!("could not load the CA certificate in {}", path.display()))?;
     }
     Ok(roots)
 }
@@ -98,22 +98,23 @@ fn build_tls_acceptor(files: &ListenTls) -> Result<TlsAcceptor> {
         Some(path) => {
             let verifier = WebPkiClientVerifier::builder(Arc::new(load_root_store(path)?));
             let verifier = if files.allow_plaintext { verifier.allow_unauthenticated() } else { verifier };
-            let verifier =
-                verifier.build().with_context(|| format!("load the CA certificates in {}", path.display()))?;
+            let verifier = verifier
+                .build()
+                .with_context(|| format!("could not load the CA certificates in {}", path.display()))?;
             ServerConfig::builder().with_client_cert_verifier(verifier)
         }
     };
     let key = PrivateKeyDer::from_pem_file(&files.private_key)
-        .with_context(|| format!("read private key {}", files.private_key.display()))?;
+        .with_context(|| format!("could not read private key {}", files.private_key.display()))?;
     let config = builder
         .with_single_cert(load_certificates(&files.certificate)?, key)
-        .with_context(|| format!("use certificate {} with its key", files.certificate.display()))?;
+        .with_context(|| format!("could not use certificate {} with its key", files.certificate.display()))?;
     Ok(TlsAcceptor::from(Arc::new(config)))
 }
 
 fn load_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     let read = CertificateDer::pem_file_iter(path).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let certificates = read.with_context(|| format!("read certificates {}", path.display()))?;
+    let certificates = read.with_context(|| format!("could not read certificates {}", path.display()))?;
     anyhow::ensure!(!certificates.is_empty(), "{} contains no certificate", path.display());
     Ok(certificates)
 }

@@ -13,9 +13,9 @@ use protocol::types::member::Member;
 use protocol::types::observation::{PeerStatus, PollResult};
 
 use super::client::AgentClient;
-use super::connection_limits::accept_connections;
+use super::connection_limits::serve_connections;
 use super::routes;
-use super::tls::HttpsAcceptor;
+use super::tls::TlsOrPlaintextAcceptor;
 use crate::config::{AgentClientConfig, AgentClientTls, ListenTls};
 
 /// Temporary CAs and certificates for one test.
@@ -50,10 +50,13 @@ impl TestCertificates {
         Path::new(self.0.path()).join(name)
     }
 
-    fn acceptor(&self, allow_plaintext: bool, client_ca: bool) -> Option<HttpsAcceptor> {
+    fn acceptor(&self, allow_plaintext: bool, client_ca: bool) -> Option<TlsOrPlaintextAcceptor> {
         let (certificate, private_key) = (self.path("server.pem"), self.path("server.key"));
         let client_ca = client_ca.then(|| self.path("ca.pem"));
-        Some(HttpsAcceptor::from_config(&ListenTls { certificate, private_key, client_ca, allow_plaintext }).unwrap())
+        Some(
+            TlsOrPlaintextAcceptor::from_config(&ListenTls { certificate, private_key, client_ca, allow_plaintext })
+                .unwrap(),
+        )
     }
 
     fn client_tls(&self, allow_plaintext: bool) -> Option<AgentClientTls> {
@@ -74,7 +77,7 @@ impl TestCertificates {
 }
 
 /// Starts an agent for mysql/1 and returns its port.
-fn spawn_agent(acceptor: Option<HttpsAcceptor>) -> u16 {
+fn spawn_agent(acceptor: Option<TlsOrPlaintextAcceptor>) -> u16 {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = listener.local_addr().unwrap().port();
     listener.set_nonblocking(true).unwrap();
@@ -82,7 +85,7 @@ fn spawn_agent(acceptor: Option<HttpsAcceptor>) -> u16 {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async {
             let routes = Router::new().route(routes::OBSERVATION, get(|| async { Json(down_member(1, 9)) }));
-            accept_connections(tokio::net::TcpListener::from_std(listener).unwrap(), acceptor, routes).await
+            serve_connections(tokio::net::TcpListener::from_std(listener).unwrap(), acceptor, routes).await
         })
     });
     port

@@ -17,7 +17,7 @@ use crate::config;
 
 /// A configuration in either of the two formats that `galera-ctl` and the agent accept.
 #[derive(Debug, Clone)]
-pub enum CtlConfig {
+pub enum MemberOrStandaloneConfig {
     /// The full `member.yml` of a BOSH-deployed member.
     Member(Box<MemberConfig>),
     /// The minimal `galera-ctl.yml`.
@@ -37,7 +37,7 @@ pub struct StandaloneConfig {
     /// Unix user that `galera-ctl` switches to if started as root. On a member, defaults to the server's user.
     #[serde(default)]
     pub runs_as: Option<String>,
-    pub cluster: StandaloneCluster,
+    pub cluster: StandaloneClusterConfig,
     /// Connection settings for the members' agents. Required by `status` and `diagnose`.
     #[serde(default)]
     pub agents: Option<AgentClientConfig>,
@@ -47,7 +47,7 @@ pub struct StandaloneConfig {
     #[serde(default = "default_galera_port")]
     pub galera_port: u16,
     #[serde(default)]
-    pub mariadb: StandaloneServer,
+    pub mariadb: StandaloneServerConfig,
     /// Directory where the agent writes a small file to measure disk latency. Should be on the data directory's file
     /// system.
     #[serde(default = "default_state_dir")]
@@ -60,16 +60,16 @@ pub struct StandaloneConfig {
 /// Cluster name and member list in `galera-ctl.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct StandaloneCluster {
+pub struct StandaloneClusterConfig {
     /// The value of `wsrep_cluster_name`.
     pub name: String,
-    pub members: Vec<StandaloneMember>,
+    pub members: Vec<StandaloneMemberConfig>,
 }
 
 /// One cluster member in `galera-ctl.yml`.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct StandaloneMember {
+pub struct StandaloneMemberConfig {
     pub name: String,
     /// IP address or DNS name.
     pub address: String,
@@ -83,7 +83,7 @@ pub struct StandaloneMember {
 /// Local MariaDB server settings in `galera-ctl.yml`. The defaults match Debian's packages.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields, default)]
-pub struct StandaloneServer {
+pub struct StandaloneServerConfig {
     /// Unix user that `mariadbd` runs as.
     pub user: String,
     /// Path of `mariadbd`, used for `--wsrep-recover`.
@@ -98,9 +98,9 @@ pub struct StandaloneServer {
     pub admin_user: Option<String>,
 }
 
-impl Default for StandaloneServer {
-    fn default() -> StandaloneServer {
-        StandaloneServer {
+impl Default for StandaloneServerConfig {
+    fn default() -> StandaloneServerConfig {
+        StandaloneServerConfig {
             user: "mysql".into(),
             program: "/usr/sbin/mariadbd".into(),
             defaults_file: "/etc/mysql/my.cnf".into(),
@@ -140,9 +140,9 @@ fn default_state_dir() -> PathBuf {
     "/var/lib/galera-agent".into()
 }
 
-impl StandaloneCluster {
+impl StandaloneClusterConfig {
     fn to_cluster(&self) -> ClusterTopology {
-        let to_member = |(m, index): (&StandaloneMember, u32)| Member {
+        let to_member = |(m, index): (&StandaloneMemberConfig, u32)| Member {
             name: m.name.clone(),
             id: m.id.clone().unwrap_or_else(|| m.name.clone()),
             index,
@@ -171,26 +171,26 @@ impl Config for StandaloneConfig {
 }
 
 /// Loads `member.yml` or `galera-ctl.yml`. The formats are distinguished by `paths`, which only `member.yml` has.
-pub fn load_ctl_config(path: &Path) -> Result<CtlConfig, ConfigError> {
+pub fn load_ctl_config(path: &Path) -> Result<MemberOrStandaloneConfig, ConfigError> {
     if config::has_top_level_key(path, "paths")? {
-        config::load(path).map(|config| CtlConfig::Member(Box::new(config)))
+        config::load(path).map(|config| MemberOrStandaloneConfig::Member(Box::new(config)))
     } else {
-        config::load(path).map(|config| CtlConfig::Standalone(Box::new(config)))
+        config::load(path).map(|config| MemberOrStandaloneConfig::Standalone(Box::new(config)))
     }
 }
 
-impl CtlConfig {
+impl MemberOrStandaloneConfig {
     /// Returns the settings for polling the cluster's agents. Fails if `galera-ctl.yml` has no `agents` section.
     pub fn client_config(&self) -> Result<ClusterClientConfig, ConfigError> {
         match self {
-            CtlConfig::Member(config) => Ok(ClusterClientConfig {
+            MemberOrStandaloneConfig::Member(config) => Ok(ClusterClientConfig {
                 cluster: config.cluster.clone(),
                 agents: config.agents.clone(),
                 agent_timeout: config.timeouts.agent,
                 galera_port: config.mariadb.galera_port,
                 local_name: config.instance.clone(),
             }),
-            CtlConfig::Standalone(config) => Ok(ClusterClientConfig {
+            MemberOrStandaloneConfig::Standalone(config) => Ok(ClusterClientConfig {
                 cluster: config.cluster.to_cluster(),
                 agents: config.agents.clone().ok_or_else(|| {
                     ConfigError::in_config_file(
@@ -207,8 +207,8 @@ impl CtlConfig {
     /// Returns the Unix user to switch to if started as root. `None` on a non-member with no `runs_as` setting.
     pub fn run_as_user(&self) -> Option<&str> {
         match self {
-            CtlConfig::Member(config) => Some(&config.mariadb.user),
-            CtlConfig::Standalone(config) => {
+            MemberOrStandaloneConfig::Member(config) => Some(&config.mariadb.user),
+            MemberOrStandaloneConfig::Standalone(config) => {
                 let server = config.instance.is_some().then_some(&config.mariadb.user);
                 config.runs_as.as_ref().or(server).map(String::as_str)
             }
@@ -219,8 +219,8 @@ impl CtlConfig {
     pub fn private_files(&self) -> &[PathBuf] {
         match self {
             // The supervisor and the agent restrict these files.
-            CtlConfig::Member(_) => &[],
-            CtlConfig::Standalone(config) => &config.private_files,
+            MemberOrStandaloneConfig::Member(_) => &[],
+            MemberOrStandaloneConfig::Standalone(config) => &config.private_files,
         }
     }
 
@@ -228,8 +228,8 @@ impl CtlConfig {
     /// and the job's defaults.
     pub fn into_member_config(self) -> Result<MemberConfig, ConfigError> {
         match self {
-            CtlConfig::Member(config) => Ok(*config),
-            CtlConfig::Standalone(config) => config.into_member_config(),
+            MemberOrStandaloneConfig::Member(config) => Ok(*config),
+            MemberOrStandaloneConfig::Standalone(config) => config.into_member_config(),
         }
     }
 }
@@ -298,7 +298,7 @@ pub struct ClusterClientConfig {
 mod tests {
     use super::*;
 
-    fn load_from_text(text: &str) -> Result<CtlConfig, ConfigError> {
+    fn load_from_text(text: &str) -> Result<MemberOrStandaloneConfig, ConfigError> {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("galera-ctl.yml");
         std::fs::write(&path, text).unwrap();

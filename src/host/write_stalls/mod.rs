@@ -212,7 +212,11 @@ pub fn find_blocked_applier(previous: &[ProcesslistSession], current: &[Processl
 
 /// Returns whether a session of `user` made progress between two process list samples: it moved to another statement,
 /// or is executing one without waiting. Sessions that appear in only one sample are ignored.
-pub fn is_client_progressing(previous: &[ProcesslistSession], current: &[ProcesslistSession], user: &str) -> bool {
+pub fn is_user_session_progressing(
+    previous: &[ProcesslistSession],
+    current: &[ProcesslistSession],
+    user: &str,
+) -> bool {
     current.iter().filter(|s| s.user == user).any(|s| {
         let earlier = previous.iter().find(|b| b.id == s.id);
         earlier.is_some_and(|b| b.query_id != s.query_id || (s.command != "Sleep" && !s.is_waiting()))
@@ -439,7 +443,7 @@ mod tests {
             ),
         ];
         check_all_rows(rows, |(before, now, expected, case)| {
-            assert_eq!(is_client_progressing(&[before], &[now], "vcap"), expected, "{case}");
+            assert_eq!(is_user_session_progressing(&[before], &[now], "vcap"), expected, "{case}");
         });
     }
 

@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain;
-use host::agent_api::switchover_message::SwitchoverMessage;
 use host::bosh_next_state::BoshNextState;
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
@@ -88,18 +87,22 @@ fn leave_if_allowed(config: &MemberConfig, decision: Result<LeaveAllowed, LeaveR
 
 /// Returns true if this member is a proxy's writer and another member can take over.
 fn can_switch_over(config: &MemberConfig) -> bool {
-    proxy_drain::is_proxy_writer(config) && has_failover_target(&AgentClient::poll_peers(config, false))
+    proxy_drain::is_local_member_proxy_writer(config) && has_failover_target(&AgentClient::poll_peers(config, false))
 }
 
 /// Switches the proxies to another writer, then stops this member. The member stays marked as draining until it has
 /// stopped, so that no client returns. A failed switchover does not prevent the stop.
 fn switch_over_and_leave(config: &MemberConfig, gate: &mut LeaveGate) -> Result<DrainOutcome> {
     let (client, me) = (AgentClient::from_config(config), config.self_and_peers()?.0);
-    write_drain_log(config, SwitchoverMessage::DrainingClients(&me.name));
+    write_drain_log(config, proxy_drain::drain_started_message(&me.name));
     let switchover = proxy_drain::with_members_draining(&client, &[me], || {
         write_drain_log(
             config,
-            SwitchoverMessage::ClientsDrained(proxy_drain::drain_sessions(&client, me, config.timeouts.drain_grace)?),
+            proxy_drain::drain_finished_message(proxy_drain::wait_for_proxies_and_close_sessions(
+                &client,
+                me,
+                config.timeouts.drain_grace,
+            )?),
         );
         // Check again: another member may have failed during the seconds that the switchover took.
         Ok(gate.check_once()?.ok().map(|allowed| leave_if_allowed(config, Ok(allowed))))
@@ -109,7 +112,7 @@ fn switch_over_and_leave(config: &MemberConfig, gate: &mut LeaveGate) -> Result<
         // The check failed, so wait without draining. Otherwise any remaining sessions would keep writing here while
         // new ones write to the new writer.
         Ok(None) => {}
-        Err(e) => write_drain_log(config, SwitchoverMessage::DrainFailed(&e)),
+        Err(e) => write_drain_log(config, format!("Could not drain clients; the stop will disconnect them: {e:#}")),
     }
     leave_if_allowed(config, gate.wait_until_allowed(|message| write_drain_log(config, message))?)
 }
@@ -125,7 +128,7 @@ fn stop_member(config: &MemberConfig, started_at: Instant) -> Result<String> {
     let request = ControlRequest::Shutdown { timeout_secs: stop_timeout.as_secs(), reason: "drain".into() };
     match send_request(&config.paths.run_dir, &request) {
         Ok(ControlReply::Done { .. } | ControlReply::InProgress { .. }) => {}
-        Ok(ControlReply::Status(_)) => bail!("unexpected reply from galera-start: status"),
+        Ok(ControlReply::Status(_)) => bail!("galera-start answered the shutdown request with its status"),
         // The supervisor may be busy, or exiting with its socket already gone. SIGTERM requests the same shutdown, and
         // does not time out in the queue.
         Ok(ControlReply::Refused { reason }) => stop_supervisor_by_signal(config, supervisor, &reason)?,
@@ -192,7 +195,7 @@ fn write_drain_log(config: &MemberConfig, message: impl Display) {
         .mode(0o640)
         .open(&path)
         .and_then(|mut file| file.write_all(line.as_bytes()))
-        .with_context(|| format!("write {}", path.display()));
+        .with_context(|| format!("could not write {}", path.display()));
     if let Err(e) = written {
         eprintln!("{e:#}");
     }

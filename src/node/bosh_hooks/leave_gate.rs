@@ -6,22 +6,22 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::observe;
-use protocol::rules::leave::{LeaveAllowed, LeaveIntent, LeaveRefused, check_leave};
+use protocol::rules::leave::{BoshDeletionIntent, LeaveAllowed, LeaveRefused, check_leave};
 use protocol::types::observation::PeerStatus;
 
-use super::{ClusterProgress, POLL_INTERVAL};
+use super::{ClusterJoinProgressTracker, POLL_INTERVAL};
 
 /// Polls the cluster until this member may leave. All calls on one gate share a single stall timeout, `timeouts.drain`.
 pub struct LeaveGate<'a> {
     config: &'a MemberConfig,
-    intent: LeaveIntent,
-    progress: ClusterProgress,
+    intent: BoshDeletionIntent,
+    progress: ClusterJoinProgressTracker,
 }
 
 impl<'a> LeaveGate<'a> {
     /// Creates the gate and starts its stall timer.
-    pub fn new(config: &'a MemberConfig, intent: LeaveIntent) -> LeaveGate<'a> {
-        LeaveGate { config, intent, progress: ClusterProgress::new() }
+    pub fn new(config: &'a MemberConfig, intent: BoshDeletionIntent) -> LeaveGate<'a> {
+        LeaveGate { config, intent, progress: ClusterJoinProgressTracker::new() }
     }
 
     /// Polls all members once, and returns whether this member may leave now.

@@ -18,35 +18,37 @@ use std::fmt::Display;
 use std::time::{Duration, Instant};
 
 use host::{log, print_line};
-use protocol::coordinator::JoinProgress;
+use protocol::coordinator::StartupProgressTracker;
 use protocol::types::observation::Observation;
 
 /// Delay between the polls of a BOSH hook that is waiting.
 pub const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Tracks when any member last made progress in starting or joining, as defined by [`JoinProgress`].
-pub struct ClusterProgress {
+/// Tracks when any member last made progress in starting or joining, as defined by [`StartupProgressTracker`].
+pub struct ClusterJoinProgressTracker {
     started_at: Instant,
-    by_member: BTreeMap<String, JoinProgress>,
+    by_member: BTreeMap<String, StartupProgressTracker>,
 }
 
-impl ClusterProgress {
-    pub fn new() -> ClusterProgress {
-        ClusterProgress { started_at: Instant::now(), by_member: BTreeMap::new() }
+impl ClusterJoinProgressTracker {
+    pub fn new() -> ClusterJoinProgressTracker {
+        ClusterJoinProgressTracker { started_at: Instant::now(), by_member: BTreeMap::new() }
     }
 
     pub fn on_poll<'a>(&mut self, observations: impl IntoIterator<Item = &'a Observation>) {
         let now = self.started_at.elapsed();
         for observation in observations {
-            let progress =
-                self.by_member.entry(observation.member.name.clone()).or_insert_with(|| JoinProgress::new(now));
+            let progress = self
+                .by_member
+                .entry(observation.member.name.clone())
+                .or_insert_with(|| StartupProgressTracker::new(now));
             *progress = progress.on_observation(observation, now);
         }
     }
 
     /// Returns the time of the latest progress by any member, relative to the creation of this tracker.
     fn last_progress_at(&self) -> Duration {
-        self.by_member.values().map(JoinProgress::last_progress_at).max().unwrap_or_default()
+        self.by_member.values().map(StartupProgressTracker::last_progress_at).max().unwrap_or_default()
     }
 
     /// Returns the time since any member last made progress.

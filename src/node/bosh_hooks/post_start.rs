@@ -10,7 +10,7 @@ use protocol::exit::ProgramExit;
 use protocol::rules::post_start::{PostStartDecision, check_post_start, progress_marker};
 use protocol::types::observation::PeerStatus;
 
-use super::{ClusterProgress, POLL_INTERVAL, WaitLogger};
+use super::{ClusterJoinProgressTracker, POLL_INTERVAL, WaitLogger};
 
 /// Waits until this member serves clients. Succeeds early if it is waiting for members that BOSH has not started yet.
 /// Fails if the start is impossible, stalls, or exceeds `timeouts.post_start`.
@@ -18,7 +18,8 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
     let (started_at, mut logger) = (Instant::now(), WaitLogger::new());
     // Count the peers' progress too: this member may be waiting for a peer's long InnoDB recovery, or for an SST to
     // another joiner.
-    let (mut last_marker, mut changed_at, mut cluster_progress) = (None, Instant::now(), ClusterProgress::new());
+    let (mut last_marker, mut changed_at, mut cluster_progress) =
+        (None, Instant::now(), ClusterJoinProgressTracker::new());
     loop {
         let own = observe::observe_local_member(config)?;
         let others = AgentClient::poll_peers(config, false);

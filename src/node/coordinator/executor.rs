@@ -7,7 +7,7 @@ use anyhow::{Context, Result, bail};
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
 use host::agent_api::commands::send_member_command;
-use host::agent_api::routes::{self, WriteCheckBody, WriteCheckResponse};
+use host::agent_api::routes::{self, ReplicationCheckBody, ReplicationCheckResponse};
 use host::log;
 use host::random::random_uuid;
 use protocol::coordinator::{
@@ -54,7 +54,7 @@ impl CoordinatorRuntime {
                 Ok(command) => command,
                 Err(outcome) => {
                     let outcome = outcome.clone();
-                    return Ok(self.finish_attempt(&coordinator, outcome));
+                    return Ok(self.unfence_and_finish_attempt(&coordinator, outcome));
                 }
             };
             self.report_step(&coordinator, &command);
@@ -67,10 +67,10 @@ impl CoordinatorRuntime {
             {
                 self.progress.report(reason);
             }
-            let joint_was_intact = coordinator.joint_failure().is_none();
+            let joint_was_intact = coordinator.joint_abort_reason().is_none();
             coordinator.on_result(result, &context());
-            if let Some(reason) = coordinator.joint_failure().filter(|_| joint_was_intact) {
-                let reason = self.member_formatter().joint_failure_message(reason);
+            if let Some(reason) = coordinator.joint_abort_reason().filter(|_| joint_was_intact) {
+                let reason = self.member_formatter().joint_bootstrap_failure_message(reason);
                 self.progress.report(format!("{reason}; stopping the members and bootstrapping only one"));
             }
             let awaited = coordinator.awaited_members();
@@ -88,17 +88,21 @@ impl CoordinatorRuntime {
                 return member(i)
                     .map_or_else(error_to_refusal, |member| self.fence_client(coordinator).fence_member(member));
             }
-            CoordinatorCommand::RunPreBootstrap(proof) => return self.run_pre_bootstrap(coordinator, proof),
-            CoordinatorCommand::RenewFences => {
-                self.fence_client(coordinator).renew_fences(&self.members_at(coordinator.fenced_members()))
+            CoordinatorCommand::RunPreBootstrap(proof) => {
+                return self.save_incident_report_and_run_hooks(coordinator, proof);
             }
-            CoordinatorCommand::CheckWrite(members) => check_write_replicates(&self.client, &self.members_at(members)),
+            CoordinatorCommand::RenewFences => {
+                self.fence_client(coordinator).renew_fences(&self.members_at_indexes(coordinator.fenced_members()))
+            }
+            CoordinatorCommand::CheckWrite(members) => {
+                check_write_replicates(&self.client, &self.members_at_indexes(members))
+            }
             CoordinatorCommand::Send(i, message) => {
                 member(i).and_then(|to| send_member_command(&self.client, coordinator.operation_id(), to, message))
             }
             CoordinatorCommand::Poll(PollTargets::All) => return CommandResult::Polled(self.poll_members()),
             CoordinatorCommand::Poll(PollTargets::Members(members)) => {
-                return CommandResult::Polled(self.client.poll_members(&self.members_at(members)));
+                return CommandResult::Polled(self.client.poll_members(&self.members_at_indexes(members)));
             }
         };
         done.map_or_else(error_to_refusal, |()| CommandResult::Done)
@@ -115,7 +119,7 @@ impl CoordinatorRuntime {
     }
 
     /// Returns the members at the given indexes of the configured member list.
-    pub(super) fn members_at(&self, indexes: &[usize]) -> Vec<&Member> {
+    pub(super) fn members_at_indexes(&self, indexes: &[usize]) -> Vec<&Member> {
         indexes.iter().filter_map(|i| self.cluster.members.get(*i)).collect()
     }
 
@@ -165,7 +169,7 @@ impl CoordinatorRuntime {
     }
 
     fn report_waiting(&mut self, members: &[usize]) {
-        let names = self.members_at(members);
+        let names = self.members_at_indexes(members);
         let activities =
             self.latest_peers.iter().filter(|peer| names.contains(&&peer.member)).map(describe_member_activity);
         self.progress.report(waiting_for_members_message(activities));
@@ -196,10 +200,10 @@ fn write_and_read_token(client: &AgentClient, members: &[&Member]) -> Result<()>
     let token = random_uuid()?;
     let writer = members.first().context("no member is Synced")?;
     for (member, write) in std::iter::once((writer, true)).chain(members.iter().map(|m| (m, false))) {
-        let response: WriteCheckResponse = client.post_with_timeout(
+        let response: ReplicationCheckResponse = client.post_with_timeout(
             member,
             routes::WRITE_CHECK,
-            &WriteCheckBody { token, write },
+            &ReplicationCheckBody { token, write },
             WRITE_CHECK_TIMEOUT,
         )?;
         if !response.found {

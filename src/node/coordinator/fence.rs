@@ -3,7 +3,7 @@
 use anyhow::{Result, bail};
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
-use host::agent_api::routes::{self, FenceBody, OutcomeBody, UnfenceBody};
+use host::agent_api::routes::{self, FenceBody, FencedOperationOutcomeBody, UnfenceBody};
 use protocol::coordinator::{CommandResult, CoordinatorIdentity, FENCE_LEASE};
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::member::Member;
@@ -108,8 +108,10 @@ impl FenceClient<'_> {
     /// Unfences all `members`, and stores `report`, if any, on each for the runs that follow this coordinator. Returns
     /// the names of the members that could not be unfenced.
     pub(super) fn unfence_all(&self, members: &[&Member], report: Option<&BootstrapExitReport>) -> Vec<String> {
-        let outcome =
-            report.map(|report| OutcomeBody { exit_code: report.exit.code(), message: report.message.clone() });
+        let outcome = report.map(|report| FencedOperationOutcomeBody {
+            exit_code: report.exit.code(),
+            message: report.message.clone(),
+        });
         let body = UnfenceBody { operation_id: self.operation_id, outcome };
         // Followers read the outcome once no fence is left. Unfence the first member last, because its fence elects the
         // coordinator.

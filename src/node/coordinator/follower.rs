@@ -54,7 +54,7 @@ impl CoordinatorRuntime {
                 }
                 (None, false) => {
                     return Ok(FollowOutcome::CoordinatorGone(format!(
-                        "{} is gone and left no result",
+                        "coordinator {} is gone and left no result",
                         coordinator.owner
                     )));
                 }

@@ -21,8 +21,8 @@ use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::random::random_uuid;
 use host::{log, print_line};
 use protocol::backup::restore_rules::{
-    RestoreConsent, check_restore, check_stop_consent, cluster_state_uuid, current_state_uuids,
-    forced_bootstrap_for_restore, plan_restore_epoch, primary_members, supervised_observation,
+    RestoreConsent, check_restore, check_stop_consent, cluster_state_uuid, current_state_uuid_candidates,
+    forced_bootstrap_for_restore, observation_if_supervisor_responds, plan_restore_epoch, primary_member_names,
 };
 use protocol::coordinator::{CommandResult, MemberCommand};
 use protocol::exit::ProgramExit;
@@ -86,8 +86,11 @@ pub fn bootstrap_from_backup(
         std::thread::sleep(4 * POLL_INTERVAL);
     };
     print_line!("Stopping all members.");
-    let members: Vec<&Member> =
-        peers.iter().filter(|peer| supervised_observation(peer).is_some()).map(|peer| &peer.member).collect();
+    let members: Vec<&Member> = peers
+        .iter()
+        .filter(|peer| observation_if_supervisor_responds(peer).is_some())
+        .map(|peer| &peer.member)
+        .collect();
     let fencer = FenceClient {
         client: &runtime.client,
         operation_id: random_uuid()?,
@@ -162,7 +165,11 @@ impl CoordinatorRuntime {
                 (since, progress) = (Instant::now(), now);
             } else if since.elapsed() > self.timeouts.stop {
                 stop_result?;
-                bail!("no progress for {} s: {}", self.timeouts.stop.as_secs(), describe_member_activity(next));
+                bail!(
+                    "no progress for {} s in stopping the members: {}",
+                    self.timeouts.stop.as_secs(),
+                    describe_member_activity(next)
+                );
             }
             std::thread::sleep(POLL_INTERVAL);
         }
@@ -175,9 +182,10 @@ impl CoordinatorRuntime {
         loop {
             let peers = self.poll_members();
             let reachable: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
-            let serving = primary_members(&peers);
+            let serving = primary_member_names(&peers);
             if !serving.is_empty() {
-                let serves_restored_data = current_state_uuids(reachable.iter().copied()) == [position.state_uuid()];
+                let serves_restored_data =
+                    current_state_uuid_candidates(reachable.iter().copied()) == [position.state_uuid()];
                 ensure!(
                     serves_restored_data,
                     "the cluster came back with the old data ({}) and is serving it",
@@ -209,9 +217,9 @@ impl CoordinatorRuntime {
             self.wait_until_ready_to_bootstrap(position)?;
             report = self.bootstrap_cluster(false)?;
             let peers = self.poll_members();
-            if !primary_members(&peers).is_empty() && cluster_state_uuid(&peers) == position.state_uuid() {
+            if !primary_member_names(&peers).is_empty() && cluster_state_uuid(&peers) == position.state_uuid() {
                 self.wait_for_joiners(&peers);
-                let serving = primary_members(&self.poll_members());
+                let serving = primary_member_names(&self.poll_members());
                 return Ok(peers
                     .into_iter()
                     .map(|peer| peer.member.name)
@@ -256,13 +264,13 @@ fn waiting_message(reason: &dyn Display, timeout: Duration) -> String {
 fn restored_message(description: &str, not_joined: &[String]) -> String {
     if not_joined.is_empty() {
         return format!(
-            "{description}. All members serve it. Their old data stays quarantined until you delete it. New commits \
-             are not in any backup until the next one is taken."
+            "{description}. All members have the restored data. Their old data stays quarantined until you delete it. \
+             New commits are not in any backup until the next one is taken."
         );
     }
     format!(
-        "{description}. The cluster serves it. Not joined: {}. To see whether they need your help, run on each: \
-         `{REJOIN_COMMAND}`",
+        "{description}. The cluster runs on the restored data. Not joined: {}. To see whether they need your help, \
+         run on each: `{REJOIN_COMMAND}`",
         format_names(not_joined)
     )
 }

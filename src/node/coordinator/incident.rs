@@ -39,11 +39,11 @@ pub trait IncidentRecorder: Sync {
 
     /// Collects and packs a report, and returns its directory. Calls `on_collected` as soon as the members are no
     /// longer needed, so that the bootstrap can proceed while the report is analyzed and packed.
-    fn save_report(&self, request: IncidentRequest, on_collected: &dyn Fn(&Path)) -> Result<PathBuf>;
+    fn save_report(&self, request: IncidentReportRequest, on_collected: &dyn Fn(&Path)) -> Result<PathBuf>;
 }
 
 /// Input for [`IncidentRecorder::save_report`].
-pub struct IncidentRequest {
+pub struct IncidentReportRequest {
     pub incidents_dir: PathBuf,
     pub cluster: ClusterTopology,
     pub client: AgentClient,
@@ -54,7 +54,7 @@ pub struct IncidentRequest {
 
 /// The directory for incident reports, and the recorder that writes them.
 #[derive(Clone)]
-pub(super) struct IncidentSink {
+pub(super) struct IncidentReportDestination {
     pub(super) dir: PathBuf,
     pub(super) recorder: &'static dyn IncidentRecorder,
 }
@@ -64,7 +64,11 @@ pub(super) struct PendingIncidentReport(Receiver<Result<PathBuf>>);
 
 impl CoordinatorRuntime {
     /// Saves an incident report, then runs the `pre-bootstrap` hooks, which can veto the bootstrap.
-    pub(super) fn run_pre_bootstrap(&mut self, coordinator: &Coordinator, proof: &BootstrapProof) -> CommandResult {
+    pub(super) fn save_incident_report_and_run_hooks(
+        &mut self,
+        coordinator: &Coordinator,
+        proof: &BootstrapProof,
+    ) -> CommandResult {
         self.collect_incident_report(coordinator.operation_id());
         self.run_pre_bootstrap_hooks(coordinator, proof)
     }
@@ -72,11 +76,11 @@ impl CoordinatorRuntime {
     /// Starts an incident report in the background, waits briefly for its collection, and reports its location or the
     /// error.
     fn collect_incident_report(&mut self, operation_id: Uuid) {
-        let Some(IncidentSink { dir, recorder }) = self.incident_sink.clone() else { return };
+        let Some(IncidentReportDestination { dir, recorder }) = self.incident_sink.clone() else { return };
         if self.journal.is_some() && recorder.has_report_newer_than(&dir, MIN_REPORT_INTERVAL) {
             return;
         }
-        let request = IncidentRequest {
+        let request = IncidentReportRequest {
             incidents_dir: dir,
             cluster: self.cluster.clone(),
             client: self.client.clone(),
@@ -131,9 +135,9 @@ impl CoordinatorRuntime {
 
     /// Runs the operator's `pre-bootstrap` hooks, and keeps renewing the fences while they run.
     fn run_pre_bootstrap_hooks(&mut self, coordinator: &Coordinator, proof: &BootstrapProof) -> CommandResult {
-        let (fencer, fenced) = (self.fence_client(coordinator), self.members_at(coordinator.fenced_members()));
+        let (fencer, fenced) = (self.fence_client(coordinator), self.members_at_indexes(coordinator.fenced_members()));
         let (mut renewed_at, mut lost) = (Instant::now(), None);
-        let veto = self.find_hook_veto(proof, &mut || {
+        let veto = self.run_hooks_and_find_veto(proof, &mut || {
             if renewed_at.elapsed() > FENCE_RENEWAL_INTERVAL {
                 renewed_at = Instant::now();
                 lost = fencer.renew_fences(&fenced).err().or(lost.take());
@@ -148,7 +152,11 @@ impl CoordinatorRuntime {
 
     /// Runs the `pre-bootstrap` hooks, and returns the refusal message for the first one that failed. `while_waiting`
     /// is called periodically while they run.
-    pub(super) fn find_hook_veto(&self, proof: &BootstrapProof, while_waiting: &mut dyn FnMut()) -> Option<String> {
+    pub(super) fn run_hooks_and_find_veto(
+        &self,
+        proof: &BootstrapProof,
+        while_waiting: &mut dyn FnMut(),
+    ) -> Option<String> {
         let payload = self.hook_payload(Some(proof), None);
         let hook_run =
             operator_hooks::run_hooks(self.hooks.as_ref()?, OperatorHookKind::PreBootstrap, &payload, while_waiting);
@@ -157,7 +165,7 @@ impl CoordinatorRuntime {
 
     /// Runs the operator's hooks that report a bootstrap's result. Their failure has no effect. A supervisor runs them
     /// in the background, because it may have to bootstrap again at any time.
-    pub(super) fn notify_hooks(
+    pub(super) fn run_result_hooks(
         &mut self,
         kind: OperatorHookKind,
         proof: Option<&BootstrapProof>,

@@ -36,7 +36,8 @@ use protocol::maintenance::{ActionInitiator, ClusterMaintenance, GatedAction, ch
 use protocol::member_table;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, expected_joiners, plan_bootstrap};
 use protocol::rules::bootstrap::{
-    BootstrapEvidence, BootstrapProof, BootstrapRefused, FenceCheck, ForceExpiry, ForcedBootstrap, check_bootstrap,
+    BootstrapEvidence, BootstrapProof, BootstrapRefused, FenceCheck, ForcedBootstrap, ForcedBootstrapExpiry,
+    check_bootstrap,
 };
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -46,8 +47,8 @@ use protocol::types::observation::{PeerStatus, PollResult};
 
 pub use self::executor::check_write_replicates;
 use self::follower::FollowOutcome;
-pub use self::incident::{IncidentRecorder, IncidentRequest};
-use self::incident::{IncidentSink, PendingIncidentReport};
+pub use self::incident::{IncidentRecorder, IncidentReportRequest};
+use self::incident::{IncidentReportDestination, PendingIncidentReport};
 use self::output::describe_member_activity;
 use self::progress::ProgressReporter;
 
@@ -59,11 +60,11 @@ pub struct CoordinatorRuntime {
     progress: ProgressReporter,
     owner: String,
     force: Option<ForcedBootstrap>,
-    force_expiry: ForceExpiry,
+    force_expiry: ForcedBootstrapExpiry,
     /// Whether the operator passed `--during-maintenance` to bootstrap despite maintenance mode.
     during_maintenance: bool,
     /// Destination of the incident report that is saved before a bootstrap. `None` disables the report.
-    incident_sink: Option<IncidentSink>,
+    incident_sink: Option<IncidentReportDestination>,
     pending_report: Option<PendingIncidentReport>,
     hooks: Option<OperatorHooksConfig>,
     /// Most recent status of each member that was polled while this run was the coordinator.
@@ -113,11 +114,11 @@ pub fn run_bootstrap_errand(
         cluster: config.cluster,
         timeouts: config.timeouts,
         force,
-        force_expiry: ForceExpiry::default(),
+        force_expiry: ForcedBootstrapExpiry::default(),
         during_maintenance,
         incident_sink: config
             .incidents
-            .map(|dir| IncidentSink { dir: choose_incidents_dir(dir, &config.log_dir), recorder }),
+            .map(|dir| IncidentReportDestination { dir: choose_incidents_dir(dir, &config.log_dir), recorder }),
         pending_report: None,
         hooks: config.hooks,
         latest_peers: Vec::new(),
@@ -146,7 +147,7 @@ pub fn run_auto_bootstrap(
         // Do not retry here: the next poll determines which member should bootstrap now.
         AttemptOutcome::Retry(reason) => BootstrapExitReport::failed(output::failure_message(&reason, false)),
         AttemptOutcome::AlreadyPrimary(reason) => {
-            BootstrapExitReport::done(format!("No action: {reason}; the others join it."))
+            BootstrapExitReport::done(format!("No action: {reason}; the other members join it."))
         }
         AttemptOutcome::OtherCoordinator(coordinator) => {
             BootstrapExitReport::refused(format!("{} is coordinating the bootstrap", coordinator.owner))
@@ -161,14 +162,14 @@ pub(crate) fn auto_bootstrap_fence_owner(member: &str) -> String {
 
 /// Runs the `pre-bootstrap` hooks for a bootstrap that an external client coordinates. Returns the refusal message if a
 /// hook vetoes it.
-pub fn pre_bootstrap_hook_veto(config: &MemberConfig, owner: &str, proof: &BootstrapProof) -> Option<String> {
+pub fn run_hooks_for_external_bootstrap(config: &MemberConfig, owner: &str, proof: &BootstrapProof) -> Option<String> {
     CoordinatorRuntime { owner: owner.to_owned(), ..CoordinatorRuntime::for_member(config) }
-        .find_hook_veto(proof, &mut || ())
+        .run_hooks_and_find_veto(proof, &mut || ())
 }
 
 /// Runs the `post-bootstrap` or `on-failed` hooks in the background, for a bootstrap that an external client
 /// coordinated.
-pub fn notify_hooks_of_result(
+pub fn spawn_result_hooks(
     config: &MemberConfig,
     owner: &str,
     proof: &BootstrapProof,
@@ -176,8 +177,8 @@ pub fn notify_hooks_of_result(
 ) {
     let mut runtime = CoordinatorRuntime { owner: owner.to_owned(), ..CoordinatorRuntime::for_member(config) };
     match outcome {
-        Ok(result) => runtime.notify_hooks(OperatorHookKind::PostBootstrap, Some(proof), Some(result)),
-        Err(reason) => runtime.notify_hooks(OperatorHookKind::OnFailed, None, Some(reason)),
+        Ok(result) => runtime.run_result_hooks(OperatorHookKind::PostBootstrap, Some(proof), Some(result)),
+        Err(reason) => runtime.run_result_hooks(OperatorHookKind::OnFailed, None, Some(reason)),
     }
 }
 
@@ -221,7 +222,7 @@ impl CoordinatorRuntime {
     fn recording_incidents(config: &MemberConfig, recorder: &'static dyn IncidentRecorder) -> CoordinatorRuntime {
         let dir = config.paths.state_dir.join("incidents");
         CoordinatorRuntime {
-            incident_sink: Some(IncidentSink { dir, recorder }),
+            incident_sink: Some(IncidentReportDestination { dir, recorder }),
             ..CoordinatorRuntime::for_member(config)
         }
     }
@@ -234,7 +235,7 @@ impl CoordinatorRuntime {
             cluster: config.cluster.clone(),
             timeouts: config.timeouts.for_bootstrap(),
             force: None,
-            force_expiry: ForceExpiry::default(),
+            force_expiry: ForcedBootstrapExpiry::default(),
             during_maintenance: false,
             incident_sink: None,
             pending_report: None,
@@ -350,7 +351,7 @@ impl CoordinatorRuntime {
     }
 
     fn update_force_expiry(&mut self, peers: &[PeerStatus]) {
-        let remaining = self.force.clone().and_then(|force| self.force_expiry.remaining_force(force, peers));
+        let remaining = self.force.clone().and_then(|force| self.force_expiry.update_and_get_valid_force(force, peers));
         if std::mem::replace(&mut self.force, remaining) != self.force {
             self.progress.print_block(
                 "The cluster may have served clients since your choice, so members may have\n\
@@ -450,7 +451,7 @@ impl CoordinatorRuntime {
     }
 
     fn is_skipped(&self, peer: &PeerStatus) -> bool {
-        self.force.as_ref().is_some_and(|force| force.skips_member(peer))
+        self.force.as_ref().is_some_and(|force| force.is_excluded_and_unfenceable(peer))
     }
 
     /// Counts a failed attempt. Returns the final failure, or `None` if the caller should poll again.
@@ -494,7 +495,7 @@ impl CoordinatorRuntime {
         let to_poll: Vec<usize> = joined.into_iter().chain(joining.clone()).collect();
         let (mut tracker, started_at) = (JoinTracker::new(&joining, Duration::ZERO), Instant::now());
         loop {
-            let peers = self.client.poll_members(&self.members_at(&to_poll));
+            let peers = self.client.poll_members(&self.members_at_indexes(&to_poll));
             match tracker.on_poll(&self.cluster, &peers, started_at.elapsed(), self.timeouts.join_stall) {
                 Err(reason) => {
                     return JoinerWaitOutcome::PrimaryLost(self.member_formatter().retry_reason_message(&reason));
@@ -503,7 +504,7 @@ impl CoordinatorRuntime {
                 Ok(Some(_)) => return JoinerWaitOutcome::NoJoiners,
                 Ok(None) => {}
             }
-            let awaited = self.members_at(&tracker.pending_members().collect::<Vec<usize>>());
+            let awaited = self.members_at_indexes(&tracker.pending_members().collect::<Vec<usize>>());
             let activities = peers.iter().filter(|peer| awaited.contains(&&peer.member)).map(describe_member_activity);
             self.progress.report(output::waiting_for_members_message(activities));
             std::thread::sleep(executor::POLL_INTERVAL);

@@ -13,11 +13,15 @@ use super::{AttemptOutcome, BootstrapExitReport, CoordinatorRuntime};
 impl CoordinatorRuntime {
     /// Unfences the members and converts the coordinator's outcome. A final result is stored on the members, where the
     /// following runs of the errand read it.
-    pub(super) fn finish_attempt(&mut self, coordinator: &Coordinator, outcome: CoordinatorOutcome) -> AttemptOutcome {
+    pub(super) fn unfence_and_finish_attempt(
+        &mut self,
+        coordinator: &Coordinator,
+        outcome: CoordinatorOutcome,
+    ) -> AttemptOutcome {
         let unfence = |runtime: &CoordinatorRuntime, report: Option<&BootstrapExitReport>| {
             runtime
                 .fence_client(coordinator)
-                .unfence_all(&runtime.members_at(coordinator.fence_requested_members()), report)
+                .unfence_all(&runtime.members_at_indexes(coordinator.fence_requested_members()), report)
         };
         let (report, new_cluster) = match outcome {
             // A fence that cannot be released expires.
@@ -75,15 +79,16 @@ impl CoordinatorRuntime {
             self.progress.print_block(&member_table::render_member_table(&self.poll_members()));
         }
         let mut still_fenced = unfence(self, Some(&report));
-        still_fenced
-            .retain(|name| self.members_at(coordinator.fenced_members()).iter().any(|fenced| fenced.name == *name));
+        still_fenced.retain(|name| {
+            self.members_at_indexes(coordinator.fenced_members()).iter().any(|fenced| fenced.name == *name)
+        });
         // The members are unfenced by now, so a slow hook blocks nothing.
         if let Some(new_cluster) = new_cluster {
-            self.notify_hooks(OperatorHookKind::PostBootstrap, Some(&new_cluster.proof), Some(&report.message));
+            self.run_result_hooks(OperatorHookKind::PostBootstrap, Some(&new_cluster.proof), Some(&report.message));
         }
         // A supervisor runs the `on-failed` hooks itself, only once for a failure that repeats.
         if report.exit == ProgramExit::Failed && self.journal.is_none() {
-            self.notify_hooks(OperatorHookKind::OnFailed, None, Some(&report.message));
+            self.run_result_hooks(OperatorHookKind::OnFailed, None, Some(&report.message));
         }
         if still_fenced.is_empty() {
             return AttemptOutcome::Finished(report);
@@ -119,7 +124,7 @@ impl CoordinatorRuntime {
                     self.journal.is_none(),
                 ))
             }
-            // `finish_attempt` handles these outcomes itself.
+            // `unfence_and_finish_attempt` handles these outcomes itself.
             CoordinatorOutcome::OtherCoordinator(_)
             | CoordinatorOutcome::Retry(_)
             | CoordinatorOutcome::AlreadyPrimary(_)

@@ -22,6 +22,6 @@ pub(super) fn spawn_certificate_reloader(config: Arc<MemberConfig>, adopted: boo
         connected
             .and_then(|mut connection| connection.query_drop("FLUSH LOCAL SSL"))
             .map_err(sql::to_readable_error)
-            .context("FLUSH SSL")
+            .context("could not run FLUSH SSL")
     })
 }

@@ -35,7 +35,7 @@ pub(super) struct ChildHandle {
 impl ChildHandle {
     /// Watches a child process, and sends exactly one `ServerExited` event when it exits.
     pub(super) fn from_child(mut child: Child, events: Sender<SupervisorEvent>) -> Result<ChildHandle> {
-        let pid = i32::try_from(child.id()).context("convert process ID")?;
+        let pid = i32::try_from(child.id()).context("could not convert process ID")?;
         // A child that has already exited is a zombie and has no handle, but `wait` still returns its status.
         let process = ProcessHandle::from_pid(pid);
         std::thread::Builder::new().name("child".into()).spawn(move || {

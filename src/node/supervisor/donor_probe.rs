@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use galera::wsrep::WsrepLocalState;
 use host::{log, processes};
-use protocol::maintenance::{GatedAction, maintenance_blocks};
+use protocol::maintenance::{GatedAction, maintenance_block_reason};
 use protocol::supervisor::status::SupervisorActivity;
 use serde_json::json;
 
@@ -15,7 +15,7 @@ use super::{SupervisorRuntime, SupervisorStage};
 impl SupervisorRuntime {
     /// Samples the progress of an outgoing SST, and kills the donor scripts if it has stalled, unless maintenance mode
     /// forbids that.
-    pub(super) fn check_donor_progress(&mut self) {
+    pub(super) fn abort_donation_if_stalled(&mut self) {
         let (timeout, now) = (self.server_timeouts().donor_stall_timeout(), Instant::now());
         let SupervisorStage::Running(running) = &mut self.stage else { return };
         let pid = running.child.pid();
@@ -30,10 +30,10 @@ impl SupervisorRuntime {
         if running.state.donor_watchdog.record_sample(sample, now) {
             // Measure the SST size in the background: the data directory can have very many files.
             let (size, datadir) = (Arc::clone(&running.donated_sst_bytes), self.datadir.clone());
-            std::thread::spawn(move || datadir.sst_size_bytes().map(|bytes| size.set(bytes)));
+            std::thread::spawn(move || datadir.estimate_sst_size_bytes().map(|bytes| size.set(bytes)));
         }
         if !running.state.donor_watchdog.has_timed_out(timeout, now)
-            || maintenance_blocks(GatedAction::AbortStart, &self.observe_stopped_self(), &[]).is_some()
+            || maintenance_block_reason(GatedAction::AbortStart, &self.observe_stopped_self(), &[]).is_some()
         {
             return;
         }

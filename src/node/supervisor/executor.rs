@@ -12,7 +12,8 @@ use protocol::state::MemberState;
 use protocol::supervisor::running::RunningEvent;
 use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::transitions::{
-    Effect, EpochStamp, PcRecoveryBaseline, ServerSnapshot, StartInputs, StartOptions, TransitionLogEvent, Transitions,
+    Effect, EpochStamp, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, StartOptions, TransitionLogEvent,
+    Transitions,
 };
 use protocol::types::datadir::DatadirState;
 use protocol::types::fence::Fence;
@@ -47,13 +48,13 @@ impl SupervisorRuntime {
     }
 
     /// Collects the local facts that the transitions need to start a stopped `mariadbd`.
-    pub(super) fn start_inputs<'a>(&self, disk: &'a DatadirState) -> StartInputs<'a> {
-        StartInputs {
+    pub(super) fn start_inputs<'a>(&self, disk: &'a DatadirState) -> ServerStartInputs<'a> {
+        ServerStartInputs {
             position: self.position_status.position(),
             regressed_from: self.position_regression.map(|regression| regression.previous),
             saved_view: disk.saved_view.content(),
             mariadb_series: self.config.mariadb.series,
-            ..StartInputs::default()
+            ..ServerStartInputs::default()
         }
     }
 
@@ -63,13 +64,13 @@ impl SupervisorRuntime {
         wsrep: &WsrepStatus,
         disk: &'a DatadirState,
         log_offset: u64,
-    ) -> ServerSnapshot<'a> {
-        ServerSnapshot {
+    ) -> ServerProbeResult<'a> {
+        ServerProbeResult {
             local_state: wsrep.local_state,
             is_primary: wsrep.is_primary(),
             gcomm_uuid: wsrep.gcomm_uuid,
             saved_view: disk.saved_view.content(),
-            sst_boot_id: self.logged_sst_boot_id(log_offset),
+            sst_boot_id: self.boot_id_if_sst_logged(log_offset),
         }
     }
 
@@ -80,7 +81,7 @@ impl SupervisorRuntime {
             Effect::SaveState(member_state) => self.save_state(*member_state),
             Effect::WriteGrastateUuid(position) => self.datadir.write_grastate_uuid(position, self.store.dir()),
             Effect::ClearGrastateSeqno => self.datadir.clear_grastate_seqno(self.store.dir()),
-            Effect::ResetStateUuid => self.datadir.reset_state_uuid(self.store.dir()),
+            Effect::ResetStateUuid => self.datadir.delete_grastate_and_gcache(self.store.dir()),
             Effect::SetSafeToBootstrap => self.datadir.set_safe_to_bootstrap(),
             Effect::MoveGvwstate => self.datadir.move_gvwstate_aside(self.store.dir()),
             Effect::WriteJointView(view) => self.datadir.write_gvwstate_text(&view.render()),
@@ -95,7 +96,7 @@ impl SupervisorRuntime {
             Effect::CopyStateIntoDatadir => self.store.copy_member_state_to(&self.config.mariadb.data_dir),
             Effect::InstallBackup => self.install_staged_backup(),
             Effect::StartServer(options) => self.start_server(&options),
-            Effect::StopServer(reason) => self.stop_unless_leaving(reason),
+            Effect::StopServer(reason) => self.stop_server_unless_shutting_down(reason),
             Effect::Promote(operation_id) => self.handle_running_event(RunningEvent::PromotionRequested(operation_id)),
             Effect::Reevaluate => {
                 self.enter_waiting_stage(&SupervisorActivity::PollingPeersForRequestedJoin);
@@ -114,7 +115,7 @@ impl SupervisorRuntime {
 
     /// Like [`Self::execute_effects`], but fails without executing anything if an effect requires a stopped server and
     /// a `mariadbd` was started outside the supervisor.
-    pub(super) fn execute_effects_guarding_datadir(&mut self, effects: Vec<Effect>) -> Result<()> {
+    pub(super) fn execute_effects_unless_foreign_server(&mut self, effects: Vec<Effect>) -> Result<()> {
         if effects.iter().any(Effect::requires_stopped_server)
             && let Some((process, _)) = find_mariadbd(&self.config.mariadb.defaults_file)
         {
@@ -129,14 +130,14 @@ impl SupervisorRuntime {
     }
 
     fn save_state(&mut self, member_state: MemberState) -> Result<()> {
-        self.store.save_member_state(&member_state).context("save the member state")?;
+        self.store.save_member_state(&member_state).context("could not save the member state")?;
         self.member_state = member_state;
         Ok(())
     }
 
     fn start_server(&mut self, options: &StartOptions) -> Result<()> {
         if self.member_state.pending_join.is_some() {
-            self.start_sst_generation();
+            self.reset_sst_fsync_tracking();
         }
         self.kill_orphaned_transfers();
         let log_offset = mariadbd::error_log_size_bytes(&self.config);

@@ -34,7 +34,7 @@ const DEFAULT_PC_WEIGHT: &str = "pc.weight=1";
 
 /// Flags shared between the thread that runs the final probe before a stop and the event loop that waits for it.
 #[derive(Debug, Default)]
-pub(super) struct FinalProbeProgress {
+pub(super) struct PreStopProbeFlags {
     polling_peers: AtomicBool,
     /// The error log indicates that this member will have to isolate itself.
     isolation_expected: AtomicBool,
@@ -43,7 +43,7 @@ pub(super) struct FinalProbeProgress {
     cancelled: AtomicBool,
 }
 
-impl FinalProbeProgress {
+impl PreStopProbeFlags {
     /// Returns the time to add to the final probe's timeout for the peer polling and isolation it has started or
     /// expects. `agent_timeout` is the timeout of one request to a peer's agent.
     pub(super) fn extra_timeout(&self, agent_timeout: Duration) -> Duration {
@@ -65,7 +65,7 @@ impl FinalProbeProgress {
 }
 
 /// The last wsrep probe before `mariadbd` is stopped, including the isolation from joiners if that is needed.
-pub(super) struct FinalProbe {
+pub(super) struct PreStopProbe {
     pub(super) config: Arc<MemberConfig>,
     pub(super) sql_prober: Arc<SqlProber>,
     pub(super) process: ProcessId,
@@ -74,10 +74,10 @@ pub(super) struct FinalProbe {
     /// Result of the previous wsrep probe. Used if the last state shift was rotated out of the error log, or if the
     /// server is now too slow to answer.
     pub(super) previous_wsrep: Option<WsrepStatus>,
-    pub(super) progress: Arc<FinalProbeProgress>,
+    pub(super) progress: Arc<PreStopProbeFlags>,
 }
 
-impl FinalProbe {
+impl PreStopProbe {
     /// Probes `mariadbd`, isolates it if only joiners would remain in its component, and returns the last probe result.
     pub(super) fn run(&self) -> (SqlProbe, Option<WsrepStatus>) {
         // Consult the error log too, so that the isolation is not skipped just because SQL is slow to answer.
@@ -96,7 +96,7 @@ impl FinalProbe {
             return (probe, wsrep);
         }
         self.progress.isolating.store(true, Ordering::Relaxed);
-        let reason = "no other member of the component has the data yet, and they would stay primary without it";
+        let reason = "the other members are still joining, and would stay primary without complete data";
         log::info("leave.isolated", &[("reason", &reason)]);
         let deadline = Instant::now() + ISOLATION_TIMEOUT;
         let isolated = self.isolate_with_retries(deadline, arbitrators);

@@ -76,12 +76,12 @@ impl SupervisorRuntime {
     /// Handles an operator's request to let this member start, or accept commands, despite maintenance mode.
     pub(super) fn grant_maintenance_override(&mut self, operator: &str, reason: &str, seconds: u64) -> ControlReply {
         if operator.trim().is_empty() || reason.trim().is_empty() {
-            return ControlReply::refused("the owner and the reason must not be empty");
+            return ControlReply::refused("the owner and the reason of a maintenance override must not be empty");
         }
         let duration = Duration::from_secs(seconds);
         if duration.is_zero() || duration > MAX_OVERRIDE_DURATION {
             return ControlReply::refused(format!(
-                "seconds: expected 1 to {}, found {seconds}",
+                "lease_secs: expected 1 to {}, found {seconds}",
                 MAX_OVERRIDE_DURATION.as_secs()
             ));
         }

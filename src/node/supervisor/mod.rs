@@ -62,7 +62,7 @@ use host::config::MemberConfig;
 use host::control_socket::{self, ControlReply, ControlRequest};
 use host::datadir::DataDir;
 use host::journal::Journal;
-use host::mariadbd::ProgressCounter;
+use host::mariadbd::CancellableJobProgress;
 use host::processes::find_mariadbd;
 use host::state_store::StateStore;
 use host::{log, observe, signals};
@@ -87,7 +87,7 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, Un
 
 use self::child::{ChildExit, ChildHandle};
 pub use self::maintenance::write_bosh_start_marker;
-use self::post_sync::OriginFindings;
+use self::post_sync::PrimaryOriginFindings;
 use self::request::QueuedRequest;
 use self::running::RunningServer;
 use self::sst_fsync::SstFsyncTracker;
@@ -113,7 +113,7 @@ enum SupervisorEvent {
     /// Result of probing `mariadbd` over a new SQL connection.
     SqlProbed(SqlProbe, Option<Box<WsrepStatus>>),
     /// The task that determines how the primary component was formed has finished. It runs once the member is Synced.
-    OriginResolved(Box<OriginFindings>),
+    OriginResolved(Box<PrimaryOriginFindings>),
     /// Result of a background task for the `mariadbd` with this PID. Dropped if that process is no longer running.
     ForServerPid(i32, Box<SupervisorEvent>),
     /// An event to forward unchanged to the state machine of the running server.
@@ -191,7 +191,7 @@ pub struct SupervisorRuntime {
     sst_fsync: SstFsyncTracker,
     auto_bootstrap_attempts: AutoBootstrapAttempts,
     maintenance_gate: MaintenanceGate,
-    progress: Arc<ProgressCounter>,
+    progress: Arc<CancellableJobProgress>,
     events: Sender<SupervisorEvent>,
 }
 
@@ -330,11 +330,11 @@ impl SupervisorRuntime {
     fn handle_event(&mut self, event: SupervisorEvent) -> Result<Option<ProgramExit>> {
         match event {
             SupervisorEvent::Terminate => {
-                Ok(self.begin_leave(self.config.timeouts.stop, "SIGTERM")?.then_some(ProgramExit::Done))
+                Ok(self.begin_supervisor_shutdown(self.config.timeouts.stop, "SIGTERM")?.then_some(ProgramExit::Done))
             }
             SupervisorEvent::Request(queued) => self.on_request(queued),
             SupervisorEvent::DatadirPrepared(result) => {
-                result.context("initialize the data directory")?;
+                result.context("could not initialize the data directory")?;
                 if self.is_stop_requested() {
                     return Ok(Some(ProgramExit::Done));
                 }
@@ -354,9 +354,9 @@ impl SupervisorRuntime {
             SupervisorEvent::ForServerPid(..) => Ok(None),
             SupervisorEvent::Running(event) => self.handle_running_event(event).map(|()| None),
             SupervisorEvent::SqlProbed(probe, wsrep) => self.on_sql_probe(&probe, wsrep).map(|()| None),
-            SupervisorEvent::OriginResolved(findings) => self.on_origin_resolved(*findings).map(|()| None),
+            SupervisorEvent::OriginResolved(findings) => self.on_primary_origin_resolved(*findings).map(|()| None),
             SupervisorEvent::FinalProbeFinished(probe, wsrep) => {
-                self.on_final_probe(&probe, wsrep.map(|w| *w)).map(|()| None)
+                self.on_pre_stop_probe(&probe, wsrep.map(|w| *w)).map(|()| None)
             }
             SupervisorEvent::ClientsDrained { remaining } => self.on_clients_drained(remaining).map(|()| None),
             SupervisorEvent::SstFsyncFinished { generation, result } => {
@@ -373,13 +373,16 @@ impl SupervisorRuntime {
 
     fn on_request(&mut self, queued: QueuedRequest) -> Result<Option<ProgramExit>> {
         let Some((request, reply)) = queued.claim() else {
-            log::warn("request.canceled", &[("reason", &"timed out in the queue; the client was notified")]);
+            log::warn(
+                "request.canceled",
+                &[("reason", &"the request timed out in the queue; its client was notified")],
+            );
             return Ok(None);
         };
         let (answer, exit) = match request {
             ControlRequest::Shutdown { timeout_secs, reason } => {
                 let already_stopped =
-                    self.begin_leave(Duration::from_secs(timeout_secs).min(MAX_LEAVE_TIMEOUT), &reason)?;
+                    self.begin_supervisor_shutdown(Duration::from_secs(timeout_secs).min(MAX_LEAVE_TIMEOUT), &reason)?;
                 let answer = if already_stopped {
                     ControlReply::done("mariadbd is not running")
                 } else {
@@ -402,7 +405,7 @@ impl SupervisorRuntime {
         match &self.stage {
             SupervisorStage::Waiting { .. } => self.on_tick_while_stopped()?,
             SupervisorStage::Running(running) if running.pending_stop.is_some() => {
-                self.enforce_final_probe_timeout()?
+                self.enforce_pre_stop_probe_timeout()?
             }
             SupervisorStage::Running(_) => self.handle_running_event(RunningEvent::Tick)?,
             SupervisorStage::Stopping(_) => self.kill_if_shutdown_overdue()?,
@@ -472,7 +475,7 @@ impl SupervisorRuntime {
             detail: self.activity_text(),
             offline_position: self.position_status.clone(),
             fence: self.current_fence(),
-            last_outcome: self.store.load_last_outcome(),
+            last_outcome: self.store.load_last_operation_outcome(),
             join_refusal: match &self.stage {
                 SupervisorStage::Waiting { join_refusal, .. } => join_refusal.clone(),
                 _ => None,
@@ -498,7 +501,7 @@ impl SupervisorRuntime {
             view_age_secs: self.running_server().and_then(|running| running.state.view_age_secs(Instant::now())),
             pending_post_sync: self
                 .running_server()
-                .and_then(|running| running.state.post_sync.pending_work())
+                .and_then(|running| running.state.post_sync.pending_step())
                 .map(|work| work.to_string()),
             maintenance_gate: self.maintenance_gate.status(Instant::now()),
             position_regression: self.position_regression,

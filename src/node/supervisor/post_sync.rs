@@ -12,9 +12,9 @@ use host::agent_api::client::AgentClient;
 use host::config::{self, MemberConfig, SeedConfig};
 use host::datadir::DataDir;
 use host::processes::find_mariadbd;
-use host::seed::{self, SeedMarker};
+use host::seed::{self, AppliedSeedDigest};
 use host::{mariadbd, sql, upgrade};
-use protocol::rules::primary_origin::{PrimaryOrigin, component_member_ids, determine_primary_origin};
+use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
 use protocol::state::{ApplyCheckpoint, MemberId, SyncedSnapshot};
 use protocol::supervisor::running::RunningEvent;
 use protocol::supervisor::running::post_sync::PostSyncResult;
@@ -25,23 +25,23 @@ use super::executor::new_epoch_stamp;
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 /// Facts about the primary component, collected in the background once this member is Synced.
-pub(super) struct OriginFindings {
+pub(super) struct PrimaryOriginFindings {
     conf_id: Option<u64>,
-    /// ID of the view in `gvwstate.dat` when the collection started. The findings are discarded if it has changed
-    /// since.
+    /// ID of the view in `gvwstate.dat` when the supervisor began polling the members for these findings. If the view
+    /// has changed by the time they arrive, they describe an older primary component and are discarded.
     view: Option<ViewId>,
     origin: PrimaryOrigin,
     /// Current members of the primary component.
     members: Vec<MemberId>,
-    /// A view whose preceding transactions are all applied on this member, with the position at that time. `None` if
-    /// that could not be confirmed.
+    /// A Galera view and this member's position, recorded once the member had applied every transaction ordered before
+    /// that view. `None` if the supervisor could not confirm that those transactions were applied.
     apply_checkpoint: Option<ApplyCheckpoint>,
 }
 
 impl SupervisorRuntime {
     /// Polls all members in the background to determine how the primary component was formed and which epoch history
     /// applies.
-    pub(super) fn start_origin_resolution(&self) {
+    pub(super) fn start_resolving_primary_origin(&self) {
         let Some(wsrep) = self.running_server().and_then(|running| running.state.last_wsrep()) else { return };
         let datadir = self.datadir.clone();
         let (local_member, own) = (
@@ -58,10 +58,10 @@ impl SupervisorRuntime {
             let statuses: Vec<PeerStatus> = peers.chain([PeerStatus::from_observation(&local_member, own)]).collect();
             let observations: Vec<&Observation> = statuses.iter().filter_map(PeerStatus::observation).collect();
             let origin = determine_primary_origin(&local_member.name, &observations);
-            let findings = OriginFindings {
+            let findings = PrimaryOriginFindings {
                 conf_id,
                 view,
-                members: component_member_ids(&local_member.name, &observations),
+                members: bosh_identities_in_own_component(&local_member.name, &observations),
                 apply_checkpoint: take_apply_checkpoint(config, &datadir),
                 origin,
             };
@@ -69,12 +69,12 @@ impl SupervisorRuntime {
         });
     }
 
-    pub(super) fn on_origin_resolved(&mut self, findings: OriginFindings) -> Result<()> {
+    pub(super) fn on_primary_origin_resolved(&mut self, findings: PrimaryOriginFindings) -> Result<()> {
         let result = self.record_origin(findings).unwrap_or_else(|e| PostSyncResult::OriginFailed(format!("{e:#}")));
         self.handle_running_event(RunningEvent::PostSyncFinished(result))
     }
 
-    fn record_origin(&mut self, findings: OriginFindings) -> Result<PostSyncResult> {
+    fn record_origin(&mut self, findings: PrimaryOriginFindings) -> Result<PostSyncResult> {
         let Some(running) = self.running_server() else { return Ok(PostSyncResult::ViewOutdated) };
         let non_primary_position = running.state.post_sync.last_non_primary_position;
         let (pid, log_offset) = (running.child.pid(), running.log_offset);
@@ -95,7 +95,7 @@ impl SupervisorRuntime {
             && usize::try_from(wsrep.data_member_count()).is_ok_and(|size| findings.members.len() >= size);
         let snapshot = SyncedSnapshot {
             position,
-            sst_boot_id: self.logged_sst_boot_id(log_offset),
+            sst_boot_id: self.boot_id_if_sst_logged(log_offset),
             apply_checkpoint: findings.apply_checkpoint,
             view,
             gcomm_uuid: wsrep.gcomm_uuid,
@@ -177,8 +177,8 @@ fn post_sync_event<T>(variant: fn(Result<T, String>) -> PostSyncResult, result: 
 fn seed_databases(config: &MemberConfig) -> Result<Vec<String>> {
     let wanted: SeedConfig = config::load(&config.paths.seed_file)?;
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
-        .context("connect to mariadbd for seeding")?;
-    let known = SeedMarker::load(&config.paths.state_dir, &config.paths.seed_file)?;
+        .context("could not connect to mariadbd for seeding")?;
+    let known = AppliedSeedDigest::load(&config.paths.state_dir, &config.paths.seed_file)?;
     let changed = seed::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
     known.mark_applied()?;
     Ok(changed)

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use anyhow::Result;
 use host::datadir::DataDir;
-use host::datadir_refusal::DatadirRefusal;
 use host::log;
 use host::observe::free_disk_bytes;
+use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::state::MemberState;
 use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::stopped::StoppedEvent;
@@ -38,8 +38,8 @@ impl SupervisorRuntime {
                 log::warn("data.quarantined", &[("position", &self.position_status), ("data", &path.display())]);
                 self.journal
                     .record_event("data.quarantined", json!({ "position_status": self.position_status, "path": path }));
-                self.update_state(MemberState::forget_local_data)?;
-                self.reset_position_and_prepare();
+                self.update_state(MemberState::reset_local_data_fields)?;
+                self.reset_position_and_prepare_datadir();
             }
             Err(e) => {
                 let reason = format!("{e:#}");
@@ -61,7 +61,11 @@ fn quarantine_if_space_allows(datadir: &DataDir, free_bytes: u64) -> Result<Path
     // The SST that follows needs about as much space as the current data.
     anyhow::ensure!(
         free_bytes > data_bytes + data_bytes / 10,
-        DatadirRefusal::NoSpaceToQuarantine { data_bytes, free_bytes }
+        "this member's data must be quarantined before an SST, because the cluster may lack some of its commits. The \
+         data takes {} MiB, and {} MiB are free. Free disk space, or discard the data: \
+         `{ABANDON_DATA_COMMAND} --delete`",
+        data_bytes >> 20,
+        free_bytes >> 20
     );
     datadir.quarantine(&format!("{QUARANTINE_PREFIX}{}", log::now_rfc3339().replace([':', '.'], "-")))
 }

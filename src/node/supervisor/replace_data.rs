@@ -22,10 +22,14 @@ use super::SupervisorRuntime;
 use super::executor::log_persist_failure;
 
 impl SupervisorRuntime {
-    pub(super) fn handle_abandon(&mut self, expected_position: Option<Position>, keep: bool) -> Result<ControlReply> {
+    pub(super) fn handle_abandon_data(
+        &mut self,
+        expected_position: Option<Position>,
+        keep: bool,
+    ) -> Result<ControlReply> {
         // The error log reports an inconsistency earlier than the next SQL probe would.
         let inconsistent =
-            || mariadbd::last_run_markers(&self.config).iter().any(|line| line.kind == LogMarkerKind::Inconsistent);
+            || mariadbd::last_run_log_markers(&self.config).iter().any(|line| line.kind == LogMarkerKind::Inconsistent);
         if self.running_server().is_some() && inconsistent() {
             self.update_state(MemberState::mark_inconsistent)?;
         }
@@ -49,7 +53,7 @@ impl SupervisorRuntime {
             json!({ "position_status": self.position_status, "quarantined": keep, "name": name }),
         );
         let afterwards = effects.split_off(abandon_index + 1);
-        self.execute_effects_guarding_datadir(effects)?;
+        self.execute_effects_unless_foreign_server(effects)?;
         // The remaining writes can fail on a full disk. The data is gone regardless, which the next check detects.
         self.execute_effects(afterwards).unwrap_or_else(log_persist_failure);
         let message =
@@ -72,7 +76,7 @@ impl SupervisorRuntime {
             .content()
             .map(|state| state.uuid);
         let (epoch, last_logged_pid) =
-            (epoch_history.latest().cloned(), last_started_pid(&mariadbd::last_run_markers(&self.config)));
+            (epoch_history.latest().cloned(), last_started_pid(&mariadbd::last_run_log_markers(&self.config)));
         let (name, path) = self.abandoned_datadir_location();
         let effects = match self.transitions().on_install_backup_request(
             self.phase(),
@@ -83,7 +87,7 @@ impl SupervisorRuntime {
             Err(reason) => return Ok(self.refusal_reply(&reason)),
         };
         self.journal.record_event("data.restored", json!({ "position_status": self.position_status, "epoch": epoch }));
-        let installed = self.execute_effects_guarding_datadir(effects);
+        let installed = self.execute_effects_unless_foreign_server(effects);
         // If the old data was moved away, reload even if a later effect failed.
         if let Some(epoch) = epoch.filter(|_| path.exists()) {
             log::warn("data.restored", &[("proof", &epoch.proof), ("quarantined", &path.display())]);
@@ -103,7 +107,7 @@ impl SupervisorRuntime {
     /// may have been moved away without a new one being written.
     fn reload_after_data_replaced(&mut self) {
         self.reload_state_if_unreadable();
-        self.reset_position_and_prepare();
+        self.reset_position_and_prepare_datadir();
     }
 
     pub(super) fn abandon_datadir(&self, options: &AbandonOptions) -> Result<()> {

@@ -43,7 +43,7 @@ impl SupervisorRuntime {
                 return self.grant_maintenance_override(&requested_by, &reason, duration_secs);
             }
             ControlRequest::AbandonData { expected_position, quarantine } => {
-                self.handle_abandon(expected_position, quarantine)
+                self.handle_abandon_data(expected_position, quarantine)
             }
             ControlRequest::InstallBackup { operation_id, epochs: epoch_history } => {
                 self.handle_install_backup(operation_id, epoch_history)
@@ -153,7 +153,7 @@ impl SupervisorRuntime {
             &[
                 ("operation_id", &fence.operation_id),
                 ("owner", &fence.owner),
-                ("reason", &"the lease ran out before the fence was released"),
+                ("reason", &"the fence expired before its coordinator released it"),
             ],
         );
         self.journal.record_event("fence.expired", json!({ "fence": fence }));
@@ -162,11 +162,11 @@ impl SupervisorRuntime {
     }
 
     fn handle_unfence(&mut self, operation_id: Uuid, outcome: Option<OperationOutcome>) -> Result<ControlReply> {
-        if let Err(refusal) = fence::release_fence(self.current_fence().as_ref(), operation_id) {
+        if let Err(refusal) = fence::check_fence_release(self.current_fence().as_ref(), operation_id) {
             return Ok(ControlReply::refused(refusal));
         }
         if let Some(outcome) = &outcome {
-            self.store.save_last_outcome(outcome)?;
+            self.store.save_last_operation_outcome(outcome)?;
         }
         if let Some(ActiveFence { fence, .. }) = self.fence.take() {
             self.store.remove_fence()?;
@@ -232,7 +232,7 @@ impl SupervisorRuntime {
             "operation.start",
             &[("operation_id", &operation_id), ("mode", &format!("{mode:?}")), ("owner", &owner)],
         );
-        self.execute_effects_guarding_datadir(effects)?;
+        self.execute_effects_unless_foreign_server(effects)?;
         Ok(ControlReply::in_progress(match mode {
             RequestedStartMode::Join => "joining",
             RequestedStartMode::Promote => "promoting",

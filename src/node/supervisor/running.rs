@@ -10,10 +10,10 @@ use galera::wsrep::WsrepStatus;
 use host::config::MemberConfig;
 use host::sql::{self, SqlProber};
 use host::{log, mariadbd};
-use protocol::maintenance::{GatedAction, maintenance_blocks};
+use protocol::maintenance::{GatedAction, maintenance_block_reason};
 use protocol::rules::startup::{NonPrimaryDecision, decide_without_primary};
-use protocol::supervisor::running::startup_watchdog::ServerTimeouts;
-use protocol::supervisor::running::{RunContext, RunningCommand, RunningEvent, RunningLogEvent, RunningState};
+use protocol::supervisor::running::startup_watchdog::StartupTimeouts;
+use protocol::supervisor::running::{RunningCommand, RunningContext, RunningEvent, RunningLogEvent, RunningState};
 use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::stopped::StoppedEvent;
 use protocol::supervisor::transitions::PcRecoveryBaseline;
@@ -24,7 +24,7 @@ use serde_json::json;
 
 use super::child::ChildHandle;
 use super::executor::log_persist_failure;
-use super::shutdown::{PendingLeave, PendingStop};
+use super::shutdown::{ShutdownAwaitingDrain, StopAwaitingProbe};
 use super::{SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 /// The supervisor's state for one run of `mariadbd`.
@@ -44,9 +44,9 @@ pub(super) struct RunningServer {
     /// Total size of the SST that this member is donating. Unset until a background thread has measured it.
     pub(super) donated_sst_bytes: Arc<OnceLock<u64>>,
     /// Set while a shutdown waits for clients to disconnect.
-    pub(super) pending_leave: Option<PendingLeave>,
+    pub(super) pending_leave: Option<ShutdownAwaitingDrain>,
     /// Set while a stop waits for the final wsrep probe.
-    pub(super) pending_stop: Option<PendingStop>,
+    pub(super) pending_stop: Option<StopAwaitingProbe>,
     /// Explains why the supervisor is not yet acting on a loss of quorum. Shown in the status.
     non_primary_wait_reason: Option<String>,
     /// Explains why a server that should be aborted is left running (maintenance mode). Shown in the status.
@@ -92,12 +92,12 @@ impl SupervisorRuntime {
         }
     }
 
-    pub(super) fn server_timeouts(&self) -> ServerTimeouts {
-        ServerTimeouts { pc_recovery: self.config.timeouts.pc_recovery, stall: self.config.timeouts.join_stall }
+    pub(super) fn server_timeouts(&self) -> StartupTimeouts {
+        StartupTimeouts { pc_recovery: self.config.timeouts.pc_recovery, stall: self.config.timeouts.join_stall }
     }
 
-    fn run_context(&self) -> RunContext<'_> {
-        RunContext {
+    fn run_context(&self) -> RunningContext<'_> {
+        RunningContext {
             member_state: &self.member_state,
             operation_id: self.fence.as_ref().map(|active| active.fence.operation_id),
             timeouts: self.server_timeouts(),
@@ -107,11 +107,11 @@ impl SupervisorRuntime {
     /// Passes `event` to the running server's state machine and executes every resulting command, even if one fails.
     /// Returns the first error.
     pub(super) fn handle_running_event(&mut self, event: RunningEvent) -> Result<()> {
-        let RunContext { operation_id, timeouts, .. } = self.run_context();
+        let RunningContext { operation_id, timeouts, .. } = self.run_context();
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
         let commands = running.state.on_event(
             event,
-            &RunContext { member_state: &self.member_state, operation_id, timeouts },
+            &RunningContext { member_state: &self.member_state, operation_id, timeouts },
             Instant::now(),
         );
         let results: Vec<Result<()>> =
@@ -144,7 +144,7 @@ impl SupervisorRuntime {
                 self.handle_stopped_event(StoppedEvent::Synced);
                 self.auto_bootstrap_attempts.clear_failure();
             }
-            RunningCommand::ResolveOrigin => self.start_origin_resolution(),
+            RunningCommand::ResolveOrigin => self.start_resolving_primary_origin(),
             RunningCommand::SeedDatabases => self.start_seeding(),
             RunningCommand::UpgradeSystemTables => self.start_system_table_upgrade(),
             RunningCommand::Log(event) => self.log_running_event(&event),
@@ -188,16 +188,16 @@ impl SupervisorRuntime {
         }
         // Return this error only at the end: a failed disk write must not prevent aborting a stuck server.
         let sampled = self.sample_startup_progress();
-        self.check_donor_progress();
+        self.abort_donation_if_stalled();
         let log = || mariadbd::read_error_log_from(&self.config, log_offset);
         let abort_reason = self
             .running_server()
             .and_then(|running| running.state.abort_reason(log, &self.run_context(), Instant::now()));
         let blocked = abort_reason
             .as_ref()
-            .and_then(|_| maintenance_blocks(GatedAction::AbortStart, &self.observe_stopped_self(), &[]));
+            .and_then(|_| maintenance_block_reason(GatedAction::AbortStart, &self.observe_stopped_self(), &[]));
         match (abort_reason, blocked) {
-            (Some(reason), None) => self.begin_stop(StopReason::Aborted(reason), self.config.timeouts.stop)?,
+            (Some(reason), None) => self.begin_server_stop(StopReason::Aborted(reason), self.config.timeouts.stop)?,
             (reason, blocked) => self.set_abort_blocked(
                 reason.zip(blocked).map(|(reason, blocked)| reason.describe_blocked_by_maintenance(&blocked)),
             ),
@@ -237,7 +237,7 @@ impl SupervisorRuntime {
         self.handle_running_event(RunningEvent::PeersPolled)?;
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
         if running.state.is_starting() {
-            running.state.record_peer_statuses(statuses, &self.member_state, Instant::now());
+            running.state.update_watchdog_from_peers(statuses, &self.member_state, Instant::now());
             return self.abort_if_peers_block_startup(statuses);
         }
         let Some(wsrep) = running.state.non_primary_wsrep().cloned() else { return Ok(()) };
@@ -269,8 +269,8 @@ impl SupervisorRuntime {
         }
         let log = mariadbd::read_error_log_from(&self.config, running.log_offset);
         match running.state.abort_reason_from_peers(&own, statuses, &log, self.fence.is_some()) {
-            Some(reason) if maintenance_blocks(GatedAction::AbortStart, &own, statuses).is_none() => {
-                self.begin_stop(StopReason::Aborted(reason), self.config.timeouts.stop)
+            Some(reason) if maintenance_block_reason(GatedAction::AbortStart, &own, statuses).is_none() => {
+                self.begin_server_stop(StopReason::Aborted(reason), self.config.timeouts.stop)
             }
             _ => Ok(()),
         }
@@ -317,7 +317,7 @@ impl SupervisorRuntime {
             (RunningLogEvent::PromotionRefused(reason), _) => {
                 log::warn(
                     "promotion.refused",
-                    &[("reason", reason), ("next", &"retrying until the member is primary")],
+                    &[("reason", reason), ("next", &"retrying the promotion until the member is primary")],
                 );
             }
             (RunningLogEvent::PromotionAborted(reason), _) => {

@@ -7,7 +7,7 @@ use anyhow::Result;
 use galera::log_markers::{LogMarkerKind, scan_last_run};
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
-use host::agent_api::routes::{self, DepartedBody};
+use host::agent_api::routes::{self, PeerDepartedBody};
 use host::{log, mariadbd, processes};
 use nix::sys::signal::Signal;
 use protocol::exit::ProgramExit;
@@ -21,7 +21,7 @@ use serde_json::json;
 
 use super::child::ChildExit;
 use super::executor::log_persist_failure;
-use super::isolate_before_stop::{FinalProbe, FinalProbeProgress};
+use super::isolate_before_stop::{PreStopProbe, PreStopProbeFlags};
 use super::{StoppingServer, SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 const CLIENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -31,17 +31,17 @@ const FINAL_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// A stop of `mariadbd` that is waiting for the final wsrep probe.
 #[derive(Debug, Clone)]
-pub(super) struct PendingStop {
+pub(super) struct StopAwaitingProbe {
     pub(super) reason: StopReason,
     /// Time between SIGTERM and SIGKILL.
     kill_timeout: Duration,
     requested_at: Instant,
     /// Timeout for one request to a peer's agent.
     agent_timeout: Duration,
-    probe_progress: Arc<FinalProbeProgress>,
+    probe_progress: Arc<PreStopProbeFlags>,
 }
 
-impl PendingStop {
+impl StopAwaitingProbe {
     fn is_final_probe_overdue(&self) -> bool {
         self.requested_at.elapsed() > FINAL_PROBE_TIMEOUT + self.probe_progress.extra_timeout(self.agent_timeout)
     }
@@ -49,7 +49,7 @@ impl PendingStop {
 
 /// A shutdown that is waiting for clients to disconnect.
 #[derive(Debug, Clone)]
-pub(super) struct PendingLeave {
+pub(super) struct ShutdownAwaitingDrain {
     /// Time between SIGTERM and SIGKILL.
     kill_timeout: Duration,
     pub(super) reason: String,
@@ -57,7 +57,7 @@ pub(super) struct PendingLeave {
 
 impl SupervisorRuntime {
     /// Starts shutting down `mariadbd` and then the supervisor. Returns true if the supervisor can exit immediately.
-    pub(super) fn begin_leave(&mut self, kill_timeout: Duration, reason: &str) -> Result<bool> {
+    pub(super) fn begin_supervisor_shutdown(&mut self, kill_timeout: Duration, reason: &str) -> Result<bool> {
         self.progress.cancel();
         log::info("leave", &[("reason", &reason)]);
         self.journal.record_event("leave", json!({ "reason": reason, "phase": self.phase() }));
@@ -67,14 +67,14 @@ impl SupervisorRuntime {
                     && running.pending_leave.is_none() =>
             {
                 let reason = reason.to_owned();
-                running.pending_leave = Some(PendingLeave { kill_timeout, reason });
+                running.pending_leave = Some(ShutdownAwaitingDrain { kill_timeout, reason });
                 self.phase_started_at = Instant::now();
                 self.start_client_drain();
                 Ok(false)
             }
             // Skip the client drain: a non-primary member serves no clients, and a second request means "stop now".
             SupervisorStage::Running(_) => {
-                self.begin_stop(StopReason::Leave(reason.to_owned()), kill_timeout)?;
+                self.begin_server_stop(StopReason::Leave(reason.to_owned()), kill_timeout)?;
                 Ok(false)
             }
             SupervisorStage::Stopping(stopping) => {
@@ -123,7 +123,7 @@ impl SupervisorRuntime {
                 &[("connections", &remaining), ("after_seconds", &self.config.timeouts.drain_grace.as_secs())],
             );
         }
-        self.begin_stop(StopReason::Leave(leaving.reason), leaving.kill_timeout)
+        self.begin_server_stop(StopReason::Leave(leaving.reason), leaving.kill_timeout)
     }
 
     /// Notifies the peers that this member shut down gracefully, so that their leave checks do not count it as failed.
@@ -132,7 +132,7 @@ impl SupervisorRuntime {
     /// refused at the last member. Each notification is therefore retried once.
     fn notify_peers_of_departure(&self) {
         let client = AgentClient::from_config(&self.config);
-        let body = DepartedBody { member: self.local_member.name.clone() };
+        let body = PeerDepartedBody { member: self.local_member.name.clone() };
         std::thread::scope(|scope| {
             for peer in self.config.cluster.members.iter().filter(|m| m.name != self.local_member.name) {
                 let (client, body) = (&client, &body);
@@ -149,10 +149,10 @@ impl SupervisorRuntime {
     }
 
     /// Starts stopping `mariadbd`, unless a shutdown is already draining clients and will stop it anyway.
-    pub(super) fn stop_unless_leaving(&mut self, reason: StopReason) -> Result<()> {
+    pub(super) fn stop_server_unless_shutting_down(&mut self, reason: StopReason) -> Result<()> {
         match &self.stage {
             SupervisorStage::Running(running) if running.pending_leave.is_some() => Ok(()),
-            _ => self.begin_stop(reason, self.config.timeouts.stop),
+            _ => self.begin_server_stop(reason, self.config.timeouts.stop),
         }
     }
 
@@ -164,7 +164,7 @@ impl SupervisorRuntime {
     ///
     /// SQL may have opened, or quorum been lost, since the last probe, and the stop depends on both. So a final probe
     /// runs first, on a background thread.
-    pub(super) fn begin_stop(&mut self, reason: StopReason, kill_timeout: Duration) -> Result<()> {
+    pub(super) fn begin_server_stop(&mut self, reason: StopReason, kill_timeout: Duration) -> Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
         };
@@ -172,7 +172,7 @@ impl SupervisorRuntime {
         let needs_probe = previous.is_none();
         let (requested_at, probe_progress) = previous.unwrap_or_else(|| (Instant::now(), Arc::default()));
         let agent_timeout = self.config.timeouts.agent;
-        running.pending_stop = Some(PendingStop {
+        running.pending_stop = Some(StopAwaitingProbe {
             reason,
             kill_timeout,
             requested_at,
@@ -183,7 +183,7 @@ impl SupervisorRuntime {
             let process = running.child.process().process_id();
             let (config, sql_prober) = (Arc::clone(&self.config), Arc::clone(&running.sql_prober));
             let previous = running.state.last_wsrep().cloned();
-            let final_probe = FinalProbe {
+            let final_probe = PreStopProbe {
                 config,
                 sql_prober,
                 process,
@@ -202,14 +202,15 @@ impl SupervisorRuntime {
 
     /// Handles the final probe's result: sends the stop signal, or cancels the abort of a start that has just
     /// succeeded.
-    pub(super) fn on_final_probe(&mut self, probe: &SqlProbe, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
+    pub(super) fn on_pre_stop_probe(&mut self, probe: &SqlProbe, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
         };
         let opened = probe.accepts_connections() && !running.state.sql_was_open;
         // A server that has isolated itself for this stop must be stopped in any case.
-        let is_cancellable =
-            |stop: &PendingStop| matches!(stop.reason, StopReason::Aborted(_)) && !stop.probe_progress.is_isolating();
+        let is_cancellable = |stop: &StopAwaitingProbe| {
+            matches!(stop.reason, StopReason::Aborted(_)) && !stop.probe_progress.is_isolating()
+        };
         if opened && running.pending_stop.as_ref().is_some_and(is_cancellable) {
             // The start succeeded after all. The next regular probe records that.
             running.pending_stop = None;
@@ -220,10 +221,10 @@ impl SupervisorRuntime {
     }
 
     /// Sends the stop signal without waiting any longer if the final probe is overdue.
-    pub(super) fn enforce_final_probe_timeout(&mut self) -> Result<()> {
+    pub(super) fn enforce_pre_stop_probe_timeout(&mut self) -> Result<()> {
         match &self.stage {
             SupervisorStage::Running(running)
-                if running.pending_stop.as_ref().is_some_and(PendingStop::is_final_probe_overdue) =>
+                if running.pending_stop.as_ref().is_some_and(StopAwaitingProbe::is_final_probe_overdue) =>
             {
                 self.send_stop_signal(None)
             }
@@ -238,7 +239,8 @@ impl SupervisorRuntime {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
         };
-        let Some(PendingStop { reason, kill_timeout, requested_at, probe_progress, .. }) = running.pending_stop.take()
+        let Some(StopAwaitingProbe { reason, kill_timeout, requested_at, probe_progress, .. }) =
+            running.pending_stop.take()
         else {
             return Ok(());
         };
@@ -336,7 +338,7 @@ impl SupervisorRuntime {
                 // Record the difference for the next start.
                 let log = scan_last_run(&mariadbd::read_error_log_from(&self.config, running.log_offset));
                 let rejected_as_ahead = log.iter().any(|line| line.kind == LogMarkerKind::ReversingHistory);
-                let sst_boot_id = self.logged_sst_boot_id(running.log_offset);
+                let sst_boot_id = self.boot_id_if_sst_logged(running.log_offset);
                 let exit = ServerExit {
                     stop_reason: None,
                     start_mode: running.state.start_mode,
@@ -380,7 +382,7 @@ impl SupervisorRuntime {
         let exit = ServerExit {
             stop_reason: Some(&stopping.reason),
             start_mode: stopping.start_mode,
-            sst_boot_id: self.logged_sst_boot_id(stopping.log_offset),
+            sst_boot_id: self.boot_id_if_sst_logged(stopping.log_offset),
             rejected_as_ahead: false,
             clean_shutdown,
             saved_view: disk.saved_view.content(),

@@ -49,7 +49,7 @@ fn state_update_after_fsync(failed_before: bool, result: &Result<Duration>) -> f
 impl SupervisorRuntime {
     /// Resets the fsync tracking at the start of a join. If the previous SST's fsync is still running, its failure flag
     /// is kept, because that fsync may receive the write error for the new SST.
-    pub(super) fn start_sst_generation(&mut self) {
+    pub(super) fn reset_sst_fsync_tracking(&mut self) {
         let fsync_failed =
             if self.sst_fsync.fsync_running { Arc::clone(&self.sst_fsync.fsync_failed) } else { Arc::default() };
         self.sst_fsync = SstFsyncTracker {
@@ -68,7 +68,7 @@ impl SupervisorRuntime {
 
     /// Returns [`Self::sst_boot_id`] if a join is pending and the error log shows a received SST after `log_offset`.
     /// This catches an SST that was too quick to be seen in progress.
-    pub(super) fn logged_sst_boot_id(&self, log_offset: u64) -> Option<Uuid> {
+    pub(super) fn boot_id_if_sst_logged(&self, log_offset: u64) -> Option<Uuid> {
         let is_joining = self.member_state.pending_join.is_some();
         (is_joining && has_received_sst(&mariadbd::read_error_log_from(&self.config, log_offset)))
             .then(|| self.sst_boot_id())
@@ -140,7 +140,7 @@ impl SupervisorRuntime {
         std::thread::spawn(move || {
             let _ = sender.send(sync_filesystem(&data_dir));
         });
-        match receiver.recv_timeout(timeout).context("fsync did not finish in time") {
+        match receiver.recv_timeout(timeout).context("the fsync of the SST data did not finish in time") {
             Ok(result) => self.record_fsync_result(&result.map(|()| started_at.elapsed())),
             // The fsync keeps running, but its result is never recorded.
             Err(e) => log::error("data.fsync_failed", &[("reason", &format!("{e:#}"))]),

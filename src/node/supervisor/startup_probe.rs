@@ -58,7 +58,7 @@ impl SupervisorRuntime {
         let sst_seen = server.startup_watchdog.is_sst_overwriting_data() || has_received_sst(&log);
         let transfer_after_pc_recovery = running.pc_recovery_baseline.filter(|_| is_state_transfer_required(&log));
         if transfer_after_pc_recovery.is_some() {
-            self.start_sst_generation();
+            self.reset_sst_fsync_tracking();
         }
         let disk = self.datadir.inspect();
         let (sst_boot_id, is_ist) = (sst_seen.then(|| self.sst_boot_id()), sst_script_reports_ist(&log));

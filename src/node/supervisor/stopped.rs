@@ -9,7 +9,7 @@ use galera::log_markers::is_state_transfer_required;
 use host::agent_api::client::AgentClient;
 use host::clock::boot_uuid;
 use host::processes::{ProcessHandle, find_mariadbd, kill_orphaned_sst_processes};
-use host::{log, mariadbd, position_recovery, prepare};
+use host::{log, mariadbd, offline_position, prepare};
 use protocol::maintenance::BlockedByMaintenance;
 use protocol::rules::force_advice::{ForceAdvice, advise_forced_bootstrap};
 use protocol::rules::join::JoinRefused;
@@ -18,7 +18,7 @@ use protocol::rules::startup::{StartDecision, WaitReason, decide_start};
 use protocol::supervisor::running::POLL_INTERVAL;
 use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::stopped::{StoppedCommand, StoppedContext, StoppedEvent};
-use protocol::supervisor::transitions::StartInputs;
+use protocol::supervisor::transitions::ServerStartInputs;
 use protocol::types::observation::{Observation, PeerStatus, PositionRegression, StartMode};
 use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 use protocol::types::process::ServerProcess;
@@ -40,7 +40,7 @@ impl SupervisorRuntime {
         log::info("mariadbd.adopted", &[("pid", &process.pid)]);
         self.journal.record_event("mariadbd.adopted", json!({ "process": process_info }));
         // Skip earlier runs in the error log: their state transfer messages do not apply to this process.
-        let log_offset = mariadbd::run_start_offset(&self.config, process.pid);
+        let log_offset = mariadbd::error_log_offset_of_run(&self.config, process.pid);
         let child = ChildHandle::from_adopted_process(process, self.events.clone())?;
         let mut running = RunningServer::new(child, StartMode::Adopted, log_offset);
         running.state.isolated_for_shutdown =
@@ -74,7 +74,7 @@ impl SupervisorRuntime {
     ///
     /// A repeated position recovery on the same data keeps the previous result published instead. Otherwise the peers
     /// would wait for every retry of a recovery that keeps failing.
-    pub(super) fn reset_position_and_prepare(&mut self) {
+    pub(super) fn reset_position_and_prepare_datadir(&mut self) {
         self.position_status =
             PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, UnknownPositionDetail::NotRecoveredYet);
         log::set_position(None);
@@ -103,12 +103,9 @@ impl SupervisorRuntime {
         let (disk, member_state) = (self.datadir.inspect(), self.member_state.clone());
         self.grastate_at_recovery = disk.grastate.clone();
         std::thread::spawn(move || {
-            let _ = events.send(SupervisorEvent::PositionRecovered(position_recovery::determine_offline_position(
-                &config,
-                &disk,
-                &member_state,
-                &progress,
-            )));
+            let _ = events.send(SupervisorEvent::PositionRecovered(
+                offline_position::inspect_datadir_and_recover_position(&config, &disk, &member_state, &progress),
+            ));
         });
     }
 
@@ -224,8 +221,9 @@ impl SupervisorRuntime {
             return Ok(());
         }
         let disk = self.datadir.inspect();
-        let inputs = StartInputs { datadir_fingerprint: fingerprint, boot_id: boot_uuid(), ..self.start_inputs(&disk) };
-        self.execute_effects_guarding_datadir(self.transitions().on_start_decision(&decision, &inputs, statuses))
+        let inputs =
+            ServerStartInputs { datadir_fingerprint: fingerprint, boot_id: boot_uuid(), ..self.start_inputs(&disk) };
+        self.execute_effects_unless_foreign_server(self.transitions().on_start_decision(&decision, &inputs, statuses))
     }
 
     /// Describes what this member is waiting for, followed by advice on forcing a bootstrap if that is an option.
@@ -236,7 +234,7 @@ impl SupervisorRuntime {
         let advice = advise_forced_bootstrap(&self.config.cluster, &statuses, refusal);
         let in_maintenance =
             matches!(wait, WaitReason::Maintenance { blocked_by: BlockedByMaintenance::Active(_), .. });
-        let advice = if in_maintenance { advice.map(ForceAdvice::with_maintenance) } else { advice };
+        let advice = if in_maintenance { advice.map(ForceAdvice::with_during_maintenance_flag) } else { advice };
         format!("{wait}{}", advice.map_or(String::new(), |advice| format!(". {advice}")))
     }
 
@@ -257,7 +255,7 @@ impl SupervisorRuntime {
         let server = &self.config.mariadb;
         let Some(killed) = kill_orphaned_sst_processes(&server.defaults_file, &server.data_dir) else { return };
         if killed > 0 {
-            let reason = "killed because their mariadbd has exited";
+            let reason = "the SST processes were killed because their mariadbd has exited";
             log::warn("sst.orphaned", &[("processes", &killed), ("reason", &reason)]);
         }
         if let Err(e) = self.datadir.remove_sst_pid_files() {

@@ -14,7 +14,7 @@ use super::manifest::StoredBackup;
 
 /// The position of a full backup within a chain of archived binlogs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ChainPosition {
+pub struct BackupChainPosition {
     /// Name of the binlog chain, which is the name of the backup that started it.
     pub chain: String,
     /// Last commit in the backup for which the binlog records a seqno.
@@ -45,7 +45,7 @@ fn oldest_needed_commit(chain: &str, backups: &[StoredBackup]) -> Option<CommitI
 }
 
 /// Returns the commit after which archiving of `chain` continues; `None` if the chain has no segment and no backup.
-pub fn chain_end(chain: &str, backups: &[StoredBackup], segments: &[BinlogSegment]) -> Option<CommitId> {
+pub fn last_commit_in_chain(chain: &str, backups: &[StoredBackup], segments: &[BinlogSegment]) -> Option<CommitId> {
     segments
         .iter()
         .filter(|segment| segment.chain == chain)
@@ -56,7 +56,7 @@ pub fn chain_end(chain: &str, backups: &[StoredBackup], segments: &[BinlogSegmen
 
 /// Returns the gapless sequence of binlog segments that reaches furthest from the backup position `from`, in replay
 /// order.
-pub fn segments_to_replay<'a>(from: &ChainPosition, segments: &'a [BinlogSegment]) -> Vec<&'a BinlogSegment> {
+pub fn segments_to_replay<'a>(from: &BackupChainPosition, segments: &'a [BinlogSegment]) -> Vec<&'a BinlogSegment> {
     let mut later: Vec<&BinlogSegment> = segments
         .iter()
         .filter(|segment| segment.chain == from.chain && segment.last.seqno > from.last_commit.seqno)
@@ -93,12 +93,12 @@ pub enum ChainBreak {
 
 /// Detects missing or repeated transactions while a member's binlog is read in order.
 #[derive(Debug, Default)]
-pub struct ContinuityChecker {
+pub struct BinlogContinuityChecker {
     last_gtid: Option<Gtid>,
     last_seqno: Option<u64>,
 }
 
-impl ContinuityChecker {
+impl BinlogContinuityChecker {
     /// Checks that `next` directly follows the previous transaction, and returns the break if it does not.
     ///
     /// A GTID may be skipped within a binlog file, because a failed DDL statement consumes one. A skip between files is

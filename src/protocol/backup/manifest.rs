@@ -7,7 +7,7 @@ use galera::timestamp::Timestamp;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
-use super::binlog_chain::ChainPosition;
+use super::binlog_chain::BackupChainPosition;
 
 /// Metadata recorded when a backup is taken, stored next to its data as `backup.json`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,7 +29,7 @@ pub struct BackupManifest {
     /// The source member's epoch when the backup was taken; `None` if the member had not recorded one.
     pub epoch_id: Option<Uuid>,
     /// Position of the backup in its binlog chain; `None` if binary logging was off or the position was not found.
-    pub chain_position: Option<ChainPosition>,
+    pub chain_position: Option<BackupChainPosition>,
     /// Version of the MariaDB server, and therefore of `mariadb-backup`.
     pub server_version: String,
     /// Version of the `galera-backup` executable that took the backup.

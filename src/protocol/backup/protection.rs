@@ -3,7 +3,7 @@
 use galera::position::Position;
 use galera::uuid::Uuid;
 
-use super::restore_rules::current_state_uuids;
+use super::restore_rules::current_state_uuid_candidates;
 use super::status::{BackupSummary, BinlogArchiveState, MemberBackupStatus};
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::Observation;
@@ -17,7 +17,7 @@ pub struct ClusterBackupStatus<'a> {
     pub primary_position: Option<Position>,
     /// Highest seqno among the Synced members.
     max_synced_seqno: Option<u64>,
-    /// Candidates for the cluster's current state UUID; see [`current_state_uuids`].
+    /// Candidates for the cluster's current state UUID; see [`current_state_uuid_candidates`].
     state_uuids: Vec<Uuid>,
 }
 
@@ -43,7 +43,7 @@ impl<'a> ClusterBackupStatus<'a> {
             members,
             primary_position,
             max_synced_seqno,
-            state_uuids: current_state_uuids(observations),
+            state_uuids: current_state_uuid_candidates(observations),
         })
     }
 
@@ -72,7 +72,7 @@ impl<'a> ClusterBackupStatus<'a> {
     /// Returns the newest backup whose state UUID appears nowhere in `epoch_history`, unless an operator has restored a
     /// backup. After the loss of all disks the members bootstrap an empty cluster, and such a backup is the only
     /// evidence of the lost data.
-    pub fn backup_of_unknown_cluster(&self, epoch_history: &EpochHistory) -> Option<&'a BackupSummary> {
+    pub fn newest_backup_with_unknown_state_uuid(&self, epoch_history: &EpochHistory) -> Option<&'a BackupSummary> {
         let epochs = epoch_history.epochs();
         let unknown = |backup: &BackupSummary| {
             epochs

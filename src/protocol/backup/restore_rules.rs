@@ -11,7 +11,7 @@ use super::manifest::BackupManifest;
 use crate::format::{format_bytes, format_names};
 use crate::maintenance::{ActionInitiator, ActiveMaintenance, ClusterMaintenance, GatedAction, check_action_allowed};
 use crate::rules::bootstrap::{
-    ForcedBootstrap, extra_commits_at, find_unaccounted_members, find_unresolved_intents,
+    ForcedBootstrap, commits_outside_epoch_history, find_members_missing_from_config, find_unresolved_intents,
     is_running_without_wsrep_status,
 };
 use crate::types::epoch::{Epoch, EpochHistory, ExtraCommits, merge_epoch_histories};
@@ -69,13 +69,13 @@ impl Display for RestoreRefused {
             Self::MembersUnreachable(members) => write!(
                 f,
                 "galera-start or galera-agent does not answer on {}. Start the jobs there: `monit start all`. On the \
-                 command line, --accept-missing can leave out any member except this one",
+                 command line, --accept-missing can exclude any member except this one",
                 format_names(members)
             ),
             Self::MembersRemoved(members) => write!(
                 f,
-                "members that were removed from the deployment without leaving gracefully may have extra \
-                 transactions: {}. On the command line, --accept-missing abandons them",
+                "members that were removed from the deployment without leaving gracefully may have transactions \
+                 that no current member has: {}. On the command line, --accept-missing abandons them",
                 format_names(members)
             ),
             Self::ClusterServing(members) => {
@@ -98,17 +98,21 @@ impl Display for RestoreRefused {
 }
 
 /// Returns the peer's observation if its supervisor responds, which means that the member accepts commands.
-pub fn supervised_observation(peer: &PeerStatus) -> Option<&Observation> {
+pub fn observation_if_supervisor_responds(peer: &PeerStatus) -> Option<&Observation> {
     peer.observation().filter(|observation| observation.supervisor.status().is_some())
 }
 
 /// Returns the names of the members whose agent or supervisor does not respond.
 pub fn uncontrollable_members(peers: &[PeerStatus]) -> Vec<String> {
-    peers.iter().filter(|peer| supervised_observation(peer).is_none()).map(|peer| peer.member.name.clone()).collect()
+    peers
+        .iter()
+        .filter(|peer| observation_if_supervisor_responds(peer).is_none())
+        .map(|peer| peer.member.name.clone())
+        .collect()
 }
 
 /// Returns the names of the members that are in a primary component.
-pub fn primary_members(peers: &[PeerStatus]) -> Vec<String> {
+pub fn primary_member_names(peers: &[PeerStatus]) -> Vec<String> {
     peers
         .iter()
         .filter_map(PeerStatus::observation)
@@ -149,7 +153,7 @@ pub fn cluster_state_uuid(peers: &[PeerStatus]) -> Uuid {
 }
 
 /// Returns the disk space needed to restore `bytes` of data, including a 10% margin.
-pub fn required_disk_bytes(bytes: u64) -> u64 {
+pub fn disk_bytes_for_restore(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 10)
 }
 
@@ -170,7 +174,9 @@ pub fn check_restore(
     let may_be_running = |peer: &PeerStatus| {
         peer.sign_of_life().is_some() || peer.observation().is_some_and(|observation| observation.process.is_some())
     };
-    if let Some(peer) = peers.iter().find(|peer| supervised_observation(peer).is_none() && may_be_running(peer)) {
+    if let Some(peer) =
+        peers.iter().find(|peer| observation_if_supervisor_responds(peer).is_none() && may_be_running(peer))
+    {
         return Err(RestoreRefused::MemberMayBeRunning(peer.member.name.clone()));
     }
     let mut unaccepted = uncontrollable_members(peers);
@@ -179,7 +185,7 @@ pub fn check_restore(
         return Err(RestoreRefused::MembersUnreachable(unaccepted));
     }
     // The bootstrap would also refuse, but only after the cluster was stopped and the data replaced.
-    let mut removed = removed_members(peers);
+    let mut removed = removed_members_with_possible_commits(peers);
     removed.retain(|name| !consent.accept_missing.contains(name));
     if !removed.is_empty() {
         return Err(RestoreRefused::MembersRemoved(removed));
@@ -187,11 +193,15 @@ pub fn check_restore(
     check_stop_consent(peers, consent)?;
     let lacking_space = peers
         .iter()
-        .filter_map(supervised_observation)
+        .filter_map(observation_if_supervisor_responds)
         .filter(|observation| observation.member.name != local_name)
         .find_map(|observation| {
-            let free = observation.host.free_bytes.filter(|free| *free <= required_disk_bytes(bytes))?;
-            Some(RestoreRefused::InsufficientSpace(observation.member.name.clone(), free, required_disk_bytes(bytes)))
+            let free = observation.host.free_bytes.filter(|free| *free <= disk_bytes_for_restore(bytes))?;
+            Some(RestoreRefused::InsufficientSpace(
+                observation.member.name.clone(),
+                free,
+                disk_bytes_for_restore(bytes),
+            ))
         });
     lacking_space.map_or(Ok(()), Err)
 }
@@ -249,14 +259,14 @@ pub fn forced_bootstrap_for_restore(
 }
 
 /// Returns the names of former members that may have transactions that no current member has.
-pub fn removed_members(peers: &[PeerStatus]) -> Vec<String> {
+pub fn removed_members_with_possible_commits(peers: &[PeerStatus]) -> Vec<String> {
     let observations: Vec<&Observation> = peers.iter().filter_map(PeerStatus::observation).collect();
     find_removed_members(peers.iter().map(|peer| &peer.member), &observations)
 }
 
 fn find_removed_members<'a>(members: impl Iterator<Item = &'a Member>, observations: &[&Observation]) -> Vec<String> {
     let members: Vec<(&str, &str)> = members.map(|m| (&*m.name, &*m.id)).collect();
-    let candidates = find_unaccounted_members(observations, &members)
+    let candidates = find_members_missing_from_config(observations, &members)
         .into_iter()
         .chain(find_unresolved_intents(observations))
         .map(|(name, _)| name);
@@ -275,7 +285,7 @@ fn peer_with_all_commits(stopped_peers: &[PeerStatus], local_name: &str) -> Opti
         observation
             .position_status
             .position()
-            .filter(|position| extra_commits_at(observation, *position, &epochs) == ExtraCommits::None)
+            .filter(|position| commits_outside_epoch_history(observation, *position, &epochs) == ExtraCommits::None)
     };
     let positions: Vec<Position> = observations().map(within).collect::<Option<_>>()?;
     let covers = |position: &Position| {
@@ -289,7 +299,7 @@ fn peer_with_all_commits(stopped_peers: &[PeerStatus], local_name: &str) -> Opti
 
 /// Returns the candidates for the cluster's current state UUID: that of the primary component, or else the one that was
 /// served last. There are several if the members' epoch histories conflict.
-pub fn current_state_uuids<'a>(observations: impl Iterator<Item = &'a Observation> + Clone) -> Vec<Uuid> {
+pub fn current_state_uuid_candidates<'a>(observations: impl Iterator<Item = &'a Observation> + Clone) -> Vec<Uuid> {
     if let Some(position) = observations
         .clone()
         .filter(|observation| is_primary(observation))
@@ -357,7 +367,9 @@ impl Display for DiscardedData {
                 write!(f, "seqno {first} to {last}: at most {} transactions", last - first + 1)
             }
             Self::All(position) => write!(f, "ALL its data, which has a different state UUID: {position}"),
-            Self::Unknown => f.write_str("unknown: no position reported. It cannot join until an operator decides"),
+            Self::Unknown => {
+                f.write_str("unknown data: the member reports no position and cannot join until an operator decides")
+            }
         }
     }
 }
@@ -372,7 +384,7 @@ pub fn data_discarded_by_restore(peer: &PeerStatus, backup: &BackupManifest, rep
         return DiscardedData::All(position);
     }
     // The backup may belong to a diverged branch that a forced bootstrap excluded.
-    let common = match observation.member_state.epoch_history.extra_commits(
+    let common = match observation.member_state.epoch_history.commits_missing_from_cluster(
         backup.position,
         backup.epoch_id,
         &observation.member_state.epoch_history,

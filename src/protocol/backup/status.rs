@@ -140,7 +140,7 @@ pub enum BinlogArchiveState {
 
 impl BinlogArchiveState {
     /// Returns whether the member made a local schema change after the `newest` backup, and so waits for a new backup.
-    pub fn has_schema_change_since(&self, newest: &BackupManifest) -> bool {
+    pub fn awaits_backup_after_schema_change(&self, newest: &BackupManifest) -> bool {
         matches!(self, BinlogArchiveState::LocalSchemaChange { backup } if *backup == newest.name)
     }
 }
@@ -149,7 +149,7 @@ impl Display for BinlogArchiveState {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Off => f.write_str("archive_binlogs is off"),
-            Self::Standby => f.write_str("on standby, or waiting for its server or the repository"),
+            Self::Standby => f.write_str("binlog archiving is on standby, or waiting for mariadbd or the repository"),
             Self::Archiving => f.write_str("archiving"),
             Self::NoBackup => f.write_str("waiting for the first full backup"),
             Self::BinlogGap { backup } => write!(f, "its binary log lacks transactions after backup {backup}"),

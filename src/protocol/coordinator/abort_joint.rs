@@ -10,9 +10,9 @@
 
 use std::time::Duration;
 
-use super::await_joiners::{JoinProgress, JointBootstrapFailure};
+use super::await_joiners::{JointBootstrapFailure, StartupProgressTracker};
 use super::await_primary::NewCluster;
-use super::stop_members::{StopMembers, is_stopped_and_fenced};
+use super::stop_members::{MemberStopTracker, is_stopped_and_fenced};
 use super::{CoordinatorContext, MemberCommand, find_peer};
 use crate::types::observation::PeerStatus;
 
@@ -21,36 +21,36 @@ const MEMBER_RETURN_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The state of a joint bootstrap whose members the coordinator is stopping.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct AbortJoint {
+pub(super) struct JointAbortTracker {
     new_cluster: Box<NewCluster>,
     /// The members' startup progress, kept so that the wait can resume if the view forms after all.
-    progress: Vec<JoinProgress>,
+    progress: Vec<StartupProgressTracker>,
     bootstrap_started_at: Duration,
     abort_started_at: Duration,
     /// `None` until the first poll, which checks whether the view has formed before any member is stopped.
-    stopping: Option<StopMembers>,
+    stopping: Option<MemberStopTracker>,
     reason: JointBootstrapFailure,
 }
 
 /// The result of a poll while a joint bootstrap is being aborted.
-pub(super) enum AbortJointProgress {
+pub(super) enum JointAbortPollResult {
     /// The joint view formed after all. Holds the members' progress and the bootstrap's start time, to resume waiting.
-    ViewFormed(Box<NewCluster>, Vec<JoinProgress>, Duration),
+    ViewFormed(Box<NewCluster>, Vec<StartupProgressTracker>, Duration),
     /// The participants have stopped, and the chosen member can safely be bootstrapped alone.
     Aborted(Box<NewCluster>),
     /// The participants did not stop in time, or too many are unreachable for a safe fallback.
     Failed(JointBootstrapFailure),
-    Pending(AbortJoint),
+    Pending(JointAbortTracker),
 }
 
-impl AbortJoint {
+impl JointAbortTracker {
     pub(super) fn new(
         new_cluster: Box<NewCluster>,
         reason: JointBootstrapFailure,
         now: Duration,
-        (progress, bootstrap_started_at): (Vec<JoinProgress>, Duration),
-    ) -> AbortJoint {
-        AbortJoint { new_cluster, progress, bootstrap_started_at, abort_started_at: now, stopping: None, reason }
+        (progress, bootstrap_started_at): (Vec<StartupProgressTracker>, Duration),
+    ) -> JointAbortTracker {
+        JointAbortTracker { new_cluster, progress, bootstrap_started_at, abort_started_at: now, stopping: None, reason }
     }
 
     pub(super) fn members(&self) -> Vec<usize> {
@@ -66,23 +66,23 @@ impl AbortJoint {
     }
 
     /// Advances to the next recipient. `refusal` is the error if the last stop command failed; it is resent later.
-    pub(super) fn on_command_sent(self, refusal: Option<String>) -> AbortJoint {
-        AbortJoint { stopping: self.stopping.map(|stopping| stopping.on_command_sent(refusal)), ..self }
+    pub(super) fn on_command_sent(self, refusal: Option<String>) -> JointAbortTracker {
+        JointAbortTracker { stopping: self.stopping.map(|stopping| stopping.on_command_sent(refusal)), ..self }
     }
 
-    pub(super) fn on_poll(self, peers: &[PeerStatus], context: &CoordinatorContext) -> AbortJointProgress {
+    pub(super) fn on_poll(self, peers: &[PeerStatus], context: &CoordinatorContext) -> JointAbortPollResult {
         if self.new_cluster.has_joint_view_formed(peers, context) {
-            return AbortJointProgress::ViewFormed(self.new_cluster, self.progress, self.bootstrap_started_at);
+            return JointAbortPollResult::ViewFormed(self.new_cluster, self.progress, self.bootstrap_started_at);
         }
         let members = self.members();
         let stopping = match self.stopping {
-            None => StopMembers::new(&members, peers, context),
+            None => MemberStopTracker::new(&members, peers, context),
             Some(stopping) => match stopping.on_poll(&members, peers, context) {
                 Ok(stopping) => stopping,
-                Err(_) => return AbortJointProgress::Failed(self.reason),
+                Err(_) => return JointAbortPollResult::Failed(self.reason),
             },
         };
-        let Some(stopping) = stopping else { return AbortJointProgress::Aborted(self.new_cluster) };
+        let Some(stopping) = stopping else { return JointAbortPollResult::Aborted(self.new_cluster) };
         let is_reachable =
             |i: &usize| find_peer(context.cluster, peers, *i).and_then(PeerStatus::observation).is_some();
         let (joined, joint_members) = (&self.new_cluster.joined, &self.new_cluster.joint_members);
@@ -90,11 +90,11 @@ impl AbortJoint {
         let can_bootstrap = missing_lack_quorum && joined.iter().all(is_reachable);
         let ready = joined.iter().all(|i| is_stopped_and_fenced(find_peer(context.cluster, peers, *i)));
         if can_bootstrap && ready && stopping.pending_members().iter().all(|i| !is_reachable(i)) {
-            return AbortJointProgress::Aborted(self.new_cluster);
+            return JointAbortPollResult::Aborted(self.new_cluster);
         }
         match !can_bootstrap && context.now.saturating_sub(self.abort_started_at) > MEMBER_RETURN_TIMEOUT {
-            true => AbortJointProgress::Failed(self.reason),
-            false => AbortJointProgress::Pending(AbortJoint { stopping: Some(stopping), ..self }),
+            true => JointAbortPollResult::Failed(self.reason),
+            false => JointAbortPollResult::Pending(JointAbortTracker { stopping: Some(stopping), ..self }),
         }
     }
 }

@@ -24,7 +24,7 @@ const PRIMARY_LOST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A member's startup progress counters, and the time at which they last advanced.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct JoinProgress {
+pub struct StartupProgressTracker {
     /// Highest value seen of the member's position recovery progress counter.
     recovery_progress: u64,
     pid: Option<i32>,
@@ -42,16 +42,22 @@ pub struct JoinStall {
     pub excessive_starts: Option<u32>,
 }
 
-impl JoinProgress {
-    pub fn new(now: Duration) -> JoinProgress {
-        JoinProgress { recovery_progress: 0, pid: None, server_progress: 0, start_count: 0, last_progress_at: now }
+impl StartupProgressTracker {
+    pub fn new(now: Duration) -> StartupProgressTracker {
+        StartupProgressTracker {
+            recovery_progress: 0,
+            pid: None,
+            server_progress: 0,
+            start_count: 0,
+            last_progress_at: now,
+        }
     }
 
-    pub(super) fn on_poll(self, peer: Option<&PeerStatus>, now: Duration) -> JoinProgress {
+    pub(super) fn on_poll(self, peer: Option<&PeerStatus>, now: Duration) -> StartupProgressTracker {
         peer.and_then(PeerStatus::observation).map_or(self, |observation| self.on_observation(observation, now))
     }
 
-    pub fn on_observation(self, observation: &Observation, now: Duration) -> JoinProgress {
+    pub fn on_observation(self, observation: &Observation, now: Duration) -> StartupProgressTracker {
         let child = observation.supervisor.status().and_then(|s| s.child.as_ref());
         self.advance(
             observation.position_recovery_progress(),
@@ -66,7 +72,7 @@ impl JoinProgress {
 
     /// Updates the counters. `child` is the PID and startup progress counter of the member's `mariadbd`, if it is
     /// running.
-    fn advance(self, recovery_progress: u64, child: Option<(i32, u64)>, now: Duration) -> JoinProgress {
+    fn advance(self, recovery_progress: u64, child: Option<(i32, u64)>, now: Duration) -> StartupProgressTracker {
         let (pid, server_progress) =
             child.map_or((self.pid, self.server_progress), |(pid, server_progress)| (Some(pid), server_progress));
         let restarted = self.pid != pid;
@@ -74,7 +80,7 @@ impl JoinProgress {
         let progressed = start_count <= MAX_STARTS_AS_PROGRESS
             && (restarted || server_progress != self.server_progress || recovery_progress > self.recovery_progress);
         // A restarted supervisor counts from 0 again. Keep the maximum, so that repeated work is not progress.
-        JoinProgress {
+        StartupProgressTracker {
             recovery_progress: recovery_progress.max(self.recovery_progress),
             pid,
             server_progress,
@@ -143,7 +149,7 @@ pub struct JoinTracker {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 struct TrackedJoiner {
     member: usize,
-    progress: JoinProgress,
+    progress: StartupProgressTracker,
     needs_command: bool,
     command_sent_at: Duration,
     /// Time of the first of the consecutive failed join commands, and the latest error.
@@ -156,7 +162,7 @@ impl JoinTracker {
     pub fn new(members: &[usize], now: Duration) -> JoinTracker {
         let new_joiner = |member: &usize| TrackedJoiner {
             member: *member,
-            progress: JoinProgress::new(now),
+            progress: StartupProgressTracker::new(now),
             needs_command: false,
             command_sent_at: now,
             failing_since: None,
@@ -291,7 +297,7 @@ mod tests {
     #[test]
     fn repeated_restarts_do_not_count_as_join_progress() {
         let at = Duration::from_secs;
-        let mut progress = JoinProgress::new(at(0));
+        let mut progress = StartupProgressTracker::new(at(0));
         for (second, recovery_progress, child, since, case) in [
             (0, 0, None, 0, "waiting"),
             (5, 8, None, 5, "position recovery advances"),

@@ -6,9 +6,10 @@ use std::time::Duration;
 use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 
-use super::abort_joint::AbortJoint;
+use super::abort_joint::JointAbortTracker;
 use super::await_joiners::{
-    BootstrapRetryReason, JoinFailure, JoinProgress, JoinTracker, JointBootstrapFailure, is_synced, is_synced_or_donor,
+    BootstrapRetryReason, JoinFailure, JoinTracker, JointBootstrapFailure, StartupProgressTracker, is_synced,
+    is_synced_or_donor,
 };
 use super::{BootstrapFailure, CoordinatorContext, CoordinatorOutcome, CoordinatorStep, failed_step, find_peer};
 use crate::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
@@ -70,7 +71,7 @@ impl NewCluster {
     /// Processes a poll while waiting for a bootstrapped member to become Synced, and returns the next step.
     pub(super) fn await_primary(
         self: Box<Self>,
-        progress: Vec<JoinProgress>,
+        progress: Vec<StartupProgressTracker>,
         started_at: Duration,
         operation_id: Uuid,
         peers: &[PeerStatus],
@@ -82,7 +83,7 @@ impl NewCluster {
             return self.start_next_join_batch(operation_id, context.now);
         }
         let per_member = progress.into_iter().zip(self.joined_and_joint_members());
-        let progress: Vec<JoinProgress> = per_member
+        let progress: Vec<StartupProgressTracker> = per_member
             .map(|(member_progress, i)| member_progress.on_poll(find_peer(context.cluster, peers, i), context.now))
             .collect();
         // Count a stall only if every member is stalled: the others sit idle while one runs a long recovery.
@@ -120,7 +121,7 @@ impl NewCluster {
             return CoordinatorStep::Finished(CoordinatorOutcome::Retry(BootstrapRetryReason::ServerExited(member)));
         }
         if stalled(JOINT_VIEW_STALL_TIMEOUT).is_some() && !view_formed {
-            return CoordinatorStep::AbortJoint(AbortJoint::new(
+            return CoordinatorStep::AbortJoint(JointAbortTracker::new(
                 self,
                 JointBootstrapFailure::ViewNotFormed(elapsed),
                 context.now,
@@ -135,8 +136,8 @@ impl NewCluster {
         CoordinatorStep::AwaitPrimary { progress, since: started_at, new_cluster: self }
     }
 
-    pub(super) fn initial_progress(&self, now: Duration) -> Vec<JoinProgress> {
-        self.joined_and_joint_members().iter().map(|_| JoinProgress::new(now)).collect()
+    pub(super) fn initial_progress(&self, now: Duration) -> Vec<StartupProgressTracker> {
+        self.joined_and_joint_members().iter().map(|_| StartupProgressTracker::new(now)).collect()
     }
 
     pub(super) fn start_next_join_batch(mut self: Box<Self>, operation_id: Uuid, now: Duration) -> CoordinatorStep {

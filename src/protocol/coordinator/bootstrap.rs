@@ -191,7 +191,7 @@ impl BootstrapSequence {
 
     /// Returns whether the sequence can continue if the current command fails. Only a promotion can do without a
     /// participant, after waiting at most [`GATHER_TIMEOUT`] for it.
-    pub(super) fn can_skip_recipient(&self) -> bool {
+    pub(super) fn can_ignore_command_failure(&self) -> bool {
         matches!(self.step, BootstrapStep::StartJointMembers(_)) && self.method == BootstrapMethod::Promote
     }
 

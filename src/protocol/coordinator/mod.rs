@@ -59,14 +59,14 @@ use std::time::Duration;
 
 use galera::uuid::Uuid;
 
-use self::abort_joint::{AbortJoint, AbortJointProgress};
+use self::abort_joint::{JointAbortPollResult, JointAbortTracker};
 pub use self::await_joiners::{
-    BootstrapRetryReason, JoinFailure, JoinProgress, JoinStall, JoinTracker, JointBootstrapFailure, is_synced,
-    is_synced_or_donor,
+    BootstrapRetryReason, JoinFailure, JoinStall, JoinTracker, JointBootstrapFailure, StartupProgressTracker,
+    is_synced, is_synced_or_donor,
 };
 pub use self::await_primary::NewCluster;
 pub use self::bootstrap::{BootstrapAction, BootstrapSequence};
-use self::stop_members::StopMembers;
+use self::stop_members::MemberStopTracker;
 use crate::rules::bootstrap::{
     BootstrapEvidence, BootstrapMethod, BootstrapProof, BootstrapRefused, FenceCheck, ForcedBootstrap, check_bootstrap,
 };
@@ -230,15 +230,15 @@ enum CoordinatorStep {
     Repoll {
         is_promotion: bool,
     },
-    StopMembers(StopMembers),
+    StopMembers(MemberStopTracker),
     Decide,
     Bootstrap(Box<BootstrapSequence>, Box<NewCluster>),
     AwaitPrimary {
-        progress: Vec<JoinProgress>,
+        progress: Vec<StartupProgressTracker>,
         since: Duration,
         new_cluster: Box<NewCluster>,
     },
-    AbortJoint(AbortJoint),
+    AbortJoint(JointAbortTracker),
     /// A joint bootstrap was aborted. The chosen member is bootstrapped alone, under the earlier proof.
     BootstrapAlone(Box<BootstrapProof>),
     AwaitJoiners(JoinTracker, Box<NewCluster>),
@@ -342,7 +342,7 @@ impl Coordinator {
     }
 
     /// Returns the reason for aborting the joint bootstrap while the abort is in progress, and `None` otherwise.
-    pub fn joint_failure(&self) -> Option<&JointBootstrapFailure> {
+    pub fn joint_abort_reason(&self) -> Option<&JointBootstrapFailure> {
         match &self.step {
             CoordinatorStep::AbortJoint(abort) => Some(abort.reason()),
             _ => None,
@@ -450,7 +450,7 @@ impl Coordinator {
                 CoordinatorStep::AwaitPrimary { new_cluster, progress, since }
                     if !new_cluster.joint_gcomm_uuids.is_empty() =>
                 {
-                    CoordinatorStep::AbortJoint(AbortJoint::new(
+                    CoordinatorStep::AbortJoint(JointAbortTracker::new(
                         new_cluster,
                         JointBootstrapFailure::CommandFailed(reason),
                         context.now,
@@ -526,12 +526,12 @@ impl Coordinator {
             }
             // A promotion does not depend on this joiner. The command may have arrived anyway, and a later poll will
             // show that.
-            CoordinatorStep::Bootstrap(sequence, new_cluster) if sequence.can_skip_recipient() => {
+            CoordinatorStep::Bootstrap(sequence, new_cluster) if sequence.can_ignore_command_failure() => {
                 self.on_done(CoordinatorStep::Bootstrap(sequence, new_cluster), context)
             }
             CoordinatorStep::Bootstrap(sequence, new_cluster) if sequence.joint_members_may_be_running() => {
                 let progress = new_cluster.initial_progress(context.now);
-                CoordinatorStep::AbortJoint(AbortJoint::new(
+                CoordinatorStep::AbortJoint(JointAbortTracker::new(
                     new_cluster,
                     JointBootstrapFailure::CommandFailed(reason),
                     context.now,
@@ -566,7 +566,7 @@ impl Coordinator {
                 self.precheck(peers, context)
             }
             CoordinatorStep::Repoll { is_promotion: false } => {
-                StopMembers::new(&self.members_to_stop(peers, context), peers, context)
+                MemberStopTracker::new(&self.members_to_stop(peers, context), peers, context)
                     .map_or_else(|| self.decide_bootstrap(peers, context), CoordinatorStep::StopMembers)
             }
             CoordinatorStep::StopMembers(stopping) => {
@@ -588,16 +588,16 @@ impl Coordinator {
                 new_cluster.await_primary(progress, since, self.operation_id, peers, context)
             }
             CoordinatorStep::AbortJoint(abort) => match abort.on_poll(peers, context) {
-                AbortJointProgress::ViewFormed(new_cluster, progress, since) => {
+                JointAbortPollResult::ViewFormed(new_cluster, progress, since) => {
                     CoordinatorStep::AwaitPrimary { progress, since, new_cluster }
                 }
-                AbortJointProgress::Aborted(new_cluster) => {
+                JointAbortPollResult::Aborted(new_cluster) => {
                     self.fall_back_to_single_bootstrap(new_cluster.proof, context)
                 }
-                AbortJointProgress::Failed(reason) => CoordinatorStep::Finished(CoordinatorOutcome::Retry(
+                JointAbortPollResult::Failed(reason) => CoordinatorStep::Finished(CoordinatorOutcome::Retry(
                     BootstrapRetryReason::JointBootstrapFailed(reason),
                 )),
-                AbortJointProgress::Pending(abort) => CoordinatorStep::AbortJoint(abort),
+                JointAbortPollResult::Pending(abort) => CoordinatorStep::AbortJoint(abort),
             },
             CoordinatorStep::BootstrapAlone(proof) => {
                 // A member that has become unreachable was fenced and stopped when the proof was made, so the proof

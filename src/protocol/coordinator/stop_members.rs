@@ -9,7 +9,7 @@ use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 /// Tracks the members that the coordinator is waiting on to stop and recover their positions.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub(super) struct StopMembers {
+pub(super) struct MemberStopTracker {
     last_progress_at: Duration,
     /// Highest total of the members' position recovery progress counters seen so far.
     recovery_progress: u64,
@@ -20,13 +20,17 @@ pub(super) struct StopMembers {
     last_refusal: Option<String>,
 }
 
-impl StopMembers {
+impl MemberStopTracker {
     /// Starts stopping the `fenced` members. Returns `None` if all are already stopped.
-    pub(super) fn new(fenced: &[usize], peers: &[PeerStatus], context: &CoordinatorContext) -> Option<StopMembers> {
+    pub(super) fn new(
+        fenced: &[usize],
+        peers: &[PeerStatus],
+        context: &CoordinatorContext,
+    ) -> Option<MemberStopTracker> {
         let pending = members_not_stopped(fenced, peers, context);
         let recipients = Some(MemberQueue::from_slice(&pending)?);
         let recovery_progress = total_position_recovery_progress(peers);
-        Some(StopMembers {
+        Some(MemberStopTracker {
             last_progress_at: context.now,
             recovery_progress,
             pending,
@@ -45,8 +49,8 @@ impl StopMembers {
     }
 
     /// Advances to the next recipient. `refusal` is the error if the last stop command failed.
-    pub(super) fn on_command_sent(self, refusal: Option<String>) -> StopMembers {
-        StopMembers {
+    pub(super) fn on_command_sent(self, refusal: Option<String>) -> MemberStopTracker {
+        MemberStopTracker {
             recipients: self.recipients.as_ref().and_then(MemberQueue::advance),
             last_refusal: refusal.or(self.last_refusal),
             ..self
@@ -60,7 +64,7 @@ impl StopMembers {
         fenced: &[usize],
         peers: &[PeerStatus],
         context: &CoordinatorContext,
-    ) -> Result<Option<StopMembers>, BootstrapFailure> {
+    ) -> Result<Option<MemberStopTracker>, BootstrapFailure> {
         let pending = members_not_stopped(fenced, peers, context);
         if pending.is_empty() {
             return Ok(None);
@@ -80,7 +84,7 @@ impl StopMembers {
         let still_running: Vec<usize> =
             pending.iter().copied().filter(|member| resend_due && is_still_running(member)).collect();
         let last_sent_at = if still_running.is_empty() { self.last_sent_at } else { context.now };
-        Ok(Some(StopMembers {
+        Ok(Some(MemberStopTracker {
             last_progress_at,
             recovery_progress,
             pending,

@@ -206,7 +206,7 @@ fn failed_joint_bootstrap_falls_back_to_a_single_member() {
     assert_eq!(harness.feed([starting(), CommandResult::Done]), ["renew", "poll [0, 1, 2]"]);
     assert_eq!(refused.describe_next(), "poll [0, 1, 2]");
     for mut harness in [harness, refused] {
-        assert!(harness.coordinator.joint_failure().is_some());
+        assert!(harness.coordinator.joint_abort_reason().is_some());
         assert_eq!(harness.coordinator.awaited_members(), [0, 1, 2]);
         let mut aborts = harness.feed([starting(), CommandResult::Done, refusal(), CommandResult::Done, starting()]);
         aborts.retain(|command| command.starts_with("abort"));

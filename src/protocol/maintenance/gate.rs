@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use super::COOLDOWN_POLLS;
 use crate::types::fence::MAX_FENCE_SECS;
-use crate::types::maintenance::MaintenanceGateStatus;
+use crate::types::maintenance::MaintenanceExceptionStatus;
 
 /// Maximum duration of a maintenance override, equal to the maximum duration of a fence.
 pub const MAX_OVERRIDE_DURATION: Duration = Duration::from_secs(MAX_FENCE_SECS);
@@ -55,9 +55,9 @@ impl MaintenanceGate {
         }
     }
 
-    pub fn status(&self, now: Instant) -> MaintenanceGateStatus {
+    pub fn status(&self, now: Instant) -> MaintenanceExceptionStatus {
         let override_owner = self.active_override.clone().filter(|(_, until)| now < *until).map(|(owner, _)| owner);
-        MaintenanceGateStatus {
+        MaintenanceExceptionStatus {
             override_owner,
             cooldown_polls_left: if self.was_on == Some(true) { 0 } else { self.cooldown_polls_left },
         }

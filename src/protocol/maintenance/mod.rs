@@ -7,7 +7,7 @@
 //!
 //! | During maintenance | Actions |
 //! |---|---|
-//! | Unaffected | Polling, diagnosis, journal, health checks; a running `mariadbd` and its adoption; BOSH stop and drain |
+//! | Unaffected | Polling, diagnosis, journal, health checks; a running `mariadbd` and its adoption; BOSH stop, drain |
 //! | Only on the operator's request | Starting a named member, sending it commands, bootstrapping a named member |
 //! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, promotion, aborting a start |
 //!
@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 pub use self::in_progress::{OperationInProgress, operations_in_progress, unfinished_operations};
 use crate::types::maintenance::{
-    LocalMaintenance, MaintenanceGateStatus, MaintenanceRecord, MaintenanceRecords, MaintenanceScope,
+    LocalMaintenance, MaintenanceExceptionStatus, MaintenanceRecord, MaintenanceRecords, MaintenanceScope,
 };
 use crate::types::observation::{Observation, PeerStatus, PollResult, SupervisorPoll};
 
@@ -71,7 +71,7 @@ impl fmt::Display for ActiveMaintenance {
                 f,
                 "the maintenance state of {member} cannot be read ({reason}), so maintenance counts as on; `{}` \
                  resets it",
-                MaintenanceScope::Cluster.end_command()
+                MaintenanceScope::Cluster.maintenance_off_command()
             ),
         }
     }
@@ -201,12 +201,12 @@ fn initiator_for(observation: &Observation) -> ActionInitiator {
     if has_override { ActionInitiator::Operator } else { ActionInitiator::Automatic }
 }
 
-fn gate_status(observation: &Observation) -> Option<&MaintenanceGateStatus> {
+fn gate_status(observation: &Observation) -> Option<&MaintenanceExceptionStatus> {
     observation.supervisor.status().map(|s| &s.maintenance_gate)
 }
 
 /// Returns the reason why maintenance mode or its cooldown blocks `action` on the local member `own`, if it does.
-pub fn maintenance_blocks(
+pub fn maintenance_block_reason(
     action: GatedAction,
     own: &Observation,
     others: &[PeerStatus],
@@ -225,13 +225,13 @@ pub fn maintenance_blocks(
 }
 
 /// Returns a copy of `observation` with maintenance mode off, to predict what the member would do without it.
-pub fn without_maintenance(observation: &Observation) -> Observation {
+pub fn copy_with_maintenance_off(observation: &Observation) -> Observation {
     with_records(observation, MaintenanceRecords::default())
 }
 
 /// Returns a copy of `peers` with maintenance mode off on every member.
-pub fn peers_without_maintenance(peers: &[PeerStatus]) -> Vec<PeerStatus> {
-    peers_with_records(peers, &MaintenanceRecords::default())
+pub fn copy_peers_with_maintenance_off(peers: &[PeerStatus]) -> Vec<PeerStatus> {
+    copy_peers_with_maintenance_records(peers, &MaintenanceRecords::default())
 }
 
 fn with_records(observation: &Observation, records: MaintenanceRecords) -> Observation {
@@ -239,14 +239,14 @@ fn with_records(observation: &Observation, records: MaintenanceRecords) -> Obser
     observation.maintenance =
         LocalMaintenance { records, read_error: None, read_at_unix_secs: observation.maintenance.read_at_unix_secs };
     if let SupervisorPoll::Present(supervisor) = &mut observation.supervisor {
-        supervisor.maintenance_gate = MaintenanceGateStatus::default();
+        supervisor.maintenance_gate = MaintenanceExceptionStatus::default();
     }
     observation
 }
 
 /// Returns a copy of `peers` in which every reachable member has the given maintenance records, and no override or
 /// cooldown.
-pub fn peers_with_records(peers: &[PeerStatus], records: &MaintenanceRecords) -> Vec<PeerStatus> {
+pub fn copy_peers_with_maintenance_records(peers: &[PeerStatus], records: &MaintenanceRecords) -> Vec<PeerStatus> {
     let replace_records = |peer: &PeerStatus| match &peer.poll_result {
         PollResult::Ok(o) => {
             PeerStatus { poll_result: PollResult::Ok(Arc::new(with_records(o, records.clone()))), ..peer.clone() }

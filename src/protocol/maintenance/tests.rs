@@ -21,11 +21,11 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
     let cluster_wide = || vec![down_member(0, 9).in_maintenance(), down_member(1, 9)];
     let for_member = |n| {
         vec![
-            down_member(0, 9).with_maintenance_records(&[maintenance_on_record(member_scope(n), 1)]),
+            down_member(0, 9).with_maintenance_records(&[maintenance_on_record(member_maintenance_scope(n), 1)]),
             down_member(1, 9),
         ]
     };
-    let torn = || vec![with_read_error(down_member(0, 9)), down_member(1, 9)];
+    let torn = || vec![with_maintenance_read_error(down_member(0, 9)), down_member(1, 9)];
     let ended = || {
         vec![
             down_member(0, 9).in_maintenance(),
@@ -61,7 +61,8 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
             "{case}: {action:?} {initiator:?}"
         );
     });
-    let sticky = ClusterMaintenance::from_observations([&down_member(0, 9), &with_read_error(down_member(1, 9))]);
+    let sticky =
+        ClusterMaintenance::from_observations([&down_member(0, 9), &with_maintenance_read_error(down_member(1, 9))]);
     let message = check_action_allowed(GatedAction::Start, ActionInitiator::Automatic, "mysql/0", &sticky)
         .unwrap_err()
         .to_string();
@@ -73,7 +74,7 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
 fn members_do_not_start_automatically_and_report_the_deferred_action() {
     let known = |n, seqno| down_member(n, seqno).with_member_state(state_with_epochs(&[(1, 0)]));
     let saved = |n| known(n, 9).with_saved_view(saved_view(n, 6, &[0, 1, 2]));
-    let on_0 = |o: Observation| o.with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]);
+    let on_0 = |o: Observation| o.with_maintenance_records(&[maintenance_on_record(member_maintenance_scope(0), 1)]);
     let rows = [
         (
             down_member(0, 9).in_maintenance(),
@@ -130,7 +131,7 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
             "power loss",
         ),
         (
-            saved(1).with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]),
+            saved(1).with_maintenance_records(&[maintenance_on_record(member_maintenance_scope(0), 1)]),
             vec![reachable(saved(0)), reachable(saved(2))],
             "mysql/0, mysql/1, mysql/2 are in PC recovery",
             "PC recovery needs the member that is in maintenance",
@@ -148,7 +149,7 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
             "an override allows a start but not a bootstrap",
         ),
         (
-            known(1, 10).with_maintenance_records(&[maintenance_on_record(member_scope(0), 1)]),
+            known(1, 10).with_maintenance_records(&[maintenance_on_record(member_maintenance_scope(0), 1)]),
             vec![reachable(known(0, 8)), reachable(known(2, 8))],
             "maintenance of mysql/0 is on",
             "a bootstrap would fence the member in maintenance",
@@ -166,7 +167,7 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
             "a join refusal is reported unchanged",
         ),
         (
-            with_read_error(down_member(0, 9)),
+            with_maintenance_read_error(down_member(0, 9)),
             vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "cannot be read",
             "fails closed",
@@ -233,12 +234,12 @@ fn operations_in_progress_are_listed() {
         (down_member(1, 9).with(|o| o.member_state.first_bootstrap_pending = true), Some("first bootstrap started")),
     ] {
         let peers = [reachable(primary_member(0, 9, &[0])), reachable(o), unreachable_peer(2)];
-        for scope in [MaintenanceScope::Cluster, member_scope(1)] {
+        for scope in [MaintenanceScope::Cluster, member_maintenance_scope(1)] {
             let found = operations_in_progress(&peers, &scope);
             assert_eq!(found.len(), usize::from(expected.is_some()), "{found:?}");
             assert!(expected.is_none_or(|e| found[0].to_string().contains(e)), "{expected:?}: {found:?}");
         }
-        assert!(operations_in_progress(&peers, &member_scope(0)).is_empty());
+        assert!(operations_in_progress(&peers, &member_maintenance_scope(0)).is_empty());
     }
 }
 

@@ -182,12 +182,14 @@ pub enum GarbdKillReason {
 impl fmt::Display for GarbdKillReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            GarbdKillReason::NoLiveMember => f.write_str("no running member is left to notify"),
+            GarbdKillReason::NoLiveMember => {
+                f.write_str("no member is running, and garbd's leave message could mislead a PC recovery")
+            }
             GarbdKillReason::FatalError => {
                 f.write_str("garbd has lost its group connection and would fill the disk with its log")
             }
             GarbdKillReason::OnlyJoinersRemain => {
-                f.write_str("only joiners remain, and they must not keep quorum without data")
+                f.write_str("only joiners remain; if garbd left gracefully, they would keep quorum without data")
             }
         }
     }
@@ -306,7 +308,7 @@ fn decide_while_running(
 }
 
 fn no_member_is_live(peers: &[PeerStatus]) -> bool {
-    peers.iter().all(|peer| peer.observation().is_some_and(|o| !o.is_server_live()))
+    peers.iter().all(|peer| peer.observation().is_some_and(|o| !o.may_have_been_primary_since_start()))
 }
 
 /// Returns the primary component's group name. Prefers the name that its servers were started with, because the epoch
@@ -501,7 +503,7 @@ mod tests {
                 w.incoming_addresses.push(',');
                 w.cluster_size += 1;
             })
-            .with_expected_members(2)
+            .with_configured_cluster_size(2)
     }
 
     // Covers: Q3, Q13
@@ -520,7 +522,7 @@ mod tests {
         let one_left = reachable(with_arbitrator_vote(primary_member(0, 9, &[0])));
         let left = plan_bootstrap(&both, &[one_left, reachable(down_member_in_cluster(2, 1, 9))]);
         assert!(matches!(left, BootstrapPlan::PrimaryExists { .. }), "{left:?}");
-        let dying = reachable(primary_member(0, 9, &[0, 1]).with_expected_members(2));
+        let dying = reachable(primary_member(0, 9, &[0, 1]).with_configured_cluster_size(2));
         assert!(matches!(
             plan_bootstrap(&both, &[dying, reachable(down_member_in_cluster(2, 1, 9))]),
             BootstrapPlan::Wait(_)

@@ -35,7 +35,7 @@ fn partition_by_newer_series(
 }
 
 /// Returns the MariaDB series that the joiner must upgrade to if every possible donor runs a newer one.
-pub fn required_newer_series(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> Option<ReleaseSeries> {
+pub fn series_required_by_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> Option<ReleaseSeries> {
     let (newer, others) = partition_by_newer_series(joiner_series, peers);
     newer.iter().filter_map(|o| o.member.mariadb_series).min().filter(|_| others.is_empty())
 }

@@ -34,7 +34,7 @@ pub enum ForceAdvice {
 
 impl ForceAdvice {
     /// Returns this advice with `--during-maintenance` added to its command.
-    pub fn with_maintenance(self) -> ForceAdvice {
+    pub fn with_during_maintenance_flag(self) -> ForceAdvice {
         match self {
             ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, .. } => {
                 ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, in_maintenance: true }
@@ -70,8 +70,8 @@ impl ForceAdvice {
     fn describe(&self, needs_choice: bool) -> String {
         match self {
             ForceAdvice::Deferred(seconds) => format!(
-                "not yet: members may still be starting. A command will be shown here once all running members have \
-                 waited {seconds} s"
+                "not yet: members may still be starting. A forced bootstrap is suggested once all running members \
+                 have waited {seconds} s"
             ),
             ForceAdvice::Force { force, excluded, notes, .. } => {
                 let node = &force.node;
@@ -156,7 +156,7 @@ pub fn advise_forced_bootstrap(
 
 fn describe_data_loss(members: &[&ExcludedMember], data_loss: &str) -> String {
     let each = if members.len() > 1 { "each of " } else { "" };
-    format!(". The cluster loses from {each}{}: {data_loss}", join_names(members.iter().map(|l| l.member.as_str())))
+    format!(". This accepts data loss on {each}{}: {data_loss}", join_names(members.iter().map(|l| l.member.as_str())))
 }
 
 #[cfg(test)]
@@ -226,7 +226,7 @@ mod tests {
             (
                 vec![
                     reachable(waiting_for(60)),
-                    reachable(waiting_for(5).with_recovery_failures(1)),
+                    reachable(waiting_for(5).with_position_recovery_failures(1)),
                     other_state_uuid(down_member(2, 9).without_supervisor()),
                 ],
                 false,
@@ -235,7 +235,7 @@ mod tests {
             (
                 vec![
                     reachable(waiting_for(60)),
-                    reachable(waiting_for(5).with_recovery_failures(9)),
+                    reachable(waiting_for(5).with_position_recovery_failures(9)),
                     other_state_uuid(down_member(2, 9).without_supervisor()),
                 ],
                 true,
@@ -262,7 +262,7 @@ mod tests {
         let rows = [
             (
                 vec![reachable(down_member(0, 8)), reachable(down_member(1, 9)), unreachable_peer(2)],
-                "The cluster loses from mysql/2: any commits that only it has",
+                "This accepts data loss on mysql/2: it may have unreplicated commits",
                 "unreachable member",
             ),
             (

@@ -176,7 +176,7 @@ impl fmt::Display for HealthState {
             HealthState::AccessDenied => "the server is running but denies access to the agent's user (error 1045)",
             HealthState::SqlError(reason) => return write!(f, "the server returned an error: {reason}"),
             HealthState::NoWsrepStatus => "the server responds but reports no wsrep status",
-            HealthState::RecoveringPosition => "recovering its position after a crash",
+            HealthState::RecoveringPosition => "this member is recovering its position after a crash",
             HealthState::WaitingForPrimary => {
                 "mariadbd is waiting for a primary component: the Galera port (4567) is open, but SQL (3306) is not"
             }
@@ -205,7 +205,7 @@ impl MemberHealth {
     ///
     /// Flow control bounds the lag of Synced members only. A donor, or a member under a global read lock, can fall
     /// arbitrarily far behind.
-    pub fn for_readers(self, wsrep: Option<&WsrepStatus>) -> MemberHealth {
+    pub fn unhealthy_if_lagging(self, wsrep: Option<&WsrepStatus>) -> MemberHealth {
         let behind = wsrep.filter(|w| self.healthy && !w.is_synced() && w.local_recv_queue > 0);
         behind.map_or(self, |w| MemberHealth { healthy: false, state: HealthState::ApplyLag(w.local_recv_queue) })
     }
@@ -390,7 +390,7 @@ mod tests {
                 .with_wsrep(|w| w.local_recv_queue = queue);
             let actual =
                 evaluate_health(&o, HealthPolicy { available_when_donor: true, available_when_read_only: false })
-                    .for_readers(o.wsrep.as_ref());
+                    .unhealthy_if_lagging(o.wsrep.as_ref());
             assert_eq!((actual.healthy, actual.state.code()), expected, "{state:?}, {queue}");
         });
     }

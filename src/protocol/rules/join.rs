@@ -15,7 +15,8 @@
 //! # The rule
 //!
 //! No member joins until the component has a single state UUID and a single, fully recorded epoch history. A member
-//! without data may then always join, provided its member state is readable. A member at seqno `s` may join if:
+//! without data may then always join, provided its member state is readable. So may a member whose SST was interrupted
+//! ([`JoinAllowed::RetrySst`]): that SST has already overwritten its data. A member at seqno `s` may join if:
 //!
 //! 1. it has the cluster's state UUID,
 //! 2. every epoch newer than its own started at or after `s`,
@@ -24,7 +25,8 @@
 //!
 //! If only an upper bound of the position is known, the same conditions apply to the bound, and the data is
 //! quarantined. So is the data of a member without a reliable epoch history, and data that an operator discarded by
-//! restoring a backup (the one exception to condition 1).
+//! restoring a backup (the one exception to condition 1). A member that Galera found inconsistent is refused even if it
+//! has an upper bound, and so is any other member with data but neither a position nor a bound.
 //!
 //! # Why it is safe
 //!
@@ -188,39 +190,46 @@ impl fmt::Display for JoinRefused {
 
 /// The data that is lost if an operator abandons a member's data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DataLoss {
+pub enum AbandonDataLoss {
     NoData,
-    /// The join rule would let the member join anyway, so abandoning its data loses nothing more.
-    AllInCluster(JoinAllowed),
+    /// The join rule would let the member join anyway. The cluster may still lack some of its data: commits that no
+    /// epoch history accounts for (`NoEpochHistory`), or the data from before a restore (`DiscardedByRestore`).
+    JoinableData(JoinAllowed),
     /// The member has, or may have, commits that the cluster lacks.
     UniqueData(JoinRefused),
 }
 
-impl fmt::Display for DataLoss {
+impl fmt::Display for AbandonDataLoss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            DataLoss::NoData => f.write_str("nothing: it has no data"),
-            DataLoss::AllInCluster(JoinAllowed::DiscardedByRestore { position }) => {
-                write!(f, "its data from before the restore, {position}")
+            AbandonDataLoss::NoData => f.write_str("nothing: this member has no data"),
+            AbandonDataLoss::JoinableData(JoinAllowed::DiscardedByRestore { position }) => {
+                write!(f, "this member's data from before the backup restore, at {position}")
             }
-            DataLoss::AllInCluster(reason) => write!(f, "nothing that the cluster lacks ({reason})"),
-            DataLoss::UniqueData(JoinRefused::AheadOfCluster { position, extra_commits, diverged_at }) => {
+            AbandonDataLoss::JoinableData(JoinAllowed::NoEpochHistory { position }) => {
+                write!(
+                    f,
+                    "any commits up to {position} that the cluster lacks; this member has no epoch history to check"
+                )
+            }
+            AbandonDataLoss::JoinableData(reason) => write!(f, "nothing that the cluster lacks ({reason})"),
+            AbandonDataLoss::UniqueData(JoinRefused::AheadOfCluster { position, extra_commits, diverged_at }) => {
                 write!(f, "{extra_commits} transactions that the cluster lacks ({} to {position})", diverged_at + 1)
             }
-            DataLoss::UniqueData(JoinRefused::StateUuidMismatch { position, .. }) => {
+            AbandonDataLoss::UniqueData(JoinRefused::StateUuidMismatch { position, .. }) => {
                 write!(f, "an entire database with a different state UUID, {position}")
             }
-            DataLoss::UniqueData(JoinRefused::OwnPositionUnknown(reason)) => {
+            AbandonDataLoss::UniqueData(JoinRefused::OwnPositionUnknown(reason)) => {
                 write!(f, "an unknown amount of data ({reason})")
             }
-            DataLoss::UniqueData(refusal) => refusal.fmt(f),
+            AbandonDataLoss::UniqueData(refusal) => refusal.fmt(f),
         }
     }
 }
 
 /// Reason why an operator cannot abandon a member's data right now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum AbandonRefused {
+pub enum AbandonDataRefused {
     /// The named member's supervisor is not running, so its position has not been recovered.
     DatadirUninspected(String),
     /// No member of the primary component is Synced or Donor, so none can provide an SST.
@@ -231,52 +240,52 @@ pub enum AbandonRefused {
     JoinBlocked(JoinRefused),
 }
 
-impl fmt::Display for AbandonRefused {
+impl fmt::Display for AbandonDataRefused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            AbandonRefused::DatadirUninspected(member) => write!(
+            AbandonDataRefused::DatadirUninspected(member) => write!(
                 f,
                 "galera-start is not running on {member}, so its position is unknown. Start it there; it usually \
                  rejoins automatically: `monit start mariadb`"
             ),
-            AbandonRefused::NoDonor => {
+            AbandonDataRefused::NoDonor => {
                 f.write_str("no member of the primary component can be a donor yet; try again in a moment")
             }
-            AbandonRefused::NoPrimary => f.write_str(
+            AbandonDataRefused::NoPrimary => f.write_str(
                 "no primary component is reachable, so there is nothing to join; this data may be the only copy",
             ),
-            AbandonRefused::SplitBrain => {
+            AbandonDataRefused::SplitBrain => {
                 f.write_str("there is more than one primary component; resolve the split brain first")
             }
-            AbandonRefused::JoinBlocked(refusal) => refusal.fmt(f),
+            AbandonDataRefused::JoinBlocked(refusal) => refusal.fmt(f),
         }
     }
 }
 
 /// Checks whether an operator may abandon this member's data in favor of an SST, and returns what would be lost.
 /// Requires exactly one primary component, with a member that can donate.
-pub fn check_abandon(own: &Observation, components: &PrimaryComponents) -> Result<DataLoss, AbandonRefused> {
+pub fn check_abandon(own: &Observation, components: &PrimaryComponents) -> Result<AbandonDataLoss, AbandonDataRefused> {
     // A member whose position was never recovered might be able to join without losing anything.
     if own.is_datadir_uninspected() {
-        return Err(AbandonRefused::DatadirUninspected(own.member.name.clone()));
+        return Err(AbandonDataRefused::DatadirUninspected(own.member.name.clone()));
     }
     let primary = match components {
         PrimaryComponents::One(primary) if primary.has_donor => primary,
-        PrimaryComponents::One(_) => return Err(AbandonRefused::NoDonor),
-        PrimaryComponents::None => return Err(AbandonRefused::NoPrimary),
-        PrimaryComponents::Split(_) => return Err(AbandonRefused::SplitBrain),
+        PrimaryComponents::One(_) => return Err(AbandonDataRefused::NoDonor),
+        PrimaryComponents::None => return Err(AbandonDataRefused::NoPrimary),
+        PrimaryComponents::Split(_) => return Err(AbandonDataRefused::SplitBrain),
     };
     match check_join(&own.position_status, &own.member_state, primary) {
-        Ok(JoinAllowed::NoData) => Ok(DataLoss::NoData),
-        Ok(allowed) => Ok(DataLoss::AllInCluster(allowed)),
+        Ok(JoinAllowed::NoData) => Ok(AbandonDataLoss::NoData),
+        Ok(allowed) => Ok(AbandonDataLoss::JoinableData(allowed)),
         Err(refusal) => match refusal {
             JoinRefused::AheadOfCluster { .. }
             | JoinRefused::StateUuidMismatch { .. }
-            | JoinRefused::OwnPositionUnknown(_) => Ok(DataLoss::UniqueData(refusal)),
+            | JoinRefused::OwnPositionUnknown(_) => Ok(AbandonDataLoss::UniqueData(refusal)),
             JoinRefused::ClusterStateUuidUnknown
             | JoinRefused::NotAppliedYet { .. }
             | JoinRefused::BootstrapUnrecorded(_)
-            | JoinRefused::ForkedHistory(_) => Err(AbandonRefused::JoinBlocked(refusal)),
+            | JoinRefused::ForkedHistory(_) => Err(AbandonDataRefused::JoinBlocked(refusal)),
         },
     }
 }
@@ -333,9 +342,11 @@ pub fn check_join(
         let extra_commits = position.seqno() - diverged_at;
         Err(JoinRefused::AheadOfCluster { position, extra_commits, diverged_at })
     };
-    if let ExtraCommits::Present { diverged_at, .. } =
-        primary.epochs.extra_commits(position, member_state.epoch_id_at(position), &member_state.epoch_history)
-    {
+    if let ExtraCommits::Present { diverged_at, .. } = primary.epochs.commits_missing_from_cluster(
+        position,
+        member_state.epoch_id_at(position),
+        &member_state.epoch_history,
+    ) {
         return ahead(diverged_at);
     }
     // The member was once seen ahead of this cluster with no epoch to explain it. The cluster has since reused those
@@ -695,7 +706,7 @@ mod tests {
             down_member(1, 30).with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor();
         let actual = check_abandon(&uninspected, &PrimaryComponents::One(primary_component(100)));
         assert!(
-            actual.is_err_and(|refusal| matches!(refusal, AbandonRefused::DatadirUninspected(_))),
+            actual.is_err_and(|refusal| matches!(refusal, AbandonDataRefused::DatadirUninspected(_))),
             "the position was never recovered"
         );
     }

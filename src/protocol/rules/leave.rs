@@ -10,8 +10,8 @@
 //!
 //! # The rule
 //!
-//! Each peer is classified as serving, left (gracefully), joining, unhealthy or unreachable ([`PeerSummary`]). A member
-//! of the primary component may leave if no peer is joining or unhealthy, and either no peer is unreachable or
+//! Each peer counts as serving, left (gracefully), joining, unhealthy or unreachable ([`PeersByAvailability`]).
+//! A member of the primary component may leave if no peer is joining or unhealthy, and either no peer is unreachable or
 //!
 //! ```text
 //! serving peers > unreachable peers + 1
@@ -51,7 +51,7 @@ use crate::types::position_status::PositionStatus;
 
 /// The BOSH director's plans for the instance after the stop, as passed to `pre-stop`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct LeaveIntent {
+pub struct BoshDeletionIntent {
     /// The deployment is being deleted, so all members stop at once and there is nothing to protect.
     pub deployment_deleted: bool,
     /// The instance and its disk are being deleted, so it no longer counts toward the cluster size.
@@ -86,7 +86,7 @@ impl fmt::Display for LeaveAllowed {
             LeaveAllowed::SplitBrain => {
                 f.write_str("there are two primary components, and one of them must be stopped")
             }
-            LeaveAllowed::OnlyMember => f.write_str("it is the only member"),
+            LeaveAllowed::OnlyMember => f.write_str("this is the only member of the cluster"),
             LeaveAllowed::PeersServing(members) => write!(f, "{} will keep serving", format_names(members)),
             LeaveAllowed::LastMember => {
                 f.write_str("all others have left gracefully: the whole cluster is being stopped")
@@ -99,7 +99,7 @@ impl fmt::Display for LeaveAllowed {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LeaveRefused {
     /// A peer is joining or unhealthy, or too many peers are unreachable.
-    PeersNotReady(PeerSummary),
+    PeersNotReady(PeersByAvailability),
     /// The member's disk would be deleted, and no remaining member is known to have all of its data.
     OnlyCopy { position: PositionStatus, reason: Box<OnlyCopyReason> },
 }
@@ -130,7 +130,7 @@ impl fmt::Display for LeaveRefused {
 /// Reason why no remaining member is known to have the data of a member that is being deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OnlyCopyReason {
-    NoPeerServing(PeerSummary),
+    NoPeerServing(PeersByAvailability),
     NoPrimary,
     SplitBrain,
     /// The member could join the remaining members, but only after quarantining data that they may lack.
@@ -180,7 +180,7 @@ impl fmt::Display for PeerUnhealthyReason {
 
 /// The names of a member's peers, grouped by how they count in the leave rule.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct PeerSummary {
+pub struct PeersByAvailability {
     /// Peers that are Synced or Donor in the primary component and accept queries.
     pub serving: Vec<String>,
     /// Peers that left gracefully, are stopping, are about to be deleted, or never joined the cluster.
@@ -193,10 +193,10 @@ pub struct PeerSummary {
     pub unreachable: Vec<(String, String)>,
 }
 
-impl PeerSummary {
+impl PeersByAvailability {
     /// Classifies `others` from the point of view of the member `own`.
-    pub fn from_peers(own: &Observation, others: &[PeerStatus]) -> PeerSummary {
-        let mut summary = PeerSummary::default();
+    pub fn from_peers(own: &Observation, others: &[PeerStatus]) -> PeersByAvailability {
+        let mut summary = PeersByAvailability::default();
         // Galera does not count a new instance that never came up, so treat it as having left.
         let member_lists =
             others.iter().filter_map(PeerStatus::observation).chain([own]).map(|o| &o.member_state.last_known_members);
@@ -218,12 +218,12 @@ impl PeerSummary {
     }
 
     /// Returns true if every peer is either serving or has left gracefully.
-    pub fn all_healthy(&self) -> bool {
+    pub fn all_serving_or_left(&self) -> bool {
         self.joining.is_empty() && self.unhealthy.is_empty() && self.unreachable.is_empty()
     }
 }
 
-impl fmt::Display for PeerSummary {
+impl fmt::Display for PeersByAvailability {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut parts = Vec::new();
         for (members, label) in
@@ -245,7 +245,7 @@ impl fmt::Display for PeerSummary {
     }
 }
 
-/// The [`PeerSummary`] group that a peer belongs to.
+/// The [`PeersByAvailability`] group that a peer belongs to.
 enum PeerClass {
     Serving,
     Left,
@@ -259,7 +259,7 @@ enum PeerClass {
 pub fn check_leave(
     own: &Observation,
     others: &[PeerStatus],
-    intent: LeaveIntent,
+    intent: BoshDeletionIntent,
 ) -> Result<LeaveAllowed, LeaveRefused> {
     if intent.deployment_deleted {
         return Ok(LeaveAllowed::DeploymentDeleted);
@@ -293,7 +293,7 @@ pub fn check_leave(
     if let Some(allowed) = allowed {
         return Ok(allowed);
     }
-    let others = PeerSummary::from_peers(own, others);
+    let others = PeersByAvailability::from_peers(own, others);
     // Assume that unreachable peers have failed: the serving peers must be a majority without them and this member.
     let missing = others.unreachable.len() + usize::from(!intent.instance_deleted);
     let majority = others.unreachable.is_empty() || others.serving.len() > missing;
@@ -442,15 +442,16 @@ mod tests {
     use crate::types::observation::PortProbe;
     use crate::types::position_status::UnknownPositionReason;
 
-    const UPDATE: LeaveIntent = LeaveIntent { deployment_deleted: false, instance_deleted: false };
-    const SCALE_IN: LeaveIntent = LeaveIntent { deployment_deleted: false, instance_deleted: true };
-    const DELETE_DEPLOYMENT: LeaveIntent = LeaveIntent { deployment_deleted: true, instance_deleted: true };
+    const UPDATE: BoshDeletionIntent = BoshDeletionIntent { deployment_deleted: false, instance_deleted: false };
+    const SCALE_IN: BoshDeletionIntent = BoshDeletionIntent { deployment_deleted: false, instance_deleted: true };
+    const DELETE_DEPLOYMENT: BoshDeletionIntent =
+        BoshDeletionIntent { deployment_deleted: true, instance_deleted: true };
 
     fn serving_peer(n: u32) -> PeerStatus {
         reachable(primary_member(n, 9, &[0, 1, 2]))
     }
 
-    fn leave_verdict(own: &Observation, others: &[PeerStatus], intent: LeaveIntent) -> String {
+    fn leave_verdict(own: &Observation, others: &[PeerStatus], intent: BoshDeletionIntent) -> String {
         match check_leave(own, others, intent) {
             Ok(allowed) => format!("yes: {allowed}"),
             Err(refusal) => format!("no: {refusal}"),
@@ -524,7 +525,7 @@ mod tests {
                 "yes: mysql/1 will keep serving",
                 "two members: the other stays primary",
             ),
-            (own(), vec![], UPDATE, "yes: it is the only member", "a single node"),
+            (own(), vec![], UPDATE, "yes: this is the only member", "a single node"),
             (
                 own(),
                 vec![in_state(1, Primary, Donor), serving_peer(2)],
@@ -777,7 +778,7 @@ mod tests {
             ),
             (in_state(Primary, Synced).with(|o| o.being_deleted = true), "left gracefully: mysql/1"),
         ] {
-            assert_eq!(PeerSummary::from_peers(&own, &[reachable(other)]).to_string(), expected);
+            assert_eq!(PeersByAvailability::from_peers(&own, &[reachable(other)]).to_string(), expected);
         }
     }
 
@@ -835,21 +836,24 @@ mod tests {
     fn peers_are_healthy_unless_joining_unhealthy_or_unreachable() {
         let names = || vec!["mysql/1".to_owned()];
         for (others, expected) in [
-            (PeerSummary { serving: names(), left: names(), ..PeerSummary::default() }, true),
-            (PeerSummary { joining: names(), ..PeerSummary::default() }, false),
+            (PeersByAvailability { serving: names(), left: names(), ..PeersByAvailability::default() }, true),
+            (PeersByAvailability { joining: names(), ..PeersByAvailability::default() }, false),
             (
-                PeerSummary {
+                PeersByAvailability {
                     unhealthy: vec![("mysql/1".into(), PeerUnhealthyReason::Down)],
-                    ..PeerSummary::default()
+                    ..PeersByAvailability::default()
                 },
                 false,
             ),
             (
-                PeerSummary { unreachable: vec![("mysql/1".into(), "timed out".into())], ..PeerSummary::default() },
+                PeersByAvailability {
+                    unreachable: vec![("mysql/1".into(), "timed out".into())],
+                    ..PeersByAvailability::default()
+                },
                 false,
             ),
         ] {
-            assert_eq!(others.all_healthy(), expected, "{others}");
+            assert_eq!(others.all_serving_or_left(), expected, "{others}");
         }
     }
 
@@ -884,7 +888,7 @@ mod tests {
             (listens, true, "its Galera port is open"),
         ];
         check_all_rows(rows, |(new, counts, case)| {
-            assert_eq!(PeerSummary::from_peers(&own, &[new]).left.is_empty(), counts, "{case}")
+            assert_eq!(PeersByAvailability::from_peers(&own, &[new]).left.is_empty(), counts, "{case}")
         });
     }
 

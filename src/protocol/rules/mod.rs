@@ -21,14 +21,13 @@
 //!
 //! Checks around planned work: [`post_start`], [`rolling_precheck`], [`upgrade_check`].
 //!
-//! Monitoring: [`incident_detector`], [`schema_comparison`].
+//! Monitoring: [`sst_oom_detector`], [`schema_comparison`].
 
 pub mod arbitrator;
 pub mod bootstrap;
 pub mod donors;
 pub mod force_advice;
 pub mod health;
-pub mod incident_detector;
 pub mod join;
 pub mod joint_bootstrap;
 pub mod leave;
@@ -40,6 +39,7 @@ pub mod primary_component;
 pub mod primary_origin;
 pub mod rolling_precheck;
 pub mod schema_comparison;
+pub mod sst_oom_detector;
 pub mod stall_damping;
 pub mod startup;
 pub mod switchover;

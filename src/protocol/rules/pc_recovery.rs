@@ -27,7 +27,8 @@ use galera::gvwstate::SavedView;
 use galera::position::{ComparablePositions, Position};
 
 use super::bootstrap::{
-    MemberBlocker, extra_commits_at, find_unaccounted_members, find_unresolved_intents, is_in_latest_epoch,
+    MemberBlockerOrLoss, commits_outside_epoch_history, find_members_missing_from_config, find_unresolved_intents,
+    is_in_latest_epoch,
 };
 use crate::format::format_names;
 use crate::maintenance::{ActiveMaintenance, ClusterMaintenance, check_start_allowed};
@@ -60,7 +61,7 @@ pub enum PcRecoveryBlocked {
     /// A member is unreachable but may be running. Holds its name and the sign of life.
     MayBeAlive(String, String),
     /// The named member may have started an epoch that no reachable member has recorded.
-    MayHaveBootstrapped(String, MemberBlocker),
+    MayHaveBootstrapped(String, MemberBlockerOrLoss),
     /// The saved view stems from a manual `pc.bootstrap` that has no epoch yet.
     UnrecordedManualPromotion,
     /// Not all members of the saved view are reachable and still have the view.
@@ -235,7 +236,7 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     }
     let members: Vec<(&str, &str)> =
         others.iter().map(|v| (&*v.member.name, &*v.member.id)).chain([(&*own.member.name, &*own.member.id)]).collect();
-    let unaccounted = find_unaccounted_members(&observations, &members);
+    let unaccounted = find_members_missing_from_config(&observations, &members);
     if let Some(reason) = newer_data_blocker(&view_members, view, &observations, expected, &unaccounted, &epochs) {
         return PcRecoveryDecision::Blocked(reason);
     }
@@ -254,7 +255,7 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     let others_may_come = view_members.len() < expected || !unaccounted.is_empty() || arbitrators;
     PcRecoveryDecision::Ready {
         members: view_members.iter().map(|o| o.member.name.clone()).collect(),
-        use_new_uuids: others_may_come && !observations.iter().any(|o| o.is_server_live()),
+        use_new_uuids: others_may_come && !observations.iter().any(|o| o.may_have_been_primary_since_start()),
     }
 }
 
@@ -286,7 +287,7 @@ pub fn pc_recovery_abort_reason(own: &Observation, others: &[PeerStatus]) -> Opt
 }
 
 /// Returns the names of the members that can start PC recovery together, or `None` if no saved view qualifies.
-pub fn pc_recovery_members(peers: &[PeerStatus]) -> Option<Vec<String>> {
+pub fn members_ready_for_pc_recovery(peers: &[PeerStatus]) -> Option<Vec<String>> {
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
     let with_view = peers.iter().filter_map(PeerStatus::observation).filter(|o| o.disk.saved_view.content().is_some());
     with_view.into_iter().find_map(|own| {
@@ -332,7 +333,7 @@ fn find_live_member_behind<'a>(
     let highest = view_members.iter().filter_map(|o| o.position_status.position()).map(|p| p.seqno()).max();
     observations
         .iter()
-        .find(|o| o.is_server_live() && o.position_status.position().map(|p| p.seqno()) < highest)
+        .find(|o| o.may_have_been_primary_since_start() && o.position_status.position().map(|p| p.seqno()) < highest)
         .copied()
 }
 
@@ -343,7 +344,7 @@ fn newer_data_blocker(
     view: &SavedView,
     observations: &[&Observation],
     expected: usize,
-    unaccounted: &[(String, MemberBlocker)],
+    unaccounted: &[(String, MemberBlockerOrLoss)],
     epochs: &EpochHistory,
 ) -> Option<PcRecoveryBlocked> {
     let positions = || view_members.iter().filter_map(|o| o.position_status.position());
@@ -355,7 +356,7 @@ fn newer_data_blocker(
         o.member_state.diverged || newer_epochs.into_iter().any(|i| i.excludes(&o.member.name))
     };
     let counts_as_ahead = |o: &&&Observation, position: Position| {
-        extra_commits_at(o, position, epochs) == ExtraCommits::None || !is_excluded(o)
+        commits_outside_epoch_history(o, position, epochs) == ExtraCommits::None || !is_excluded(o)
     };
     let ahead = observations.iter().find(|o| {
         let position = o.position_status.upper_bound().filter(|position| position.state_uuid() == highest.state_uuid());
@@ -376,8 +377,8 @@ fn newer_data_blocker(
         .iter()
         .filter(|o| o.position_status.upper_bound().is_some() || o.position_status.is_partial_sst())
         .count();
-    let all_known =
-        (known_count == expected && unaccounted.is_empty()) || view_members.iter().any(|o| o.is_caught_up_with(view));
+    let all_known = (known_count == expected && unaccounted.is_empty())
+        || view_members.iter().any(|o| o.has_all_commits_before_view(view));
     (!all_known).then_some(PcRecoveryBlocked::NotAllReachable)
 }
 

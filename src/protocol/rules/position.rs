@@ -73,7 +73,7 @@ pub struct DatadirInspection {
 ///
 /// `view_offered` means that the synthetic `gvwstate.dat` is still on disk. A power loss can also undo Galera's
 /// replacement of that file, so the seqno must still equal the start of the pending epoch, if there is one.
-pub fn is_joint_view_unused(view_offered: bool, status: &PositionStatus, member_state: &MemberState) -> bool {
+pub fn joint_view_never_formed(view_offered: bool, status: &PositionStatus, member_state: &MemberState) -> bool {
     let seqno = status.upper_bound().map(Position::seqno);
     view_offered
         && member_state.pending_epoch.as_ref().is_none_or(|pending_epoch| seqno == Some(pending_epoch.start_seqno))
@@ -81,7 +81,7 @@ pub fn is_joint_view_unused(view_offered: bool, status: &PositionStatus, member_
 
 /// The result of examining a stopped member's files, before running `--wsrep-recover`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum OfflinePosition {
+pub enum PositionOrRecoveryNeeded {
     /// The files are conclusive, so `--wsrep-recover` is not run.
     Determined(PositionStatus),
     /// `--wsrep-recover` must be run, and its result interpreted in light of this suspicion.
@@ -175,7 +175,7 @@ impl LastRunEvidence {
             join_completed: has_marker(LogMarkerKind::StateTransferComplete) && is_supervised_run,
             bootstrapped: has_marker(LogMarkerKind::StartedAsNewCluster),
             bootstrap_unrecorded: has_marker(LogMarkerKind::StartedAsNewCluster)
-                && pid.is_some_and(|pid| !member_state.is_pid_recorded(pid)),
+                && pid.is_some_and(|pid| !member_state.is_pid_accounted_for(pid)),
             supervised_join: member_state.pending_join.is_some()
                 && is_supervised_run
                 && !has_marker(LogMarkerKind::StartedAsNewCluster),
@@ -195,7 +195,7 @@ pub fn has_unrecorded_bootstrap(disk: &DatadirState, member_state: &MemberState,
     let is_manual_view = |view: &SavedView| {
         let single = view.members.len() == 1 && (view.bootstrap || !last_run.supervised_join);
         // If several members were promoted together, only the view's representative records the epoch.
-        (single || view.bootstrap && view.is_own_member_representative())
+        (single || view.bootstrap && view.is_local_member_view_representative())
             && !member_state.knows_origin_of_saved_view(view)
     };
     // Galera deletes gvwstate.dat on a graceful stop, so fall back to the view recorded in the member state.
@@ -220,9 +220,9 @@ pub fn position_from_files(
     disk: &DatadirState,
     member_state: &MemberState,
     last_run: &LastRunEvidence,
-) -> OfflinePosition {
+) -> PositionOrRecoveryNeeded {
     if let Some(reason) = &disk.read_error {
-        return OfflinePosition::Determined(PositionStatus::unknown(
+        return PositionOrRecoveryNeeded::Determined(PositionStatus::unknown(
             UnknownPositionReason::RecoveryFailed,
             UnknownPositionDetail::DatadirUnreadable(reason),
         ));
@@ -234,7 +234,7 @@ pub fn position_from_files(
     let zeroed = grastate.is_none_or(|s| s.uuid.is_nil());
     // An inconsistency vote also zeroes grastate.dat, so rule that out before blaming an interrupted join.
     if (last_run.inconsistent && zeroed || member_state.inconsistent) && disk.has_data() {
-        return OfflinePosition::NeedsRecovery(DataSuspicion::Inconsistent);
+        return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::Inconsistent);
     }
     let is_other_boot = |boot_id: Uuid| last_run.boot_id != Some(boot_id);
     let torn = disk.has_data() && member_state.sst_data_may_be_torn(last_run.boot_id);
@@ -248,7 +248,7 @@ pub fn position_from_files(
     let may_have_missed_sst =
         |joining: &PendingJoin| joining.boot_id.is_some_and(is_other_boot) && !joining.is_data_intact(last_run);
     if torn || disk.has_data() && member_state.pending_join.as_ref().is_some_and(may_have_missed_sst) {
-        return OfflinePosition::NeedsRecovery(DataSuspicion::SstNotSynced);
+        return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::SstNotSynced);
     }
     let clean = grastate.and_then(|s| s.clean_shutdown_position());
     // A data directory that was moved away and back is trusted if it is still at the recorded shutdown position.
@@ -256,7 +256,7 @@ pub fn position_from_files(
         && disk.has_data()
         && (clean.is_none() || clean != member_state.clean_shutdown_position)
     {
-        return OfflinePosition::NeedsRecovery(DataSuspicion::DatadirReplaced);
+        return PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::DatadirReplaced);
     }
     // Galera writes grastate.dat before InnoDB shuts down. A server killed in between claims commits that may not be on
     // disk (`innodb_flush_log_at_trx_commit` 0 or 2), so the shutdown must be confirmed. The log counts only for the
@@ -264,20 +264,22 @@ pub fn position_from_files(
     let is_clean_shutdown =
         |position: &Position| last_run.clean_shutdown || member_state.clean_shutdown_position == Some(*position);
     if let Some(position) = clean.filter(is_clean_shutdown) {
-        return OfflinePosition::Determined(match disk.gcache_state_uuid.filter(|h| *h != position.state_uuid()) {
-            Some(other) => state_uuid_conflict(position, other),
-            None => PositionStatus::Known { position, source: PositionSource::CleanShutdown },
-        });
+        return PositionOrRecoveryNeeded::Determined(
+            match disk.gcache_state_uuid.filter(|h| *h != position.state_uuid()) {
+                Some(other) => state_uuid_conflict(position, other),
+                None => PositionStatus::Known { position, source: PositionSource::CleanShutdown },
+            },
+        );
     }
     if !disk.has_data() {
-        return OfflinePosition::Determined(match member_state.has_been_in_cluster() {
+        return PositionOrRecoveryNeeded::Determined(match member_state.has_been_in_cluster() {
             false => PositionStatus::Empty,
             true => {
                 PositionStatus::unknown(UnknownPositionReason::DatadirEmptied, UnknownPositionDetail::DatadirEmptied)
             }
         });
     }
-    OfflinePosition::NeedsRecovery(DataSuspicion::None)
+    PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::None)
 }
 
 impl PendingJoin {
@@ -293,18 +295,22 @@ impl PendingJoin {
 ///
 /// Galera zeroes `grastate.dat` when it *requests* a state transfer, before a donor is chosen
 /// (`galera/src/replicator_str.cpp`). The member's data is intact until an SST actually writes to it.
-fn position_after_interrupted_join(joining: &PendingJoin, last_run: &LastRunEvidence, torn: bool) -> OfflinePosition {
+fn position_after_interrupted_join(
+    joining: &PendingJoin,
+    last_run: &LastRunEvidence,
+    torn: bool,
+) -> PositionOrRecoveryNeeded {
     if joining.overwritten_by_sst
         || last_run.has_sst_leftovers
         || last_run.received_sst
         || joining.start_position.is_none()
     {
-        return OfflinePosition::Determined(PositionStatus::unknown(
+        return PositionOrRecoveryNeeded::Determined(PositionStatus::unknown(
             UnknownPositionReason::SstInterrupted,
             UnknownPositionDetail::SstInterrupted,
         ));
     }
-    OfflinePosition::NeedsRecovery(match joining.is_data_intact(last_run) {
+    PositionOrRecoveryNeeded::NeedsRecovery(match joining.is_data_intact(last_run) {
         true if torn => DataSuspicion::SstNotSynced,
         true => DataSuspicion::JoinInterrupted,
         false => DataSuspicion::PossibleSstOverwrite,
@@ -383,8 +389,8 @@ pub fn determine_offline_position(
     recover: impl FnOnce() -> Result<RecoveredPosition, String>,
 ) -> (PositionStatus, DataSuspicion) {
     match position_from_files(disk, member_state, last_run) {
-        OfflinePosition::Determined(status) => (status, DataSuspicion::None),
-        OfflinePosition::NeedsRecovery(suspicion) => {
+        PositionOrRecoveryNeeded::Determined(status) => (status, DataSuspicion::None),
+        PositionOrRecoveryNeeded::NeedsRecovery(suspicion) => {
             let recovered =
                 recover().map(|recovered| position_after_recovery(disk, &recovered, member_state, suspicion));
             (recovered.unwrap_or_else(|reason| position_after_failed_recovery(suspicion, &reason)), suspicion)
@@ -445,8 +451,8 @@ pub fn determine_position_status(
         let assume_clean_shutdown = LastRunEvidence { clean_shutdown: true, boot_id, ..LastRunEvidence::default() };
         return match (offline_status, position_from_files(disk, member_state, &assume_clean_shutdown)) {
             (Some(known), _) => known.clone(),
-            (None, OfflinePosition::Determined(status)) => status,
-            (None, OfflinePosition::NeedsRecovery(_)) => {
+            (None, PositionOrRecoveryNeeded::Determined(status)) => status,
+            (None, PositionOrRecoveryNeeded::NeedsRecovery(_)) => {
                 PositionStatus::unknown(UnknownPositionReason::NotRecoveredYet, UnknownPositionDetail::NotRecoveredYet)
             }
         };
@@ -516,13 +522,13 @@ mod tests {
         Position::new(STATE_UUID, seqno).unwrap()
     }
 
-    fn label(offline: OfflinePosition) -> String {
+    fn label(offline: PositionOrRecoveryNeeded) -> String {
         match offline {
-            OfflinePosition::NeedsRecovery(DataSuspicion::None) => "recover".into(),
-            OfflinePosition::NeedsRecovery(suspicion) => format!("recover, {suspicion:?}"),
-            OfflinePosition::Determined(PositionStatus::Known { source, .. }) => source.to_string(),
-            OfflinePosition::Determined(PositionStatus::Empty) => "empty".into(),
-            OfflinePosition::Determined(PositionStatus::Unknown { reason, .. }) => format!("{reason:?}"),
+            PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::None) => "recover".into(),
+            PositionOrRecoveryNeeded::NeedsRecovery(suspicion) => format!("recover, {suspicion:?}"),
+            PositionOrRecoveryNeeded::Determined(PositionStatus::Known { source, .. }) => source.to_string(),
+            PositionOrRecoveryNeeded::Determined(PositionStatus::Empty) => "empty".into(),
+            PositionOrRecoveryNeeded::Determined(PositionStatus::Unknown { reason, .. }) => format!("{reason:?}"),
         }
     }
 

@@ -241,7 +241,7 @@ mod tests {
             ),
             (
                 waiting_for(5),
-                vec![reachable(down_member(1, 9).with_expected_members(4))],
+                vec![reachable(down_member(1, 9).with_configured_cluster_size(4))],
                 5,
                 "ColdStart",
                 "a scale-out is rolled back during an outage",

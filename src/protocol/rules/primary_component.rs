@@ -112,7 +112,7 @@ fn may_be_counted_in_view(observation: &Observation) -> bool {
     let is_offline_run = observation.process.as_ref().is_some_and(|p| p.is_offline_run);
     let just_started = observation.is_server_starting()
         && observation.process_uptime_secs.is_some_and(|seconds| seconds < VIEW_CHANGE_SECS);
-    observation.may_be_in_group() && !is_offline_run && !just_started
+    observation.is_running_and_not_inconsistent() && !is_offline_run && !just_started
 }
 
 /// A primary component that will lose quorum once Galera notices which members are down.
@@ -205,7 +205,8 @@ fn build_primary_component(mut members: Vec<&Observation>) -> PrimaryComponent {
     let name = |o: &&Observation| o.member.name.clone();
     let has_epochs = |o: &&Observation| !o.member_state.epoch_history_with_pending().is_empty();
     // A member that was added manually still has the epoch history of its previous component, so prefer the others.
-    let explained: Vec<&Observation> = members.iter().filter(|o| !o.is_in_unrecorded_component()).copied().collect();
+    let explained: Vec<&Observation> =
+        members.iter().filter(|o| !o.is_primary_with_unknown_origin()).copied().collect();
     let sources = if explained.iter().any(&has_epochs) { &explained } else { &members };
     let epoch_histories: Vec<EpochHistory> =
         sources.iter().map(|o| o.member_state.epoch_history_with_pending()).collect();
@@ -235,7 +236,7 @@ fn build_primary_component(mut members: Vec<&Observation>) -> PrimaryComponent {
         },
         epochs: history.unwrap_or_default(),
         is_view_changing: views_differ,
-        unrecorded_member: members.iter().find(|o| has_epochs(o) && o.is_in_unrecorded_component()).map(name),
+        unrecorded_member: members.iter().find(|o| has_epochs(o) && o.is_primary_with_unknown_origin()).map(name),
         members: members.iter().map(name).collect(),
     }
 }
@@ -254,7 +255,7 @@ mod tests {
             (down_member(1, 9), 0, true, "one of three"),
             (down_member(1, 9), 1, true, "two of four, with an arbitrator"),
             (
-                down_member(1, 9).with_expected_members(4),
+                down_member(1, 9).with_configured_cluster_size(4),
                 0,
                 false,
                 "a member that only the peers are configured with may be alive",

@@ -22,7 +22,7 @@ pub enum PrimaryOrigin {
     KnownToPeers(EpochHistory),
     /// No member knows the component's origin, so it was bootstrapped manually. This member must record the epoch.
     ManualBootstrap(ManualBootstrapSign),
-    Unknown(OriginUnknown),
+    Unknown(OriginUnknownReason),
 }
 
 /// The evidence that a primary component was bootstrapped manually.
@@ -54,7 +54,7 @@ impl fmt::Display for ManualBootstrapSign {
 
 /// Reason why the origin of a primary component cannot be determined yet.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum OriginUnknown {
+pub enum OriginUnknownReason {
     NoPrimary,
     /// The peers have conflicting epoch histories.
     ForkedHistory,
@@ -64,15 +64,15 @@ pub enum OriginUnknown {
     NotYetRecorded,
 }
 
-impl fmt::Display for OriginUnknown {
+impl fmt::Display for OriginUnknownReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            OriginUnknown::NoPrimary => "this member is no longer in a primary component",
-            OriginUnknown::ForkedHistory => "the other members have conflicting epoch histories",
-            OriginUnknown::NotAllReachable => {
+            OriginUnknownReason::NoPrimary => "this member is no longer in a primary component",
+            OriginUnknownReason::ForkedHistory => "the other members have conflicting epoch histories",
+            OriginUnknownReason::NotAllReachable => {
                 "this member does not know how its component was formed, and not all of its members are reachable"
             }
-            OriginUnknown::NotYetRecorded => {
+            OriginUnknownReason::NotYetRecorded => {
                 "this component was bootstrapped manually, and its representative has not recorded the epoch yet"
             }
         })
@@ -106,21 +106,21 @@ fn members_in_same_view<'a>(
 /// Determines the origin of the primary component of `own_name`. `observations` must include that member's own.
 pub fn determine_primary_origin(own_name: &str, observations: &[&Observation]) -> PrimaryOrigin {
     let Some((own, others)) = members_in_same_view(own_name, observations) else {
-        return PrimaryOrigin::Unknown(OriginUnknown::NoPrimary);
+        return PrimaryOrigin::Unknown(OriginUnknownReason::NoPrimary);
     };
     let in_component = || others.iter().chain([&own]);
     let histories: Vec<EpochHistory> = others
         .iter()
-        .filter(|o| !o.is_in_unrecorded_component())
+        .filter(|o| !o.is_primary_with_unknown_origin())
         .map(|o| o.member_state.epoch_history_with_pending())
         .filter(|history| !history.is_empty())
         .collect();
     let Ok(peer_epochs) = merge_epoch_histories(&histories) else {
-        return PrimaryOrigin::Unknown(OriginUnknown::ForkedHistory);
+        return PrimaryOrigin::Unknown(OriginUnknownReason::ForkedHistory);
     };
     let no_epochs_known = in_component().all(|o| o.member_state.epoch_history_with_pending().is_empty());
     // A cluster that predates this release has no epoch history at all, which is not a manual bootstrap.
-    if !own.is_in_unrecorded_component() || no_epochs_known {
+    if !own.is_primary_with_unknown_origin() || no_epochs_known {
         return PrimaryOrigin::KnownLocally(peer_epochs);
     }
     if !peer_epochs.is_empty() {
@@ -129,19 +129,19 @@ pub fn determine_primary_origin(own_name: &str, observations: &[&Observation]) -
     let (size, _) = count_members_and_arbitrators(in_component().filter_map(|o| o.wsrep.as_ref()));
     let size = usize::try_from(size).unwrap_or(usize::MAX);
     if in_component().count() < size {
-        return PrimaryOrigin::Unknown(OriginUnknown::NotAllReachable);
+        return PrimaryOrigin::Unknown(OriginUnknownReason::NotAllReachable);
     }
     // Only the view's representative records the epoch. The other members copy it from there.
     let view = own.disk.saved_view.content();
-    if size > 1 && !view.is_some_and(|v| v.is_own_member_representative()) {
-        return PrimaryOrigin::Unknown(OriginUnknown::NotYetRecorded);
+    if size > 1 && !view.is_some_and(|v| v.is_local_member_view_representative()) {
+        return PrimaryOrigin::Unknown(OriginUnknownReason::NotYetRecorded);
     }
     PrimaryOrigin::ManualBootstrap(manual_bootstrap_sign(own))
 }
 
 /// Returns the most specific evidence of how the member was bootstrapped manually.
 fn manual_bootstrap_sign(own: &Observation) -> ManualBootstrapSign {
-    let started_here = own.process.as_ref().is_some_and(|p| own.member_state.supervisor_started(p));
+    let started_here = own.process.as_ref().is_some_and(|p| own.member_state.is_started_by_supervisor(p));
     let promoted = own.disk.saved_view.content().is_some_and(|v| v.bootstrap);
     match &own.process {
         _ if promoted => ManualBootstrapSign::PcBootstrap,
@@ -153,7 +153,7 @@ fn manual_bootstrap_sign(own: &Observation) -> ManualBootstrapSign {
 
 /// Returns the reachable members that are, or just were, in the component of `own_name`. Errs on the side of inclusion,
 /// because a former member must not be mistaken for one that never joined.
-pub fn component_member_ids(own_name: &str, observations: &[&Observation]) -> Vec<MemberId> {
+pub fn bosh_identities_in_own_component(own_name: &str, observations: &[&Observation]) -> Vec<MemberId> {
     let listed = own_component(own_name, observations).map(|p| p.members).unwrap_or_default();
     let same_view = members_in_same_view(own_name, observations).map(|(_, others)| others).unwrap_or_default();
     let is_in_component =
@@ -281,7 +281,7 @@ mod tests {
         let late = |n: u32| in_view(n, &[n], 9).with_saved_view(saved_view(n, 9, &[0, 1]));
         let (a, b, c) = (late(0), late(1), in_view(2, &[2], 5));
         for (own_name, expected) in [("mysql/0", vec!["mysql/0", "mysql/1"]), ("mysql/2", vec!["mysql/2"])] {
-            let actual = component_member_ids(own_name, &[&a, &b, &c]);
+            let actual = bosh_identities_in_own_component(own_name, &[&a, &b, &c]);
             let names: Vec<&str> = actual.iter().map(|member_id| member_id.name.as_str()).collect();
             assert_eq!(names, expected, "{own_name}");
         }

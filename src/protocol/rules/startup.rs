@@ -40,13 +40,14 @@ use galera::release_series::ReleaseSeries;
 
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
-use super::donors::required_newer_series;
+use super::donors::series_required_by_donors;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
 use crate::format::format_names;
 use crate::maintenance::{
-    BlockedByMaintenance, GatedAction, maintenance_blocks, peers_without_maintenance, without_maintenance,
+    BlockedByMaintenance, GatedAction, copy_peers_with_maintenance_off, copy_with_maintenance_off,
+    maintenance_block_reason,
 };
 use crate::state::BootstrapIntent;
 use crate::types::auto_recovery::AutoRecovery;
@@ -133,25 +134,25 @@ pub enum WaitReason {
     FirstEpochNotRecorded(Vec<String>),
     /// This member is running without quorum, and Galera will merge it into the primary component once it reconnects.
     AwaitingMerge(Vec<String>),
-    NoPrimary(Box<NoPrimaryWait>),
+    NoPrimary(Box<NoPrimaryWaitDetails>),
     /// Maintenance mode is on, or has only just ended.
     Maintenance {
         blocked_by: BlockedByMaintenance,
         /// The decision that would apply without maintenance mode.
-        deferred: Box<DeferredDecision>,
+        deferred: Box<DecisionWithoutMaintenance>,
     },
 }
 
 /// Details of a wait while no primary component is reachable.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NoPrimaryWait {
+pub struct NoPrimaryWaitDetails {
     pub position_status: PositionStatus,
     pub reason: NoPrimaryReason,
     /// The reason why a first deploy or PC recovery is not possible, if one was considered.
     pub rejected_option: Option<RejectedStartOption>,
 }
 
-impl fmt::Display for NoPrimaryWait {
+impl fmt::Display for NoPrimaryWaitDetails {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.position_status {
             PositionStatus::Empty => f.write_str("no primary component is reachable, and this member has no data"),
@@ -233,21 +234,21 @@ impl fmt::Display for OperatorRequiredReason {
 
 /// The decision that would apply if maintenance mode were off.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum DeferredDecision {
+pub enum DecisionWithoutMaintenance {
     Stopped(StartDecision),
     NonPrimary(NonPrimaryDecision),
 }
 
-impl fmt::Display for DeferredDecision {
+impl fmt::Display for DecisionWithoutMaintenance {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            DeferredDecision::Stopped(StartDecision::Wait(wait))
-            | DeferredDecision::NonPrimary(NonPrimaryDecision::Wait(wait)) => wait.fmt(f),
-            DeferredDecision::Stopped(start) => start.fmt(f),
-            DeferredDecision::NonPrimary(NonPrimaryDecision::Bootstrap(proof)) => {
+            DecisionWithoutMaintenance::Stopped(StartDecision::Wait(wait))
+            | DecisionWithoutMaintenance::NonPrimary(NonPrimaryDecision::Wait(wait)) => wait.fmt(f),
+            DecisionWithoutMaintenance::Stopped(start) => start.fmt(f),
+            DecisionWithoutMaintenance::NonPrimary(NonPrimaryDecision::Bootstrap(proof)) => {
                 write!(f, "{} would bootstrap ({proof})", proof.member())
             }
-            DeferredDecision::NonPrimary(NonPrimaryDecision::Restart(others)) => {
+            DecisionWithoutMaintenance::NonPrimary(NonPrimaryDecision::Restart(others)) => {
                 write!(f, "this mariadbd would be stopped: {others}")
             }
         }
@@ -264,8 +265,8 @@ impl WaitReason {
                 _ => None,
             },
             WaitReason::Maintenance { deferred, .. } => match &**deferred {
-                DeferredDecision::Stopped(StartDecision::Wait(wait))
-                | DeferredDecision::NonPrimary(NonPrimaryDecision::Wait(wait)) => wait.bootstrap_refusal(),
+                DecisionWithoutMaintenance::Stopped(StartDecision::Wait(wait))
+                | DecisionWithoutMaintenance::NonPrimary(NonPrimaryDecision::Wait(wait)) => wait.bootstrap_refusal(),
                 _ => None,
             },
             _ => None,
@@ -313,19 +314,19 @@ pub fn decide_start(
     own: &Observation,
     others: &[PeerStatus],
 ) -> StartDecision {
-    match maintenance_blocks(GatedAction::Start, own, others) {
+    match maintenance_block_reason(GatedAction::Start, own, others) {
         None => decide_start_ignoring_maintenance(cluster, auto_recovery, me, own, others),
         Some(blocked_by) => match decide_start_ignoring_maintenance(
             cluster,
             auto_recovery,
             me,
-            &without_maintenance(own),
-            &peers_without_maintenance(others),
+            &copy_with_maintenance_off(own),
+            &copy_peers_with_maintenance_off(others),
         ) {
             refusal @ StartDecision::RefuseJoin(_) => refusal,
             decision => StartDecision::Wait(WaitReason::Maintenance {
                 blocked_by,
-                deferred: Box::new(DeferredDecision::Stopped(decision)),
+                deferred: Box::new(DecisionWithoutMaintenance::Stopped(decision)),
             }),
         },
     }
@@ -358,7 +359,7 @@ fn decide_start_ignoring_maintenance(
                 Ok(JoinAllowed::Behind { position }) if primary.would_skip_cert_index(position) => {
                     StartDecision::Wait(WaitReason::NoCertIndex(primary.members))
                 }
-                Ok(reason) => match required_newer_series(own.member.mariadb_series, others) {
+                Ok(reason) => match series_required_by_donors(own.member.mariadb_series, others) {
                     Some(series) => StartDecision::Wait(WaitReason::DonorsOnNewerSeries(series)),
                     None => StartDecision::Join {
                         reason,
@@ -389,7 +390,7 @@ fn decide_start_ignoring_maintenance(
     match decide_without_primary(cluster, auto_recovery, me, own, others) {
         NonPrimaryDecision::Bootstrap(proof) => StartDecision::Coordinate(proof),
         // A restart applies only to a running server, and this member is stopped.
-        NonPrimaryDecision::Restart(NewerPrimaryMembers(members)) => {
+        NonPrimaryDecision::Restart(PrimaryInNewGroup(members)) => {
             StartDecision::Wait(WaitReason::AwaitingMerge(members))
         }
         NonPrimaryDecision::Wait(WaitReason::NoPrimary(no_primary)) => {
@@ -402,7 +403,10 @@ fn decide_start_ignoring_maintenance(
                 PcRecoveryDecision::Blocked(reason) => Some(RejectedStartOption::PcRecovery(reason)),
                 PcRecoveryDecision::NoSavedView | PcRecoveryDecision::Ready { .. } => None,
             };
-            StartDecision::Wait(WaitReason::NoPrimary(Box::new(NoPrimaryWait { rejected_option, ..*no_primary })))
+            StartDecision::Wait(WaitReason::NoPrimary(Box::new(NoPrimaryWaitDetails {
+                rejected_option,
+                ..*no_primary
+            })))
         }
         NonPrimaryDecision::Wait(wait) => StartDecision::Wait(wait),
     }
@@ -436,15 +440,15 @@ pub enum NonPrimaryDecision {
     Bootstrap(BootstrapProof),
     /// Stop the non-primary `mariadbd` and decide again. The other members formed a primary component under a new group
     /// name, which Galera will not let this process join.
-    Restart(NewerPrimaryMembers),
+    Restart(PrimaryInNewGroup),
     Wait(WaitReason),
 }
 
 /// Names of the members that formed a primary component under a new group name, without this member.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct NewerPrimaryMembers(pub Vec<String>);
+pub struct PrimaryInNewGroup(pub Vec<String>);
 
-impl fmt::Display for NewerPrimaryMembers {
+impl fmt::Display for PrimaryInNewGroup {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} formed a primary component without this member, under a new group name", format_names(&self.0))
     }
@@ -466,22 +470,22 @@ pub fn decide_without_primary(
     } else {
         GatedAction::Bootstrap
     };
-    let Some(blocked_by) = maintenance_blocks(action, own, others) else { return decision };
+    let Some(blocked_by) = maintenance_block_reason(action, own, others) else { return decision };
     let deferred = decide_without_primary_ignoring_maintenance(
         cluster,
         auto_recovery,
         me,
-        &without_maintenance(own),
-        &peers_without_maintenance(others),
+        &copy_with_maintenance_off(own),
+        &copy_peers_with_maintenance_off(others),
     );
     NonPrimaryDecision::Wait(WaitReason::Maintenance {
         blocked_by,
-        deferred: Box::new(DeferredDecision::NonPrimary(deferred)),
+        deferred: Box::new(DecisionWithoutMaintenance::NonPrimary(deferred)),
     })
 }
 
 fn no_primary_wait(own: &Observation, reason: NoPrimaryReason) -> WaitReason {
-    WaitReason::NoPrimary(Box::new(NoPrimaryWait {
+    WaitReason::NoPrimary(Box::new(NoPrimaryWaitDetails {
         position_status: own.position_status.clone(),
         reason,
         rejected_option: None,
@@ -508,7 +512,7 @@ fn decide_without_primary_ignoring_maintenance(
         BootstrapPlan::PrimaryExists { primary, .. }
             if own.process.is_some() && primary.epochs.group_name() != own.member_state.epoch_history.group_name() =>
         {
-            return NonPrimaryDecision::Restart(NewerPrimaryMembers(primary.members));
+            return NonPrimaryDecision::Restart(PrimaryInNewGroup(primary.members));
         }
         // Only a running member gets here: for a stopped one, `decide_start` has already handled a primary component.
         BootstrapPlan::Healthy(primary) | BootstrapPlan::PrimaryExists { primary, .. } => {

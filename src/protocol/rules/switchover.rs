@@ -58,7 +58,7 @@ impl fmt::Display for SwitchoverRefused {
             SwitchoverRefused::UnknownMember(name) => write!(f, "{name} is not a member of this cluster"),
             SwitchoverRefused::Unreachable(name) => write!(f, "{name} is not reachable"),
             SwitchoverRefused::Unhealthy(name, reason) => write!(f, "{name} cannot serve clients: {reason}"),
-            SwitchoverRefused::NoProxy => f.write_str("no proxy of this release checks this member"),
+            SwitchoverRefused::NoProxy => f.write_str("no proxy of this release health-checks this member"),
             SwitchoverRefused::NoWriter => f.write_str("the proxies have no writer yet. Name one with --to"),
             SwitchoverRefused::ProxiesDisagree => {
                 f.write_str("the proxies disagree on the writer. Try again in a few seconds")

@@ -8,10 +8,10 @@ use std::fmt;
 use galera::release_series::ReleaseSeries;
 use galera::removed_options::{RemovedOptionEffect, find_removed_options};
 
-use super::donors::required_newer_series;
+use super::donors::series_required_by_donors;
 use crate::types::datadir::FileState;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
-use crate::types::schema::TableSample;
+use crate::types::schema::TableCountWithExamples;
 
 /// Authentication plugins in the `mariadb-11-8` package. The empty name is for roles, which have no plugin.
 const SUPPORTED_AUTH_PLUGINS: [&str; 7] =
@@ -23,7 +23,7 @@ pub struct UpgradeServerInfo {
     pub innodb_fast_shutdown: u8,
     /// Each account's name and authentication plugin.
     pub accounts: Vec<(String, String)>,
-    pub system_versioned_tables: TableSample,
+    pub system_versioned_tables: TableCountWithExamples,
 }
 
 /// A problem that the operator must fix before upgrading to MariaDB 11.8.
@@ -49,7 +49,7 @@ pub enum UpgradeBlocker {
     /// An account (first field) uses an authentication plugin (second field) that the 11.8 package lacks.
     UnsupportedAuthPlugin(String, String),
     /// System-versioned tables exist. The end timestamp of their current rows is in 2038 on 10.11, but in 2106 on 11.8.
-    SystemVersionedTables(TableSample),
+    SystemVersionedTables(TableCountWithExamples),
 }
 
 impl fmt::Display for UpgradeBlocker {
@@ -93,7 +93,7 @@ impl fmt::Display for UpgradeBlocker {
             UpgradeBlocker::SystemVersionedTables(tables) => write!(
                 f,
                 "These tables have system versioning: {tables}. 11.8 hides their rows until each member has rebuilt \
-                 them. Stop their clients until the deploy has finished; the upgrade is then safe"
+                 them. Stop their clients until the deploy has finished; these tables then do not block the upgrade"
             ),
             // Database users choose these names, so escape them to keep control characters off the terminal.
             UpgradeBlocker::UnsupportedAuthPlugin(account, plugin) => write!(
@@ -148,7 +148,9 @@ fn member_upgrade_blocker(peer: &PeerStatus, peers: &[PeerStatus]) -> Option<Upg
         None => UpgradeBlocker::Unreachable,
         Some(o) if o.sql == SqlProbe::AccessDenied => UpgradeBlocker::AccessDenied,
         Some(o) if o.wsrep.as_ref().is_some_and(|w| w.is_synced()) => return None,
-        Some(o) if required_newer_series(o.member.mariadb_series, peers).is_some() => UpgradeBlocker::NoCompatibleDonor,
+        Some(o) if series_required_by_donors(o.member.mariadb_series, peers).is_some() => {
+            UpgradeBlocker::NoCompatibleDonor
+        }
         Some(o) if has_crashed(o) => UpgradeBlocker::Crashed,
         Some(_) => UpgradeBlocker::NotSynced,
     };
@@ -209,7 +211,7 @@ mod tests {
     #[test]
     fn system_versioned_tables_block_until_all_members_are_upgraded() {
         let server = UpgradeServerInfo {
-            system_versioned_tables: TableSample::from_names(vec!["shop.prices".into()]),
+            system_versioned_tables: TableCountWithExamples::from_names(vec!["shop.prices".into()]),
             ..UpgradeServerInfo::default()
         };
         let blockers_with_upgraded_peer = |other| {

@@ -48,8 +48,9 @@ use crate::types::process::{ProcessId, ServerProcess};
 /// `epoch_history`, `bootstrap_intents` and `last_known_members`.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct MemberStateFields {
-    /// All epochs known to this member, oldest first. Each of them reached a primary component. Extended by a local
-    /// bootstrap, and replaced by the cluster's history when a join starts and at Synced.
+    /// All epochs known to this member, oldest first. Each of them reached a primary component, or may have: a
+    /// bootstrap that was started counts even if no probe saw it succeed. Extended by a local bootstrap, and replaced
+    /// by the cluster's history when a join starts and at Synced.
     pub epoch_history: EpochHistory,
     /// ID of the epoch that the local data belongs to, normally the one in which the member was last Synced. The join
     /// rule checks the member's position against all later epochs.
@@ -153,13 +154,15 @@ pub struct MemberStateFields {
     #[serde(default)]
     pub always_single_node: bool,
     /// Whether Galera's inconsistency voting evicted this member. Its data differs from the cluster's in a way that its
-    /// position does not show, so it must not join or bootstrap automatically. Cleared at Synced, by a forced
-    /// bootstrap, or with the data.
+    /// position does not show, so it must not join or bootstrap automatically.
+    ///
+    /// Cleared at Synced, by any [`MemberState::commit_pending_epoch`], and when the data is abandoned, quarantined or
+    /// replaced by a backup. [`MemberState::rebuild`] drops it too.
     #[serde(default)]
     pub inconsistent: bool,
     /// Whether this member refused to join a primary component that lacks some of its data. The cluster has continued
-    /// without it, so it is no bootstrap candidate even if its seqno is the highest. Cleared at Synced, by a forced
-    /// bootstrap, or with the data.
+    /// without it, so it is no bootstrap candidate even if its seqno is the highest. Cleared by the same events as
+    /// `inconsistent`, including [`MemberState::rebuild`].
     #[serde(default)]
     pub diverged: bool,
     /// The position at which the member was first found to have diverged from the cluster. Keeps the join refused after
@@ -345,15 +348,26 @@ impl MemberStateFields {
     }
 
     /// Returns whether `process` is the last `mariadbd` that this member's supervisor started.
-    pub fn supervisor_started(&self, process: &ServerProcess) -> bool {
+    pub fn is_started_by_supervisor(&self, process: &ServerProcess) -> bool {
         self.last_started_process == Some(process.id())
     }
 
     /// Returns whether the `mariadbd` with this PID cannot hide a manual bootstrap: the supervisor started it, or its
     /// bootstraps are already in the epoch history.
-    pub fn is_pid_recorded(&self, pid: i32) -> bool {
+    pub fn is_pid_accounted_for(&self, pid: i32) -> bool {
         self.last_started_process.is_some_and(|started| started.pid == pid) || self.last_recorded_pid == Some(pid)
     }
+
+    // Three predicates detect manual bootstraps, which reuse seqnos without adding an epoch:
+    //
+    // - `stems_from_unrecorded_bootstrap` looks for positive evidence: Galera's `bootstrap` flag on a view that is not
+    //   recorded. The PC recovery rule uses it alone, so as not to revive a manually promoted view. `false` does not
+    //   mean that the origin is known, because a start with `--wsrep-new-cluster` does not set that flag.
+    // - `knows_origin_of_current_view` is for a running member, and also requires an explanation for a view without the
+    //   flag. The supervisor's own bootstrap or join explains it only if the supervisor started this very process.
+    //   Joiners wait while it is false for a member of the primary component.
+    // - `knows_origin_of_saved_view` asks the same for a stopped member, to decide whether an epoch must be added after
+    //   the fact. There is no process to compare, so it relies on `gvwstate.dat` and the member state alone.
 
     /// Returns whether the epoch history accounts for the running member's current primary view.
     ///
@@ -366,7 +380,7 @@ impl MemberStateFields {
         view: Option<&SavedView>,
         gcomm_uuid: Option<Uuid>,
     ) -> bool {
-        let started_by_supervisor = process.is_some_and(|p| self.supervisor_started(p));
+        let started_by_supervisor = process.is_some_and(|p| self.is_started_by_supervisor(p));
         let same_connection = gcomm_uuid.is_some() && self.last_recorded_gcomm_uuid == gcomm_uuid;
         // State files from before `last_recorded_gcomm_uuid` existed have the UUID only in the last view.
         let matches_last_view = self.last_recorded_gcomm_uuid.is_none()
@@ -385,7 +399,8 @@ impl MemberStateFields {
         }
     }
 
-    /// Returns whether `view`, or a view before it, was made primary by a `pc.bootstrap` that has no epoch yet.
+    /// Returns whether `view`, or a view before it, was made primary by a `pc.bootstrap` that has no epoch yet. That
+    /// includes the supervisor's own promotion or PC recovery until its view is recorded.
     pub fn stems_from_unrecorded_bootstrap(&self, view: &SavedView) -> bool {
         self.is_unrecorded_pc_bootstrap(view) || self.unrecorded_bootstrap_view.is_some()
     }

@@ -195,7 +195,7 @@ fn promotion_intent() -> BootstrapIntent {
 }
 
 fn start_for_promotion(state: &mut MemberState) {
-    state.prepare_joint_bootstrap_start(&promotion_intent());
+    state.record_upcoming_joint_start(&promotion_intent());
     state.set_started_process(ProcessId { pid: 9, start_ticks: 1 });
 }
 
@@ -256,7 +256,7 @@ fn pending_join_explains_any_view_except_a_first_single_member_view() {
 fn any_recorded_origin_explains_a_saved_view() {
     let rows: [(StateChange, &[u32], bool, &str); 8] = [
         (|_| (), &[0, 1], false, "no evidence"),
-        (|m| m.prepare_server_start(true), &[0], true, "bootstrapped by the supervisor"),
+        (|m| m.record_upcoming_server_start(true), &[0], true, "bootstrapped by the supervisor"),
         (set_pending_join, &[0, 1], true, "joined by the supervisor"),
         (set_pending_join, &[0], false, "a join cannot explain a single-member view"),
         (|m| m.last_recorded_view = Some(saved_view(7, &[0]).id()), &[0], true, "the view was recorded"),
@@ -316,21 +316,21 @@ fn joined_view_is_recorded_only_after_a_join_or_bootstrap_intent() {
         (set_pending_join, promoted_view(&[0, 1]), false, 1, "manual promotion"),
         (|_| (), saved_view(7, &[0, 1]), false, 1, "no pending join"),
         (
-            |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
+            |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()),
             saved_view(1, &[0, 1]),
             true,
             2,
             "joint bootstrap",
         ),
         (
-            |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
+            |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()),
             saved_view(2, &[0]),
             true,
             2,
             "the bootstrapped member has left",
         ),
         (
-            |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()),
+            |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()),
             saved_view(2, &[0, 2]),
             false,
             1,
@@ -338,7 +338,7 @@ fn joined_view_is_recorded_only_after_a_join_or_bootstrap_intent() {
         ),
         (start_for_promotion, saved_view(8, &[0, 1]), true, 2, "joined after the promotion"),
         (
-            |m| m.prepare_joint_bootstrap_start(&promotion_intent()),
+            |m| m.record_upcoming_joint_start(&promotion_intent()),
             saved_view(6, &[0, 1]),
             false,
             1,
@@ -367,7 +367,7 @@ fn joined_view_is_recorded_only_after_a_join_or_bootstrap_intent() {
 #[test]
 fn joint_bootstrap_operation_is_single_use() {
     assert_eq!(
-        state_after(|m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent())).bootstrap_intents[0]
+        state_after(|m| m.record_upcoming_joint_start(&joint_bootstrap_intent())).bootstrap_intents[0]
             .joint_bootstrap
             .as_ref()
             .unwrap()
@@ -473,6 +473,6 @@ fn cluster_facts_survive_abandon_and_rebuild() {
         "a rebuilt state does not claim to be the last to leave"
     );
     assert!(MemberState::rebuild(None).epoch_history_lost);
-    all.forget_local_data();
+    all.reset_local_data_fields();
     assert_eq!(*all, cluster_fields, "the facts about the cluster are kept");
 }

@@ -20,13 +20,13 @@ impl MemberState {
     }
 
     /// Records that this member is about to run the first-deploy bootstrap.
-    pub fn begin_first_bootstrap(&mut self) {
+    pub fn mark_first_bootstrap_pending(&mut self) {
         self.0.first_bootstrap_pending = true;
     }
 
     /// Records that the supervisor is about to start `mariadbd`. `forms_component` is true for a bootstrap or PC
     /// recovery, and false for a join.
-    pub fn prepare_server_start(&mut self, forms_component: bool) {
+    pub fn record_upcoming_server_start(&mut self, forms_component: bool) {
         // Galera flags a recovered view like a manual `pc.bootstrap`. This field shows that the supervisor caused it.
         self.0.bootstrap_or_pc_recovery_started = forms_component;
         self.0.last_started_process = None;
@@ -41,8 +41,8 @@ impl MemberState {
 
     /// Records that the supervisor is about to start `mariadbd` as a participant in the joint bootstrap of `intent`.
     /// The epoch is adopted later, when a matching view appears.
-    pub fn prepare_joint_bootstrap_start(&mut self, intent: &BootstrapIntent) {
-        self.prepare_server_start(false);
+    pub fn record_upcoming_joint_start(&mut self, intent: &BootstrapIntent) {
+        self.record_upcoming_server_start(false);
         // The nil operation ID marks the intent as used. If this start fails, the member joins normally instead.
         let joint = intent.joint_bootstrap.clone().map(|joint| JointBootstrap { operation_id: Uuid::NIL, ..joint });
         self.record_bootstrap_intent(BootstrapIntent { joint_bootstrap: joint, ..intent.clone() });
@@ -160,8 +160,11 @@ impl MemberState {
         self.0.epoch_history = self.0.epoch_history.with_epoch(epoch);
         // The local data now defines the cluster's state, whatever its origin.
         (self.0.pending_join, self.0.datadir_identity) = (None, None);
+        // With the pending epoch gone, this flag is what shows until Synced that the supervisor formed the component.
+        // Without it, the `knows_origin_*` predicates could report a manual bootstrap and cause a second epoch.
+        // Both production callers have already set it, so this only guarantees that it holds after every commit.
         self.0.bootstrap_or_pc_recovery_started = true;
-        // That includes possibly torn data, if the operator accepted it.
+        // Possibly torn data becomes the cluster's state too, if the operator accepted it.
         if std::mem::take(&mut self.0.torn_data_accepted) {
             self.clear_unsynced_sst();
         }
@@ -280,7 +283,11 @@ impl MemberState {
                 false => self.0.unrecorded_bootstrap_view = Some(view.id()),
             }
         }
-        let previous_size = self.last_primary_view.as_ref().map_or(0, |previous_size| previous_size.members.len());
+        // `last_known_members` minus the absent ones is the size of the component when this member was last Synced. If
+        // the previous view was larger than that, it had a member that was not recorded. If it was also larger than the
+        // new view, a member has left, and it may be that one. Views list gcomm UUIDs, not instance IDs, so only the
+        // sizes can be compared.
+        let previous_size = self.last_primary_view.as_ref().map_or(0, |previous_view| previous_view.members.len());
         self.0.unrecorded_member_left |= previous_size
             > view.members.len().max(self.last_known_members.len().saturating_sub(self.absent_member_count));
         self.0.always_single_node &= view.members.len() == 1;
@@ -406,7 +413,7 @@ impl MemberState {
 
     /// Resets everything that describes the local data, after it was abandoned or quarantined. Keeps the facts about
     /// the cluster: epoch history, bootstrap intents and known members.
-    pub fn forget_local_data(&mut self) {
+    pub fn reset_local_data_fields(&mut self) {
         let before = std::mem::take(&mut self.0);
         self.0 = MemberStateFields {
             epoch_history: before.epoch_history,
@@ -419,7 +426,7 @@ impl MemberState {
     /// Resets the state for data restored from a backup. The latest epoch of `epoch_history` belongs to the restored
     /// data. `pid` is the last process in the error log, whose lines describe the old data.
     pub fn reset_for_backup_restore(&mut self, epoch_history: EpochHistory, pid: Option<i32>) {
-        self.forget_local_data();
+        self.reset_local_data_fields();
         self.0.last_recorded_pid = pid;
         self.0.own_epoch_id = epoch_history.latest().map(|restored| restored.id);
         self.0.epoch_history = epoch_history;
@@ -430,6 +437,9 @@ impl MemberState {
     /// Keeps only the facts that stay true when they are out of date. The member is assumed to have left gracefully, so
     /// the cluster may have continued without it. Without a previous copy, `epoch_history_lost` is set: unless a peer
     /// supplies the history, the next epoch starts at seqno 0, and any returning member with data counts as diverged.
+    ///
+    /// Drops `inconsistent`, `diverged` and `diverged_at`. A rebuild happens only on a Synced member or for a forced
+    /// bootstrap, and both normally go on to clear them.
     pub fn rebuild(previous: Option<&MemberStateFields>) -> MemberState {
         let epoch_history_lost = previous.is_none_or(|before| before.epoch_history_lost);
         let previous = previous.cloned().unwrap_or_default();

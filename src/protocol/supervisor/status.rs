@@ -118,7 +118,7 @@ impl fmt::Display for ServerActivity {
 
 /// The work that a Synced member still has to do, for the supervisor's status.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum PendingPostSync {
+pub enum PendingPostSyncStep {
     /// The component's epoch history is not recorded yet, and the later steps have not started.
     AllSteps,
     SeedDatabasesAndUsers,
@@ -127,13 +127,15 @@ pub enum PendingPostSync {
     Failed(String),
 }
 
-impl fmt::Display for PendingPostSync {
+impl fmt::Display for PendingPostSyncStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            PendingPostSync::AllSteps => "epoch history, databases and users",
-            PendingPostSync::Failed(reason) => reason,
-            PendingPostSync::SeedDatabasesAndUsers => "databases and users, which may wait for a running DDL",
-            PendingPostSync::UpgradeSystemTables => "system table upgrade",
+            PendingPostSyncStep::AllSteps => "recording the epoch history, then creating databases and users",
+            PendingPostSyncStep::Failed(reason) => reason,
+            PendingPostSyncStep::SeedDatabasesAndUsers => {
+                "creating databases and users, which may wait for a running DDL"
+            }
+            PendingPostSyncStep::UpgradeSystemTables => "system table upgrade",
         })
     }
 }

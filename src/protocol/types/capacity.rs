@@ -33,7 +33,7 @@ pub struct WriteRate {
 
 impl WriteRate {
     /// Returns whether the measurement is long enough (25 minutes) to extrapolate to hours.
-    pub fn has_full_window(self) -> bool {
+    pub fn is_long_enough_to_extrapolate(self) -> bool {
         self.window_secs >= TARGET_IST_WINDOW.as_secs() * 5 / 6
     }
 

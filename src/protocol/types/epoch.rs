@@ -10,8 +10,8 @@
 //! own data belongs to, in its [member state](crate::state).
 //!
 //! **Join invariant:** a member at seqno `n` may join only if every epoch after its own, with the same state UUID, has
-//! `start_seqno >= n`. [`EpochHistory::extra_commits`] checks this. In the example, A finds an epoch that started at
-//! 100, so it has 3 commits that the cluster lacks, and refuses to join.
+//! `start_seqno >= n`. [`EpochHistory::commits_missing_from_cluster`] checks this. In the example, A finds an epoch
+//! that started at 100, so it has 3 commits that the cluster lacks, and refuses to join.
 //!
 //! Histories only grow at the end, and are compared by epoch ID. If neither of two histories is a prefix of the other,
 //! they come from independent bootstraps and are never merged.
@@ -181,7 +181,7 @@ impl EpochHistory {
     /// `own_epoch_id` and `own_epochs` come from the member's state. A member without an epoch ID is assumed to have
     /// been only in the first epoch with its state UUID, which is the cautious choice. Epochs with another state UUID
     /// are ignored, because their seqnos are not comparable.
-    pub fn extra_commits(
+    pub fn commits_missing_from_cluster(
         &self,
         position: Position,
         own_epoch_id: Option<Uuid>,
@@ -291,7 +291,7 @@ mod tests {
             ),
         ];
         check_all_rows(rows, |(last, own, own_epochs, expected, case)| {
-            assert_eq!(three.extra_commits(at(last), own.map(id), &own_epochs), expected, "{case}");
+            assert_eq!(three.commits_missing_from_cluster(at(last), own.map(id), &own_epochs), expected, "{case}");
         });
     }
 

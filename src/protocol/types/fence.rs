@@ -46,8 +46,8 @@ pub struct Fence {
     pub reason: String,
     /// Lifetime of the fence, counted from the last grant or renewal. In a status, the time remaining.
     pub ttl_secs: u64,
-    /// Whether this operation has already bootstrapped or promoted the member. Set by [`consume_start`], and kept on
-    /// renewal. Reset only if a joint bootstrap is known never to have formed its view.
+    /// Whether this operation has already bootstrapped or promoted the member. Set by [`authorize_start_under_fence`],
+    /// and kept on renewal. Reset only if a joint bootstrap is known never to have formed its view.
     #[serde(default)]
     pub bootstrap_consumed: bool,
     /// Whether the owner has allowed the member to start, to bootstrap or to join. A stop request from the owner clears
@@ -142,7 +142,7 @@ pub fn grant_fence(current: Option<&Fence>, requested: Fence) -> Result<Fence, F
 }
 
 /// Checks that `operation_id` may release the current fence. Succeeds if there is no fence, so releasing is idempotent.
-pub fn release_fence(current: Option<&Fence>, operation_id: Uuid) -> Result<(), FenceRefused> {
+pub fn check_fence_release(current: Option<&Fence>, operation_id: Uuid) -> Result<(), FenceRefused> {
     match current {
         Some(existing) if existing.operation_id != operation_id => Err(FenceRefused::FencedByOther(existing.clone())),
         _ => Ok(()),
@@ -192,7 +192,7 @@ pub struct BootstrapRequest {
 
 /// Returns the fence updated for a requested start, or an error if the operation does not own the fence or has already
 /// bootstrapped the member. The caller must persist the result *before* starting `mariadbd`.
-pub fn consume_start(
+pub fn authorize_start_under_fence(
     current: Option<&Fence>,
     operation_id: Uuid,
     start: RequestedStartMode,
@@ -235,10 +235,10 @@ mod tests {
         let granted = grant_fence(None, fence(1)).unwrap();
         let refused = grant_fence(Some(&granted), fence(2)).unwrap_err();
         assert!(refused.to_string().contains("errand 1"), "{refused}");
-        assert!(release_fence(Some(&granted), Uuid::from_u128(2)).is_err());
+        assert!(check_fence_release(Some(&granted), Uuid::from_u128(2)).is_err());
         assert!(
-            release_fence(Some(&granted), Uuid::from_u128(1)).is_ok()
-                && release_fence(None, Uuid::from_u128(1)).is_ok()
+            check_fence_release(Some(&granted), Uuid::from_u128(1)).is_ok()
+                && check_fence_release(None, Uuid::from_u128(1)).is_ok()
         );
         assert!(grant_fence(None, fence(2)).is_ok(), "an expired fence does not block a new one");
         assert!(renew_fence(Some(&granted), fence(1)).is_ok());
@@ -252,20 +252,21 @@ mod tests {
     #[test]
     fn consumed_bootstrap_stays_consumed_after_renewal() {
         let granted = grant_fence(None, fence(1)).unwrap();
-        let used = consume_start(Some(&granted), granted.operation_id, RequestedStartMode::Bootstrap).unwrap();
+        let used =
+            authorize_start_under_fence(Some(&granted), granted.operation_id, RequestedStartMode::Bootstrap).unwrap();
         let renewed = grant_fence(Some(&used), fence(1)).unwrap();
         for mode in [RequestedStartMode::Bootstrap, RequestedStartMode::Promote] {
             assert_eq!(
-                consume_start(Some(&renewed), granted.operation_id, mode),
+                authorize_start_under_fence(Some(&renewed), granted.operation_id, mode),
                 Err(FenceRefused::AlreadyBootstrapped)
             );
         }
         assert!(
-            consume_start(Some(&renewed), granted.operation_id, RequestedStartMode::Join).is_ok(),
+            authorize_start_under_fence(Some(&renewed), granted.operation_id, RequestedStartMode::Join).is_ok(),
             "a join can be retried"
         );
         assert_eq!(
-            consume_start(None, granted.operation_id, RequestedStartMode::Bootstrap),
+            authorize_start_under_fence(None, granted.operation_id, RequestedStartMode::Bootstrap),
             Err(FenceRefused::NotFenced)
         );
     }
@@ -287,7 +288,7 @@ mod tests {
             (RequestedStartMode::Promote, true),
         ];
         check_all_rows(rows, |(start, bootstrap_consumed)| {
-            let used = consume_start(Some(&fence(1)), fence(1).operation_id, start).unwrap();
+            let used = authorize_start_under_fence(Some(&fence(1)), fence(1).operation_id, start).unwrap();
             assert_eq!(
                 renew_fence(Some(&used), fence(1)),
                 Ok(Fence { bootstrap_consumed, start_allowed: true, ..fence(1) }),

@@ -28,7 +28,7 @@ impl From<String> for MaintenanceScope {
 
 impl MaintenanceScope {
     /// Returns the shell command that turns maintenance mode off for this scope.
-    pub fn end_command(&self) -> String {
+    pub fn maintenance_off_command(&self) -> String {
         match self {
             MaintenanceScope::Cluster => "/var/vcap/jobs/maintenance/bin/run off".into(),
             MaintenanceScope::Member(name) => format!("/var/vcap/jobs/maintenance/bin/run off --member {name}"),
@@ -235,7 +235,7 @@ impl MaintenanceRecords {
 
     /// Drops the records of members that are no longer in the deployment.
     #[must_use]
-    pub fn retain_members(mut self, is_member: impl Fn(&str) -> bool) -> MaintenanceRecords {
+    pub fn retain_deployed_members(mut self, is_member: impl Fn(&str) -> bool) -> MaintenanceRecords {
         self.0.retain(|record| match &record.scope {
             MaintenanceScope::Cluster => true,
             MaintenanceScope::Member(name) => is_member(name),
@@ -255,7 +255,7 @@ pub struct LocalMaintenance {
 
 /// The supervisor's local exceptions to maintenance mode: an override, or the cooldown after it ends.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MaintenanceGateStatus {
+pub struct MaintenanceExceptionStatus {
     /// The owner of a one-time maintenance override that allows this member to start.
     pub override_owner: Option<String>,
     /// Number of peer polls that the supervisor still waits, after maintenance mode has ended, before it acts
@@ -389,7 +389,7 @@ mod tests {
             )
         };
         assert_eq!(
-            on(&["cluster", "mysql/1", "mysql/7"]).retain_members(|name| name == "mysql/1"),
+            on(&["cluster", "mysql/1", "mysql/7"]).retain_deployed_members(|name| name == "mysql/1"),
             on(&["cluster", "mysql/1"])
         );
     }

@@ -63,7 +63,7 @@ impl ClusterTopology {
     }
 
     /// Iterates over the names of all members and arbitrators, each with its availability zone.
-    pub fn names_with_az(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
+    pub fn member_and_arbitrator_azs(&self) -> impl Iterator<Item = (&str, Option<&str>)> {
         let members = self.members.iter().map(|m| (m.name.as_str(), m.az.as_deref()));
         members.chain(self.arbitrators.iter().map(|a| (a.name.as_str(), a.az.as_deref())))
     }
@@ -71,7 +71,7 @@ impl ClusterTopology {
     /// Groups the names of members and arbitrators by availability zone. Instances without a zone are left out.
     pub fn members_by_az(&self) -> BTreeMap<String, Vec<String>> {
         let mut zones: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        for (name, zone) in self.names_with_az().filter_map(|(name, zone)| Some((name, zone?))) {
+        for (name, zone) in self.member_and_arbitrator_azs().filter_map(|(name, zone)| Some((name, zone?))) {
             zones.entry(zone.to_owned()).or_default().push(name.to_owned());
         }
         zones

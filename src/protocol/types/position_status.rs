@@ -172,7 +172,7 @@ impl fmt::Display for UnknownPositionDetail<'_> {
             UnknownPositionDetail::NotRecoveredYet => f.write_str("not recovered yet"),
             UnknownPositionDetail::WsrepOff => f.write_str("the server reports no position while wsrep_on = OFF"),
             UnknownPositionDetail::ServerLocalState(comment) => write!(f, "the server reports {comment}"),
-            UnknownPositionDetail::ReceivingStateTransfer => f.write_str("it is receiving a state transfer"),
+            UnknownPositionDetail::ReceivingStateTransfer => f.write_str("the member is receiving a state transfer"),
             UnknownPositionDetail::StartedWithoutPosition => {
                 f.write_str("mariadbd was started without a position and does not accept SQL yet")
             }
@@ -204,7 +204,7 @@ impl PositionStatus {
     }
 
     /// Returns whether the data directory is empty, so that any data that the member once had is gone.
-    pub fn may_have_lost_all_data(&self) -> bool {
+    pub fn is_datadir_empty(&self) -> bool {
         matches!(
             self,
             PositionStatus::Empty | PositionStatus::Unknown { reason: UnknownPositionReason::DatadirEmptied, .. }

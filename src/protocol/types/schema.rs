@@ -29,27 +29,27 @@ pub struct SchemaSummary {
 pub struct UnsupportedTables {
     /// InnoDB tables without a primary key. The field name avoids "key", which incident reports would redact as a
     /// secret.
-    pub without_pk: TableSample,
-    pub not_innodb: TableSample,
+    pub without_pk: TableCountWithExamples,
+    pub not_innodb: TableCountWithExamples,
 }
 
 /// A count of tables and the first few names. The full list can have thousands of entries, too many for an observation
 /// that is sent every second.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct TableSample {
+pub struct TableCountWithExamples {
     pub count: usize,
     /// Up to three names, as `schema/table`.
     pub first_names: Vec<String>,
 }
 
-impl TableSample {
-    pub fn from_names(mut names: Vec<String>) -> TableSample {
+impl TableCountWithExamples {
+    pub fn from_names(mut names: Vec<String>) -> TableCountWithExamples {
         names.sort();
-        TableSample { count: names.len(), first_names: names.into_iter().take(3).collect() }
+        TableCountWithExamples { count: names.len(), first_names: names.into_iter().take(3).collect() }
     }
 }
 
-impl fmt::Display for TableSample {
+impl fmt::Display for TableCountWithExamples {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&format_names(&self.first_names).replace('/', "."))?;
         match self.count.saturating_sub(self.first_names.len()) {

@@ -8,7 +8,7 @@ use flate2::read::MultiGzDecoder;
 use galera::log_markers::strip_client_query;
 use galera::timestamp::Timestamp;
 
-use super::{CHUNK_BYTES, ChunkEmitter, CollectionStopped, ReportScope};
+use super::{CHUNK_BYTES, CollectionStopped, MaskingChunkEmitter, ReportWindowAndLimit};
 
 /// Log lines are truncated to this length.
 const MAX_LINE_BYTES: u64 = 16 * 1024;
@@ -18,10 +18,10 @@ const MAX_DECOMPRESSED_BYTES: u64 = 512 * 1024 * 1024;
 /// Emits the lines of a log and its rotated files that fall within the scope's time range. If they exceed `max_bytes`,
 /// the newest are kept.
 pub(super) fn collect_log(
-    emitter: &mut ChunkEmitter,
+    emitter: &mut MaskingChunkEmitter,
     name: &str,
     path: &Path,
-    scope: &ReportScope,
+    scope: &ReportWindowAndLimit,
     max_bytes: u64,
 ) -> Result<(), CollectionStopped> {
     let mut remaining_bytes = max_bytes;
@@ -96,7 +96,7 @@ fn list_rotated_files(path: &Path) -> Vec<(PathBuf, bool)> {
 
 /// Returns the start and end offsets of the scope's time range in a log file. Uses binary search, because logs are in
 /// time order.
-fn find_byte_range(path: &Path, scope: &ReportScope) -> io::Result<(u64, u64)> {
+fn find_byte_range(path: &Path, scope: &ReportWindowAndLimit) -> io::Result<(u64, u64)> {
     let mut file = File::open(path)?;
     let length = file.metadata()?.len();
     let from = find_offset_at_or_after(&mut file, length, scope.from)?;
@@ -153,12 +153,12 @@ fn line_timestamp(line: &str) -> Option<Timestamp> {
 }
 
 fn emit_byte_range(
-    emitter: &mut ChunkEmitter,
+    emitter: &mut MaskingChunkEmitter,
     name: &str,
     path: &Path,
     begin: u64,
     end: u64,
-    _: &ReportScope,
+    _: &ReportWindowAndLimit,
 ) -> io::Result<Result<(), CollectionStopped>> {
     let mut file = File::open(path)?;
     file.seek(SeekFrom::Start(begin))?;
@@ -167,10 +167,10 @@ fn emit_byte_range(
 }
 
 fn emit_gzipped_log(
-    emitter: &mut ChunkEmitter,
+    emitter: &mut MaskingChunkEmitter,
     name: &str,
     path: &Path,
-    scope: &ReportScope,
+    scope: &ReportWindowAndLimit,
     max_bytes: u64,
 ) -> io::Result<Result<(), CollectionStopped>> {
     let unpacked = MultiGzDecoder::new(File::open(path)?).take(MAX_DECOMPRESSED_BYTES);
@@ -276,12 +276,13 @@ mod tests {
             }
             Ok(())
         };
-        let scope = ReportScope {
+        let scope = ReportWindowAndLimit {
             from: Timestamp::parse(from).unwrap(),
             to: Timestamp::parse(to).unwrap(),
             max_bytes: 1 << 20,
         };
-        let mut emitter = ChunkEmitter { masker: SecretMasker::default(), remaining_bytes: 1 << 20, sink: &mut take };
+        let mut emitter =
+            MaskingChunkEmitter { masker: SecretMasker::default(), remaining_bytes: 1 << 20, sink: &mut take };
         collect_log(&mut emitter, "x.err.log", path, &scope, max_bytes).unwrap();
         (text, missing)
     }

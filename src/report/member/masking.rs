@@ -18,7 +18,7 @@ pub struct SecretMasker {
 
 /// Masking state that carries over from one line to the next: whether a PEM private key is still open.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct MultilineMaskState {
+pub struct PrivateKeyMaskState {
     in_private_key: bool,
 }
 
@@ -38,28 +38,28 @@ impl SecretMasker {
         SecretMasker { known_secrets }
     }
 
-    pub fn initial_state(&self) -> MultilineMaskState {
-        MultilineMaskState::default()
+    pub fn initial_state(&self) -> PrivateKeyMaskState {
+        PrivateKeyMaskState::default()
     }
 
     /// Masks one line of a multi-line text. `state` tracks private keys that span lines.
-    pub fn mask_next_line(&self, state: &mut MultilineMaskState, line: &str) -> String {
+    pub fn mask_next_line(&self, state: &mut PrivateKeyMaskState, line: &str) -> String {
         let line = strip_private_keys(state, line);
         self.mask_named_values(&self.mask_known_secrets(&line), false)
     }
 
     pub fn mask_line(&self, line: &str) -> String {
-        self.mask_next_line(&mut MultilineMaskState::default(), line)
+        self.mask_next_line(&mut PrivateKeyMaskState::default(), line)
     }
 
     pub fn mask_text(&self, text: &str) -> String {
-        let mut state = MultilineMaskState::default();
+        let mut state = PrivateKeyMaskState::default();
         text.lines().map(|line| self.mask_next_line(&mut state, line) + "\n").collect()
     }
 
     /// Masks a configuration file, in which a secret value extends to the end of its line.
     pub fn mask_config_file(&self, text: &str) -> String {
-        let mut state = MultilineMaskState::default();
+        let mut state = PrivateKeyMaskState::default();
         let mut out = String::with_capacity(text.len());
         for line in text.lines() {
             let line = self.mask_known_secrets(&strip_private_keys(&mut state, line));
@@ -83,7 +83,7 @@ impl SecretMasker {
                 .collect(),
             Value::Array(items) => items.into_iter().map(|item| self.mask_json(item)).collect(),
             Value::String(text) => {
-                let mut state = MultilineMaskState::default();
+                let mut state = PrivateKeyMaskState::default();
                 let lines: Vec<String> = text.split('\n').map(|line| self.mask_next_line(&mut state, line)).collect();
                 Value::String(lines.join("\n"))
             }
@@ -258,7 +258,7 @@ fn mask_whole_value(value: Value) -> Value {
 }
 
 /// Replaces PEM private keys in `line` with a placeholder. `state` tracks a key that spans several lines.
-fn strip_private_keys(state: &mut MultilineMaskState, line: &str) -> String {
+fn strip_private_keys(state: &mut PrivateKeyMaskState, line: &str) -> String {
     const END: &str = "PRIVATE KEY-----";
     let mut out = String::with_capacity(line.len());
     let mut rest = line;

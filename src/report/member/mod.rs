@@ -21,7 +21,7 @@ pub use self::masking::SecretMasker;
 
 /// Time range and size limit of an incident report.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct ReportScope {
+pub struct ReportWindowAndLimit {
     pub from: Timestamp,
     pub to: Timestamp,
     /// Size limit for each member's part of the report.
@@ -66,13 +66,13 @@ pub struct MemberReportCollector<'a> {
     pub observation: Option<serde_json::Value>,
     /// Directories of rendered job configuration to include, in addition to the `mariadb` job's own.
     pub config_dirs: Vec<PathBuf>,
-    pub scope: ReportScope,
+    pub scope: ReportWindowAndLimit,
 }
 
 impl MemberReportCollector<'_> {
     /// Sends the member's part of the report to `sink`: the most important files first, and steps that can hang last.
     pub fn stream_to(&self, sink: ChunkSink) -> Result<(), CollectionStopped> {
-        let mut emitter = ChunkEmitter {
+        let mut emitter = MaskingChunkEmitter {
             masker: self.build_masker(),
             remaining_bytes: self.scope.max_bytes.min(MAX_MEMBER_REPORT_BYTES),
             sink,
@@ -90,7 +90,7 @@ impl MemberReportCollector<'_> {
         }
     }
 
-    fn collect_all(&self, emitter: &mut ChunkEmitter) -> Result<(), CollectionStopped> {
+    fn collect_all(&self, emitter: &mut MaskingChunkEmitter) -> Result<(), CollectionStopped> {
         let (config, state) = (self.config, &self.config.paths.state_dir);
         if let Some(observation) = &self.observation {
             emitter.emit_json("observation.json", observation.clone())?;
@@ -135,7 +135,7 @@ impl MemberReportCollector<'_> {
         SecretMasker::from_secrets(passwords.chain(self.config.agents.passwords()))
     }
 
-    fn collect_sql_status(&self, emitter: &mut ChunkEmitter) -> Result<(), CollectionStopped> {
+    fn collect_sql_status(&self, emitter: &mut MaskingChunkEmitter) -> Result<(), CollectionStopped> {
         let server = &self.config.mariadb;
         let queried = sql::connect(&server.socket, &server.admin_user).and_then(|mut connection| {
             let status = sql::query_name_value_pairs(&mut connection, "SHOW GLOBAL STATUS")?;
@@ -158,13 +158,13 @@ impl MemberReportCollector<'_> {
 }
 
 /// Masks report content, enforces the size limit, and passes the chunks to the sink.
-pub(super) struct ChunkEmitter<'a> {
+pub(super) struct MaskingChunkEmitter<'a> {
     masker: SecretMasker,
     remaining_bytes: u64,
     sink: ChunkSink<'a>,
 }
 
-impl ChunkEmitter<'_> {
+impl MaskingChunkEmitter<'_> {
     fn emit_text(&mut self, file: &str, text: String) -> Result<(), CollectionStopped> {
         let size = u64::try_from(text.len()).unwrap_or(u64::MAX);
         if size > self.remaining_bytes {

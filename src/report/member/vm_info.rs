@@ -11,9 +11,12 @@ use host::config::MemberConfig;
 use host::mariadbd;
 use host::processes::{self, ProcessListEntry};
 
-use super::{ChunkEmitter, CollectionStopped};
+use super::{CollectionStopped, MaskingChunkEmitter};
 
-pub(super) fn collect_vm_info(emitter: &mut ChunkEmitter, config: &MemberConfig) -> Result<(), CollectionStopped> {
+pub(super) fn collect_vm_info(
+    emitter: &mut MaskingChunkEmitter,
+    config: &MemberConfig,
+) -> Result<(), CollectionStopped> {
     collect_processes(emitter)?;
     emitter.emit_lines("sockets.txt", list_tcp_sockets().into_iter())?;
     emitter.emit_lines("disks.txt", list_disk_usage(config).into_iter())?;
@@ -21,7 +24,7 @@ pub(super) fn collect_vm_info(emitter: &mut ChunkEmitter, config: &MemberConfig)
     collect_kernel_info(emitter)
 }
 
-fn collect_processes(emitter: &mut ChunkEmitter) -> Result<(), CollectionStopped> {
+fn collect_processes(emitter: &mut MaskingChunkEmitter) -> Result<(), CollectionStopped> {
     let masker = emitter.masker.clone();
     let lines = processes::list_processes().into_iter().map(|process| {
         let command = if process.arguments.is_empty() {
@@ -108,7 +111,7 @@ fn list_disk_usage(config: &MemberConfig) -> Vec<String> {
 
 /// Lists the name, size and modification time of Galera, InnoDB, SST and core files in the data directory. Never reads
 /// their contents.
-fn collect_datadir_listing(emitter: &mut ChunkEmitter, dir: &Path) -> Result<(), CollectionStopped> {
+fn collect_datadir_listing(emitter: &mut MaskingChunkEmitter, dir: &Path) -> Result<(), CollectionStopped> {
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
         Err(e) => return emitter.emit_missing("data-directory.txt", &format!("{}: {e}", dir.display())),
@@ -144,7 +147,7 @@ fn collect_datadir_listing(emitter: &mut ChunkEmitter, dir: &Path) -> Result<(),
 }
 
 /// Collects load, memory and pressure statistics, and relevant kernel messages if this user may read them.
-fn collect_kernel_info(emitter: &mut ChunkEmitter) -> Result<(), CollectionStopped> {
+fn collect_kernel_info(emitter: &mut MaskingChunkEmitter) -> Result<(), CollectionStopped> {
     let mut lines = Vec::new();
     for (name, path) in [
         ("load", "/proc/loadavg"),
@@ -209,7 +212,10 @@ fn read_kernel_messages() -> io::Result<Vec<String>> {
     Ok(messages.into())
 }
 
-pub(super) fn collect_versions(emitter: &mut ChunkEmitter, config: &MemberConfig) -> Result<(), CollectionStopped> {
+pub(super) fn collect_versions(
+    emitter: &mut MaskingChunkEmitter,
+    config: &MemberConfig,
+) -> Result<(), CollectionStopped> {
     let read = |path: &str| fs::read_to_string(path).unwrap_or_default().trim().to_owned();
     let mut lines = vec![
         format!("mariadb-galera {}", env!("CARGO_PKG_VERSION")),
@@ -228,7 +234,7 @@ pub(super) fn collect_versions(emitter: &mut ChunkEmitter, config: &MemberConfig
 }
 
 /// Emits a job's rendered configuration files from `dir`, with secrets masked.
-pub(super) fn collect_config_files(emitter: &mut ChunkEmitter, dir: &Path) -> Result<(), CollectionStopped> {
+pub(super) fn collect_config_files(emitter: &mut MaskingChunkEmitter, dir: &Path) -> Result<(), CollectionStopped> {
     let job = dir.parent().and_then(Path::file_name).map(|n| n.to_string_lossy().into_owned()).unwrap_or_default();
     for (path, name) in list_files(dir) {
         emitter.emit_small_file(&format!("config/{job}/{name}"), &path, true)?;

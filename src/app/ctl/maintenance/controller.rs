@@ -6,7 +6,7 @@ use anyhow::{Context, Result};
 use diagnostics::diagnosis::{diagnose, is_member_healthy};
 use diagnostics::maintenance_exit::{check_maintenance_exit, predict_deferred_actions};
 use host::agent_api::client::{AgentClient, describe_error, is_unreachable};
-use host::agent_api::routes::{self, AcceptedResponse, MaintenanceBody, MaintenanceOverrideBody};
+use host::agent_api::routes::{self, AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
@@ -115,7 +115,7 @@ impl<'a> MaintenanceController<'a> {
         print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
         if !in_flight.is_empty() {
             print_line!(
-                "You must finish these manually; status lists them until the member is healthy:\n{}",
+                "Finish these operations manually; status lists them until the member is healthy:\n{}",
                 lists::render_unfinished_operations(&in_flight)
             );
         }
@@ -139,7 +139,7 @@ impl<'a> MaintenanceController<'a> {
             let other = maintenance.records().iter().find(|n| n.is_on());
             print_line!(
                 "{}\n{}",
-                wrap_indented("", &output::not_enabled_message(&scope, current, other)),
+                wrap_indented("", &output::maintenance_already_off_message(&scope, current, other)),
                 lists::render_acknowledgements(&acks)
             );
             return Ok(exit_code_for_acks(&acks));
@@ -149,7 +149,7 @@ impl<'a> MaintenanceController<'a> {
         print_line!(
             "{}\n{diagnosis}\n{}",
             member_table::render_member_table(&peers),
-            lists::render_planned_actions(&planned)
+            lists::render_deferred_actions(&planned)
         );
         if let (Err(reason), false) = (check_maintenance_exit(&scope, &diagnosis, &planned), force) {
             return Ok(print_refusal(&MaintenanceChangeRefused::NotReady(&reason)));
@@ -182,7 +182,7 @@ impl<'a> MaintenanceController<'a> {
         if let Some(reason) = self.unknown_member_error(&MaintenanceScope::Member(name.to_owned())) {
             return Ok(print_usage_error(&reason));
         }
-        let member = self.config.cluster.member(name).context("look up the member")?;
+        let member = self.config.cluster.member(name).with_context(|| format!("could not find member {name}"))?;
         let peers = self.poll_members();
         let observations = peers.iter().filter_map(PeerStatus::observation);
         if observations.clone().any(|observation| {
@@ -235,8 +235,8 @@ impl<'a> MaintenanceController<'a> {
         }
         let started_at = Instant::now();
         // Drop leftover records of deleted instances, which the agents would reject.
-        let records = records.clone().retain_members(|name| self.config.cluster.member(name).is_some());
-        let body = MaintenanceBody { records, replace_unreadable };
+        let records = records.clone().retain_deployed_members(|name| self.config.cluster.member(name).is_some());
+        let body = MaintenanceUpdateBody { records, replace_unreadable };
         let send = |member: &Member| self.client.post::<_, AcceptedResponse>(member, routes::MAINTENANCE, &body);
         std::thread::scope(|scope| {
             let handles: Vec<_> = self
@@ -258,7 +258,10 @@ impl<'a> MaintenanceController<'a> {
                     })
                 })
                 .collect();
-            handles.into_iter().map(|a| a.join().ok().context("send the records to a member")).collect()
+            handles
+                .into_iter()
+                .map(|a| a.join().ok().context("could not send the maintenance records to a member"))
+                .collect()
         })
     }
 }

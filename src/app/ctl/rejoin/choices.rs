@@ -79,7 +79,7 @@ pub struct SalvageInstructions<'a> {
 
 impl SalvageInstructions<'_> {
     /// Renders the dump commands with a heading, for a member that has already rejoined.
-    pub fn render_after_rejoin(&self) -> String {
+    pub fn render_with_heading(&self) -> String {
         format!("To dump the quarantined data without Galera, run as root:\n{self}")
     }
 }

@@ -16,12 +16,12 @@ use host::agent_api::client::AgentClient;
 use host::config::{self, Config, MemberConfig};
 use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::datadir::DataDir;
-use host::mariadbd::last_run_markers;
+use host::mariadbd::last_run_log_markers;
 use host::observe::{self, free_disk_bytes};
 use host::{backup_status, print_line};
 use protocol::exit::ProgramExit;
 use protocol::format;
-use protocol::rules::join::{DataLoss, check_abandon, check_join};
+use protocol::rules::join::{AbandonDataLoss, check_abandon, check_join};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::text::wrap_indented;
@@ -108,7 +108,7 @@ impl RejoinArgs {
         if observation.wsrep.as_ref().is_some_and(|w| w.is_primary()) {
             print_line!("{} is in the primary component; there is nothing to rejoin.", config.instance);
             if let Some(quarantine_dir) = observation.quarantined_dirs.last() {
-                print_line!("{}", salvage_instructions(config, quarantine_dir).render_after_rejoin());
+                print_line!("{}", salvage_instructions(config, quarantine_dir).render_with_heading());
             }
             return Ok(ProgramExit::Done);
         }
@@ -124,7 +124,7 @@ impl RejoinArgs {
             Err(reason) => return Ok(print_refusal(&reason)),
         };
         print_wrapped(&format!("Position of {}: {}.", config.instance, observation.position_status));
-        if loss == DataLoss::NoData {
+        if loss == AbandonDataLoss::NoData {
             print_line!("This member has no data and will join automatically.");
             return Ok(ProgramExit::Done);
         }
@@ -222,7 +222,7 @@ fn print_choices(config: &MemberConfig, from_errand: bool, data_id: &str, observ
     let quarantine_dir = config.mariadb.data_dir.with_extension("abandoned-TIME").display().to_string();
     let inconsistent = is_inconsistent(observation);
     let applied_failed_writeset =
-        inconsistent && last_run_markers(config).iter().any(LogMarker::lost_vote_after_success);
+        inconsistent && last_run_log_markers(config).iter().any(LogMarker::is_voted_out_for_successful_write);
     let (cluster, local_name) = (&config.cluster, config.instance.as_str());
     print_line!(
         "{}",

@@ -16,7 +16,7 @@ use host::agent_api::routes::{self, FenceBody, UnfenceBody};
 use host::config::MemberConfig;
 use host::print_line;
 use host::random::random_uuid;
-use protocol::coordinator::{FENCE_LEASE, JoinProgress};
+use protocol::coordinator::{FENCE_LEASE, StartupProgressTracker};
 use protocol::rules::health::HealthState;
 use protocol::rules::rolling_precheck::{RollingWorkRefused, check_rolling_work};
 use protocol::rules::switchover::SwitchoverRefused;
@@ -91,7 +91,8 @@ impl<'a> RollingMemberOperation<'a> {
     /// `timeouts.drain`.
     fn wait_until_healthy(&self) -> Result<()> {
         let (started_at, name) = (Instant::now(), &self.member.name);
-        let (mut progress, mut initial_crashes, mut last_reported) = (JoinProgress::new(Duration::ZERO), None, None);
+        let (mut progress, mut initial_crashes, mut last_reported) =
+            (StartupProgressTracker::new(Duration::ZERO), None, None);
         loop {
             let peers = poll_members(self.config);
             if let Some(observation) =

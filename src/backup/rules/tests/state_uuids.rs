@@ -2,9 +2,11 @@
 
 use diagnostics::diagnosis::advice::OperatorStep;
 use protocol::backup::protection::ClusterBackupStatus;
-use protocol::backup::restore_rules::{current_state_uuids, find_interrupted_restore, forced_bootstrap_for_restore};
+use protocol::backup::restore_rules::{
+    current_state_uuid_candidates, find_interrupted_restore, forced_bootstrap_for_restore,
+};
 use protocol::rules::bootstrap::{
-    BootstrapEvidence, BootstrapRefused, FenceCheck, ForceRefused, MemberBlocker, prove_forced,
+    BootstrapEvidence, BootstrapRefused, FenceCheck, ForceRefused, MemberBlockerOrLoss, prove_forced,
 };
 use protocol::rules::position::LastRunEvidence;
 use protocol::state::MemberState;
@@ -44,7 +46,11 @@ fn gtid_ambiguous_across_state_uuids_requires_a_backup_name() {
         (RecoveryTarget::EndOfLogs, None),
     ];
     check_all_rows(rows, |(target, rival)| {
-        assert_eq!(target.ambiguous_backup(&all).map(|item| &*item.manifest.name), rival, "{target:?}")
+        assert_eq!(
+            target.rival_backup_with_other_state_uuid(&all).map(|item| &*item.manifest.name),
+            rival,
+            "{target:?}"
+        )
     });
 }
 
@@ -80,7 +86,7 @@ fn backup_of_unknown_cluster_is_reported_until_a_restore() {
     );
     let all = ClusterBackupStatus::from_observations([&member].into_iter()).unwrap();
     let reported = |observation: &Observation| {
-        all.backup_of_unknown_cluster(&observation.member_state.epoch_history).map(|item| &*item.name)
+        all.newest_backup_with_unknown_state_uuid(&observation.member_state.epoch_history).map(|item| &*item.name)
     };
     assert_eq!(
         [reported(&member), reported(&restored_member([0, 1, 2].map(|n| down_member(n, 9))))],
@@ -163,7 +169,7 @@ fn current_state_uuid_is_the_one_served_last() {
     check_all_rows(
         [(half_way, vec![STATE_UUID]), (bootstrapped, vec![new]), (diverged, vec![STATE_UUID, STATE_UUID])],
         |(third, expected)| {
-            assert_eq!(current_state_uuids([&down_member(0, 9), &third].into_iter()), expected);
+            assert_eq!(current_state_uuid_candidates([&down_member(0, 9), &third].into_iter()), expected);
         },
     );
 }
@@ -210,9 +216,9 @@ fn restore_excludes_only_members_the_operator_named() {
     let vague = joined.clone().with_unknown_position(UnknownPositionReason::NoPosition);
     let unknown = Some(BootstrapRefused::LossNotAccepted(vec![(
         "mysql/1".into(),
-        MemberBlocker::PositionInconclusive(vague.position_status.clone()),
+        MemberBlockerOrLoss::PositionInconclusive(vague.position_status.clone()),
     )]));
-    let ahead = MemberBlocker::ExtraCommits(1, joined.position_status.position().unwrap());
+    let ahead = MemberBlockerOrLoss::ExtraCommits(1, joined.position_status.position().unwrap());
     let rows = [
         (
             intact(),

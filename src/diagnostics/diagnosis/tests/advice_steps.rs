@@ -10,7 +10,7 @@ use crate::diagnosis::advice::{AutomaticAction, AutomationBlocker, ProhibitedAct
 fn each_step_appears_once_and_names_the_affected_members() {
     let alone = || primary_member(0, 9, &[0]);
     let unsupervised = || down_member(2, 9).without_supervisor();
-    let code = MemberFinding::MemberDown(MemberSupervision::Supervised(String::new())).code();
+    let code = MemberFinding::MemberDown(SupervisorPresence::Supervised(String::new())).code();
     let fix_step =
         |indexes: &[u32], unsupervised| OperatorStep::FixMembers { names: member_names(indexes), code, unsupervised };
     let rows = [

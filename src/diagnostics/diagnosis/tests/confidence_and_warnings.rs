@@ -128,7 +128,7 @@ fn each_condition_raises_its_warning() {
         (two_primaries_and(unreachable_peer(2)), Some(WarningCode::QuorumAtRisk), "two members are left (Q13)"),
         (all_reachable([primary_member(0, 9, &[0])]), Some(WarningCode::SingleNode), "one member"),
         (
-            all_reachable([0, 1].map(|n| primary_of_two(n).with_expected_members(2))),
+            all_reachable([0, 1].map(|n| primary_of_two(n).with_configured_cluster_size(2))),
             Some(WarningCode::EvenSizedCluster),
             "two members (Q13)",
         ),

@@ -7,7 +7,7 @@ use protocol::types::observation::{PeerPortProbes, StartMode, SupervisedServer, 
 
 use super::*;
 use crate::diagnosis::advice::AutomaticAction;
-use crate::diagnosis::cluster_finding::{LikelyCause, WriteStallCause};
+use crate::diagnosis::cluster_finding::{NoAgentReachableCause, WriteStallCause};
 use crate::diagnosis::confirm::confirm_diagnosis;
 use crate::diagnosis::member_finding::DiskFault;
 
@@ -55,10 +55,10 @@ fn az_outage_is_suspected_only_with_several_unreachable_members() {
     assert_cluster_findings([
         (
             in_one_zone(vec![unreachable_peer(0), unreachable_peer(1)]),
-            no_agent(2, LikelyCause::AzOutage),
+            no_agent(2, NoAgentReachableCause::AzOutage),
             "two members in one AZ",
         ),
-        (in_one_zone(vec![unreachable_peer(0)]), no_agent(1, LikelyCause::Unknown), "a single member"),
+        (in_one_zone(vec![unreachable_peer(0)]), no_agent(1, NoAgentReachableCause::Unknown), "a single member"),
     ]);
 }
 
@@ -102,7 +102,7 @@ fn only_progressing_recovery_is_reported_as_in_progress() {
             "position recovery in progress",
         ),
         (
-            two_down_and(down_member(2, 9).with_recovery_failures(1)),
+            two_down_and(down_member(2, 9).with_position_recovery_failures(1)),
             RecoveryInProgressStarting(member_names(&[2])),
             "position recovery is about to be retried",
         ),
@@ -118,7 +118,7 @@ fn finding_names_the_faulty_member_of_a_primary_component() {
     };
     let throttling = primary_of_three(2).with_wsrep(|w| w.flow_control_requested = true);
     let missing_table =
-        primary_member(0, 9, &[0]).with_expected_members(1).with(|o| o.missing_tables = vec!["shop/t".into()]);
+        primary_member(0, 9, &[0]).with_configured_cluster_size(1).with(|o| o.missing_tables = vec!["shop/t".into()]);
     let degraded = |primary_size, member_count, n| ClusterFinding::Degraded {
         primary_size,
         member_count,
@@ -270,8 +270,9 @@ fn startup_failure_causes_are_distinguished() {
     let handshake_failed = |group| {
         two_down_and(member_waiting_for_primary(2, 9, group).with(|o| o.log_findings.extend(scan_last_run(FAILED))))
     };
-    let recovering =
-        |times| running(2, 9).with_recovery_failures(times).with(|o| o.process.as_mut().unwrap().is_offline_run = true);
+    let recovering = |times| {
+        running(2, 9).with_position_recovery_failures(times).with(|o| o.process.as_mut().unwrap().is_offline_run = true)
+    };
     let torn = down_member(2, 9)
         .with_unknown_position(UnknownPositionReason::NoPosition)
         .without_supervisor()
@@ -292,11 +293,11 @@ fn startup_failure_causes_are_distinguished() {
         ),
         (
             two_down_and(torn),
-            MemberDown(MemberSupervision::Unsupervised("not there".into())),
+            MemberDown(SupervisorPresence::Unsupervised("not there".into())),
             "the supervisor has not inspected the data yet",
         ),
         (free((32 << 20) - 1), DiskFull(DiskFault::DatadirFull((32 << 20) - 1)), "free space just below the minimum"),
-        (free(32 << 20), MemberDown(MemberSupervision::Supervised("waits".into())), "free space at the minimum"),
+        (free(32 << 20), MemberDown(SupervisorPresence::Supervised("waits".into())), "free space at the minimum"),
     ]);
 }
 
@@ -330,12 +331,12 @@ fn joiner_that_finds_no_component_is_reported_as_failing() {
         ),
         (
             with_log(down_member(2, 9), 0, &[STARTED, REFUSED]),
-            MemberDown(MemberSupervision::Supervised("waits".into())),
+            MemberDown(SupervisorPresence::Supervised("waits".into())),
             "stopped deliberately after the failure",
         ),
         (
             with_log(down_member(2, 9), 1, &[REFUSED]),
-            MemberDown(MemberSupervision::Supervised("waits".into())),
+            MemberDown(SupervisorPresence::Supervised("waits".into())),
             "crashed after a long run",
         ),
         (

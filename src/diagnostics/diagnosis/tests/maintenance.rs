@@ -88,7 +88,10 @@ fn maintenance_is_a_warning_and_does_not_change_the_code() {
         (
             all_reachable([primary_of_three(0), unreadable, primary_of_three(2)]),
             Healthy,
-            vec![(MaintenanceInconsistent, "the maintenance state of mysql/1 is unreadable, which counts as on: torn")],
+            vec![(
+                MaintenanceInconsistent,
+                "the maintenance state of mysql/1 is unreadable, so maintenance counts as on: torn",
+            )],
             "fails closed",
         ),
         (

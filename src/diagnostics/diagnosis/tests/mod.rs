@@ -307,7 +307,7 @@ fn cluster_codes_without_primary_and_with_unreachable_members() {
         })
     };
     let isolated = |n| cut_off_from(non_primary_member(n, 9, 1), &[0, 1, 2, 3]);
-    let half = |n| non_primary_member(n, 9, 2).with_expected_members(4);
+    let half = |n| non_primary_member(n, 9, 2).with_configured_cluster_size(4);
     assert_cluster_codes(vec![
         (
             vec![unreachable_peer(0), unreachable_peer(1), unreachable_peer(2)],
@@ -341,7 +341,7 @@ fn cluster_codes_without_primary_and_with_unreachable_members() {
             "2/2 split, observed from one half (Q13)",
         ),
         (
-            vec![reachable(non_primary_member(0, 9, 1).with_expected_members(2)), unreachable_peer(1)],
+            vec![reachable(non_primary_member(0, 9, 1).with_configured_cluster_size(2)), unreachable_peer(1)],
             MinorityOnly,
             "1/1 split, observed from one half (Q13)",
         ),
@@ -392,7 +392,7 @@ fn cluster_codes_without_primary_and_with_unreachable_members() {
 fn cluster_codes_without_primary_and_all_members_reachable() {
     let clean = |n, seqno| down_member(n, seqno).stopped_cleanly();
     let cut = |n, others: &[u32]| cut_off_from(non_primary_member(n, 9, 1), others);
-    let half = |n, others: &[u32]| cut_off_from(non_primary_member(n, 9, 2).with_expected_members(4), others);
+    let half = |n, others: &[u32]| cut_off_from(non_primary_member(n, 9, 2).with_configured_cluster_size(4), others);
     let in_pc_recovery = |n| {
         running(n, 9).with(|o| {
             (o.listening_ports.galera, o.process_uptime_secs) = (true, Some(20));
@@ -524,8 +524,8 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
         ),
         (
             all_reachable([
-                non_primary_member(0, 9, 1).with_expected_members(2),
-                down_member(1, 9).with_expected_members(2),
+                non_primary_member(0, 9, 1).with_configured_cluster_size(2),
+                down_member(1, 9).with_configured_cluster_size(2),
             ]),
             SurvivorNonPrimary,
             "one of two was killed (Q13)",
@@ -538,8 +538,8 @@ fn cluster_codes_without_primary_and_all_members_reachable() {
         ),
         (
             all_reachable([
-                cut_off_from(non_primary_member(0, 9, 1).with_expected_members(2), &[1]),
-                cut_off_from(non_primary_member(1, 9, 1).with_expected_members(2), &[0]),
+                cut_off_from(non_primary_member(0, 9, 1).with_configured_cluster_size(2), &[1]),
+                cut_off_from(non_primary_member(1, 9, 1).with_configured_cluster_size(2), &[0]),
             ]),
             AllNonPrimaryPartitioned,
             "1/1 split, observed from outside (Q13)",
@@ -648,7 +648,7 @@ fn advice_states_how_the_cluster_recovers() {
         ),
         (
             vec![reachable(down_member(0, 9)), unreachable_peer(1), reachable(down_member(2, 9))],
-            "Never bootstrap manually",
+            "Caution: Do not bootstrap manually",
             "one member is unreachable (G10)",
         ),
     ];

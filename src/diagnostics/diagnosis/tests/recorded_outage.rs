@@ -87,7 +87,10 @@ fn single_reachable_member_gives_uncertain_diagnosis() {
     let diagnosis = diagnose(&cluster_of_size(3), &alone);
     assert_eq!((diagnosis.code, diagnosis.confidence), (ClusterCode::NoPrimaryReachable, DiagnosisConfidence::Unknown));
     assert!(
-        diagnosis.to_string().replace("\n  ", " ").contains("mysql/0 is connected to all of them, and none has quorum"),
+        diagnosis
+            .to_string()
+            .replace("\n  ", " ")
+            .contains("mysql/0 is connected to all unreachable members, and none has quorum"),
         "{diagnosis}"
     );
     assert_eq!(diagnosis.members[0].code, MemberCode::StuckAtStartup);

@@ -2,7 +2,7 @@
 
 use protocol::types::capacity::WriteRate;
 use protocol::types::member::Arbitrator;
-use protocol::types::schema::{SchemaSummary, TableSample, UnsupportedTables};
+use protocol::types::schema::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
 
 use super::*;
 
@@ -23,7 +23,7 @@ fn risk_warnings_start_at_their_thresholds() {
         primary_of_three(2).with(|o| (o.crashes.last_hour_count, o.journal_stats.crashes_last_day) = (hour, day))
     };
     let with_tables = |without_pk: u32, not_innodb: u32| {
-        let tables = |count| TableSample::from_names((0..count).rev().map(|n| format!("x/t{n}")).collect());
+        let tables = |count| TableCountWithExamples::from_names((0..count).rev().map(|n| format!("x/t{n}")).collect());
         let unreplicated = UnsupportedTables { without_pk: tables(without_pk), not_innodb: tables(not_innodb) };
         primary_of_three(2)
             .with(|o| o.schema = Some(SchemaSummary { unsupported_tables: unreplicated, ..SchemaSummary::default() }))
@@ -59,8 +59,8 @@ fn risk_warnings_start_at_their_thresholds() {
         (crashed(1, 3), Some("RepeatedCrashes: mysql/2: mariadbd crashed 3 times within the last 24 h.")),
         (crashed(3, 4), Some("RepeatedCrashes: mysql/2: mariadbd crashed 3 times within 0 s")),
         (with_tables(0, 0), None),
-        (with_tables(5, 0), Some("TablesWithoutPrimaryKey: no primary key: x.t0, x.t1, x.t2 and 2 more.")),
-        (with_tables(0, 1), Some("TablesNotInnoDb: not InnoDB: x.t0.")),
+        (with_tables(5, 0), Some("TablesWithoutPrimaryKey: tables with no primary key: x.t0, x.t1, x.t2 and 2 more.")),
+        (with_tables(0, 1), Some("TablesNotInnoDb: tables that are not InnoDB: x.t0.")),
     ];
     check_all_rows(rows, |(third, prefix)| {
         let diagnosis = diagnose(
@@ -79,7 +79,8 @@ fn risk_warnings_start_at_their_thresholds() {
         );
         assert!(messages.iter().zip(prefix).all(|(messages, prefix)| messages.starts_with(prefix)), "{messages:?}");
     });
-    let alone = Observation { schema: with_tables(1, 1).schema, ..primary_member(0, 9, &[0]).with_expected_members(1) };
+    let alone =
+        Observation { schema: with_tables(1, 1).schema, ..primary_member(0, 9, &[0]).with_configured_cluster_size(1) };
     assert_eq!(
         diagnose(&cluster_of_size(1), &all_reachable([alone])).warnings,
         [ClusterWarning::SingleNode],

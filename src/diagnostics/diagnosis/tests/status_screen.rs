@@ -5,7 +5,7 @@ use crate::status_page::summary::render_status_summary;
 
 #[test]
 fn status_with_full_advice_fits_one_screen() {
-    let five = |o: Observation| reachable(o.with_expected_members(5));
+    let five = |o: Observation| reachable(o.with_configured_cluster_size(5));
     let serves = |n| cut_off_from(primary_member(n, 9, &[0, 1]), &[4]);
     let cut = |n| cut_off_from(non_primary_member(n, 9, 1), &[0, 1, 2, 3, 4]);
     let each = |build: &dyn Fn(u32) -> Observation| (0..5).map(build).map(five).collect::<Vec<_>>();

@@ -43,7 +43,7 @@ fn warnings_start_at_thresholds_and_name_affected_members() {
         (refuses(14), vec![], "the probe may predate the opening of the port"),
         (refuses(15), vec![ClusterWarning::PeerLinksDown(vec![cut])], "refused after the startup grace period"),
         (
-            in_one_zone(all_reachable([primary_member(0, 9, &[0]).with_expected_members(1)])),
+            in_one_zone(all_reachable([primary_member(0, 9, &[0]).with_configured_cluster_size(1)])),
             vec![ClusterWarning::SingleNode],
             "a single member gets no AZ warning",
         ),
@@ -118,7 +118,7 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
     ];
     check_all_rows(rows, |(observations, warnings, description)| {
         assert_eq!(
-            diagnose(&cluster, &all_reachable(observations.map(|o| o.with_expected_members(2)))).warnings,
+            diagnose(&cluster, &all_reachable(observations.map(|o| o.with_configured_cluster_size(2)))).warnings,
             warnings,
             "{description}"
         );

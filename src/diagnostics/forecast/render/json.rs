@@ -4,7 +4,7 @@ use serde_json::{Map, Value, json};
 
 use crate::forecast::FailureForecast;
 use crate::forecast::baseline::ForecastUnavailable;
-use crate::forecast::impact::{AutoRecoveryMethod, CommitLossRisk, FailureImpact, ForecastCase, RejoinMethod};
+use crate::forecast::impact::{AutoRecoveryMethod, CommitLossRisk, FailureImpact, RejoinMethod, ScenarioForecast};
 
 /// Builds the JSON document for `galera-ctl forecast --json`, with either the forecast or the reason why there is none.
 pub fn render_forecast_json(cluster: &str, result: &Result<FailureForecast, ForecastUnavailable>) -> Value {
@@ -33,7 +33,7 @@ fn forecast_to_json(forecast: &FailureForecast) -> Value {
     })
 }
 
-fn case_to_json(case: &ForecastCase) -> Value {
+fn case_to_json(case: &ScenarioForecast) -> Value {
     json!({
         "failure": case.failure.kind.as_str(),
         "targets": case.failure.targets,

@@ -4,10 +4,10 @@ use protocol::format::{format_approx_duration, format_bytes, format_names, group
 use protocol::text::{wrap_after_prefix, wrap_indented};
 
 use crate::forecast::FailureForecast;
-use crate::forecast::impact::{FailureImpact, ForecastCase, RejoinMethod};
+use crate::forecast::impact::{FailureImpact, RejoinMethod, ScenarioForecast};
 use crate::forecast::rolling_restart::RollingRestartForecast;
 use crate::forecast::scenario::FailureKind;
-use crate::forecast::transfers::{SST_BYTES_PER_SEC, StateTransferEstimate};
+use crate::forecast::transfers::{SST_BYTES_PER_SEC, StateTransferMeasurements};
 
 /// Maximum height of the forecast page: a 40-row terminal minus the prompt.
 const MAX_ROWS: usize = 39;
@@ -39,7 +39,7 @@ impl ForecastText {
         let (rows, notes) = build_scenario_table(forecast);
         let mut notes: Vec<(String, String)> = (1..).map(|n| format!("[{n}]")).zip(notes).collect();
         if forecast.cases.iter().any(|case| matches!(case.during_failure, FailureImpact::StaysDown(_))) {
-            notes.push(("STOPS:".into(), "until the repair, or until an operator forces a bootstrap.".into()));
+            notes.push(("STOPS:".into(), "down until the repair, or until an operator forces a bootstrap.".into()));
         }
         let mut transfers = if total_votes > 1 {
             vec![("IST", ist_window_text(&forecast.transfers)), ("SST", sst_duration_text(&forecast.transfers))]
@@ -104,7 +104,7 @@ fn build_scenario_table(forecast: &FailureForecast) -> (Vec<[String; 4]>, Vec<St
         format!("{text} [{}]", at + 1)
     };
     for (kind, cases) in forecast.cases_by_kind() {
-        let outcome = |c: &ForecastCase| {
+        let outcome = |c: &ScenarioForecast| {
             (
                 outage_impact_label(c),
                 after_repair_label(c),
@@ -122,7 +122,7 @@ fn build_scenario_table(forecast: &FailureForecast) -> (Vec<[String; 4]>, Vec<St
 }
 
 /// Labels a group of cases out of `total` of the same kind, naming the affected instances if they fit the column.
-fn scenario_label(kind: FailureKind, group: &[&ForecastCase], total: usize) -> String {
+fn scenario_label(kind: FailureKind, group: &[&ScenarioForecast], total: usize) -> String {
     let (any, some) = match kind {
         FailureKind::VmPowerLoss => ("one VM", "VM"),
         FailureKind::DiskLoss => ("one disk", "disk"),
@@ -141,7 +141,7 @@ fn scenario_label(kind: FailureKind, group: &[&ForecastCase], total: usize) -> S
     }
 }
 
-fn outage_impact_label(case: &ForecastCase) -> &'static str {
+fn outage_impact_label(case: &ScenarioForecast) -> &'static str {
     match case.during_failure {
         FailureImpact::KeepsQuorum if case.primary_in_isolated_az => "IN THAT AZ",
         FailureImpact::KeepsQuorum => "continues",
@@ -150,7 +150,7 @@ fn outage_impact_label(case: &ForecastCase) -> &'static str {
     }
 }
 
-fn after_repair_label(case: &ForecastCase) -> String {
+fn after_repair_label(case: &ScenarioForecast) -> String {
     match case.after_repair {
         FailureImpact::RecoversAutomatically(method) => {
             format!("automatic, about {}", format_approx_duration(method.estimated_secs()))
@@ -175,7 +175,7 @@ fn restart_order_text(restart: &RollingRestartForecast) -> String {
     )
 }
 
-fn ist_window_text(transfers: &StateTransferEstimate) -> String {
+fn ist_window_text(transfers: &StateTransferMeasurements) -> String {
     const MONTH_SECS: u64 = 30 * 24 * 3600;
     let Some((written, gcache)) = transfers.write_volume.zip(transfers.gcache_bytes) else {
         return "Not measured yet.".into();
@@ -189,20 +189,20 @@ fn ist_window_text(transfers: &StateTransferEstimate) -> String {
     format!("A member can be down for {window}. The gcache has {gcache}. Clients wrote {bytes} in the last {time}.")
 }
 
-fn sst_duration_text(transfers: &StateTransferEstimate) -> String {
+fn sst_duration_text(transfers: &StateTransferMeasurements) -> String {
     let Some((seconds, bytes)) = transfers.sst_duration_secs().zip(transfers.data_bytes) else {
         return "Not measured yet.".into();
     };
     if let Some(last) = transfers.last_sst {
         let (took, had) = (format_approx_duration(last.seconds), format_bytes(last.bytes));
         return format!(
-            "About {} for {}. The last one took {took} for {had}.",
+            "About {} for {}. The last SST took {took} for {had}.",
             format_approx_duration(seconds),
             format_bytes(bytes)
         );
     }
     format!(
-        "About {} for {}, if {} are copied each second.",
+        "About {} for {}, if the SST copies {} per second.",
         format_approx_duration(seconds),
         format_bytes(bytes),
         format_bytes(SST_BYTES_PER_SEC)

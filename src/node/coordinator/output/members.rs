@@ -30,10 +30,10 @@ impl<'a> MemberMessageFormatter<'a> {
                     self.member_name(member)
                 )
             }
-            BootstrapFailure::UnusableProof => "the proof names a member that is not fenced".into(),
+            BootstrapFailure::UnusableProof => "the bootstrap proof names a member that is not fenced".into(),
             BootstrapFailure::StartStalled(member, reason) => {
                 format!(
-                    "waited for {} to be Synced: {}: {}",
+                    "{} did not become Synced: {}: {}",
                     self.member_name(member),
                     stall_message(reason),
                     self.activity_by_index(member)
@@ -106,7 +106,7 @@ impl<'a> MemberMessageFormatter<'a> {
                 "no member has been primary for {} s: the primary component was lost while members were joining",
                 elapsed.as_secs()
             ),
-            BootstrapRetryReason::JointBootstrapFailed(reason) => self.joint_failure_message(reason),
+            BootstrapRetryReason::JointBootstrapFailed(reason) => self.joint_bootstrap_failure_message(reason),
             BootstrapRetryReason::ServerExited(member) => {
                 format!("mariadbd exited on {}, the member being bootstrapped", self.member_name(*member))
             }
@@ -116,7 +116,7 @@ impl<'a> MemberMessageFormatter<'a> {
         }
     }
 
-    pub fn joint_failure_message(&self, reason: &JointBootstrapFailure) -> String {
+    pub fn joint_bootstrap_failure_message(&self, reason: &JointBootstrapFailure) -> String {
         match reason {
             JointBootstrapFailure::CommandFailed(reason) => {
                 format!("the joint bootstrap failed: {reason}")

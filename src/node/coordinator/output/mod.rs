@@ -35,10 +35,10 @@ pub(super) fn blocked_by_maintenance_message(
 ) -> String {
     let choice = force.map_or("--node INSTANCE".to_owned(), ForcedBootstrap::to_string);
     let end_commands: Vec<String> =
-        maintenance.active_scopes().iter().map(|scope| format!("`{}`", scope.end_command())).collect();
+        maintenance.active_scopes().iter().map(|scope| format!("`{}`", scope.maintenance_off_command())).collect();
     format!(
-        "Refused: {reason}, so nothing is bootstrapped. Nothing was changed. End it with {}, or bootstrap anyway: \
-         `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
+        "Refused: {reason}, so nothing is bootstrapped. Nothing was changed. End maintenance with {}, or bootstrap \
+         anyway: `/var/vcap/jobs/bootstrap/bin/run {choice} --during-maintenance`.",
         end_commands.join(" and ")
     )
 }
@@ -71,6 +71,6 @@ pub(super) fn hook_veto_message(hook_result: &str) -> String {
 
 /// Formats the result of a failed bootstrap attempt. `is_errand` adds the advice to run the errand again.
 pub(super) fn failure_message(reason: &str, is_errand: bool) -> String {
-    let hint = if is_errand { " Fix that; it is safe to run the errand again." } else { "" };
+    let hint = if is_errand { " Fix the cause; it is safe to run the errand again." } else { "" };
     format!("Failed: {reason}.{hint}")
 }

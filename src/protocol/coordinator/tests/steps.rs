@@ -136,7 +136,7 @@ fn stop_is_awaited_while_it_makes_progress() {
         })
     };
     let cluster = cluster_of_size(3);
-    let first = StopMembers::new(&[0], &[reachable(running(0, 9))], &context_at(&cluster, 0)).unwrap();
+    let first = MemberStopTracker::new(&[0], &[reachable(running(0, 9))], &context_at(&cluster, 0)).unwrap();
     let mut stopping = first.on_command_sent(Some("busy".into()));
     for (second, member, resends, case) in [
         (6, running(0, 9), true, "the stop command was lost"),
@@ -262,7 +262,7 @@ fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
             joint_gcomm_uuids: GCOMM_UUIDS.to_vec(),
             ..cluster_from_first_member()
         });
-        let abort = AbortJoint::new(
+        let abort = JointAbortTracker::new(
             new_cluster,
             JointBootstrapFailure::BootstrapMemberStopped,
             Duration::ZERO,
@@ -270,10 +270,10 @@ fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
         );
         let peers: Vec<PeerStatus> = observations.into_iter().map(reachable).collect();
         let found = match abort.on_poll(&peers, &context_at(&cluster_of_size(3), second)) {
-            AbortJointProgress::Aborted(_) => "alone",
-            AbortJointProgress::Pending(_) => "pending",
-            AbortJointProgress::Failed(_) => "failed",
-            AbortJointProgress::ViewFormed(..) => "view formed",
+            JointAbortPollResult::Aborted(_) => "alone",
+            JointAbortPollResult::Pending(_) => "pending",
+            JointAbortPollResult::Failed(_) => "failed",
+            JointAbortPollResult::ViewFormed(..) => "view formed",
         };
         assert_eq!(found, expected, "{case}");
     });

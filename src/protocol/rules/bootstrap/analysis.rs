@@ -5,8 +5,8 @@ use galera::gvwstate::SavedView;
 use galera::position::{ComparablePositions, Position};
 use galera::uuid::Uuid;
 
-use super::evidence::{BootstrapEvidence, extra_commits_at, is_in_latest_epoch, merge_epoch_histories};
-use super::reasons::{HistoryDivergence, MemberBlocker};
+use super::evidence::{BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, merge_epoch_histories};
+use super::reasons::{HistoryDivergence, MemberBlockerOrLoss};
 use super::refusal::BootstrapRefused;
 use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
@@ -18,14 +18,14 @@ pub(super) struct BootstrapAnalysis<'a> {
     /// Reachable members that have data and a known position or upper bound.
     pub(super) candidates: Vec<BootstrapCandidate<'a>>,
     /// Reachable members whose position is unknown, each with the reason.
-    pub(super) unknown_positions: Vec<(String, MemberBlocker)>,
+    pub(super) unknown_positions: Vec<(String, MemberBlockerOrLoss)>,
     /// Reachable members whose data directory is empty or was replaced, and that may have had commits before.
     pub(super) emptied: Vec<&'a Observation>,
-    pub(super) unreachable: Vec<(String, MemberBlocker)>,
+    pub(super) unreachable: Vec<(String, MemberBlockerOrLoss)>,
     /// The merged epoch history of all reachable members.
     pub(super) epoch_history: EpochHistory,
     /// The last primary view; `None` unless all of its members are reachable.
-    pub(super) last_view: Option<CompleteView<'a>>,
+    pub(super) last_view: Option<FullyReachableView<'a>>,
 }
 
 /// A reachable member that has data, with its position.
@@ -38,16 +38,16 @@ pub(super) struct BootstrapCandidate<'a> {
 }
 
 /// A primary view whose members are all reachable and have not been in any later primary view.
-pub(super) struct CompleteView<'a> {
+pub(super) struct FullyReachableView<'a> {
     view: &'a SavedView,
     pub(super) members: Vec<&'a Observation>,
 }
 
-impl CompleteView<'_> {
+impl FullyReachableView<'_> {
     /// Returns whether a member of this view has applied all commits from before the view. If so, members outside the
     /// view cannot have additional commits.
     pub(super) fn covers_all_commits(&self) -> bool {
-        self.members.iter().any(|o| o.is_caught_up_with(self.view))
+        self.members.iter().any(|o| o.has_all_commits_before_view(self.view))
     }
 }
 
@@ -78,14 +78,14 @@ impl<'a> BootstrapAnalysis<'a> {
                     ..
                 } => {}
                 PositionStatus::Unknown { detail, .. } => unknown_positions
-                    .push((observation.member.name.clone(), MemberBlocker::PositionUnknown(detail.clone()))),
+                    .push((observation.member.name.clone(), MemberBlockerOrLoss::PositionUnknown(detail.clone()))),
             }
         }
         Ok(BootstrapAnalysis {
             candidates,
             unknown_positions,
             emptied: evidence.reachable.iter().filter(|o| may_have_lost_data(evidence, o)).copied().collect(),
-            unreachable: evidence.unreachable_members(),
+            unreachable: evidence.unreachable_or_unconfigured_members(),
             last_view: find_complete_view(evidence, &epoch_history),
             epoch_history,
             evidence,
@@ -98,7 +98,7 @@ impl<'a> BootstrapAnalysis<'a> {
     /// know of a later forced bootstrap.
     pub(super) fn last_view_covers_all_commits(&self) -> bool {
         self.evidence.majority_has_epoch_history()
-            && self.last_view.as_ref().is_some_and(CompleteView::covers_all_commits)
+            && self.last_view.as_ref().is_some_and(FullyReachableView::covers_all_commits)
     }
 
     /// Refuses if a reachable member has data but neither a position nor an upper bound.
@@ -130,7 +130,7 @@ impl<'a> BootstrapAnalysis<'a> {
     /// are not comparable, so the highest would not imply the most complete data.
     pub(super) fn check_no_divergence(&self) -> Result<(), BootstrapRefused> {
         self.candidates.iter().try_for_each(|candidate| {
-            match extra_commits_at(candidate.observation, candidate.position, &self.epoch_history) {
+            match commits_outside_epoch_history(candidate.observation, candidate.position, &self.epoch_history) {
                 ExtraCommits::None => Ok(()),
                 ExtraCommits::Present { count, diverged_at } => {
                     Err(BootstrapRefused::Diverged(Box::new(HistoryDivergence::ExtraCommits {
@@ -150,7 +150,7 @@ impl<'a> BootstrapAnalysis<'a> {
         let recorded = |o: &&'a Observation| {
             let recorded = o.member_state.known_position_ahead_of(highest)?;
             // A position on a branch that the cluster abandoned earlier says nothing about the current history.
-            (extra_commits_at(o, recorded, &self.epoch_history) == ExtraCommits::None)
+            (commits_outside_epoch_history(o, recorded, &self.epoch_history) == ExtraCommits::None)
                 .then(|| (o.member.name.clone(), recorded))
         };
         let regressed: Vec<(String, Position)> = self.evidence.reachable.iter().filter_map(recorded).collect();
@@ -190,7 +190,7 @@ fn may_have_lost_data(evidence: &BootstrapEvidence, observation: &Observation) -
         && !evidence.reachable.iter().any(|o| o.member_state.unrecorded_member_left)
         && evidence.reachable.iter().any(has_last_members)
         && !evidence.reachable.iter().any(known);
-    observation.position_status.may_have_lost_all_data() && !never_joined || is_datadir_replaced(observation)
+    observation.position_status.is_datadir_empty() && !never_joined || is_datadir_replaced(observation)
 }
 
 fn is_datadir_replaced(observation: &Observation) -> bool {
@@ -204,12 +204,15 @@ fn is_datadir_replaced(observation: &Observation) -> bool {
 ///
 /// View numbers are not compared, because they are unrelated across bootstraps. A view from before the latest epoch is
 /// rejected, because it cannot be the last.
-fn find_complete_view<'a>(evidence: &BootstrapEvidence<'a>, epoch_history: &EpochHistory) -> Option<CompleteView<'a>> {
+fn find_complete_view<'a>(
+    evidence: &BootstrapEvidence<'a>,
+    epoch_history: &EpochHistory,
+) -> Option<FullyReachableView<'a>> {
     evidence.reachable.iter().filter_map(|o| o.last_primary_view()).find_map(|view| {
         let members: Option<Vec<&Observation>> =
             view.members.iter().map(|uuid| find_view_member(evidence, *uuid, view)).collect();
         let members = members.filter(|all| all.iter().all(|o| is_in_latest_epoch(o, epoch_history)))?;
-        Some(CompleteView { view, members })
+        Some(FullyReachableView { view, members })
     })
 }
 
@@ -217,7 +220,7 @@ fn find_complete_view<'a>(evidence: &BootstrapEvidence<'a>, epoch_history: &Epoc
 /// has `view` as its last primary view.
 fn find_view_member<'a>(evidence: &BootstrapEvidence<'a>, uuid: Uuid, view: &SavedView) -> Option<&'a Observation> {
     let with_data =
-        evidence.reachable.iter().filter(|o| !o.position_status.may_have_lost_all_data() && !is_datadir_replaced(o));
+        evidence.reachable.iter().filter(|o| !o.position_status.is_datadir_empty() && !is_datadir_replaced(o));
     let mut found = with_data.filter(|o| o.last_primary_view().is_some_and(|v| v.my_uuid.is_same_member(uuid)));
     let member = found.next().filter(|o| o.last_primary_view().is_some_and(|v| v.is_same_view(view)));
     member.filter(|_| found.next().is_none()).copied()

@@ -6,7 +6,7 @@ use galera::position::Position;
 
 use super::analysis::{BootstrapAnalysis, BootstrapCandidate};
 use super::evidence::{BootstrapEvidence, FenceCheck};
-use super::reasons::{MemberBlocker, ProofNote};
+use super::reasons::{MemberBlockerOrLoss, ProofNote};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapMethod, BootstrapProof, ProofRule};
 use crate::rules::primary_component::all_in_one_component;
@@ -19,7 +19,7 @@ use crate::types::position_status::{PositionSource, PositionStatus};
 /// Ties are broken in this order: running non-primary, not in a crash loop, no missing table files, in the latest
 /// epoch, a valid `safe_to_bootstrap`, the newest saved view, a clean shutdown, the lowest index. The
 /// `safe_to_bootstrap` flag never outranks a higher seqno.
-pub(super) fn choose_candidate(
+pub(super) fn prove_best_candidate(
     analysis: &BootstrapAnalysis,
     rule: ProofRule,
     is_eligible: impl Fn(&Observation) -> bool,
@@ -82,7 +82,7 @@ fn ineligible_member_ahead(candidates: &[BootstrapCandidate], highest: u64) -> B
             .map(|candidate| {
                 (
                     candidate.observation.member.name.clone(),
-                    MemberBlocker::AtPosition(candidate.observation.position_status.clone()),
+                    MemberBlockerOrLoss::AtPosition(candidate.observation.position_status.clone()),
                 )
             })
             .collect(),
@@ -95,8 +95,9 @@ pub(super) fn choose_method(
     evidence: &BootstrapEvidence,
     chosen: &Observation,
 ) -> Result<BootstrapMethod, BootstrapRefused> {
-    let running: Vec<&Observation> = evidence.reachable.iter().filter(|o| o.may_be_in_group()).copied().collect();
-    if chosen.may_be_in_group() {
+    let running: Vec<&Observation> =
+        evidence.reachable.iter().filter(|o| o.is_running_and_not_inconsistent()).copied().collect();
+    if chosen.is_running_and_not_inconsistent() {
         // pc.bootstrap promotes the member's whole component. If there is a second component, it could be promoted too,
         // or Galera could be about to merge the two.
         return if all_in_one_component(&running) {
@@ -105,11 +106,11 @@ pub(super) fn choose_method(
             Err(BootstrapRefused::Partitioned(member_names(&running)))
         };
     }
-    require_all_stopped(evidence)
+    choose_method_if_all_stopped(evidence)
 }
 
 /// Returns `Bootstrap`, or refuses if fences are required and a `mariadbd` is still running.
-pub(super) fn require_all_stopped(evidence: &BootstrapEvidence) -> Result<BootstrapMethod, BootstrapRefused> {
+pub(super) fn choose_method_if_all_stopped(evidence: &BootstrapEvidence) -> Result<BootstrapMethod, BootstrapRefused> {
     let running: Vec<&Observation> = evidence.reachable.iter().filter(|o| o.process.is_some()).copied().collect();
     match evidence.fence_check {
         FenceCheck::RequireFencedBy(_) if !running.is_empty() => Err(BootstrapRefused::Running(member_names(&running))),

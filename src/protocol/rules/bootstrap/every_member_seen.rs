@@ -2,7 +2,7 @@
 //! exists.
 
 use super::analysis::{BootstrapAnalysis, BootstrapCandidate};
-use super::candidate::choose_candidate;
+use super::candidate::prove_best_candidate;
 use super::reasons::{HistoryDivergence, ProofNote};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, ProofRule};
@@ -27,7 +27,7 @@ pub(super) fn prove_every_member_seen(analysis: &BootstrapAnalysis) -> Result<Bo
         ));
     }
     let notes = analysis.emptied.iter().map(|o| ProofNote::EmptyAndNotInLastView(o.member.name.clone()));
-    choose_candidate(analysis, ProofRule::EveryMemberSeen, |_| true, notes.collect())
+    prove_best_candidate(analysis, ProofRule::EveryMemberSeen, |_| true, notes.collect())
 }
 
 /// Refuses if several members claim to have left the primary component last, or if a member of the same epoch is ahead

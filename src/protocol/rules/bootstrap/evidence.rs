@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use galera::position::Position;
 use galera::uuid::Uuid;
 
-use super::reasons::{HistoryDivergence, MemberBlocker};
+use super::reasons::{HistoryDivergence, MemberBlockerOrLoss};
 use super::refusal::BootstrapRefused;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::types::epoch::{self, EpochHistory, ExtraCommits, ForkedHistory};
@@ -60,28 +60,29 @@ impl<'a> BootstrapEvidence<'a> {
 
     /// Returns the members without an observation, each with the reason: configured members that are unreachable, and
     /// former members that were removed without leaving gracefully.
-    pub(super) fn unreachable_members(&self) -> Vec<(String, MemberBlocker)> {
+    pub(super) fn unreachable_or_unconfigured_members(&self) -> Vec<(String, MemberBlockerOrLoss)> {
         let unreachable_reason = |member: &Member| {
             let peer = self.peers.iter().find(|v| v.member.name == member.name);
             match peer {
-                None => Some(MemberBlocker::NotPolled),
-                Some(peer) => peer.unreachable_reason().map(MemberBlocker::Unreachable),
+                None => Some(MemberBlockerOrLoss::NotPolled),
+                Some(peer) => peer.unreachable_reason().map(MemberBlockerOrLoss::Unreachable),
             }
         };
         let expected = self.cluster.members.iter().filter_map(|m| Some((m.name.clone(), unreachable_reason(m)?)));
-        expected.chain(self.unaccounted_members()).collect()
+        expected.chain(self.members_missing_from_config()).collect()
     }
 
-    pub(super) fn unaccounted_members(&self) -> Vec<(String, MemberBlocker)> {
+    pub(super) fn members_missing_from_config(&self) -> Vec<(String, MemberBlockerOrLoss)> {
         let members: Vec<(&str, &str)> = self.cluster.members.iter().map(|m| (&*m.name, &*m.id)).collect();
-        find_unaccounted_members(&self.reachable, &members)
+        find_members_missing_from_config(&self.reachable, &members)
     }
 
     /// Refuses if a member may have carried out an announced bootstrap, because it could then have commits that no
     /// other member knows of.
     pub(super) fn check_no_unresolved_intents(&self) -> Result<(), BootstrapRefused> {
         let unresolved = find_unresolved_intents(&self.reachable);
-        let reachable = |(name, _): &(String, MemberBlocker)| self.reachable.iter().any(|o| o.member.name == *name);
+        let reachable =
+            |(name, _): &(String, MemberBlockerOrLoss)| self.reachable.iter().any(|o| o.member.name == *name);
         let (reachable, unreachable): (Vec<_>, Vec<_>) = unresolved.into_iter().partition(reachable);
         match (unreachable.is_empty(), reachable.is_empty()) {
             (true, true) => Ok(()),
@@ -105,7 +106,7 @@ impl<'a> BootstrapEvidence<'a> {
     ///
     /// A member counts as new if it never had data, or if its VM refuses connections on all ports. A timeout is not
     /// enough: an operator may have bootstrapped that member.
-    pub(super) fn is_scale_out_from(&self, last: &Observation) -> bool {
+    pub(super) fn is_scale_out_from_single_node(&self, last: &Observation) -> bool {
         let is_new = |peer: &PeerStatus| match peer.observation() {
             Some(o) => o.never_had_data() && o.process.is_none(),
             None => peer.all_ports_refused(),
@@ -116,7 +117,7 @@ impl<'a> BootstrapEvidence<'a> {
 
     /// Refuses if a primary component exists or a member has a different cluster name. A forced bootstrap cannot
     /// override this check.
-    pub(super) fn check_no_primary_component(&self) -> Result<(), BootstrapRefused> {
+    pub(super) fn check_no_primary_or_cluster_name_mismatch(&self) -> Result<(), BootstrapRefused> {
         check_none_is_primary(self.reachable.iter().copied())?;
         self.check_no_arbitrator_in_primary()?;
         refuse_if_any(
@@ -128,13 +129,13 @@ impl<'a> BootstrapEvidence<'a> {
     /// Refuses if a member of unknown state shows a sign of life: any response from its agent, an open Galera port, or
     /// a `mariadbd` that responds to clients.
     pub(super) fn check_unreachable_members_are_down(&self) -> Result<(), BootstrapRefused> {
-        let alive: Vec<(String, MemberBlocker)> = self
+        let alive: Vec<(String, MemberBlockerOrLoss)> = self
             .peers
             .iter()
             .filter_map(|v| {
                 Some((
                     v.member.name.clone(),
-                    v.sign_of_life().map(MemberBlocker::MayBeRunning).or_else(|| serving_clients_blocker(v))?,
+                    v.sign_of_life().map(MemberBlockerOrLoss::MayBeRunning).or_else(|| serving_clients_blocker(v))?,
                 ))
             })
             .collect();
@@ -146,9 +147,9 @@ impl<'a> BootstrapEvidence<'a> {
     pub(super) fn check_members_ready(&self) -> Result<(), BootstrapRefused> {
         refuse_if_any(self.names_matching(|o| o.supervisor.status().is_none()), BootstrapRefused::NoSupervisor)?;
         let silent = |o: &&Observation| {
-            is_running_without_wsrep_status(o).then(|| (o.member.name.clone(), MemberBlocker::NoWsrepStatus))
+            is_running_without_wsrep_status(o).then(|| (o.member.name.clone(), MemberBlockerOrLoss::NoWsrepStatus))
         };
-        let silent: Vec<(String, MemberBlocker)> = self.reachable.iter().filter_map(silent).collect();
+        let silent: Vec<(String, MemberBlockerOrLoss)> = self.reachable.iter().filter_map(silent).collect();
         if !silent.is_empty() {
             return Err(BootstrapRefused::Unreachable(silent));
         }
@@ -156,16 +157,19 @@ impl<'a> BootstrapEvidence<'a> {
             self.check_all_fenced_by(operation_id)?;
         }
         let damage = |o: &&Observation| {
-            Some((o.member.name.clone(), MemberBlocker::StateUnreadable(o.member_state.read_error.clone()?)))
+            Some((o.member.name.clone(), MemberBlockerOrLoss::StateUnreadable(o.member_state.read_error.clone()?)))
         };
-        let damaged: Vec<(String, MemberBlocker)> = self.reachable.iter().filter_map(damage).collect();
+        let damaged: Vec<(String, MemberBlockerOrLoss)> = self.reachable.iter().filter_map(damage).collect();
         if damaged.is_empty() { Ok(()) } else { Err(BootstrapRefused::PositionUnknown(damaged)) }
     }
 
     /// Refuses unless every reachable member is fenced by `operation_id` and is either out of the group or non-primary.
     pub(super) fn check_all_fenced_by(&self, operation_id: Uuid) -> Result<(), BootstrapRefused> {
         refuse_if_any(self.names_matching(|o| !is_fenced_by(o, operation_id)), BootstrapRefused::NotFenced)?;
-        refuse_if_any(self.names_matching(|o| o.may_be_in_group() && !o.is_non_primary()), BootstrapRefused::Running)
+        refuse_if_any(
+            self.names_matching(|o| o.is_running_and_not_inconsistent() && !o.is_non_primary()),
+            BootstrapRefused::Running,
+        )
     }
 
     /// Refuses if an arbitrator reports a primary component while a member is unreachable, since that member may be in
@@ -173,7 +177,7 @@ impl<'a> BootstrapEvidence<'a> {
     fn check_no_arbitrator_in_primary(&self) -> Result<(), BootstrapRefused> {
         let voting = self.reachable.iter().flat_map(|o| &o.arbitrators).filter(|arbitrator| arbitrator.is_voting());
         let names: BTreeSet<String> = voting.map(|arbitrator| arbitrator.name.clone()).collect();
-        if names.is_empty() || self.unreachable_members().is_empty() {
+        if names.is_empty() || self.unreachable_or_unconfigured_members().is_empty() {
             return Ok(());
         }
         Err(BootstrapRefused::PrimaryExists(names.into_iter().collect()))
@@ -188,19 +192,22 @@ impl<'a> BootstrapEvidence<'a> {
 /// `members` (pairs of name and instance ID).
 ///
 /// Members that left gracefully are omitted, because the cluster has all their commits. Any other may have been ahead.
-pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &str)]) -> Vec<(String, MemberBlocker)> {
+pub fn find_members_missing_from_config(
+    reachable: &[&Observation],
+    members: &[(&str, &str)],
+) -> Vec<(String, MemberBlockerOrLoss)> {
     let is_configured = |name: &str| members.iter().any(|(known, _)| *known == name);
     let departed =
         |name: &str| reachable.iter().any(|o| o.member_state.gracefully_departed_members.iter().any(|d| d == name));
-    let mut unaccounted: Vec<(String, MemberBlocker)> = Vec::new();
-    let mut add = |name: &str, blocker: MemberBlocker| {
+    let mut unaccounted: Vec<(String, MemberBlockerOrLoss)> = Vec::new();
+    let mut add = |name: &str, blocker: MemberBlockerOrLoss| {
         if !unaccounted.iter().any(|(known, _)| known == name) {
             unaccounted.push((name.to_owned(), blocker));
         }
     };
     for observation in reachable {
         for name in observation.member.expected_members.iter().filter(|name| !is_configured(name) && !departed(name)) {
-            add(name, MemberBlocker::NotConfigured);
+            add(name, MemberBlockerOrLoss::NotConfigured);
         }
         let gone = |id: &str| members.iter().all(|(_, known)| *known != id);
         // Trust only this member's own record of the departure. Another member's record may predate a rejoin.
@@ -214,7 +221,7 @@ pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &s
         {
             // A new instance may have taken over the name; use the instance ID in that case.
             let label = if is_configured(&known.name) { &known.instance_id } else { &known.name };
-            add(label, MemberBlocker::RemovedWithoutLeaving);
+            add(label, MemberBlockerOrLoss::RemovedWithoutLeaving);
         }
     }
     unaccounted
@@ -222,13 +229,13 @@ pub fn find_unaccounted_members(reachable: &[&Observation], members: &[(&str, &s
 
 /// Returns the members that may have bootstrapped an epoch unknown to all reachable members: a coordinator announced
 /// their bootstrap, and they are unreachable or their own state cannot rule it out.
-pub fn find_unresolved_intents(reachable: &[&Observation]) -> Vec<(String, MemberBlocker)> {
-    let mut unresolved: Vec<(String, MemberBlocker)> = Vec::new();
+pub fn find_unresolved_intents(reachable: &[&Observation]) -> Vec<(String, MemberBlockerOrLoss)> {
+    let mut unresolved: Vec<(String, MemberBlockerOrLoss)> = Vec::new();
     // If no member has an epoch history yet, an empty history does not indicate lost state.
     let no_epoch_known = !reachable.iter().any(|o| o.member_state.has_reliable_epoch_history());
     for intent in reachable.iter().flat_map(|o| &o.member_state.bootstrap_intents) {
         let epoch_exists = reachable.iter().any(|o| o.member_state.epoch_history.contains(intent.epoch_id));
-        let announcer = reachable.iter().find(|o| {
+        let announced_member = reachable.iter().find(|o| {
             o.member.name == intent.bootstrap_member.name && o.member.id == intent.bootstrap_member.instance_id
         });
         // A member persists this flag before it starts or promotes mariadbd. Without the flag, the bootstrap never
@@ -237,11 +244,14 @@ pub fn find_unresolved_intents(reachable: &[&Observation]) -> Vec<(String, Membe
             o.member_state.bootstrap_or_pc_recovery_started
                 && o.member_state.pending_epoch.as_ref().is_some_and(|b| b.id == intent.epoch_id)
         };
-        let announcer_rules_it_out = announcer
+        let bootstrap_ruled_out = announced_member
             .is_some_and(|o| (o.member_state.has_reliable_epoch_history() || no_epoch_known) && !has_started(o));
         let name = &intent.bootstrap_member.name;
-        if !epoch_exists && !announcer_rules_it_out && unresolved.iter().all(|(known, _)| known != name) {
-            unresolved.push((name.clone(), MemberBlocker::UnresolvedIntent { outcome_unknown: announcer.is_some() }));
+        if !epoch_exists && !bootstrap_ruled_out && unresolved.iter().all(|(known, _)| known != name) {
+            unresolved.push((
+                name.clone(),
+                MemberBlockerOrLoss::UnresolvedIntent { member_reachable: announced_member.is_some() },
+            ));
         }
     }
     unresolved
@@ -257,10 +267,10 @@ pub(super) fn is_fenced_by(observation: &Observation, operation_id: Uuid) -> boo
 
 /// Returns a blocker if the member's `mariadbd` responds to clients but rejects the agent's probe, so that its wsrep
 /// state is unknown.
-fn serving_clients_blocker(peer: &PeerStatus) -> Option<MemberBlocker> {
+fn serving_clients_blocker(peer: &PeerStatus) -> Option<MemberBlockerOrLoss> {
     let observation = peer.observation()?;
     let answers = matches!(observation.sql, SqlProbe::TooManyConnections | SqlProbe::AccessDenied);
-    (answers && observation.wsrep.is_none()).then_some(MemberBlocker::ServingClients)
+    (answers && observation.wsrep.is_none()).then_some(MemberBlockerOrLoss::ServingClients)
 }
 
 /// Returns whether the member's `mariadbd` is serving but reports no wsrep status. Such a server may be primary.
@@ -271,21 +281,21 @@ pub fn is_running_without_wsrep_status(observation: &Observation) -> bool {
 
 /// Returns the reason why a member cannot be fenced or cannot report its position, if any. A forced bootstrap can still
 /// exclude that member.
-pub(super) fn fencing_blocker(observation: &Observation) -> Option<MemberBlocker> {
+pub(super) fn fencing_blocker(observation: &Observation) -> Option<MemberBlockerOrLoss> {
     if is_running_without_wsrep_status(observation) {
-        return Some(MemberBlocker::RunningUnresponsive);
+        return Some(MemberBlockerOrLoss::RunningUnresponsive);
     }
     let Some(supervisor) = observation.supervisor.status() else {
-        return Some(MemberBlocker::NoSupervisor);
+        return Some(MemberBlockerOrLoss::NoSupervisor);
     };
     if let Some(damage) = &observation.member_state.read_error {
-        return Some(MemberBlocker::CommitsUnknownStateUnreadable(damage.clone()));
+        return Some(MemberBlockerOrLoss::CommitsUnknownStateUnreadable(damage.clone()));
     }
     match supervisor.phase {
         SupervisorPhase::Preparing
         | SupervisorPhase::RecoveringPosition
         | SupervisorPhase::Starting
-        | SupervisorPhase::Stopping => Some(MemberBlocker::SupervisorBusy(supervisor.detail.clone())),
+        | SupervisorPhase::Stopping => Some(MemberBlockerOrLoss::SupervisorBusy(supervisor.detail.clone())),
         SupervisorPhase::Waiting | SupervisorPhase::Fenced | SupervisorPhase::Serving => None,
     }
 }
@@ -317,9 +327,13 @@ pub fn is_in_latest_epoch(observation: &Observation, history: &EpochHistory) -> 
 }
 
 /// Returns the commits that a member at `position` has and that the epoch history `history` does not include.
-pub fn extra_commits_at(observation: &Observation, position: Position, history: &EpochHistory) -> ExtraCommits {
+pub fn commits_outside_epoch_history(
+    observation: &Observation,
+    position: Position,
+    history: &EpochHistory,
+) -> ExtraCommits {
     let state = &observation.member_state;
-    history.extra_commits(position, state.epoch_id_at(position), &state.epoch_history)
+    history.commits_missing_from_cluster(position, state.epoch_id_at(position), &state.epoch_history)
 }
 
 pub(super) fn check_none_is_primary<'a>(

@@ -3,7 +3,7 @@
 //! No fence is needed: only one instance has BOSH's bootstrap flag, and the other empty members can only join.
 
 use super::evidence::check_none_is_primary;
-use super::reasons::MemberBlocker;
+use super::reasons::MemberBlockerOrLoss;
 use super::refusal::BootstrapRefused;
 use super::{BootstrapMethod, BootstrapProof, ProofRule};
 use crate::types::epoch::EpochHistory;
@@ -36,9 +36,8 @@ pub fn prove_first_deploy(
             Some(observation) if observation.process.is_some() => return Err(BootstrapRefused::Running(vec![name])),
             Some(observation) if !observation.never_had_data() => return Err(BootstrapRefused::HasData(name)),
             Some(_) => {}
-            None => {
-                unreachable.push((name, MemberBlocker::Unreachable(other.unreachable_reason().unwrap_or_default())))
-            }
+            None => unreachable
+                .push((name, MemberBlockerOrLoss::Unreachable(other.unreachable_reason().unwrap_or_default()))),
         }
     }
     if !unreachable.is_empty() {

@@ -12,18 +12,22 @@ use crate::types::observation::{Observation, PeerStatus};
 
 /// Tracks, across the retries of one forced bootstrap, whether a primary component has existed in the meantime.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Hash)]
-pub struct ForceExpiry {
+pub struct ForcedBootstrapExpiry {
     /// The epochs known to any member when the chosen member was first reachable; `None` until then.
     known_epoch_ids: Option<Vec<Uuid>>,
     expired: bool,
 }
 
-impl ForceExpiry {
+impl ForcedBootstrapExpiry {
     /// Records a poll and returns the part of `force` that is still valid.
     ///
     /// The result is `force` itself until it has expired and no primary component remains. After that, only the choice
     /// made by a backup restore stays valid.
-    pub fn remaining_force(&mut self, force: ForcedBootstrap, peers: &[PeerStatus]) -> Option<ForcedBootstrap> {
+    pub fn update_and_get_valid_force(
+        &mut self,
+        force: ForcedBootstrap,
+        peers: &[PeerStatus],
+    ) -> Option<ForcedBootstrap> {
         let reachable = || peers.iter().filter_map(PeerStatus::observation);
         let (primary_exists, is_serving) = match find_primary_components(reachable()) {
             PrimaryComponents::None => (false, false),
@@ -107,21 +111,22 @@ mod tests {
             ),
         ];
         check_all_rows(rows, |(polls, still_valid, case)| {
-            let mut expiry = ForceExpiry::default();
-            let remaining =
-                polls.iter().try_fold(forced_bootstrap(), |force, peers| expiry.remaining_force(force, peers));
+            let mut expiry = ForcedBootstrapExpiry::default();
+            let remaining = polls
+                .iter()
+                .try_fold(forced_bootstrap(), |force, peers| expiry.update_and_get_valid_force(force, peers));
             assert_eq!(remaining, still_valid.then(forced_bootstrap), "{case}");
         });
     }
 
     #[test]
     fn expired_force_keeps_members_replaced_by_restore() {
-        let (replaced_by_restore, mut expiry) = (vec!["mysql/2".to_owned()], ForceExpiry::default());
-        let force = expiry.remaining_force(
+        let (replaced_by_restore, mut expiry) = (vec!["mysql/2".to_owned()], ForcedBootstrapExpiry::default());
+        let force = expiry.update_and_get_valid_force(
             ForcedBootstrap { replaced_by_restore: replaced_by_restore.clone(), ..forced_bootstrap() },
             &[reachable(primary_member(0, 9, &[0]))],
         );
-        let remaining = expiry.remaining_force(force.unwrap(), &[reachable(down_member(0, 9))]);
+        let remaining = expiry.update_and_get_valid_force(force.unwrap(), &[reachable(down_member(0, 9))]);
         assert_eq!(
             remaining,
             Some(ForcedBootstrap { node: forced_bootstrap().node, replaced_by_restore, ..ForcedBootstrap::default() })

@@ -10,12 +10,12 @@ use std::fmt;
 use galera::position::Position;
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::{choose_method, require_all_stopped};
+use super::candidate::{choose_method, choose_method_if_all_stopped};
 use super::evidence::{
-    BootstrapEvidence, FenceCheck, extra_commits_at, fencing_blocker, find_unresolved_intents, is_fenced_by,
-    is_running_without_wsrep_status, merge_epoch_histories,
+    BootstrapEvidence, FenceCheck, commits_outside_epoch_history, fencing_blocker, find_unresolved_intents,
+    is_fenced_by, is_running_without_wsrep_status, merge_epoch_histories,
 };
-use super::reasons::{ForceRefused, MemberBlocker, NoPositionHint, ProofNote};
+use super::reasons::{ForceRefused, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapMethod, BootstrapProof, ProofRule, find_proof};
 use crate::types::epoch::{EpochHistory, ExcludedMember, ExtraCommits};
@@ -53,7 +53,7 @@ impl fmt::Display for ForcedBootstrap {
 
 impl ForcedBootstrap {
     /// Returns an error if `node` or an `accept_alive` name is not a configured member, or if `node` is also excluded.
-    pub fn find_invalid_name(&self, cluster: &ClusterTopology) -> Option<ForceRefused> {
+    pub fn find_member_name_error(&self, cluster: &ClusterTopology) -> Option<ForceRefused> {
         let mut named = [&self.node].into_iter().chain(&self.accept_alive);
         if let Some(unknown_name) = named.find(|name| cluster.member(name).is_none()) {
             return Some(unknown_member_error(unknown_name, cluster));
@@ -64,8 +64,11 @@ impl ForcedBootstrap {
     /// Returns an error if an `accept_missing` name is unknown. A former member that may still have commits is a valid
     /// name.
     fn find_unknown_accepted_member(&self, evidence: &BootstrapEvidence) -> Option<ForceRefused> {
-        let gone: Vec<(String, MemberBlocker)> =
-            evidence.unaccounted_members().into_iter().chain(find_unresolved_intents(&evidence.reachable)).collect();
+        let gone: Vec<(String, MemberBlockerOrLoss)> = evidence
+            .members_missing_from_config()
+            .into_iter()
+            .chain(find_unresolved_intents(&evidence.reachable))
+            .collect();
         let known = |name: &String| evidence.cluster.member(name).is_some() || gone.iter().any(|(n, _)| n == name);
         let unknown_name = self.accept_missing.iter().find(|name| !known(name))?;
         Some(unknown_member_error(unknown_name, evidence.cluster))
@@ -82,7 +85,7 @@ impl ForcedBootstrap {
 
     /// Returns whether the coordinator should ignore `peer`: the operator excluded it, and it cannot be fenced or
     /// cannot report its position.
-    pub fn skips_member(&self, peer: &PeerStatus) -> bool {
+    pub fn is_excluded_and_unfenceable(&self, peer: &PeerStatus) -> bool {
         self.accepts_loss_of(&peer.member.name) && peer.observation().is_some_and(|o| fencing_blocker(o).is_some())
     }
 
@@ -99,11 +102,11 @@ impl ForcedBootstrap {
 /// already written off.
 pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Result<BootstrapProof, BootstrapRefused> {
     if let Some(reason) =
-        force.find_invalid_name(evidence.cluster).or_else(|| force.find_unknown_accepted_member(evidence))
+        force.find_member_name_error(evidence.cluster).or_else(|| force.find_unknown_accepted_member(evidence))
     {
         return Err(BootstrapRefused::CannotForce(Box::new(reason)));
     }
-    evidence.check_no_primary_component()?;
+    evidence.check_no_primary_or_cluster_name_mismatch()?;
     // Prefer an automatic proof if it chooses the same member.
     if let Ok(proof) = find_proof(evidence)
         && proof.member() == force.node
@@ -122,7 +125,8 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
         force.accepts_loss_of(name)
             || force.replaced_by_restore.contains(name) && !has_restored_data(evidence, node, name)
     };
-    let missing: Vec<(String, MemberBlocker)> = losses.iter().filter(|(name, _)| !is_accepted(name)).cloned().collect();
+    let missing: Vec<(String, MemberBlockerOrLoss)> =
+        losses.iter().filter(|(name, _)| !is_accepted(name)).cloned().collect();
     if !missing.is_empty() {
         return Err(BootstrapRefused::LossNotAccepted(missing));
     }
@@ -133,9 +137,9 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
     }
     let method = match choose_method(&remaining, node) {
         // A promoted server would keep its group name, and the excluded members could merge into its component.
-        Ok(BootstrapMethod::Promote) if !losses.is_empty() => require_all_stopped(&remaining)?,
+        Ok(BootstrapMethod::Promote) if !losses.is_empty() => choose_method_if_all_stopped(&remaining)?,
         // Non-primary members in separate components are stopped as well, instead of promoted.
-        Err(BootstrapRefused::Partitioned(_)) => require_all_stopped(&remaining)?,
+        Err(BootstrapRefused::Partitioned(_)) => choose_method_if_all_stopped(&remaining)?,
         method => method?,
     };
     // The members that can be fenced record the bootstrap intent before the bootstrap.
@@ -193,7 +197,7 @@ fn peers_not_skipped(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> V
             (FenceCheck::RequireFencedBy(operation_id), Some(o)) => !is_fenced_by(o, operation_id),
             _ => false,
         };
-        force.skips_member(v) || force.accepts_loss_of(&v.member.name) && is_unfenced()
+        force.is_excluded_and_unfenceable(v) || force.accepts_loss_of(&v.member.name) && is_unfenced()
     };
     evidence.peers.iter().filter(|v| !is_skipped(v)).cloned().collect()
 }
@@ -219,11 +223,11 @@ fn check_no_unfenced_member_starting(
     let is_starting_unfenced = |o: &&&Observation| {
         o.is_server_starting() && !is_fenced_by(o, operation_id) && !force.accept_alive.contains(&o.member.name)
     };
-    let found: Vec<(String, MemberBlocker)> = evidence
+    let found: Vec<(String, MemberBlockerOrLoss)> = evidence
         .reachable
         .iter()
         .filter(is_starting_unfenced)
-        .map(|o| (o.member.name.clone(), MemberBlocker::StartingUnfenced))
+        .map(|o| (o.member.name.clone(), MemberBlockerOrLoss::StartingUnfenced))
         .collect();
     if found.is_empty() { Ok(()) } else { Err(BootstrapRefused::MayBeAlive(found)) }
 }
@@ -265,7 +269,9 @@ fn validate_chosen_member<'a>(
 /// the member's own if its data has diverged from that.
 fn epoch_history_for(evidence: &BootstrapEvidence, node: &Observation) -> EpochHistory {
     let contains_node_data = |history: &EpochHistory| {
-        node.position_status.upper_bound().is_none_or(|at| extra_commits_at(node, at, history) == ExtraCommits::None)
+        node.position_status
+            .upper_bound()
+            .is_none_or(|at| commits_outside_epoch_history(node, at, history) == ExtraCommits::None)
     };
     merge_epoch_histories(&evidence.reachable)
         .ok()
@@ -276,7 +282,7 @@ fn epoch_history_for(evidence: &BootstrapEvidence, node: &Observation) -> EpochH
 /// Returns whether the data directory holds a complete database, with or without a known position.
 fn has_usable_datadir(observation: &Observation) -> bool {
     observation.disk.has_data()
-        && !observation.position_status.may_have_lost_all_data()
+        && !observation.position_status.is_datadir_empty()
         && !observation.position_status.is_partial_sst()
 }
 
@@ -286,7 +292,7 @@ fn potential_losses(
     evidence: &BootstrapEvidence,
     chosen: Option<Position>,
     force: &ForcedBootstrap,
-) -> Vec<(String, MemberBlocker)> {
+) -> Vec<(String, MemberBlockerOrLoss)> {
     let node = evidence.reachable.iter().find(|o| o.member.name == force.node);
     let history = node.map(|o| &o.member_state.epoch_history);
     // After an unrecorded manual bootstrap of the chosen member the point of divergence is unknown, so any other member
@@ -295,21 +301,23 @@ fn potential_losses(
         let has_unrecorded_view = node.is_some_and(|o| o.member_state.unrecorded_bootstrap_view.is_some())
             && other.position_status.upper_bound().is_some();
         has_unrecorded_view
-            .then(|| MemberBlocker::DivergedAtManualBootstrap(force.node.clone(), other.position_status.clone()))
+            .then(|| MemberBlockerOrLoss::DivergedAtManualBootstrap(force.node.clone(), other.position_status.clone()))
     };
     let others = evidence.cluster.members.iter().filter(|m| m.name != force.node);
     let losses = others.filter_map(|m| {
         let loss = match evidence.reachable.iter().find(|o| o.member.name == m.name) {
             Some(other) => fencing_blocker(other).or_else(|| {
-                let extra_commits =
-                    |position| history.map_or(ExtraCommits::None, |history| extra_commits_at(other, position, history));
+                let extra_commits = |position| {
+                    history
+                        .map_or(ExtraCommits::None, |history| commits_outside_epoch_history(other, position, history))
+                };
                 potential_loss_on(evidence, chosen, other, extra_commits).or_else(|| unrecorded(other))
             })?,
-            None => MemberBlocker::CommitsUnknownUnreachable,
+            None => MemberBlockerOrLoss::CommitsUnknownUnreachable,
         };
         Some((m.name.clone(), loss))
     });
-    let mut losses: Vec<(String, MemberBlocker)> = losses.chain(evidence.unaccounted_members()).collect();
+    let mut losses: Vec<(String, MemberBlockerOrLoss)> = losses.chain(evidence.members_missing_from_config()).collect();
     // Add members that may have bootstrapped and have since been removed or lost their state.
     for (name, reason) in find_unresolved_intents(&evidence.reachable) {
         if name != force.node && losses.iter().all(|(known, _)| *known != name) {
@@ -382,7 +390,7 @@ fn potential_loss_on(
     chosen: Option<Position>,
     other: &Observation,
     extra_commits: impl Fn(Position) -> ExtraCommits,
-) -> Option<MemberBlocker> {
+) -> Option<MemberBlockerOrLoss> {
     match (&other.position_status, other.position_status.upper_bound(), chosen) {
         (_, Some(position), Some(chosen)) if position.state_uuid() == chosen.state_uuid() => {
             // Report the larger count: commits excluded by an earlier bootstrap, or commits beyond the chosen position.
@@ -391,15 +399,15 @@ fn potential_loss_on(
                 ExtraCommits::None => 0,
             };
             let transactions = diverged_count.max(position.seqno().saturating_sub(chosen.seqno()));
-            (transactions > 0).then_some(MemberBlocker::ExtraCommits(transactions, position))
+            (transactions > 0).then_some(MemberBlockerOrLoss::ExtraCommits(transactions, position))
         }
-        (_, Some(position), _) => Some(MemberBlocker::StateUuidMismatch(position)),
-        _ if other.position_status.may_have_lost_all_data() => {
-            (!last_view_covers_all_commits(evidence)).then_some(MemberBlocker::DiskLost)
+        (_, Some(position), _) => Some(MemberBlockerOrLoss::StateUuidMismatch(position)),
+        _ if other.position_status.is_datadir_empty() => {
+            (!last_view_covers_all_commits(evidence)).then_some(MemberBlockerOrLoss::DiskLost)
         }
         _ if other.position_status.is_partial_sst() => None,
         (position @ (PositionStatus::Unknown { .. } | PositionStatus::Known { .. } | PositionStatus::Empty), ..) => {
-            Some(MemberBlocker::PositionInconclusive(position.clone()))
+            Some(MemberBlockerOrLoss::PositionInconclusive(position.clone()))
         }
     }
 }

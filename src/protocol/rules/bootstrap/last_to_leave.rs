@@ -4,7 +4,7 @@
 //! component afterwards without a bootstrap.
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::choose_candidate;
+use super::candidate::prove_best_candidate;
 use super::reasons::{HistoryDivergence, ProofNote};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, ProofRule};
@@ -39,10 +39,10 @@ pub(super) fn prove_last_to_leave(analysis: &BootstrapAnalysis) -> Result<Bootst
         // Only one can have been alone in the last primary component.
         _ => return Err(BootstrapRefused::Diverged(Box::new(HistoryDivergence::MultipleLastToLeave))),
     };
-    if !analysis.evidence.majority_has_epoch_history() && !analysis.evidence.is_scale_out_from(last) {
+    if !analysis.evidence.majority_has_epoch_history() && !analysis.evidence.is_scale_out_from_single_node(last) {
         return Err(BootstrapRefused::Unreachable(analysis.unreachable.clone()));
     }
     analysis.check_all_positions_known()?;
     let notes = analysis.unreachable.iter().map(|(name, _)| ProofNote::UnreachableAndLeftEarlier(name.clone()));
-    choose_candidate(analysis, ProofRule::LastToLeave, left_last, notes.collect())
+    prove_best_candidate(analysis, ProofRule::LastToLeave, left_last, notes.collect())
 }

@@ -5,8 +5,8 @@
 //! view or left gracefully, that view was the last. Members outside it cannot have committed since.
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::choose_candidate;
-use super::reasons::{MemberBlocker, ProofNote};
+use super::candidate::prove_best_candidate;
+use super::reasons::{MemberBlockerOrLoss, ProofNote};
 use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
@@ -19,13 +19,13 @@ pub(super) fn prove_last_view_complete(analysis: &BootstrapAnalysis) -> Result<B
         return Err(BootstrapRefused::Unreachable(analysis.unreachable.clone()));
     }
     // A member that left before this view may have acknowledged commits that the view's members had only in memory.
-    let emptied = analysis.emptied.iter().map(|o| (o.member.name.clone(), MemberBlocker::NoData));
-    let unknown: Vec<(String, MemberBlocker)> = analysis.unreachable.iter().cloned().chain(emptied).collect();
+    let emptied = analysis.emptied.iter().map(|o| (o.member.name.clone(), MemberBlockerOrLoss::NoData));
+    let unknown: Vec<(String, MemberBlockerOrLoss)> = analysis.unreachable.iter().cloned().chain(emptied).collect();
     if !unknown.is_empty() && !view.covers_all_commits() {
         return Err(BootstrapRefused::NotCaughtUp(unknown));
     }
     analysis.check_all_positions_known()?;
     let is_in_view = |o: &Observation| view.members.iter().any(|m| m.member.name == o.member.name);
     let notes = analysis.unreachable.iter().map(|(name, _)| ProofNote::UnreachableAndNotInLastView(name.clone()));
-    choose_candidate(analysis, ProofRule::LastViewComplete, is_in_view, notes.collect())
+    prove_best_candidate(analysis, ProofRule::LastViewComplete, is_in_view, notes.collect())
 }

@@ -65,13 +65,13 @@ use galera::uuid::Uuid;
 
 use self::analysis::BootstrapAnalysis;
 pub use self::evidence::{
-    BootstrapEvidence, FenceCheck, extra_commits_at, find_unaccounted_members, find_unresolved_intents,
-    is_in_latest_epoch, is_running_without_wsrep_status,
+    BootstrapEvidence, FenceCheck, commits_outside_epoch_history, find_members_missing_from_config,
+    find_unresolved_intents, is_in_latest_epoch, is_running_without_wsrep_status,
 };
 pub use self::first_deploy::prove_first_deploy;
-pub use self::force_expiry::ForceExpiry;
+pub use self::force_expiry::ForcedBootstrapExpiry;
 pub use self::forced::{ForcedBootstrap, prove_forced, suggest_forced_bootstrap};
-pub use self::reasons::{ForceRefused, HistoryDivergence, MemberBlocker, NoPositionHint, ProofNote};
+pub use self::reasons::{ForceRefused, HistoryDivergence, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 pub use self::refusal::BootstrapRefused;
 use crate::types::epoch::{
     Epoch, EpochHistory, ExcludedMember, ForkedHistory, format_excluded, isolated_group_name, merge_epoch_histories,
@@ -180,7 +180,7 @@ impl BootstrapProof {
         &self.notes
     }
 
-    /// Returns the members that a forced bootstrap leaves out, each with the data that may be lost.
+    /// Returns the members that a forced bootstrap excludes, each with the data that may be lost.
     pub fn excluded_members(&self) -> &[ExcludedMember] {
         &self.excluded
     }
@@ -209,7 +209,7 @@ impl fmt::Display for BootstrapProof {
         }?;
         match self.excluded_members() {
             [] => Ok(()),
-            left_out => write!(f, "; left out: {}", format_excluded(left_out)),
+            excluded => write!(f, "; excluded: {}", format_excluded(excluded)),
         }
     }
 }
@@ -227,7 +227,7 @@ pub fn check_bootstrap(
 /// If none holds, returns the refusal of `EveryMemberSeen`, which is the easiest to understand, unless
 /// `LastViewComplete` failed with the more specific [`BootstrapRefused::NotCaughtUp`].
 pub fn find_proof(evidence: &BootstrapEvidence) -> Result<BootstrapProof, BootstrapRefused> {
-    evidence.check_no_primary_component()?;
+    evidence.check_no_primary_or_cluster_name_mismatch()?;
     evidence.check_unreachable_members_are_down()?;
     evidence.check_members_ready()?;
     evidence.check_no_unresolved_intents()?;

@@ -10,7 +10,7 @@ use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, find_proof};
 use crate::format::format_names;
 use crate::maintenance::{ClusterMaintenance, check_start_allowed};
-use crate::rules::pc_recovery::pc_recovery_members;
+use crate::rules::pc_recovery::members_ready_for_pc_recovery;
 use crate::rules::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
 use crate::types::member::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
@@ -128,7 +128,8 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
         }
         PrimaryComponents::None => {}
     }
-    if let Some(members) = pc_recovery_members(peers).filter(|members| !is_pc_recovery_stuck(peers, members)) {
+    if let Some(members) = members_ready_for_pc_recovery(peers).filter(|members| !is_pc_recovery_stuck(peers, members))
+    {
         return BootstrapPlan::Wait(BootstrapWaitReason::PcRecovery(members));
     }
     let is_sole_survivor = observations().filter(|o| o.is_non_primary()).count() == 1;
@@ -220,7 +221,7 @@ mod tests {
         let three = |n| primary_member(n, 9, &[0, 1, 2]);
         let pair = |n| primary_member(n, 9, &[0, 1]);
         let recovery_stuck =
-            |n| down_member(n, 9).with_recovery_failures(4).with_phase(SupervisorPhase::RecoveringPosition);
+            |n| down_member(n, 9).with_position_recovery_failures(4).with_phase(SupervisorPhase::RecoveringPosition);
         let recovering = |n| {
             down_member(n, 9)
                 .with_unknown_position(UnknownPositionReason::NotRecoveredYet)
@@ -323,7 +324,7 @@ mod tests {
             ),
             (
                 vec![
-                    reachable(down_member(0, 9).with_recovery_failures(3)),
+                    reachable(down_member(0, 9).with_position_recovery_failures(3)),
                     reachable(down_member(1, 8)),
                     reachable(down_member(2, 7)),
                 ],

@@ -10,7 +10,7 @@ use crate::types::position_status::PositionStatus;
 
 /// The reason why a member blocks a bootstrap proof, or the data that a forced bootstrap could lose on that member.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
-pub enum MemberBlocker {
+pub enum MemberBlockerOrLoss {
     NotPolled,
     Unreachable(String),
     /// Other members expect the member, but it is missing from the local configuration.
@@ -20,7 +20,7 @@ pub enum MemberBlocker {
     /// A coordinator announced that the member would bootstrap, and the bootstrap cannot be ruled out.
     UnresolvedIntent {
         /// `true` if the member is reachable but cannot rule out that it bootstrapped; `false` if it is unreachable.
-        outcome_unknown: bool,
+        member_reachable: bool,
     },
     /// The member cannot be polled but shows the described sign of life.
     MayBeRunning(String),
@@ -51,53 +51,61 @@ pub enum MemberBlocker {
     DivergedAtManualBootstrap(String, PositionStatus),
 }
 
-impl fmt::Display for MemberBlocker {
+impl fmt::Display for MemberBlockerOrLoss {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        const UNREPLICATED_COMMITS_TEXT: &str = "any commits that only it has";
         match self {
-            MemberBlocker::NotPolled => f.write_str("it was not polled"),
-            MemberBlocker::Unreachable(reason)
-            | MemberBlocker::MayBeRunning(reason)
-            | MemberBlocker::PositionUnknown(reason) => f.write_str(reason),
-            MemberBlocker::NotConfigured => f.write_str("other members expect it, but it is not configured here"),
-            MemberBlocker::RemovedWithoutLeaving => {
+            MemberBlockerOrLoss::NotPolled => f.write_str("it was not polled"),
+            MemberBlockerOrLoss::Unreachable(reason)
+            | MemberBlockerOrLoss::MayBeRunning(reason)
+            | MemberBlockerOrLoss::PositionUnknown(reason) => f.write_str(reason),
+            MemberBlockerOrLoss::NotConfigured => {
+                f.write_str("other members expect it, but the local member list lacks it")
+            }
+            MemberBlockerOrLoss::RemovedWithoutLeaving => {
                 f.write_str("it was removed from the deployment without leaving the cluster gracefully")
             }
-            MemberBlocker::UnresolvedIntent { outcome_unknown } => write!(
-                f,
-                "it was instructed to bootstrap the cluster and {}",
-                if *outcome_unknown { "has no record of the outcome" } else { "may have committed since" }
-            ),
-            MemberBlocker::ServingClients => {
+            MemberBlockerOrLoss::UnresolvedIntent { member_reachable: true } => {
+                f.write_str("it was instructed to bootstrap the cluster and has no record of whether it did")
+            }
+            MemberBlockerOrLoss::UnresolvedIntent { member_reachable: false } => {
+                f.write_str("it was instructed to bootstrap the cluster and may have committed since")
+            }
+            MemberBlockerOrLoss::ServingClients => {
                 f.write_str("its mariadbd responds to clients but rejects the agent's probe")
             }
-            MemberBlocker::NoWsrepStatus => f.write_str("its mariadbd does not respond to SQL"),
-            MemberBlocker::StateUnreadable(damage) => write!(f, "its member state is unreadable: {damage}"),
-            MemberBlocker::NoData => f.write_str("it is empty"),
-            MemberBlocker::AtPosition(position_status) => position_status.fmt(f),
-            MemberBlocker::RunningUnresponsive => {
+            MemberBlockerOrLoss::NoWsrepStatus => f.write_str("its mariadbd does not respond to SQL"),
+            MemberBlockerOrLoss::StateUnreadable(damage) => write!(f, "its member state is unreadable: {damage}"),
+            MemberBlockerOrLoss::NoData => f.write_str("it is empty"),
+            MemberBlockerOrLoss::AtPosition(position_status) => position_status.fmt(f),
+            MemberBlockerOrLoss::RunningUnresponsive => {
                 f.write_str("its mariadbd is unresponsive and will be left running, outside the new cluster")
             }
-            MemberBlocker::StartingUnfenced => {
+            MemberBlockerOrLoss::StartingUnfenced => {
                 f.write_str("its mariadbd is starting and could not be fenced, so it may become primary")
             }
-            MemberBlocker::NoSupervisor => f.write_str("its galera-start is not running; any commits that only it has"),
-            MemberBlocker::CommitsUnknownStateUnreadable(damage) => {
-                write!(f, "its member state is unreadable ({damage}); {UNREPLICATED_COMMITS_TEXT}")
+            MemberBlockerOrLoss::NoSupervisor => {
+                f.write_str("its galera-start is not running; it may have unreplicated commits")
             }
-            MemberBlocker::SupervisorBusy(activity) => write!(f, "{UNREPLICATED_COMMITS_TEXT} ({activity})"),
-            MemberBlocker::CommitsUnknownUnreachable => f.write_str(UNREPLICATED_COMMITS_TEXT),
-            MemberBlocker::ExtraCommits(transactions, position) => {
-                write!(f, "its last {transactions} transactions (its position is {position})")
+            MemberBlockerOrLoss::CommitsUnknownStateUnreadable(damage) => {
+                write!(f, "its member state is unreadable ({damage}); it may have unreplicated commits")
             }
-            MemberBlocker::StateUuidMismatch(position) => {
-                write!(f, "all of its data, which has a different state UUID ({position})")
+            MemberBlockerOrLoss::SupervisorBusy(activity) => {
+                write!(f, "it is busy ({activity}) and may have unreplicated commits")
             }
-            MemberBlocker::DiskLost => f.write_str("any commits that only its previous disk had (it is empty)"),
-            MemberBlocker::PositionInconclusive(position_status) => {
-                write!(f, "{UNREPLICATED_COMMITS_TEXT} (its position is {position_status})")
+            MemberBlockerOrLoss::CommitsUnknownUnreachable => f.write_str("it may have unreplicated commits"),
+            MemberBlockerOrLoss::ExtraCommits(transactions, position) => {
+                write!(f, "the new cluster lacks its last {transactions} transactions (it is at {position})")
             }
-            MemberBlocker::DivergedAtManualBootstrap(node, position_status) => write!(
+            MemberBlockerOrLoss::StateUuidMismatch(position) => {
+                write!(f, "all of its data belongs to a different state UUID ({position})")
+            }
+            MemberBlockerOrLoss::DiskLost => {
+                f.write_str("it is empty, and its old disk may have had unreplicated commits")
+            }
+            MemberBlockerOrLoss::PositionInconclusive(position_status) => {
+                write!(f, "it may have unreplicated commits (its position is {position_status})")
+            }
+            MemberBlockerOrLoss::DivergedAtManualBootstrap(node, position_status) => write!(
                 f,
                 "{node} was bootstrapped manually and diverged at an unknown point; this member is at {position_status}"
             ),
@@ -136,23 +144,23 @@ impl fmt::Display for HistoryDivergence {
                 });
                 write!(f, "the members were bootstrapped separately: {}", descriptions.collect::<Vec<_>>().join(", "))
             }
-            HistoryDivergence::MultipleLastToLeave => f.write_str("more than one member was the last to leave"),
+            HistoryDivergence::MultipleLastToLeave => {
+                f.write_str("several members each claim to have left the primary component last")
+            }
             HistoryDivergence::AheadOfLastToLeave { last_to_leave: (last, left_at), ahead: (further, at) } => write!(
                 f,
                 "{last} was the last to leave the primary component, at {left_at}, but {further} is at {at} in the \
                  same epoch"
             ),
             HistoryDivergence::ExtraCommits { member: (member, at), transactions, diverged_at, latest_epoch } => {
+                let epoch = match latest_epoch {
+                    Some(newest) => format!("epoch {} bootstrapped by {}", newest.number, newest.bootstrapped_member),
+                    None => "the cluster's epoch history".to_owned(),
+                };
                 write!(
                     f,
-                    "{member} at {at} has {transactions} transactions after {diverged_at} that are not part of "
-                )?;
-                match latest_epoch {
-                    Some(newest) => {
-                        write!(f, "epoch {} bootstrapped by {}", newest.number, newest.bootstrapped_member)
-                    }
-                    None => f.write_str("the cluster's epoch history"),
-                }
+                    "{member} at {at} has {transactions} transactions after {diverged_at} that are not part of {epoch}"
+                )
             }
         }
     }
@@ -168,7 +176,7 @@ pub enum ForceRefused {
     Unreachable(String),
     /// A backup restore would replace the data of these members, but they cannot be fenced.
     RestoreMembersNotFenceable(Vec<String>),
-    ChosenMemberNotReady(String, MemberBlocker),
+    ChosenMemberNotReady(String, MemberBlockerOrLoss),
     /// A new state UUID was requested, but the chosen member's data already has a Galera position.
     HasPosition(String, Position),
     NoPosition {

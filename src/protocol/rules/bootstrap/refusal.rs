@@ -4,7 +4,7 @@ use std::fmt;
 
 use galera::position::Position;
 
-use super::reasons::{ForceRefused, HistoryDivergence, MemberBlocker};
+use super::reasons::{ForceRefused, HistoryDivergence, MemberBlockerOrLoss};
 use crate::format::format_names;
 
 /// The reason why no bootstrap proof holds. The strings in the variants are member names.
@@ -18,9 +18,9 @@ pub enum BootstrapRefused {
     /// The named member has or had data, so this is not a first deploy.
     HasData(String),
     /// The listed members cannot be polled, and may be primary or ahead.
-    Unreachable(Vec<(String, MemberBlocker)>),
+    Unreachable(Vec<(String, MemberBlockerOrLoss)>),
     /// The listed members are of unknown state but show signs of life, and may be primary.
-    MayBeAlive(Vec<(String, MemberBlocker)>),
+    MayBeAlive(Vec<(String, MemberBlockerOrLoss)>),
     Running(Vec<String>),
     /// The listed members are running without quorum, in more than one component.
     Partitioned(Vec<String>),
@@ -28,12 +28,12 @@ pub enum BootstrapRefused {
     NotFenced(Vec<String>),
     /// The supervisor is not running on these members, so they can neither be fenced nor recover their position.
     NoSupervisor(Vec<String>),
-    PositionUnknown(Vec<(String, MemberBlocker)>),
+    PositionUnknown(Vec<(String, MemberBlockerOrLoss)>),
     /// The listed members are empty now, but may have been ahead of all others.
     MayHaveLostData(Vec<String>),
     /// No member at the highest seqno may be bootstrapped automatically, for example because its position is only an
     /// upper bound.
-    IneligibleMemberAhead(Vec<(String, MemberBlocker)>),
+    IneligibleMemberAhead(Vec<(String, MemberBlockerOrLoss)>),
     /// The cluster once reached a higher position than any member now has on disk.
     PositionRegressed {
         /// The members that recorded a higher position, with that position.
@@ -50,12 +50,12 @@ pub enum BootstrapRefused {
     ViewIncomplete,
     /// No member of the last primary view is known to have applied all earlier commits, so the listed members outside
     /// the view may be ahead.
-    NotCaughtUp(Vec<(String, MemberBlocker)>),
+    NotCaughtUp(Vec<(String, MemberBlockerOrLoss)>),
     /// The listed members have a different cluster name, because of a deploy in progress or stale configuration.
     ClusterNameMismatch(Vec<String>),
     CannotForce(Box<ForceRefused>),
     /// A forced bootstrap could lose commits on these members, and the operator has not accepted that.
-    LossNotAccepted(Vec<(String, MemberBlocker)>),
+    LossNotAccepted(Vec<(String, MemberBlockerOrLoss)>),
 }
 
 impl fmt::Display for BootstrapRefused {
@@ -84,7 +84,7 @@ impl fmt::Display for BootstrapRefused {
             BootstrapRefused::MayBeAlive(members) => write!(
                 f,
                 "MayBeAlive: {}; a running member may be primary, so a bootstrap could cause a split brain. Restore \
-                 access to its agent first, or override this check with --accept-alive",
+                 access to its agent first. Add --accept-alive only if you accept that risk",
                 format_member_blockers(members)
             ),
             BootstrapRefused::Running(members) => write!(f, "mariadbd is running on {}", format_names(members)),
@@ -122,7 +122,8 @@ impl fmt::Display for BootstrapRefused {
                     f,
                     "PositionRegressed: {}, but no disk has more than {highest_found}. Either commits were lost (check \
                      the disks and innodb_flush_log_at_trx_commit), or the last writes only advanced a SEQUENCE, which \
-                     records no position on disk. An operator must force the bootstrap",
+                     records no position on disk. An operator must decide whether to force a bootstrap without \
+                     those commits",
                     descriptions.join(", ")
                 )
             }
@@ -131,13 +132,17 @@ impl fmt::Display for BootstrapRefused {
                     positions.iter().map(|(name, position)| format!("{name} at {position}")).collect();
                 write!(
                     f,
-                    "DivergentHistories: {}; these are different databases, and an operator must choose",
+                    "DivergentHistories: {}; these are different databases, and an operator must choose one",
                     descriptions.join(", ")
                 )
             }
-            BootstrapRefused::Diverged(divergence) => write!(f, "Diverged: {divergence}; an operator must choose"),
+            BootstrapRefused::Diverged(divergence) => {
+                write!(f, "Diverged: {divergence}; an operator must choose whose data to keep")
+            }
             BootstrapRefused::NoData => f.write_str("no member has data; there is nothing to recover"),
-            BootstrapRefused::NoLastToLeave => f.write_str("no member was the last to leave"),
+            BootstrapRefused::NoLastToLeave => {
+                f.write_str("no reachable member was the last to leave the primary component")
+            }
             BootstrapRefused::ViewIncomplete => f.write_str("not all members of the last primary view are reachable"),
             BootstrapRefused::NotCaughtUp(members) => write!(
                 f,
@@ -165,6 +170,6 @@ impl fmt::Display for BootstrapRefused {
     }
 }
 
-fn format_member_blockers(pairs: &[(String, MemberBlocker)]) -> String {
+fn format_member_blockers(pairs: &[(String, MemberBlockerOrLoss)]) -> String {
     pairs.iter().map(|(name, reason)| format!("{name} ({reason})")).collect::<Vec<_>>().join("; ")
 }

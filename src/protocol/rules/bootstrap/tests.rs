@@ -558,7 +558,7 @@ fn emptied_members_cannot_rule_out_a_forced_bootstrap() {
             if view_members.contains(&n) {
                 down_member_in_cluster(5, n, 9).with_saved_view(saved_view(n, 7, view_members)).caught_up_with_view()
             } else {
-                empty_member(n).with_expected_members(5)
+                empty_member(n).with_configured_cluster_size(5)
             }
         };
         (0..5).map(|n| reachable(known(n).fenced())).collect()

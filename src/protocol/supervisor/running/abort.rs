@@ -8,8 +8,8 @@ use galera::log_markers::{
 };
 use galera::wsrep::WsrepStatus;
 
-use super::startup_watchdog::{AbortReason, JoinTargetStatus, ServerTimeouts};
-use super::{RunContext, RunningState};
+use super::startup_watchdog::{AbortReason, JoinTargetStatus, StartupTimeouts};
+use super::{RunningContext, RunningState};
 use crate::rules::leave::is_primary_with_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -28,7 +28,7 @@ impl RunningState {
     pub fn abort_reason(
         &self,
         log: impl FnOnce() -> String,
-        context: &RunContext,
+        context: &RunningContext,
         now: Instant,
     ) -> Option<AbortReason> {
         let log = || if self.start_mode == StartMode::Adopted { String::new() } else { log() };
@@ -50,7 +50,7 @@ impl RunningState {
         // During a joint bootstrap the coordinator owns the timeout, because a member may need a long InnoDB recovery.
         let coordinated = self.start_mode.starts_from_saved_view() && context.operation_id.is_some();
         let timeouts = if coordinated {
-            ServerTimeouts { pc_recovery: context.timeouts.stall, ..context.timeouts }
+            StartupTimeouts { pc_recovery: context.timeouts.stall, ..context.timeouts }
         } else {
             context.timeouts
         };
@@ -64,7 +64,7 @@ impl RunningState {
     }
 
     /// Passes a peer poll to the startup watchdog: whether the join target still exists, and whether donors are busy.
-    pub fn record_peer_statuses(&mut self, peers: &[PeerStatus], member_state: &MemberState, now: Instant) {
+    pub fn update_watchdog_from_peers(&mut self, peers: &[PeerStatus], member_state: &MemberState, now: Instant) {
         let reachable = || peers.iter().filter_map(PeerStatus::observation);
         if self.start_mode == StartMode::Join {
             self.startup_watchdog.record_join_target(join_target_status(peers, member_state), now);

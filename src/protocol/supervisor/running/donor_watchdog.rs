@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::startup_watchdog::ServerTimeouts;
+use super::startup_watchdog::StartupTimeouts;
 use crate::types::observation::TransferStall;
 use crate::types::process::ProcessId;
 
@@ -56,7 +56,7 @@ impl DonorWatchdog {
     }
 }
 
-impl ServerTimeouts {
+impl StartupTimeouts {
     /// Returns the donor's stall timeout. It is longer than the joiner's, because an abort by the joiner gives both
     /// sides a clearer error.
     pub fn donor_stall_timeout(&self) -> Duration {
@@ -80,7 +80,7 @@ mod tests {
         };
         let sent = |pairs: &[(i32, u64)]| sample_for(1, pairs);
         let timeout =
-            ServerTimeouts { pc_recovery: Duration::ZERO, stall: Duration::from_secs(20) }.donor_stall_timeout();
+            StartupTimeouts { pc_recovery: Duration::ZERO, stall: Duration::from_secs(20) }.donor_stall_timeout();
         let rows = [
             (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 10)]))], 26, true, "nothing sent"),
             (vec![(0, sent(&[(7, 10)])), (20, sent(&[(7, 11)]))], 45, false, "sent data recently"),

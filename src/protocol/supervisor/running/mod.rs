@@ -31,8 +31,8 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use self::abort::DISCONNECTED_TIMEOUT;
 use self::donor_watchdog::DonorWatchdog;
 use self::poll_timer::PollTimer;
-use self::post_sync::{PostSync, PostSyncResult};
-use self::startup_watchdog::{ServerTimeouts, StartupWatchdog};
+use self::post_sync::{PostSyncResult, PostSyncTracker};
+use self::startup_watchdog::{StartupTimeouts, StartupWatchdog};
 use super::status::ServerActivity;
 use crate::state::MemberState;
 use crate::types::observation::StartMode;
@@ -117,11 +117,11 @@ pub enum RunningLogEvent {
 
 /// The inputs to [`RunningState`] that outlive a single `mariadbd` process.
 #[derive(Debug, Clone, Copy)]
-pub struct RunContext<'a> {
+pub struct RunningContext<'a> {
     pub member_state: &'a MemberState,
     /// Operation ID of the active fence; `None` if the member is not fenced.
     pub operation_id: Option<Uuid>,
-    pub timeouts: ServerTimeouts,
+    pub timeouts: StartupTimeouts,
 }
 
 #[derive(Debug, Clone)]
@@ -141,7 +141,7 @@ pub struct RunningState {
     /// Whether a previous supervisor isolated this server from its group in order to stop it, and then died.
     pub isolated_for_shutdown: bool,
     pub startup_watchdog: StartupWatchdog,
-    pub post_sync: PostSync,
+    pub post_sync: PostSyncTracker,
     pub donor_watchdog: DonorWatchdog,
     /// Whether the process may have served clients: it was seen with full state in a primary component, or was adopted.
     may_have_served: bool,
@@ -166,7 +166,7 @@ impl RunningState {
             sql_was_open: false,
             isolated_for_shutdown: false,
             startup_watchdog: StartupWatchdog::new(now),
-            post_sync: PostSync::new(now),
+            post_sync: PostSyncTracker::new(now),
             donor_watchdog: DonorWatchdog::default(),
             may_have_served: start_mode == StartMode::Adopted,
             last_wsrep: None,
@@ -181,7 +181,7 @@ impl RunningState {
     }
 
     /// Handles an event and returns the commands to run, in order. A failed command does not cancel the later ones.
-    pub fn on_event(&mut self, event: RunningEvent, context: &RunContext, now: Instant) -> Vec<RunningCommand> {
+    pub fn on_event(&mut self, event: RunningEvent, context: &RunningContext, now: Instant) -> Vec<RunningCommand> {
         match event {
             RunningEvent::Tick => self.on_tick(context, now),
             RunningEvent::SqlProbed(sql_open, wsrep) => {
@@ -216,7 +216,7 @@ impl RunningState {
         timers.map(PollTimer::due_at).fold(self.next_progress_check, Instant::min)
     }
 
-    fn on_tick(&mut self, context: &RunContext, now: Instant) -> Vec<RunningCommand> {
+    fn on_tick(&mut self, context: &RunningContext, now: Instant) -> Vec<RunningCommand> {
         let mut commands = Vec::new();
         let interval = |fast| if fast { FAST_POLL_INTERVAL } else { POLL_INTERVAL };
         let recently_changed =
@@ -243,7 +243,7 @@ impl RunningState {
     }
 
     /// Retries `pc.bootstrap` until the member is primary or the requesting operation's fence ends.
-    fn drive_promotion(&mut self, context: &RunContext, now: Instant) -> Vec<RunningCommand> {
+    fn drive_promotion(&mut self, context: &RunningContext, now: Instant) -> Vec<RunningCommand> {
         let abort =
             |reason| vec![RunningCommand::Log(RunningLogEvent::PromotionAborted(reason)), RunningCommand::EndPromotion];
         // Log an abort only if Galera returned an error. Usually the coordinator saw the member become primary, and

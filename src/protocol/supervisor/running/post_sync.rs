@@ -9,7 +9,7 @@ use galera::wsrep::{WsrepClusterStatus, WsrepStatus};
 use super::poll_timer::PollTimer;
 use super::{RunningCommand, RunningLogEvent};
 use crate::state::MemberState;
-use crate::supervisor::status::PendingPostSync;
+use crate::supervisor::status::PendingPostSyncStep;
 
 /// Interval for resolving the epoch history again in an unchanged view, in case a peer's agent was down.
 const ORIGIN_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -55,7 +55,7 @@ enum PostSyncStep {
 
 /// Tracks the steps that follow Synced for one `mariadbd` process, and samples its durable position.
 #[derive(Debug, Clone)]
-pub struct PostSync {
+pub struct PostSyncTracker {
     /// The member's position when it was last seen non-primary. Cleared once the next primary view is recorded.
     pub last_non_primary_position: Option<Position>,
     /// The `wsrep_cluster_conf_id` of the last recorded view, and the time at which to check it again.
@@ -68,10 +68,10 @@ pub struct PostSync {
     sampled_position: Option<(Position, Instant)>,
 }
 
-impl PostSync {
-    pub(super) fn new(now: Instant) -> PostSync {
+impl PostSyncTracker {
+    pub(super) fn new(now: Instant) -> PostSyncTracker {
         let (origin_timer, step) = (PollTimer::starting_at(now), PostSyncStep::NotStarted);
-        PostSync {
+        PostSyncTracker {
             last_non_primary_position: None,
             recorded_view: None,
             origin_timer,
@@ -199,14 +199,14 @@ impl PostSync {
     }
 
     /// Returns the step after Synced that is still outstanding or has failed; `None` if all are done.
-    pub fn pending_work(&self) -> Option<PendingPostSync> {
-        let failed = self.last_failure.as_ref().map(|(reason, _)| PendingPostSync::Failed(reason.clone()));
+    pub fn pending_step(&self) -> Option<PendingPostSyncStep> {
+        let failed = self.last_failure.as_ref().map(|(reason, _)| PendingPostSyncStep::Failed(reason.clone()));
         match &self.step {
-            _ if self.recorded_view.is_none() => failed.or(Some(PendingPostSync::AllSteps)),
+            _ if self.recorded_view.is_none() => failed.or(Some(PendingPostSyncStep::AllSteps)),
             PostSyncStep::NotStarted | PostSyncStep::Done => failed,
-            PostSyncStep::Seeding => Some(PendingPostSync::SeedDatabasesAndUsers),
-            PostSyncStep::Seeded | PostSyncStep::Upgrading => failed.or(Some(PendingPostSync::UpgradeSystemTables)),
-            PostSyncStep::UpgradeFailed { reason, .. } => Some(PendingPostSync::Failed(reason.clone())),
+            PostSyncStep::Seeding => Some(PendingPostSyncStep::SeedDatabasesAndUsers),
+            PostSyncStep::Seeded | PostSyncStep::Upgrading => failed.or(Some(PendingPostSyncStep::UpgradeSystemTables)),
+            PostSyncStep::UpgradeFailed { reason, .. } => Some(PendingPostSyncStep::Failed(reason.clone())),
         }
     }
 }

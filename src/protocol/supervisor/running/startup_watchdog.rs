@@ -8,7 +8,7 @@ use galera::log_markers::StateTransferKind;
 
 use crate::maintenance::BlockedByMaintenance;
 use crate::rules::pc_recovery::PcRecoveryBlocked;
-use crate::rules::startup::NewerPrimaryMembers;
+use crate::rules::startup::PrimaryInNewGroup;
 use crate::types::observation::{SstProgress, StartMode, TransferStall};
 
 /// A joiner is aborted if no primary component has been reachable for this long. Galera itself would wait 30 s. A
@@ -43,7 +43,7 @@ pub enum AbortReason {
     /// PC recovery of the saved view cannot complete.
     PcRecoveryBlocked(PcRecoveryBlocked),
     /// Other members formed a newer primary component without this one.
-    ClusterMovedOn(NewerPrimaryMembers),
+    ClusterMovedOn(PrimaryInNewGroup),
 }
 
 impl fmt::Display for AbortReason {
@@ -55,10 +55,10 @@ impl fmt::Display for AbortReason {
             AbortReason::NonPrimaryTimeout(elapsed) => {
                 write!(f, "the error log has shown no primary component for {} s", elapsed.as_secs())
             }
-            AbortReason::NoPrimaryToJoin => f.write_str("the primary component that it was joining is gone"),
-            AbortReason::NoDonor => f.write_str("it needs a state transfer, and no donor is left"),
+            AbortReason::NoPrimaryToJoin => f.write_str("the primary component that this member was joining is gone"),
+            AbortReason::NoDonor => f.write_str("this member needs a state transfer, and no donor is left"),
             AbortReason::StartupStalled(elapsed) => {
-                write!(f, "startup has made no progress for {} s", elapsed.as_secs())
+                write!(f, "mariadbd startup has made no progress for {} s", elapsed.as_secs())
             }
             AbortReason::IsolatedForShutdown => {
                 f.write_str("a previous galera-start isolated mariadbd for a shutdown and did not finish stopping it")
@@ -168,7 +168,7 @@ pub struct StartupWatchdog {
 
 /// The configured timeouts for a starting `mariadbd`.
 #[derive(Debug, Clone, Copy)]
-pub struct ServerTimeouts {
+pub struct StartupTimeouts {
     /// Maximum time to wait without a primary component.
     pub pc_recovery: Duration,
     /// Maximum time without received data or other startup progress.
@@ -260,7 +260,7 @@ impl StartupWatchdog {
     }
 
     /// Returns a reason to abort the start if it has stalled, or if the component or donor that it needs is gone.
-    pub fn abort_reason(&self, mode: StartMode, timeouts: ServerTimeouts, now: Instant) -> Option<AbortReason> {
+    pub fn abort_reason(&self, mode: StartMode, timeouts: StartupTimeouts, now: Instant) -> Option<AbortReason> {
         let elapsed = |at: Instant| now.saturating_duration_since(at);
         if let Some(stall) = self.last_received_at.map(elapsed).filter(|stall| *stall > timeouts.stall) {
             return Some(AbortReason::TransferStalled(stall));
@@ -301,7 +301,7 @@ impl StartupWatchdog {
     }
 
     /// Returns the idle time and timeout of the incoming state transfer, or `None` if there is no transfer.
-    pub fn transfer_stall(&self, timeouts: ServerTimeouts, now: Instant) -> Option<TransferStall> {
+    pub fn transfer_stall(&self, timeouts: StartupTimeouts, now: Instant) -> Option<TransferStall> {
         // No script runs during an IST, so progress is measured by applied write sets.
         let incremental = self.last_sample.sql_reports_joining.then_some(self.last_progress_at);
         let since = incremental.or(self.last_received_at)?;
@@ -344,8 +344,8 @@ mod tests {
 
     use super::*;
 
-    const TIMEOUTS: ServerTimeouts =
-        ServerTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
+    const TIMEOUTS: StartupTimeouts =
+        StartupTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
 
     /// Feeds a new watchdog with samples: (seconds since the start, sample, whether a primary component is reachable).
     fn watchdog_after(samples: &[(u64, StartupSample, bool)]) -> (StartupWatchdog, Instant) {

@@ -13,22 +13,22 @@ use crate::fixtures::{
     reachable, running, saved_view, state_with_epochs, unreachable_peer,
 };
 use crate::state::PendingJoin;
-use crate::supervisor::status::PendingPostSync;
+use crate::supervisor::status::PendingPostSyncStep;
 use crate::supervisor::transitions::stop::StopReason;
 use crate::types::datadir::FileState;
 use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, JointBootstrap, PcRecovery};
 use crate::types::observation::{Observation, SstProgress, SupervisedServer, SupervisorPoll, TransferStall};
 
-const TIMEOUTS: ServerTimeouts =
-    ServerTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
+const TIMEOUTS: StartupTimeouts =
+    StartupTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
 
 /// Returns the first second at which `predicate` holds.
 fn first_second_when(predicate: impl Fn(Instant) -> bool) -> Option<u32> {
     (0..700).find(|n| predicate(instant_at_secs(*n)))
 }
 
-fn run_context(member_state: &MemberState, fenced: bool) -> RunContext<'_> {
-    RunContext { member_state, operation_id: fenced.then_some(OPERATION_ID), timeouts: TIMEOUTS }
+fn run_context(member_state: &MemberState, fenced: bool) -> RunningContext<'_> {
+    RunningContext { member_state, operation_id: fenced.then_some(OPERATION_ID), timeouts: TIMEOUTS }
 }
 
 /// Returns the state of a process that received `events` at second 0.
@@ -229,11 +229,11 @@ fn promotion_is_retried_until_primary_or_operation_ends() {
 fn post_sync_steps_run_in_sequence_and_are_retried() {
     let (mut server, member_state) = (state_after(Join, &[]), MemberState::default());
     let (finished, no) = (RunningEvent::PostSyncFinished, || "no".to_owned());
-    let (failed, serving) = (|| Some(PendingPostSync::Failed(no())), || Log(RunningLogEvent::Synced(vec![])));
-    for (now, event, commands, pending_work, case) in [
-        (0, joining_probe(), vec![], Some(PendingPostSync::AllSteps), "nothing before Synced"),
-        (1, synced_probe(), vec![ResolveOrigin], Some(PendingPostSync::AllSteps), "the epoch history comes first"),
-        (2, synced_probe(), vec![], Some(PendingPostSync::AllSteps), "one at a time"),
+    let (failed, serving) = (|| Some(PendingPostSyncStep::Failed(no())), || Log(RunningLogEvent::Synced(vec![])));
+    for (now, event, commands, pending_step, case) in [
+        (0, joining_probe(), vec![], Some(PendingPostSyncStep::AllSteps), "nothing before Synced"),
+        (1, synced_probe(), vec![ResolveOrigin], Some(PendingPostSyncStep::AllSteps), "the epoch history comes first"),
+        (2, synced_probe(), vec![], Some(PendingPostSyncStep::AllSteps), "one at a time"),
         (
             2,
             finished(PostSyncResult::OriginFailed(no())),
@@ -247,7 +247,7 @@ fn post_sync_steps_run_in_sequence_and_are_retried() {
             5,
             origin_recorded(3, true),
             vec![SeedDatabases],
-            Some(PendingPostSync::SeedDatabasesAndUsers),
+            Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "then databases and users",
         ),
         (6, finished(PostSyncResult::Seeded(Err(no()))), vec![], failed(), "a repeated error is not logged"),
@@ -256,28 +256,28 @@ fn post_sync_steps_run_in_sequence_and_are_retried() {
             9,
             origin_recorded(3, true),
             vec![SeedDatabases],
-            Some(PendingPostSync::SeedDatabasesAndUsers),
+            Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "seeding is retried",
         ),
         (
             10,
             synced_probe_in_view(4, 9),
             vec![ResolveOrigin],
-            Some(PendingPostSync::SeedDatabasesAndUsers),
+            Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "a new view does not wait for seeding",
         ),
         (
             10,
             origin_recorded(4, false),
             vec![],
-            Some(PendingPostSync::SeedDatabasesAndUsers),
+            Some(PendingPostSyncStep::SeedDatabasesAndUsers),
             "a new view does not seed twice",
         ),
         (
             11,
             finished(PostSyncResult::Seeded(Ok(vec![]))),
             vec![serving(), UpgradeSystemTables],
-            Some(PendingPostSync::UpgradeSystemTables),
+            Some(PendingPostSyncStep::UpgradeSystemTables),
             "then system tables",
         ),
         (
@@ -296,7 +296,7 @@ fn post_sync_steps_run_in_sequence_and_are_retried() {
             80,
             origin_recorded(4, true),
             vec![UpgradeSystemTables],
-            Some(PendingPostSync::UpgradeSystemTables),
+            Some(PendingPostSyncStep::UpgradeSystemTables),
             "the upgrade is retried",
         ),
         (81, finished(PostSyncResult::Upgraded(Ok(()))), vec![], None, "done"),
@@ -307,7 +307,7 @@ fn post_sync_steps_run_in_sequence_and_are_retried() {
     ] {
         let done =
             without_routine_commands(server.on_event(event, &run_context(&member_state, false), instant_at_secs(now)));
-        assert_eq!((done, server.post_sync.pending_work()), (commands, pending_work), "{now}: {case}");
+        assert_eq!((done, server.post_sync.pending_step()), (commands, pending_step), "{now}: {case}");
     }
 }
 
@@ -452,7 +452,7 @@ fn joiner_aborts_quickly_when_target_component_is_gone() {
     ];
     check_all_rows(rows, |(peers, from, case)| {
         let mut server = state_after(Join, &[]);
-        server.record_peer_statuses(&peers, &joining_state(), instant_at_secs(0));
+        server.update_watchdog_from_peers(&peers, &joining_state(), instant_at_secs(0));
         assert_eq!(
             first_second_when(|now| server.startup_watchdog.abort_reason(Join, TIMEOUTS, now).is_some()),
             Some(from),
@@ -494,7 +494,7 @@ fn joiner_learns_why_its_donor_is_busy() {
     ];
     check_all_rows(rows, |(other, expected, case)| {
         let mut server = state_after(Join, &[]);
-        server.record_peer_statuses(&[reachable(other)], &joining_state(), instant_at_secs(0));
+        server.update_watchdog_from_peers(&[reachable(other)], &joining_state(), instant_at_secs(0));
         assert_eq!(
             (
                 server.startup_watchdog.peer_is_running_ddl,

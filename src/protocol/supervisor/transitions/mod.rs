@@ -157,7 +157,7 @@ pub struct EpochStamp {
 
 /// Facts about the local data and VM, collected just before `mariadbd` is started.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct StartInputs<'a> {
+pub struct ServerStartInputs<'a> {
     /// Recovered position of the data; `None` if there is no data or its position is unknown.
     pub position: Option<Position>,
     /// A later position that the member once had, if its disk has since lost commits.
@@ -172,7 +172,7 @@ pub struct StartInputs<'a> {
 
 /// The results of one probe of a running `mariadbd` that affect the member state.
 #[derive(Debug, Clone, Copy)]
-pub struct ServerSnapshot<'a> {
+pub struct ServerProbeResult<'a> {
     pub local_state: WsrepLocalState,
     pub is_primary: bool,
     pub gcomm_uuid: Option<Uuid>,
@@ -345,13 +345,13 @@ impl Transitions<'_> {
             });
         }
         if let Some(fence) = self.fence.as_ref().filter(|_| inspection.joint_view_unused) {
-            builder.push(Effect::SaveFence(fence.reset_after_start(true)));
+            builder.push(Effect::SaveFence(fence.with_start_permission_revoked(true)));
         }
         builder.effects
     }
 
     /// Updates the member state from a probe of the running `mariadbd`.
-    pub fn on_probe(&self, snapshot: &ServerSnapshot) -> Vec<Effect> {
+    pub fn on_probe(&self, snapshot: &ServerProbeResult) -> Vec<Effect> {
         self.update_state(|state| snapshot.record_in_state(state))
     }
 
@@ -375,7 +375,7 @@ impl Transitions<'_> {
     }
 }
 
-impl StartInputs<'_> {
+impl ServerStartInputs<'_> {
     /// Copies the last primary view and any lost position into the member state. The start overwrites the files that
     /// show them, so after a failed start they would otherwise be gone.
     fn preserve_in_state(&self, state: &mut MemberState) {
@@ -389,7 +389,7 @@ impl StartInputs<'_> {
     }
 }
 
-impl ServerSnapshot<'_> {
+impl ServerProbeResult<'_> {
     /// Records what Galera does not keep across a restart: an inconsistency vote, the outcome of a bootstrap or join,
     /// and the current primary view.
     fn record_in_state(&self, state: &mut MemberState) {

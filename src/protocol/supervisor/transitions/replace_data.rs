@@ -64,7 +64,7 @@ impl Transitions<'_> {
         }
         let mut builder = self.effect_builder();
         builder.push(Effect::AbandonDatadir(options));
-        builder.overwrite_state(MemberState::forget_local_data);
+        builder.overwrite_state(MemberState::reset_local_data_fields);
         Ok(builder.effects)
     }
 

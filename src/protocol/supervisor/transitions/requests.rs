@@ -7,11 +7,11 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use super::stop::StopReason;
-use super::{Effect, EffectBuilder, StartInputs, TransitionLogEvent, Transitions};
+use super::{Effect, EffectBuilder, ServerStartInputs, TransitionLogEvent, Transitions};
 use crate::maintenance::ActiveMaintenance;
 use crate::state::{BootstrapIntent, MemberState};
 use crate::types::epoch::Epoch;
-use crate::types::fence::{BootstrapRequest, Fence, FenceRefused, RequestedStartMode, consume_start};
+use crate::types::fence::{BootstrapRequest, Fence, FenceRefused, RequestedStartMode, authorize_start_under_fence};
 use crate::types::observation::{StartMode, SupervisorPhase};
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
@@ -71,7 +71,7 @@ impl fmt::Display for RequestError {
             RequestError::BlockedByMaintenance(reason) => {
                 write!(f, "{reason}; an operator can override it for a named member (docs/runbook.md, Maintenance)")
             }
-            RequestError::WrongPhase => f.write_str("not possible in the supervisor's current phase"),
+            RequestError::WrongPhase => f.write_str("the request is not allowed in the supervisor's current phase"),
             RequestError::MissingBootstrapRequest => {
                 f.write_str("a bootstrap or promotion needs `bootstrap`, with the expected position and the proof")
             }
@@ -82,13 +82,17 @@ impl fmt::Display for RequestError {
                 write!(f, "the request expects data without a position, but this member is at {actual}")
             }
             RequestError::PromotionRequiresNonPrimary => {
-                f.write_str("this member is not, or no longer, in a non-primary component")
+                f.write_str("cannot promote this member: it is not, or no longer, in a non-primary component")
             }
-            RequestError::JointViewAlreadyFormed => f.write_str("the joint bootstrap has already formed its view"),
+            RequestError::JointViewAlreadyFormed => {
+                f.write_str("cannot abort the joint bootstrap: it has already formed its view")
+            }
             RequestError::StateUnreadable(damage) => write!(f, "the member state cannot be read: {damage}"),
             RequestError::ServerNotStopped => f.write_str("mariadbd must be stopped and its position recovered first"),
             RequestError::FencedBy(owner) => write!(f, "this member is fenced by {owner}"),
-            RequestError::AbandonPositionMismatch(actual) => write!(f, "this member is now at {actual}"),
+            RequestError::AbandonPositionMismatch(actual) => {
+                write!(f, "the data was not abandoned because its position changed: this member is now at {actual}")
+            }
             RequestError::NoStagedBackup => f.write_str("no restored backup is staged on this member"),
         }
     }
@@ -112,10 +116,10 @@ impl Transitions<'_> {
         context: &RequestContext,
         start: RequestedStartMode,
         request: Option<&BootstrapRequest>,
-        inputs: &StartInputs,
+        inputs: &ServerStartInputs,
         created_at: String,
     ) -> Result<Vec<Effect>, RequestError> {
-        let consumed = consume_start(self.fence.as_ref(), context.operation_id, start)?;
+        let consumed = authorize_start_under_fence(self.fence.as_ref(), context.operation_id, start)?;
         match (start, context.phase) {
             (RequestedStartMode::Join, SupervisorPhase::Serving | SupervisorPhase::Starting) => return Ok(Vec::new()),
             (
@@ -207,7 +211,7 @@ impl Transitions<'_> {
         &self,
         fence: Fence,
         request: &BootstrapRequest,
-        inputs: &StartInputs,
+        inputs: &ServerStartInputs,
         torn: bool,
         created_at: String,
     ) -> Vec<Effect> {
@@ -232,7 +236,7 @@ impl Transitions<'_> {
         let mode = if joint_view.is_some() { StartMode::JointBootstrap } else { StartMode::Bootstrap };
         joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
         // After this write, a crash commits the pending epoch, because the member may have been primary unobserved.
-        builder.update_state(|state| state.prepare_server_start(true));
+        builder.update_state(|state| state.record_upcoming_server_start(true));
         builder.finish_with_start(mode, request.expected_position, Vec::new())
     }
 
@@ -243,7 +247,7 @@ impl Transitions<'_> {
         let mut builder = self.prepare_pending_epoch(
             fence,
             request,
-            &StartInputs::default(),
+            &ServerStartInputs::default(),
             false,
             created_at,
             MemberState::mark_promotion_requested,
@@ -257,7 +261,7 @@ impl Transitions<'_> {
         &self,
         fence: Fence,
         request: &BootstrapRequest,
-        inputs: &StartInputs,
+        inputs: &ServerStartInputs,
         torn: bool,
         created_at: String,
         extra_update: impl FnOnce(&mut MemberState),

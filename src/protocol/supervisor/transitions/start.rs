@@ -3,7 +3,7 @@
 use galera::position::Position;
 
 use super::stop::StopReason;
-use super::{Effect, StartInputs, StartOptions, TransitionLogEvent, Transitions};
+use super::{Effect, ServerStartInputs, StartOptions, TransitionLogEvent, Transitions};
 use crate::rules::bootstrap::BootstrapProof;
 use crate::rules::donors::{DonorSelection, select_donors};
 use crate::rules::join::{JoinAllowed, JoinRefused};
@@ -32,7 +32,7 @@ impl Transitions<'_> {
     pub fn on_start_decision(
         &self,
         decision: &StartDecision,
-        inputs: &StartInputs,
+        inputs: &ServerStartInputs,
         peers: &[PeerStatus],
     ) -> Vec<Effect> {
         match decision {
@@ -69,7 +69,7 @@ impl Transitions<'_> {
         &self,
         allowed: &JoinAllowed,
         epoch_history: &EpochHistory,
-        inputs: &StartInputs,
+        inputs: &ServerStartInputs,
         peers: &[PeerStatus],
     ) -> Vec<Effect> {
         if !allowed.cluster_has_all_data() {
@@ -84,7 +84,7 @@ impl Transitions<'_> {
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.record_join_start(inputs.position, epoch_history, inputs.datadir_fingerprint, inputs.boot_id);
-            state.prepare_server_start(false);
+            state.record_upcoming_server_start(false);
         });
         builder.write_grastate_position(inputs.position);
         builder.push(Effect::MoveGvwstate);
@@ -121,11 +121,11 @@ impl Transitions<'_> {
     /// Starts `mariadbd` with its saved view for PC recovery.
     /// [`check_pc_recovery`](crate::rules::pc_recovery::check_pc_recovery) decides whether the view needs new gcomm
     /// UUIDs.
-    fn start_pc_recovery(&self, use_new_uuids: bool, inputs: &StartInputs) -> Vec<Effect> {
+    fn start_pc_recovery(&self, use_new_uuids: bool, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
-            state.prepare_server_start(true);
+            state.record_upcoming_server_start(true);
         });
         builder.write_grastate_position(inputs.position);
         // Rewrite the view even if the UUIDs are kept: an earlier attempt may have replaced them.
@@ -146,13 +146,13 @@ impl Transitions<'_> {
 
     /// Bootstraps the cluster on the first deploy. Normally there is no data; if an earlier attempt was interrupted,
     /// its data is kept and used.
-    fn start_first_bootstrap(&self, proof: &BootstrapProof, inputs: &StartInputs) -> Vec<Effect> {
+    fn start_first_bootstrap(&self, proof: &BootstrapProof, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         builder.push(Effect::Log(TransitionLogEvent::FirstBootstrap(proof.clone())));
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
-            state.begin_first_bootstrap();
-            state.prepare_server_start(true);
+            state.mark_first_bootstrap_pending();
+            state.record_upcoming_server_start(true);
         });
         builder.write_grastate_position(inputs.position);
         if inputs.position.is_some() {
@@ -166,7 +166,7 @@ impl Transitions<'_> {
     ///
     /// The start is recorded as a pending join, because it passed the join rule and a state transfer may overwrite the
     /// data.
-    fn start_joint_participant(&self, intent: &BootstrapIntent, inputs: &StartInputs) -> Vec<Effect> {
+    fn start_joint_participant(&self, intent: &BootstrapIntent, inputs: &ServerStartInputs) -> Vec<Effect> {
         let mut builder = self.effect_builder();
         let joint_view = intent.joint_bootstrap.as_ref().and_then(|joint| joint.saved_view_for(self.member_name));
         // Keep the current history. The new epoch is adopted only once its view has formed.
@@ -174,7 +174,7 @@ impl Transitions<'_> {
         builder.update_state(|state| {
             inputs.preserve_in_state(state);
             state.record_join_start(inputs.position, &epoch_history, inputs.datadir_fingerprint, inputs.boot_id);
-            state.prepare_joint_bootstrap_start(intent);
+            state.record_upcoming_joint_start(intent);
         });
         builder.write_grastate_position(inputs.position);
         builder.push(Effect::MoveGvwstate);

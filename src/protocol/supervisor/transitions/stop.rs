@@ -6,7 +6,7 @@ use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepClusterStatus;
 
-use super::{Effect, ServerSnapshot, StartInputs, Transitions};
+use super::{Effect, ServerProbeResult, ServerStartInputs, Transitions};
 use crate::state::CleanShutdown;
 use crate::supervisor::running::startup_watchdog::AbortReason;
 use crate::types::fence::Fence;
@@ -33,7 +33,7 @@ impl fmt::Display for StopReason {
             StopReason::Leave(reason) => f.write_str(reason),
             StopReason::FenceOwnerRequest(owner) => write!(f, "requested by {owner}"),
             StopReason::AbortJointBootstrap => f.write_str("the joint bootstrap did not form its view"),
-            StopReason::DataAbandoned => f.write_str("an operator abandons its data"),
+            StopReason::DataAbandoned => f.write_str("an operator is abandoning this member's data"),
             StopReason::Aborted(reason) => reason.fmt(f),
         }
     }
@@ -59,7 +59,7 @@ pub struct PreShutdownSnapshot<'a> {
     /// The last seen `wsrep_cluster_status` and `wsrep_cluster_size`.
     pub status_and_size: Option<(WsrepClusterStatus, u32)>,
     /// Result of a final probe just before the stop; `None` if the server did not answer.
-    pub last_probe: Option<ServerSnapshot<'a>>,
+    pub last_probe: Option<ServerProbeResult<'a>>,
     /// Contents of `gvwstate.dat`.
     pub saved_view: Option<&'a SavedView>,
 }
@@ -134,7 +134,7 @@ impl Transitions<'_> {
         let mut builder = self.effect_builder();
         // Write the fence first, so that the operation cannot start `mariadbd` again even if a later write fails.
         if let (Some(StopReason::AbortJointBootstrap), Some(fence)) = (exit.stop_reason, &self.fence) {
-            builder.push(Effect::SaveFence(fence.reset_after_start(false)));
+            builder.push(Effect::SaveFence(fence.with_start_permission_revoked(false)));
         }
         builder.update_state(|state| {
             state.record_sst_if_logged(exit.sst_boot_id);
@@ -153,7 +153,8 @@ impl Transitions<'_> {
             && exit.saved_view.is_some()
         {
             builder.update_state(|state| {
-                StartInputs { saved_view: exit.saved_view, ..StartInputs::default() }.preserve_in_state(state)
+                ServerStartInputs { saved_view: exit.saved_view, ..ServerStartInputs::default() }
+                    .preserve_in_state(state)
             });
             builder.push(Effect::MoveGvwstate);
         }
@@ -164,7 +165,7 @@ impl Transitions<'_> {
 impl Fence {
     /// Returns this fence with its start permission revoked. With `allow_bootstrap_retry`, the operation may also
     /// bootstrap the member again; that is only safe if the earlier attempt never formed a primary component.
-    pub fn reset_after_start(&self, allow_bootstrap_retry: bool) -> Fence {
+    pub fn with_start_permission_revoked(&self, allow_bootstrap_retry: bool) -> Fence {
         Fence {
             start_allowed: false,
             bootstrap_consumed: self.bootstrap_consumed && !allow_bootstrap_retry,

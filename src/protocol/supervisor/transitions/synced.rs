@@ -7,7 +7,7 @@ use std::fmt;
 use galera::position::Position;
 
 use super::{Effect, EffectBuilder, EpochStamp, TransitionLogEvent, Transitions};
-use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknown, PrimaryOrigin};
+use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
 use crate::state::{MemberState, SyncedSnapshot};
 use crate::types::epoch::{Epoch, EpochHistory, ForkedHistory, merge_epoch_histories};
 
@@ -47,7 +47,7 @@ impl fmt::Display for UnprovenEpochOrigin {
             }
             UnprovenEpochOrigin::EpochHistoryLost => f.write_str("the earlier epoch history was lost"),
             UnprovenEpochOrigin::AdoptedRunningCluster(position, size) => {
-                write!(f, "found running at {position} in a component of {size}")
+                write!(f, "found running at {position} in a component of {size}, with no record of its bootstrap")
             }
         }
     }
@@ -57,7 +57,7 @@ impl fmt::Display for UnprovenEpochOrigin {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EpochHistoryUnresolved {
     /// The member cannot tell yet how the component became primary.
-    OriginUnknown(OriginUnknown),
+    OriginUnknownReason(OriginUnknownReason),
     /// The members' epoch histories have forked: neither is a prefix of the other.
     Forked,
 }
@@ -65,7 +65,7 @@ pub enum EpochHistoryUnresolved {
 impl fmt::Display for EpochHistoryUnresolved {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            EpochHistoryUnresolved::OriginUnknown(reason) => reason.fmt(f),
+            EpochHistoryUnresolved::OriginUnknownReason(reason) => reason.fmt(f),
             EpochHistoryUnresolved::Forked => f.write_str(
                 "the epoch histories of this member and its peers have forked; \
                  an operator must choose whose data to discard (galera-ctl rejoin)",
@@ -106,7 +106,7 @@ impl Transitions<'_> {
         let before = builder.state.clone();
         let own = before.epoch_history_with_pending();
         match origin {
-            PrimaryOrigin::Unknown(reason) => Err(EpochHistoryUnresolved::OriginUnknown(*reason)),
+            PrimaryOrigin::Unknown(reason) => Err(EpochHistoryUnresolved::OriginUnknownReason(*reason)),
             PrimaryOrigin::KnownLocally(peer_history) => {
                 let merged = merge_epoch_histories([&own, peer_history])
                     .map_err(|ForkedHistory| EpochHistoryUnresolved::Forked)?;

@@ -14,8 +14,8 @@ use crate::maintenance::ActiveMaintenance;
 use crate::rules::bootstrap::prove_first_deploy;
 use crate::rules::join::JoinRefused;
 use crate::rules::position::LastRunEvidence;
-use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknown, PrimaryOrigin};
-use crate::rules::startup::{NewerPrimaryMembers, NonPrimaryDecision, StartDecision};
+use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
+use crate::rules::startup::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
 use crate::state::{CleanShutdown, MemberId, PendingJoin, SyncedSnapshot};
 use crate::supervisor::running::startup_watchdog::AbortReason;
 use crate::types::fence::{BootstrapRequest, FenceRefused, RequestedStartMode};
@@ -54,7 +54,7 @@ fn joint_participant_state() -> MemberState {
         Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: String::new(), view_members: Vec::new() });
     let bootstrap_member = MemberId { name: "mysql/1".into(), instance_id: String::new() };
     modified(base_state(), |m| {
-        m.prepare_joint_bootstrap_start(&BootstrapIntent {
+        m.record_upcoming_joint_start(&BootstrapIntent {
             epoch_id: NEW_EPOCH,
             bootstrap_member,
             promoted_gcomm_uuid: None,
@@ -200,9 +200,9 @@ fn start_options(effects: &[Effect]) -> &StartOptions {
 #[test]
 fn start_saves_state_first_and_launches_mariadbd_last() {
     let (member_state, view, position) = (base_state(), saved_view(&[0, 1]), position_at(9));
-    let none = StartInputs::default();
-    let data = StartInputs { position: Some(position), ..none };
-    let crashed = StartInputs {
+    let none = ServerStartInputs::default();
+    let data = ServerStartInputs { position: Some(position), ..none };
+    let crashed = ServerStartInputs {
         saved_view: Some(&view),
         regressed_from: Some(position_at(12)),
         datadir_fingerprint: Some(DatadirFingerprint(1)),
@@ -314,7 +314,8 @@ fn start_saves_state_first_and_launches_mariadbd_last() {
 #[test]
 fn joint_bootstrap_and_pc_recovery_have_distinct_start_modes() {
     let (member_state, view, status) = (base_state(), saved_view(&[0, 1]), down_member(0, 9).position_status);
-    let inputs = StartInputs { position: Some(position_at(9)), saved_view: Some(&view), ..StartInputs::default() };
+    let inputs =
+        ServerStartInputs { position: Some(position_at(9)), saved_view: Some(&view), ..ServerStartInputs::default() };
     let decide = |decision| unfenced(&member_state).on_start_decision(&decision, &inputs, &[]);
     let bootstrap = |joint_bootstrap| {
         let context = request_context(SupervisorPhase::Fenced, &status);
@@ -350,7 +351,7 @@ fn joiner_names_donors_when_some_are_unsuitable() {
     check_all_rows(rows, |(other, donors, case)| {
         let effects = unfenced(&base_state()).on_start_decision(
             &join_decision(JoinAllowed::NoData),
-            &StartInputs::default(),
+            &ServerStartInputs::default(),
             &[reachable(donor(1)), other],
         );
         assert_eq!(start_options(&effects).donors.join(","), donors, "{case}");
@@ -367,16 +368,20 @@ fn non_primary_member_coordinates_reachable_peers_or_stops() {
         [Effect::CoordinateBootstrap(Box::new(first_deploy_proof()), vec![member(1).name])]
     );
     assert!(matches!(
-        effects_of(NonPrimaryDecision::Restart(NewerPrimaryMembers(Vec::new())))[..],
+        effects_of(NonPrimaryDecision::Restart(PrimaryInNewGroup(Vec::new())))[..],
         [Effect::StopServer(StopReason::Aborted(_))]
     ));
 }
 
 #[test]
 fn start_without_a_new_epoch_is_pc_recovery() {
-    let started = || modified(base_state(), |m| m.prepare_server_start(true));
-    let all =
-        [started(), base_state(), pending_epoch_state(true), modified(started(), MemberState::begin_first_bootstrap)];
+    let started = || modified(base_state(), |m| m.record_upcoming_server_start(true));
+    let all = [
+        started(),
+        base_state(),
+        pending_epoch_state(true),
+        modified(started(), MemberState::mark_first_bootstrap_pending),
+    ];
     assert_eq!(all.map(|member_state| member_state.is_pc_recovery_in_progress()), [true, false, false, false]);
 }
 
@@ -475,7 +480,7 @@ fn start_request_is_consumed_before_any_other_effect() {
             &context,
             start,
             request.as_ref(),
-            &StartInputs::default(),
+            &ServerStartInputs::default(),
             epoch_stamp().created_at,
         );
         assert_eq!(
@@ -559,7 +564,7 @@ fn unreadable_state_rejects_intents_and_is_overwritten_only_by_rebuild() {
 fn state_transfer_progress_is_persisted_during_startup() {
     let (quiet, alone, pair) = (JoinSample::default(), saved_view(&[0]), saved_view(&[0, 1]));
     let within = |view| JoinSample { saved_view: Some(view), ..quiet };
-    let participant = || modified(joining_state(), |m| m.prepare_joint_bootstrap_start(&joint_bootstrap_intent()));
+    let participant = || modified(joining_state(), |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()));
     let requests_transfer =
         Some(PcRecoveryBaseline { start_position: Some(position_at(9)), datadir_fingerprint: None });
     let rows = [
@@ -626,7 +631,7 @@ fn probe_persists_what_galera_does_not() {
     ];
     check_all_rows(rows, |(member_state, local_state, is_primary, expected, case)| {
         let snapshot =
-            ServerSnapshot { local_state, is_primary, gcomm_uuid: None, saved_view: Some(&view), sst_boot_id: None };
+            ServerProbeResult { local_state, is_primary, gcomm_uuid: None, saved_view: Some(&view), sst_boot_id: None };
         assert_eq!(describe_effects(&member_state, &unfenced(&member_state).on_probe(&snapshot)), expected, "{case}");
     });
     assert!(
@@ -646,7 +651,7 @@ fn position_recovery_findings_are_persisted() {
         (in_view(), clean(), true, "", "gvwstate.dat still exists"),
         (in_view(), inspection(|_| ()), false, "", "crash"),
         (
-            modified(in_view(), |m| m.prepare_server_start(true)),
+            modified(in_view(), |m| m.record_upcoming_server_start(true)),
             clean(),
             false,
             "[bootstrap_or_pc_recovery_started]",
@@ -904,8 +909,8 @@ fn replacing_the_epoch_history_is_always_logged() {
         ),
         (PrimaryOrigin::KnownToPeers(branch()), Ok((branch(), true)), "logged before the local history is replaced"),
         (
-            PrimaryOrigin::Unknown(OriginUnknown::NotAllReachable),
-            Err(EpochHistoryUnresolved::OriginUnknown(OriginUnknown::NotAllReachable)),
+            PrimaryOrigin::Unknown(OriginUnknownReason::NotAllReachable),
+            Err(EpochHistoryUnresolved::OriginUnknownReason(OriginUnknownReason::NotAllReachable)),
             "an unknown origin is not guessed",
         ),
     ];
@@ -921,7 +926,7 @@ fn unrequested_epoch_records_its_origin() {
         (|| PrimaryOrigin::KnownLocally(EpochHistory::default()), ManualBootstrapSign::PcBootstrap);
     let rows = [
         (
-            modified(MemberState::default(), MemberState::begin_first_bootstrap),
+            modified(MemberState::default(), MemberState::mark_first_bootstrap_pending),
             no_history(),
             (STATE_UUID, "FirstDeploy".to_owned(), None),
             "first deploy",
@@ -959,7 +964,8 @@ fn unrequested_epoch_records_its_origin() {
 // Covers: H17
 #[test]
 fn adopted_server_may_be_in_pc_recovery() {
-    let in_pc_recovery = |member_state| modified(member_state, |m: &mut MemberState| m.prepare_server_start(true));
+    let in_pc_recovery =
+        |member_state| modified(member_state, |m: &mut MemberState| m.record_upcoming_server_start(true));
     let in_sst = || in_pc_recovery(modified(joining_state(), |m| m.record_sst_overwrite(BOOT_ID)));
     let rows = [
         (base_state(), false, false, "not started for PC recovery"),

@@ -41,7 +41,7 @@ pub struct JournalStats {
     /// The longest time in the last 30 days for which a peer was out of the primary component and then returned.
     pub longest_peer_absence_secs: Option<u64>,
     /// The latest published journal events, newest first.
-    pub recent_events: Vec<JournalStatsEntry>,
+    pub recent_events: Vec<ParsedJournalLine>,
 }
 
 /// The size and duration of a received SST, from its first bytes until the server had opened the data.
@@ -56,14 +56,14 @@ pub struct SstMeasurement {
 
 /// One line of a member's event journal.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JournalStatsEntry {
+pub struct ParsedJournalLine {
     pub at: String,
     pub event: String,
     pub details: Value,
 }
 
-impl JournalStatsEntry {
-    fn into_published(mut self) -> Option<JournalStatsEntry> {
+impl ParsedJournalLine {
+    fn into_published(mut self) -> Option<ParsedJournalLine> {
         let (_, details) = PUBLISHED_EVENTS.iter().find(|(event, _)| *event == self.event)?;
         self.details.as_object_mut()?.retain(|name, _| details.contains(&name.as_str()));
         Some(self)
@@ -74,7 +74,7 @@ impl JournalStats {
     /// Computes the statistics from the text of a journal. Truncated or malformed lines are skipped.
     pub fn from_journal(journal: &str, now: Timestamp) -> JournalStats {
         let (mut stats, mut absences) = (JournalStats::default(), AbsenceTracker::default());
-        for entry in journal.lines().filter_map(|line| serde_json::from_str::<JournalStatsEntry>(line).ok()) {
+        for entry in journal.lines().filter_map(|line| serde_json::from_str::<ParsedJournalLine>(line).ok()) {
             let Some(at) = Timestamp::parse(&entry.at) else { continue };
             let within = |window| at >= now.saturating_sub(window);
             match entry.event.as_str() {

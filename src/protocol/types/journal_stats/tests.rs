@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::*;
 use crate::fixtures::{down_member, instant_at_secs, primary_member, running};
-use crate::rules::incident_detector::{DetectedEvent, EventDetector};
+use crate::rules::sst_oom_detector::{SstAndOomDetector, SstOrOomEvent};
 use crate::types::observation::{SstProgress, StartMode, SupervisedServer, SupervisorPoll};
 
 const SECS_PER_HOUR: u64 = 3600;
@@ -72,7 +72,7 @@ fn sst_is_timed_until_server_has_the_data() {
         (
             receiving_sst(StartMode::Join),
             running(0, 1),
-            vec![DetectedEvent::SstCompleted(24)],
+            vec![SstOrOomEvent::SstCompleted(24)],
             "reported once, excluding the wait for a donor",
         ),
         (receiving_sst(StartMode::Join), down_member(0, 1), vec![], "interrupted SST"),
@@ -81,7 +81,7 @@ fn sst_is_timed_until_server_has_the_data() {
         (receiving_sst(StartMode::Join), ist, vec![], "an IST that first looked like an SST"),
     ];
     check_all_rows(rows, |(first, then, detected, case)| {
-        let mut detector = EventDetector::default();
+        let mut detector = SstAndOomDetector::default();
         let polls = [first, then, synced(), synced()].into_iter().zip([10, 20, 30, 40]);
         assert_eq!(
             polls.flat_map(|(o, at)| detector.on_observation(&o, None, instant_at_secs(at))).collect::<Vec<_>>(),
@@ -102,7 +102,7 @@ fn oom_kill_is_reported_only_when_mariadbd_was_killed() {
         (5, 99, true, 0, "OOM kill in another container"),
     ];
     check_all_rows(rows, |(counted, died, killed, count, case)| {
-        let mut detector = EventDetector::default();
+        let mut detector = SstAndOomDetector::default();
         let detected = (0..60).flat_map(|at| {
             let o = down_member(0, 1)
                 .with(|o| (o.crashes.total, o.crashes.last_was_sigkill) = (u64::from(at >= died), killed));

@@ -23,7 +23,7 @@ use super::capacity::Capacity;
 use super::datadir::DatadirState;
 use super::fence::{Fence, OperationOutcome};
 use super::journal_stats::JournalStats;
-use super::maintenance::{LocalMaintenance, MaintenanceGateStatus};
+use super::maintenance::{LocalMaintenance, MaintenanceExceptionStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
 use super::process::{CrashStats, ServerProcess};
 use super::schema::SchemaSummary;
@@ -108,7 +108,7 @@ impl Observation {
     /// True if `mariadbd` is still running (non-primary), or if the member recorded an apply checkpoint for `view` and
     /// its position is still at least that. Being listed in `gvwstate.dat` is not enough: Galera writes the file at the
     /// view change, when commits from a departed member may still be in the receive queue.
-    pub fn is_caught_up_with(&self, view: &SavedView) -> bool {
+    pub fn has_all_commits_before_view(&self, view: &SavedView) -> bool {
         let caught_up_position =
             self.member_state.apply_checkpoint.filter(|caught_up| caught_up.view == view.id()).map(|c| c.position);
         let has_reached = |caught_up_position: Position| {
@@ -123,7 +123,7 @@ impl Observation {
 
     /// Returns whether this member is in a primary component whose origin its member state does not explain: the
     /// component was bootstrapped or promoted manually, or the member entered it without passing the join rule.
-    pub fn is_in_unrecorded_component(&self) -> bool {
+    pub fn is_primary_with_unknown_origin(&self) -> bool {
         let Some(wsrep) = self.wsrep.as_ref().filter(|w| w.is_primary()) else { return false };
         !self.member_state.knows_origin_of_current_view(
             self.process.as_ref(),
@@ -184,7 +184,7 @@ impl Observation {
     /// Returns whether this member lost an inconsistency vote over a write that succeeded here and failed on its peers.
     /// The member may hold the only copy of a transaction that was acknowledged to a client.
     pub fn has_write_that_failed_on_peers(&self) -> bool {
-        self.log_findings.iter().any(LogMarker::lost_vote_after_success)
+        self.log_findings.iter().any(LogMarker::is_voted_out_for_successful_write)
     }
 
     /// Returns a counter that grows while position recovery does I/O, or 0 if recovery keeps failing: retries do not
@@ -197,15 +197,15 @@ impl Observation {
     }
 
     /// Returns whether `mariadbd` is running and could be in, or enter, a Galera component.
-    pub fn may_be_in_group(&self) -> bool {
+    pub fn is_running_and_not_inconsistent(&self) -> bool {
         self.process.is_some() && !self.is_inconsistent()
     }
 
     /// Returns whether the running `mariadbd` may have been in a primary component. It accepts SQL connections only
     /// after reaching one. False for an inconsistent member and for offline runs such as `--wsrep-recover`.
-    pub fn is_server_live(&self) -> bool {
+    pub fn may_have_been_primary_since_start(&self) -> bool {
         let sql_opened = self.wsrep.is_some() || !matches!(self.sql, SqlProbe::Closed { .. });
-        self.may_be_in_group() && self.process.as_ref().is_some_and(|p| !p.is_offline_run) && sql_opened
+        self.is_running_and_not_inconsistent() && self.process.as_ref().is_some_and(|p| !p.is_offline_run) && sql_opened
     }
 
     /// Returns whether the supervisor has started `mariadbd` and it does not accept SQL yet, so its wsrep state is
@@ -298,7 +298,7 @@ pub struct SupervisorStatus {
     #[serde(default)]
     pub pending_post_sync: Option<String>,
     #[serde(default)]
-    pub maintenance_gate: MaintenanceGateStatus,
+    pub maintenance_gate: MaintenanceExceptionStatus,
     /// Set if the last position recovery found an older position than the member had recorded, meaning that the disk
     /// lost commits.
     #[serde(default)]

@@ -40,7 +40,7 @@ fn stuck_position_recovery_is_not_progress() {
     let total = |failures| {
         total_position_recovery_progress(&[
             with_progress(down_member(0, 9), 5),
-            with_progress(down_member(1, 9).with_recovery_failures(failures), 20),
+            with_progress(down_member(1, 9).with_position_recovery_failures(failures), 20),
             unreachable_peer(2),
         ])
     };
@@ -61,7 +61,11 @@ fn server_is_starting_until_sql_opens_and_live_afterwards() {
         ),
     ];
     check_all_rows(rows, |(observation, is_starting, is_live, case)| {
-        assert_eq!((observation.is_server_starting(), observation.is_server_live()), (is_starting, is_live), "{case}")
+        assert_eq!(
+            (observation.is_server_starting(), observation.may_have_been_primary_since_start()),
+            (is_starting, is_live),
+            "{case}"
+        )
     });
 }
 

@@ -42,7 +42,7 @@ pub fn render_unfinished_operations(operations: &[UnfinishedOperation]) -> Strin
 }
 
 /// Renders the automatic actions that would follow if maintenance mode ended now.
-pub fn render_planned_actions(plan: &[DeferredMemberAction]) -> String {
+pub fn render_deferred_actions(plan: &[DeferredMemberAction]) -> String {
     if plan.is_empty() {
         return "If maintenance ended now, nothing would be started or recovered automatically.".into();
     }

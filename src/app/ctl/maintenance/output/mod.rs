@@ -8,13 +8,13 @@ use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
 
 /// Explains that `maintenance off` has nothing to end. `record` is the last record for `scope`, and `other` an active
 /// record for a different scope, which the operator may have meant.
-pub fn not_enabled_message(
+pub fn maintenance_already_off_message(
     scope: &MaintenanceScope,
     record: Option<&MaintenanceRecord>,
     other: Option<&MaintenanceRecord>,
 ) -> String {
     let state = record.map_or(format!("maintenance of {scope} was never on"), MaintenanceRecord::to_string);
-    let other = other.map_or(String::new(), |n| format!(" {n}: `{}` ends that.", n.scope.end_command()));
+    let other = other.map_or(String::new(), |n| format!(" {n}: `{}` ends that.", n.scope.maintenance_off_command()));
     format!("{state}: nothing to end.{other}")
 }
 
@@ -35,7 +35,10 @@ impl fmt::Display for MaintenanceChangeRefused<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::OperationInProgress => {
-                write!(f, "maintenance would interrupt that work. Wait for it, or use --force and finish it manually")
+                write!(
+                    f,
+                    "maintenance would interrupt an operation. Wait for it, or use --force and finish it manually"
+                )
             }
             Self::NotReady(reason) => write!(
                 f,

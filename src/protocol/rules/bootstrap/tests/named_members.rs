@@ -1,8 +1,8 @@
 //! Tests for the members that a refusal names, and for members that the operator excludes from a forced bootstrap.
 
 use super::*;
-use crate::rules::bootstrap::evidence::{find_unaccounted_members, find_unresolved_intents};
-use crate::rules::bootstrap::reasons::MemberBlocker;
+use crate::rules::bootstrap::evidence::{find_members_missing_from_config, find_unresolved_intents};
+use crate::rules::bootstrap::reasons::MemberBlockerOrLoss;
 use crate::state::BootstrapIntent;
 
 /// Returns a forced bootstrap of `mysql/0` that accepts the loss of `mysql/2`.
@@ -24,7 +24,7 @@ fn with_intent_from(n: u32, by: &str) -> Observation {
 }
 
 /// Returns the losses that the operator must accept to force a bootstrap of `mysql/0`.
-fn losses_to_accept(peers: &[PeerStatus]) -> Vec<(String, MemberBlocker)> {
+fn losses_to_accept(peers: &[PeerStatus]) -> Vec<(String, MemberBlockerOrLoss)> {
     let force = ForcedBootstrap { node: "mysql/0".into(), ..ForcedBootstrap::default() };
     match prove_forced(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::AssumeFenced), &force) {
         Ok(_) => Vec::new(),
@@ -33,13 +33,13 @@ fn losses_to_accept(peers: &[PeerStatus]) -> Vec<(String, MemberBlocker)> {
     }
 }
 
-fn blockers_of_third(reason: Option<MemberBlocker>) -> Vec<(String, MemberBlocker)> {
+fn blockers_of_third(reason: Option<MemberBlockerOrLoss>) -> Vec<(String, MemberBlockerOrLoss)> {
     reason.into_iter().map(|reason| ("mysql/2".into(), reason)).collect()
 }
 
 #[test]
 fn refusal_names_the_blocking_members() {
-    let ahead = BootstrapRefused::IneligibleMemberAhead(blockers_of_third(Some(MemberBlocker::AtPosition(
+    let ahead = BootstrapRefused::IneligibleMemberAhead(blockers_of_third(Some(MemberBlockerOrLoss::AtPosition(
         down_with_upper_bound(2, 10).position_status,
     ))));
     assert_eq!(
@@ -57,12 +57,14 @@ fn refusal_names_the_blocking_members() {
 fn removed_member_is_unaccounted_unless_it_left_gracefully() {
     let rows = [
         ("mysql/2", None, "a member saw it leave"),
-        ("mysql/7", Some(MemberBlocker::NotConfigured), "expected by both members, reported once"),
+        ("mysql/7", Some(MemberBlockerOrLoss::NotConfigured), "expected by both members, reported once"),
     ];
     check_all_rows(rows, |(departed, expected, case)| {
         let witness = down_member(1, 9).with(|o| o.member_state.record_peer_departure(departed));
-        let found =
-            find_unaccounted_members(&[&down_member(0, 9), &witness], &[("mysql/0", "id-0"), ("mysql/1", "id-1")]);
+        let found = find_members_missing_from_config(
+            &[&down_member(0, 9), &witness],
+            &[("mysql/0", "id-0"), ("mysql/1", "id-1")],
+        );
         assert_eq!(found, blockers_of_third(expected), "{case}");
     });
 }
@@ -75,7 +77,7 @@ fn only_the_announced_member_can_resolve_its_bootstrap_intent() {
             o.member_state.bootstrap_or_pc_recovery_started = true;
         })
     };
-    let unresolved = |outcome_unknown| Some(MemberBlocker::UnresolvedIntent { outcome_unknown });
+    let unresolved = |member_reachable| Some(MemberBlockerOrLoss::UnresolvedIntent { member_reachable });
     let rows = [
         (down_member(2, 9), None, "it did not bootstrap"),
         (bootstrapped(2), unresolved(true), "it was started for this epoch"),
@@ -110,15 +112,20 @@ fn refusal_reports_the_potential_loss_on_each_member() {
     let (all, two): (&[u32], &[u32]) = (&[0, 1, 2], &[0, 1]);
     let other = down_member(2, 9).with_state_uuid(5);
     let rows = [
-        (all, other.clone(), other.position_status.position().map(MemberBlocker::StateUuidMismatch), "all of its data"),
-        (all, empty_member(2), Some(MemberBlocker::DiskLost), "it was in the last view, and lost its disk"),
+        (
+            all,
+            other.clone(),
+            other.position_status.position().map(MemberBlockerOrLoss::StateUuidMismatch),
+            "all of its data",
+        ),
+        (all, empty_member(2), Some(MemberBlockerOrLoss::DiskLost), "it was in the last view, and lost its disk"),
         (two, empty_member(2), None, "it left earlier, and the others have all its commits"),
         (all, down_member(2, 9).with_unknown_position(UnknownPositionReason::SstInterrupted), None, "incomplete SST"),
-        (all, down_member(2, 9).without_supervisor(), Some(MemberBlocker::NoSupervisor), "it cannot be fenced"),
+        (all, down_member(2, 9).without_supervisor(), Some(MemberBlockerOrLoss::NoSupervisor), "it cannot be fenced"),
         (
             all,
             running(2, 9).without_supervisor(),
-            Some(MemberBlocker::RunningUnresponsive),
+            Some(MemberBlockerOrLoss::RunningUnresponsive),
             "it cannot be stopped and may be serving",
         ),
     ];

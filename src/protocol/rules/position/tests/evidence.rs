@@ -12,8 +12,8 @@ use super::{
 };
 use crate::fixtures::{epoch_history, running, saved_view, state_with_epochs};
 use crate::rules::position::{
-    DataSuspicion, LastRunEvidence, OfflinePosition, detect_position_regression, determine_position_status,
-    has_unrecorded_bootstrap, is_joint_view_unused, position_from_files,
+    DataSuspicion, LastRunEvidence, PositionOrRecoveryNeeded, detect_position_regression, determine_position_status,
+    has_unrecorded_bootstrap, joint_view_never_formed, position_from_files,
 };
 use crate::state::{MemberState, MemberStateFields};
 use crate::types::datadir::{DatadirState, FileState};
@@ -74,7 +74,7 @@ fn joint_view_is_unused_unless_data_advanced() {
     ];
     check_all_rows(rows, |(offered, seqno, member_state, expected, case)| {
         let status = PositionStatus::Known { position: position_at(seqno), source: PositionSource::WsrepRecover };
-        assert_eq!(is_joint_view_unused(offered, &status, member_state), expected, "{case}");
+        assert_eq!(joint_view_never_formed(offered, &status, member_state), expected, "{case}");
     });
 }
 
@@ -154,7 +154,7 @@ fn replaced_datadir_is_trusted_only_at_shutdown_position() {
             &LastRunEvidence { datadir_replaced: true, ..LastRunEvidence::default() },
         );
         assert_eq!(
-            actual == OfflinePosition::NeedsRecovery(DataSuspicion::DatadirReplaced),
+            actual == PositionOrRecoveryNeeded::NeedsRecovery(DataSuspicion::DatadirReplaced),
             suspected,
             "{case}: {actual:?}"
         );
@@ -254,6 +254,6 @@ fn recorded_ist_does_not_apply_to_later_run() {
             &member_state,
             &LastRunEvidence::from_log_markers(last, |_| false, &member_state),
         );
-        assert_eq!(actual, OfflinePosition::NeedsRecovery(suspicion), "{case}");
+        assert_eq!(actual, PositionOrRecoveryNeeded::NeedsRecovery(suspicion), "{case}");
     });
 }

@@ -5,10 +5,11 @@ use galera::table_test::check_all_rows;
 use protocol::supervisor::transitions::Effect;
 
 use self::EffectKind::*;
-use crate::ModelRules;
+use crate::OverridableRules;
 use crate::actions::ModelAction;
 use crate::tests::{
-    force_without_last_to_leave, power_cycle_without_views, violations, world_after, world_with_diverged_member,
+    actions_for_power_cycle_without_gvwstate, find_property_violations, world_after, world_with_diverged_member,
+    world_with_force_while_last_to_leave_is_down,
 };
 use crate::world::{SimWorld, SupervisorMutation};
 
@@ -60,7 +61,7 @@ fn worlds_exercising(first: EffectKind, second: EffectKind) -> Vec<SimWorld> {
     let healthy = || SimWorld::healthy(3, 1, 1);
     if first == AbandonDatadir || second == InstallBackup {
         return vec![
-            world_with_diverged_member(1).with_abandon(),
+            world_with_diverged_member(1).with_abandon_data_action(),
             world_after(healthy().with_backup_restore(), &[ModelAction::Commit]),
         ];
     }
@@ -73,9 +74,9 @@ fn worlds_exercising(first: EffectKind, second: EffectKind) -> Vec<SimWorld> {
     ];
     vec![
         world_after(healthy().with_slow_transfers(), &interrupted_join),
-        world_after(healthy().without_joint_bootstrap(), &power_cycle_without_views()),
-        world_after(healthy(), &power_cycle_without_views()),
-        force_without_last_to_leave(healthy().without_joint_bootstrap()),
+        world_after(healthy().without_joint_bootstrap(), &actions_for_power_cycle_without_gvwstate()),
+        world_after(healthy(), &actions_for_power_cycle_without_gvwstate()),
+        world_with_force_while_last_to_leave_is_down(healthy().without_joint_bootstrap()),
         SimWorld::empty(3, 1, 1),
     ]
 }
@@ -88,7 +89,7 @@ fn violation_when_swapped((first, second): (EffectKind, EffectKind)) -> Option<S
     };
     let violation = worlds_exercising(first, second)
         .into_iter()
-        .find_map(|world| violations(weakened(world), ModelRules::PRODUCTION).pop());
+        .find_map(|world| find_property_violations(weakened(world), OverridableRules::PRODUCTION).pop());
     let property = violation.as_ref().and_then(|text| text.split(':').next());
     println!("{second:?} before {first:?} violates: {}", property.unwrap_or("nothing"));
     violation

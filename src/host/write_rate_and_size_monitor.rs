@@ -21,7 +21,7 @@ const DATADIR_SCAN_INTERVAL: Duration = Duration::from_secs(300);
 
 /// Samples the server's status and the data directory's size, and caches the results.
 #[derive(Debug, Default)]
-pub struct CapacityMonitor {
+pub struct WriteRateAndSizeMonitor {
     capacity: Capacity,
     global_status: Arc<GlobalStatus>,
     write_rate_meter: WriteRateMeter,
@@ -32,7 +32,7 @@ pub struct CapacityMonitor {
     scan_thread: Option<JoinHandle<Option<u64>>>,
 }
 
-impl CapacityMonitor {
+impl WriteRateAndSizeMonitor {
     /// Refreshes the measurements that are due and returns the latest values. Call only after the server has responded
     /// to the current observation, which has taken `observation_elapsed` so far.
     pub fn poll(&mut self, prober: &SqlProber, server: &MariaDbConfig, observation_elapsed: Duration) -> Capacity {
@@ -57,8 +57,10 @@ impl CapacityMonitor {
         }
         if self.scan_thread.is_none() && restart_timer_if_due(&mut self.last_scanned_at, DATADIR_SCAN_INTERVAL) {
             let datadir = DataDir::new(&server.data_dir);
-            self.scan_thread =
-                std::thread::Builder::new().name("size".into()).spawn(move || datadir.sst_size_bytes().ok()).ok();
+            self.scan_thread = std::thread::Builder::new()
+                .name("size".into())
+                .spawn(move || datadir.estimate_sst_size_bytes().ok())
+                .ok();
         }
         self.capacity.clone()
     }

@@ -4,7 +4,7 @@
 use galera::log_markers::{last_bootstrap_position, stored_view_ahead_of_position};
 use galera::position::Position;
 use protocol::rules::position::{
-    self, DataSuspicion, DatadirInspection, LastRunEvidence, has_unrecorded_bootstrap, is_joint_view_unused,
+    self, DataSuspicion, DatadirInspection, LastRunEvidence, has_unrecorded_bootstrap, joint_view_never_formed,
 };
 use protocol::state::MemberState;
 use protocol::types::datadir::DatadirState;
@@ -14,16 +14,16 @@ use crate::clock::boot_uuid;
 use crate::config::MemberConfig;
 use crate::datadir::DataDir;
 use crate::log;
-use crate::mariadbd::{self, ProgressCounter};
+use crate::mariadbd::{self, CancellableJobProgress};
 use crate::upgrade::ensure_no_downgrade;
 
 /// Inspects the data directory of a stopped server and determines its position. This can take as long as InnoDB
 /// recovery, and returns early if `progress` is canceled.
-pub fn determine_offline_position(
+pub fn inspect_datadir_and_recover_position(
     config: &MemberConfig,
     disk: &DatadirState,
     member_state: &MemberState,
-    progress: &ProgressCounter,
+    progress: &CancellableJobProgress,
 ) -> DatadirInspection {
     let datadir = DataDir::new(&config.mariadb.data_dir);
     // Fsync the log, so that a power loss cannot make an earlier run appear to be the last one.
@@ -32,10 +32,10 @@ pub fn determine_offline_position(
     }
     // Fingerprinting can scan many files, and is only needed to check whether an unfinished join modified the data.
     let is_joining = member_state.pending_join.is_some();
-    let last_run = mariadbd::last_run_markers(config);
+    let last_run = mariadbd::last_run_log_markers(config);
     let evidence = LastRunEvidence {
         fingerprint: if is_joining { datadir.fingerprint().ok() } else { None },
-        has_sst_leftovers: is_joining && datadir.has_partial_sst(),
+        has_sst_leftovers: is_joining && datadir.has_sst_staging_dir(),
         received_sst: is_joining
             && member_state
                 .last_started_process
@@ -58,7 +58,7 @@ pub fn determine_offline_position(
     if let Some(position) =
         position_status.position().filter(|recovered| stored_view_ahead_of_position(&last_run) == next(recovered))
     {
-        match mariadbd::rewind_stored_view(config, position, progress) {
+        match mariadbd::rewind_wsrep_cluster_view_seqno(config, position, progress) {
             Ok(()) => log::warn("view.reset", &[("to", &position)]),
             // The next start will abort like the last one, and the rewind is then retried.
             Err(e) => log::warn("view.reset_failed", &[("reason", &format!("{e:#}"))]),
@@ -68,7 +68,8 @@ pub fn determine_offline_position(
     let fingerprint = (suspicion == DataSuspicion::JoinInterrupted).then(|| datadir.fingerprint().ok()).flatten();
     let unrecorded_bootstrap = has_unrecorded_bootstrap(disk, member_state, &evidence)
         .then(|| last_bootstrap_position(&mariadbd::read_error_log_from(config, 0)));
-    let joint_view_unused = is_joint_view_unused(datadir.has_unused_synthetic_view(), &position_status, member_state);
+    let joint_view_unused =
+        joint_view_never_formed(datadir.has_unused_synthetic_view(), &position_status, member_state);
     let tables_without_files = datadir.tables_missing_tablespace().unwrap_or_default();
     DatadirInspection {
         position_status,

@@ -14,7 +14,7 @@ const OOM_CORRELATION_WINDOW: Duration = Duration::from_secs(30);
 
 /// An event to record in the member's journal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum DetectedEvent {
+pub enum SstOrOomEvent {
     /// An SST finished. Holds its duration in seconds.
     SstCompleted(u64),
     /// `mariadbd` died from SIGKILL at about the time of a kernel OOM kill.
@@ -23,7 +23,7 @@ pub enum DetectedEvent {
 
 /// Compares consecutive observations to detect completed SSTs and OOM kills.
 #[derive(Debug, Default)]
-pub struct EventDetector {
+pub struct SstAndOomDetector {
     sst_started: Option<(ProcessId, Instant)>,
     kernel_oom_kills: Option<u64>,
     crash_count: u64,
@@ -31,7 +31,7 @@ pub struct EventDetector {
     server_killed_at: Option<Instant>,
 }
 
-impl EventDetector {
+impl SstAndOomDetector {
     /// Processes the next observation and returns the events that it reveals. `oom_kills` is the kernel's OOM kill
     /// counter, if available.
     pub fn on_observation(
@@ -39,14 +39,14 @@ impl EventDetector {
         observation: &Observation,
         oom_kills: Option<u64>,
         now: Instant,
-    ) -> Vec<DetectedEvent> {
+    ) -> Vec<SstOrOomEvent> {
         [self.detect_sst_completion(observation, now), self.detect_oom_kill(observation, oom_kills, now)]
             .into_iter()
             .flatten()
             .collect()
     }
 
-    fn detect_sst_completion(&mut self, observation: &Observation, now: Instant) -> Option<DetectedEvent> {
+    fn detect_sst_completion(&mut self, observation: &Observation, now: Instant) -> Option<SstOrOomEvent> {
         let server = observation.process.as_ref().map(ServerProcess::id);
         // An IST looks like an SST while the SST script waits for the donor.
         let is_ist = observation.log_findings.iter().any(|line| line.kind == LogMarkerKind::SstBypassedForIst);
@@ -55,7 +55,7 @@ impl EventDetector {
             return self
                 .sst_started
                 .take()
-                .map(|(_, started_at)| DetectedEvent::SstCompleted(now.duration_since(started_at).as_secs()));
+                .map(|(_, started_at)| SstOrOomEvent::SstCompleted(now.duration_since(started_at).as_secs()));
         }
         // A supervisor that adopted the server does not know when the SST started.
         let sst_progress = observation
@@ -77,7 +77,7 @@ impl EventDetector {
         observation: &Observation,
         kills: Option<u64>,
         now: Instant,
-    ) -> Option<DetectedEvent> {
+    ) -> Option<SstOrOomEvent> {
         if self.kernel_oom_kills.is_some() && kills > self.kernel_oom_kills {
             self.kernel_oom_at = Some(now);
         }
@@ -88,7 +88,7 @@ impl EventDetector {
         let first = self.kernel_oom_at?.min(self.server_killed_at?);
         (now.duration_since(first) <= OOM_CORRELATION_WINDOW).then(|| {
             (self.kernel_oom_at, self.server_killed_at) = (None, None);
-            DetectedEvent::OomKilled
+            SstOrOomEvent::OomKilled
         })
     }
 }

@@ -32,14 +32,14 @@ RSpec.describe 'galera-ctl timeline', type: :rendering do
   it 'renders in a browser with a lane, state bands, markers and a row per event', :extended do
     dom = browser('--dump-dom')
     expect(dom).to include('<title>Timeline</title>', 'class="band nonprimary"', '<h2>NoPrimaryReachable</h2>')
-    markers = dom.scan(/<a href="#e(\d+)" class="sign/).flatten
+    markers = dom.scan(/<a href="#e(\d+)" class="marker/).flatten
     expect(markers).not_to be_empty
     expect(markers - dom.scan(/<tr id="e(\d+)"/).flatten).to eq([])
     expect(dom).not_to match(/<details open/)
   end
 
   it 'expands the evidence of the selected marker, and is complete without JavaScript', :extended do
-    target = browser('--dump-dom')[/<a href="#(e\d+)" class="sign trouble"/, 1]
+    target = browser('--dump-dom')[/<a href="#(e\d+)" class="marker problem"/, 1]
     opened = browser('--dump-dom', url: "file://#{@dir}/page.html##{target}")
     expect(opened).to match(%r{<tr id="#{target}".*?<details open="">.*?<pre><i>mysql-1\.err\.log:\d+</i> 2017-10-21 21:57:36}m)
     expect(opened.scan('<details open').size).to eq(1)

@@ -585,9 +585,9 @@ fn pages_match_golden_files() {
         ("three.txt", text(three_members())),
         ("one.txt", text(topology_in_zones(&[1], 1))),
         ("one.json", format!("{:#}", render_forecast_json("galera", &Ok(topology_in_zones(&[1], 1).run_forecast())))),
-        ("one-is-out.txt", text(topology_in_zones(&[1, 2, 3], 2).map_members(with_write_volume(0)))),
+        ("one-member-missing.txt", text(topology_in_zones(&[1, 2, 3], 2).map_members(with_write_volume(0)))),
         (
-            "careless.txt",
+            "unsafe-settings.txt",
             text(
                 topology_in_zones(&[1, 2, 1], 3)
                     .map_members(with_unsynced_commits)

@@ -30,6 +30,12 @@ pub struct ClusterJoinProgressTracker {
     by_member: BTreeMap<String, StartupProgressTracker>,
 }
 
+impl Default for ClusterJoinProgressTracker {
+    fn default() -> ClusterJoinProgressTracker {
+        ClusterJoinProgressTracker::new()
+    }
+}
+
 impl ClusterJoinProgressTracker {
     pub fn new() -> ClusterJoinProgressTracker {
         ClusterJoinProgressTracker { started_at: Instant::now(), by_member: BTreeMap::new() }
@@ -64,6 +70,12 @@ pub struct WaitLogger {
 }
 
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
+
+impl Default for WaitLogger {
+    fn default() -> WaitLogger {
+        WaitLogger::new()
+    }
+}
 
 impl WaitLogger {
     pub fn new() -> WaitLogger {

@@ -151,7 +151,10 @@ pub enum JoinRefused {
 }
 
 impl JoinRefused {
-    /// Returns true if the refusal can clear without an operator's decision about this member's data.
+    /// Returns whether the supervisor retries the join instead of reporting it as refused.
+    ///
+    /// `false` does not always mean that this member's data is the problem: `ClusterStateUuidUnknown` describes the
+    /// primary component, and can clear without any change to this member.
     pub fn is_transient(&self) -> bool {
         match self {
             JoinRefused::NotAppliedYet { .. } | JoinRefused::BootstrapUnrecorded(_) | JoinRefused::ForkedHistory(_) => {

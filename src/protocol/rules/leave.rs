@@ -3,7 +3,7 @@
 //! # Invariants
 //!
 //! 1. **Quorum.** A member does not leave a primary component if that would put the remaining members at risk of losing
-//! quorum.
+//!    quorum.
 //! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
 //!
 //! Neither applies if the whole deployment is being deleted, or if the cluster has only one member.

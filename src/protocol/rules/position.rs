@@ -15,9 +15,9 @@
 //! [`determine_offline_position`] handles a stopped member in two steps:
 //!
 //! 1. [`position_from_files`] answers directly for an empty or unreadable data directory, an interrupted SST, or a
-//! confirmed clean shutdown. Otherwise it asks for `--wsrep-recover` and notes any [`DataSuspicion`].
+//!    confirmed clean shutdown. Otherwise it asks for `--wsrep-recover` and notes any [`DataSuspicion`].
 //! 2. [`position_after_recovery`] checks the recovered state UUID against `grastate.dat`, `galera.cache` and the member
-//! state. A conflict makes the position unknown. A suspicion of damage reduces it to an upper bound.
+//!    state. A conflict makes the position unknown. A suspicion of damage reduces it to an upper bound.
 //!
 //! [`determine_position_status`] adds running servers, whose position comes from SQL or, until SQL opens, from
 //! `--wsrep_start_position`. For a stopped member whose supervisor has not inspected the data yet, it provisionally

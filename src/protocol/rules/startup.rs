@@ -12,13 +12,13 @@
 //!
 //! 1. **Several primary components are reachable:** wait for an operator to resolve the split brain.
 //! 2. **One is reachable:** join it if the join rule allows, and otherwise retry or refuse. Wait if the component is
-//! not ready for a joiner, for example because it has no Synced member or is about to lose quorum.
+//!    not ready for a joiner, for example because it has no Synced member or is about to lose quorum.
 //! 3. **The operation that fenced this member has released it for a joint bootstrap:** take part, if the join rule
-//! allows.
+//!    allows.
 //! 4. **The members of the saved view are back and agree:** start PC recovery.
 //! 5. **No member has data, and this is BOSH's bootstrap instance:** bootstrap a new cluster.
 //! 6. **A proof names this member:** coordinate a bootstrap, unless `auto_recovery` is `errand` or the member has no
-//! epoch history.
+//!    epoch history.
 //! 7. Otherwise wait.
 //!
 //! In maintenance mode, every decision except a join refusal becomes a wait that reports what would have happened.

@@ -55,8 +55,13 @@ pub struct MemberStateFields {
     /// ID of the epoch that the local data belongs to, normally the one in which the member was last Synced. The join
     /// rule checks the member's position against all later epochs.
     pub own_epoch_id: Option<Uuid>,
-    /// The latest position known to have reached this member's disk. Saved about every 10 s while Synced, and at a
-    /// clean shutdown. If position recovery finds less, the disk has lost commits.
+    /// The latest position that this member's disk is expected to hold. If position recovery finds less, the disk has
+    /// lost commits.
+    ///
+    /// While Synced, a position that InnoDB has flushed is saved about every 10 s.
+    /// [`MemberState::record_clean_shutdown`] raises it to the position in `grastate.dat` even if `mariadbd` did not
+    /// exit successfully, so that value may not have been flushed. [`MemberState::raise_durable_position`] can set a
+    /// position that the disk has already lost.
     pub last_durable_position: Option<Position>,
     /// The join in progress. Set before `mariadbd` starts, and cleared once the member has the cluster's full state.
     /// After a crash it shows that a state transfer may have modified the data directory.
@@ -140,9 +145,13 @@ pub struct MemberStateFields {
     /// Number of `last_known_members` that were outside the component when this member was last Synced.
     #[serde(default)]
     pub absent_member_count: usize,
-    /// Whether a member may have joined and left the view without being added to `last_known_members`. Its commits may
-    /// not all be applied here, so an empty instance cannot be assumed to be new. Cleared with the next
-    /// `apply_checkpoint`.
+    /// Whether a peer may have joined and left the primary component before this member could add it to
+    /// `last_known_members`, which is updated only at Synced. Set when the primary view shrinks from a size larger than
+    /// that of the component in which this member was last Synced.
+    ///
+    /// That peer may have had commits that this member has not applied, and may since have lost its disk. While this
+    /// flag is set, the bootstrap rules therefore do not assume that an empty instance is new. Cleared when Synced
+    /// records an `apply_checkpoint`, which shows that this member has all commits from before the current view.
     #[serde(default)]
     pub unrecorded_member_left: bool,
     /// Identity of the data files when the member was last Synced, used to detect a manually replaced data directory.

@@ -411,8 +411,9 @@ impl MemberState {
         }
     }
 
-    /// Resets everything that describes the local data, after it was abandoned or quarantined. Keeps the facts about
-    /// the cluster: epoch history, bootstrap intents and known members.
+    /// Resets the member state after the local data was abandoned or quarantined. Keeps only `epoch_history`,
+    /// `bootstrap_intents` and `last_known_members`. All other fields are reset, including those about other members,
+    /// such as `gracefully_departed_members`, `absent_member_count` and `unrecorded_member_left`.
     pub fn reset_local_data_fields(&mut self) {
         let before = std::mem::take(&mut self.0);
         self.0 = MemberStateFields {

@@ -1,6 +1,7 @@
-//! The plan of a joint bootstrap. Every participant gets the same synthetic view as its `gvwstate.dat`, so that
-//! Galera's
-//! PC recovery brings all of them into the first primary view together.
+//! The plan of a joint bootstrap.
+//!
+//! Every participant gets the same synthetic view as its `gvwstate.dat`, so that Galera's PC recovery brings all of
+//! them into the first primary view together.
 
 use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;

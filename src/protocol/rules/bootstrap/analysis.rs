@@ -94,8 +94,8 @@ impl<'a> BootstrapAnalysis<'a> {
 
     /// Returns whether the last primary view proves that members outside it have no additional commits.
     ///
-    /// A majority must have an epoch history to confirm that the view was the last, because an emptied member would not
-    /// know of a later forced bootstrap.
+    /// A majority must have an epoch history to confirm that the view was the last, because a member without one would
+    /// not know of a later forced bootstrap. An emptied member counts if its epoch history survived.
     pub(super) fn last_view_covers_all_commits(&self) -> bool {
         self.evidence.majority_has_epoch_history()
             && self.last_view.as_ref().is_some_and(FullyReachableView::covers_all_commits)
@@ -166,8 +166,16 @@ impl<'a> BootstrapAnalysis<'a> {
     }
 }
 
-/// Returns whether the member's data directory is empty or replaced and may have held commits. An empty instance that
-/// provably never joined the cluster has lost nothing.
+/// Returns whether the member may have lost commits: its data directory was replaced, or is empty and the instance may
+/// have been in the cluster before.
+///
+/// An empty instance provably never joined, and so has lost nothing, only if all of these hold:
+///
+/// - Its position status is `Empty`, so its own state shows no earlier data.
+/// - At least one reachable member has `last_known_members`, and none lists this instance.
+/// - Every instance in those lists is reachable and has a reliable epoch history, so no witness is missing.
+/// - Every gcomm UUID in the reachable members' last primary views belongs to a reachable member.
+/// - No reachable member has `unrecorded_member_left` set, which could refer to this instance.
 fn may_have_lost_data(evidence: &BootstrapEvidence, observation: &Observation) -> bool {
     let known =
         |o: &&Observation| o.member_state.last_known_members.iter().any(|c| c.instance_id == observation.member.id);

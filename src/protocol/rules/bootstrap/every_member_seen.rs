@@ -8,7 +8,8 @@ use super::refusal::BootstrapRefused;
 use super::{BootstrapProof, ProofRule};
 use crate::types::position_status::{PositionSource, PositionStatus};
 
-/// Chooses the member to bootstrap, provided that all members are reachable and their positions are known.
+/// Chooses the member to bootstrap, provided that all members are reachable and each one with data has a known position
+/// or an upper bound.
 ///
 /// An empty member may have been ahead of all others before it lost its disk. It blocks the proof unless the last
 /// primary view shows that the remaining members have all of its commits.

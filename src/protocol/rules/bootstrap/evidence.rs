@@ -96,8 +96,10 @@ impl<'a> BootstrapEvidence<'a> {
         2 * count > self.cluster.members.len()
     }
 
-    /// Returns whether a majority of the members is reachable and has a reliable epoch history. Empty and new members
-    /// do not count, because they would not know of a bootstrap forced on an unreachable member.
+    /// Returns whether a majority of the configured members is reachable and has a readable, non-empty epoch history.
+    ///
+    /// A member with an empty data directory counts if its epoch history survived. A member without a history, such as
+    /// a new instance or one that lost its disk, would not know of a bootstrap forced on an unreachable member.
     pub(super) fn majority_has_epoch_history(&self) -> bool {
         self.is_majority(self.reachable.iter().filter(|o| o.member_state.has_reliable_epoch_history()).count())
     }

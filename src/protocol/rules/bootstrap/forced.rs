@@ -98,8 +98,9 @@ impl ForcedBootstrap {
 /// Validates a forced bootstrap and returns its proof. The operator must name every member that may have commits which
 /// the chosen member lacks.
 ///
-/// A named member is excluded whatever its state, because there is no point in waiting for data that the operator has
-/// already written off.
+/// If an automatic rule chooses the same member, returns that rule's proof, which excludes no member. Otherwise the
+/// proof excludes each member that may have extra commits or cannot be fenced. The bootstrap does not wait for such a
+/// member to become ready, because the operator has already accepted the loss of its data.
 pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Result<BootstrapProof, BootstrapRefused> {
     if let Some(reason) =
         force.find_member_name_error(evidence.cluster).or_else(|| force.find_unknown_accepted_member(evidence))

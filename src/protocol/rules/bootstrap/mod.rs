@@ -24,16 +24,22 @@
 //! | Rule | Condition | Why no other member is ahead |
 //! |---|---|---|
 //! | `first_deploy` | All members are empty, and this is BOSH's bootstrap instance | There are no commits yet |
-//! | `every_member_seen` | Every member is reachable and its position is known | All positions were compared |
+//! | `every_member_seen` | All are reachable; each with data has a position or upper bound | All were compared |
 //! | `last_to_leave` | The member was alone in the primary component when it shut down | All others left earlier |
 //! | `last_view_complete` | Every member of the last primary view is reachable | A later view needs one of them |
 //! | `forced` | The operator names the member and every possible loss | Not proven: the operator accepts the loss |
 //!
 //! `last_to_leave` and `last_view_complete` argue from Galera's quorum rules, which a bootstrap elsewhere would have
-//! bypassed. Both therefore also need a majority of the members to be reachable and to have an epoch history (except
-//! when a single node scales out). The coordinator records a bootstrap on all fenced members before it happens, and any
-//! two majorities overlap, so one of the reachable members would know of it. A forced bootstrap that fences only a
-//! minority breaks this argument, and its proof carries the warning [`ProofNote::NoMajorityNotified`].
+//! bypassed. Both therefore also need a majority of the members to be reachable and to have an epoch history. The
+//! coordinator records a bootstrap on all fenced members before it happens, and any two majorities overlap, so one of
+//! the reachable members would know of it. A forced bootstrap that fences only a minority breaks this argument, and its
+//! proof carries the warning [`ProofNote::NoMajorityNotified`]. Only `last_to_leave` waives the majority, and only when
+//! a single-node cluster scales out.
+//!
+//! An upper bound on a member's position is enough for the comparison, but such a member is never chosen automatically.
+//!
+//! Other stopped members may enter the first primary view together with the chosen member. See
+//! [`crate::rules::joint_bootstrap`].
 //!
 //! # Other modules
 //!

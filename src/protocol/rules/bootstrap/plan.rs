@@ -1,7 +1,7 @@
 //! Chooses how to recover a cluster that has no primary component.
 //!
 //! The options are tried from least to most disruptive: PC recovery, waiting for busy members or for Galera to merge
-//! components, and finally a bootstrap. Supervisors, the errand and the status commands all use this one function.
+//! components, and finally a bootstrap. Supervisors, the errand and the status commands all use [`plan_bootstrap`].
 
 use std::fmt;
 

@@ -17,7 +17,7 @@
 //!
 //! 1. The fence, marked as used. After a crash, the same operation cannot bootstrap the member again.
 //! 2. The member state, with the pending join or pending epoch, and with the view and position that the next steps
-//! erase from Galera's files. After a crash, the supervisor knows why those files changed.
+//!    erase from Galera's files. After a crash, the supervisor knows why those files changed.
 //! 3. `grastate.dat`, then `gvwstate.dat`.
 //! 4. The start of `mariadbd`.
 //!

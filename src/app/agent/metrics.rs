@@ -266,7 +266,7 @@ fn write_galera_metrics(writer: &mut MetricsWriter, input: &MetricsInput) {
         );
         writer.write_number(
             gauge,
-            "mariadb_galera_desync_count",
+            "mariadb_galera_desync_requests",
             "Number of operations that currently keep this member desynced (wsrep_desync_count).",
             Some(f64::from(wsrep.desync_count)),
         );

@@ -162,7 +162,7 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect_ledger(ledger.dup)
 
     kill_on_output('Bootstrapping the cluster', 2, *command)
-    status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo it') } }
+    status = wait('status to ask for an operator decision') { ctl(0, 'status').then { |it| it if it.status == 12 && it.text.include?('undo the restore') } }
     expect(status.text).to include("The restore of backup #{name} on mysql/2 did not finish", 'mysql/0 has all the old data', "#{BackupHelpers::RUN} restore")
     first, second = status.out.scan(%r{^ +(/var/vcap/\S+ (?:--node|rejoin) .*)$}).flatten
     lab.exec(2, *first.split, limit: 120)

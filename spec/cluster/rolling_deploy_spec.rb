@@ -44,7 +44,7 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
     client = '/var/vcap/packages/mariadb/bin/mariadb --no-defaults --socket=/var/vcap/sys/run/mariadb/mysqld.sock --user=vcap'
     statements = 'DROP DATABASE IF EXISTS passing; CREATE DATABASE passing; CREATE TABLE passing.t (id INT PRIMARY KEY); INSERT INTO passing.t VALUES (1);'
     # One client runs DDL continuously, so that it collides with the upgrade within a few attempts.
-    churn = "while :; do echo '#{statements}'; done | #{client} --force"
+    churn = "while echo '#{statements}'; do :; done | #{client} --force"
     before = log('mysql/1').lines.size
     new_log = -> { log('mysql/1').lines.drop(before).join }
     busy = Thread.new { lab.exec('mysql/0', 'setpriv', '--reuid=vcap', '--regid=vcap', '--clear-groups', 'sh', '-c', churn, limit: 240) }

@@ -3,24 +3,24 @@
 use std::time::{Duration, UNIX_EPOCH};
 
 use diagnostics::diagnosis::diagnose;
-use diagnostics::status_page::{ColorMode, StatusDocument, StatusPage};
+use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage};
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::arbitrator::decide_arbitrator_action;
 use protocol::rules::bootstrap::plan::{expected_joiners, plan_bootstrap};
-use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof, suggest_forced_bootstrap};
-use protocol::rules::donors::select_donors;
+use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof, suggest_forced_bootstrap};
+use protocol::rules::donor_selection::select_donors;
 use protocol::rules::health::{HealthPolicy, evaluate_health, monit_status};
 use protocol::rules::join::check_join;
 use protocol::rules::leave::{BoshDeletionIntent, PeersByAvailability, check_leave};
 use protocol::rules::pc_recovery::{check_pc_recovery, members_ready_for_pc_recovery};
-use protocol::rules::post_start::{check_post_start, progress_marker};
+use protocol::rules::post_start::{check_post_start, startup_progress_marker};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::primary_origin::{bosh_identities_in_own_component, determine_primary_origin};
 use protocol::rules::startup::decide_start;
 use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::maintenance::{MaintenanceRecords, MaintenanceScope};
-use protocol::types::member::{ClusterTopology, Member};
 use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, verify_identity};
 use serde_json::Value;
 
@@ -72,7 +72,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
     let _ = (
         page.render(ColorMode::Plain),
         page.render(ColorMode::Ansi),
-        serde_json::to_string(&StatusDocument::from_page(&page)),
+        serde_json::to_string(&DiagnoseJsonDocument::from_page(&page)),
     );
     let (_, _) = (plan_bootstrap(cluster, peers), expected_joiners(cluster, peers));
     let (_, _, _) = (
@@ -82,7 +82,7 @@ pub fn run_all_rules(cluster: &ClusterTopology, peers: &[PeerStatus]) {
     );
     for fence in [FenceCheck::RequireFencedBy(CF_COMPAT_OPERATION_ID)] {
         let evidence = BootstrapEvidence::new(cluster, peers, fence);
-        match find_proof(&evidence) {
+        match find_automatic_proof(&evidence) {
             Ok(proof) => drop(proof.to_string()),
             Err(refusal) => drop(refusal.to_string()),
         }
@@ -127,7 +127,7 @@ fn run_member_rules(
         PeersByAvailability::from_peers(own, &others).all_serving_or_left(),
     );
     let _ = (
-        progress_marker(own, Duration::ZERO),
+        startup_progress_marker(own, Duration::ZERO),
         determine_primary_origin(&me.name, observations),
         bosh_identities_in_own_component(&me.name, observations),
     );

@@ -36,7 +36,7 @@ fn main() -> ExitCode {
             return manuals::main();
         }
         let error = Command::new("/proc/self/exe").arg0(program).args(args).exec();
-        return cli::report_exit(env!("CARGO_PKG_NAME"), Err(error.into()));
+        return cli::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));
     }
     // Without arguments, list the program names. packages/mariadb-galera/packaging and the test lab create the links
     // from this list.

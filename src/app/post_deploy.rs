@@ -6,9 +6,9 @@ use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::{log, observe, print_line};
-use node::bosh_hooks::{ClusterJoinProgressTracker, POLL_INTERVAL, WaitLogger};
+use node::bosh_hooks::{ClusterJoinProgressTracker, POLL_INTERVAL, ThrottledWaitLogger};
 use node::coordinator::check_write_replicates;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::member_table;
 use protocol::rules::leave::PeersByAvailability;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -17,7 +17,7 @@ use protocol::types::observation::PeerStatus;
 /// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
 /// all of them. Fails if no member makes progress for `timeouts.post_deploy`.
 pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
-    let (mut progress, mut logger) = (ClusterJoinProgressTracker::new(), WaitLogger::new());
+    let (mut progress, mut logger) = (ClusterJoinProgressTracker::new(), ThrottledWaitLogger::new());
     let client = AgentClient::from_config(config);
     loop {
         let own = observe::observe_local_member(config)?;

@@ -11,9 +11,9 @@ use clap::ValueEnum;
 use host::print_line;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
 use protocol::coordinator::is_synced;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
-use crate::context::BackupContext;
+use crate::context_and_task_lock::BackupContext;
 use crate::create;
 use crate::restore::{print_refusal, restore_cluster};
 use crate::restore_point::RestorePointArgs;

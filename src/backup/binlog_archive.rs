@@ -1,16 +1,16 @@
 //! Archives this member's binlog by appending segments to the binlog chain of the newest backup.
 
 use anyhow::{Context, Result};
-use galera::binlog::CommitId;
-use host::seed;
+use galera::binlog::BinlogCommitId;
+use host::seed_and_heartbeat;
 use mysql::Conn;
-use protocol::backup::binlog_chain::{BackupChainPosition, BinlogSegment, ChainBreak, last_commit_in_chain};
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::status::BinlogArchiveState;
+use protocol::backup::binlog_chain::{BackupChainPosition, BinlogChainBreak, BinlogSegment, last_commit_in_chain};
+use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::member_status::BinlogArchiveState;
 
-use crate::context::BackupContext;
+use crate::context_and_task_lock::BackupContext;
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
-use crate::repository::segment_key;
+use crate::repository::segment_object_key;
 
 /// Target size of an archived binlog segment. A segment ends with the first commit beyond this size.
 const SEGMENT_BYTES: u64 = 64 << 20;
@@ -18,7 +18,7 @@ const SEGMENT_BYTES: u64 = 64 << 20;
 /// The last archived commit of a binlog chain, and its location in this member's binlog if known.
 pub(crate) struct BinlogArchiveCursor {
     chain: String,
-    last_commit: CommitId,
+    last_commit: BinlogCommitId,
     local_range: Option<BinlogRange>,
 }
 
@@ -29,7 +29,7 @@ enum SegmentRemainder {
     More,
     /// Only transactions without a seqno remain. A segment must end with a commit that has one.
     WithoutSeqno,
-    ChainBroken(ChainBreak),
+    ChainBroken(BinlogChainBreak),
 }
 
 /// Archives all transactions that are not yet in the repository. `saved_cursor` carries the end of the chain from one
@@ -58,13 +58,14 @@ pub(crate) fn archive_pending_binlogs(
     let mut marked = false;
     loop {
         match archive_next_segment(context, &log, point, &mut cursor)? {
-            SegmentRemainder::ChainBroken(ChainBreak::Gap) => return missing,
-            SegmentRemainder::ChainBroken(ChainBreak::LocalSchemaChange) => {
+            SegmentRemainder::ChainBroken(BinlogChainBreak::Gap) => return missing,
+            SegmentRemainder::ChainBroken(BinlogChainBreak::LocalSchemaChange) => {
                 return Ok(BinlogArchiveState::LocalSchemaChange { backup: manifest.name.clone() });
             }
             SegmentRemainder::More => {}
             SegmentRemainder::WithoutSeqno if !marked => {
-                seed::commit_marker_transaction(&mut server).context("could not commit a marker transaction")?;
+                seed_and_heartbeat::commit_marker_transaction(&mut server)
+                    .context("could not commit a marker transaction")?;
                 (log, marked) = (require_local_binlog(&mut server)?, true);
             }
             SegmentRemainder::Nothing | SegmentRemainder::WithoutSeqno => break,
@@ -86,7 +87,7 @@ fn archive_next_segment(
     cursor: &mut BinlogArchiveCursor,
 ) -> Result<SegmentRemainder> {
     let Some(from) = log.find_commit(cursor.last_commit, cursor.local_range.as_ref()) else {
-        return Ok(SegmentRemainder::ChainBroken(ChainBreak::Gap));
+        return Ok(SegmentRemainder::ChainBroken(BinlogChainBreak::Gap));
     };
     let (mut ranges, mut pending) = (Vec::<BinlogRange>::new(), Vec::new());
     let (mut last, mut bytes, mut remainder) = ((cursor.last_commit, from.clone()), 0, SegmentRemainder::Nothing);
@@ -105,7 +106,7 @@ fn archive_next_segment(
             && newest.last_commit.seqno <= commit.seqno
             && commit != newest.last_commit
         {
-            remainder = SegmentRemainder::ChainBroken(ChainBreak::Gap);
+            remainder = SegmentRemainder::ChainBroken(BinlogChainBreak::Gap);
             return false;
         }
         for next in pending.drain(..) {
@@ -125,7 +126,9 @@ fn archive_next_segment(
             last: last.0,
             encrypted: context.repository.keys.is_encryption_enabled(),
         };
-        context.repository.write_object(&segment_key(&segment), bytes, |writer| log.copy_ranges(&ranges, writer))?;
+        context
+            .repository
+            .write_object(&segment_object_key(&segment), bytes, |writer| log.copy_ranges(&ranges, writer))?;
     }
     (cursor.last_commit, cursor.local_range) = (last.0, Some(last.1));
     Ok(chain_break.map_or(remainder, SegmentRemainder::ChainBroken))

@@ -10,19 +10,19 @@ use galera::timestamp::Timestamp;
 use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
-use host::prepare::{self, PathsToPrepare};
-use host::{log, open_files};
-use protocol::backup::status::BackupTask;
-use protocol::exit::ProgramExit;
+use host::startup_setup::{self, PathsToPrepare};
+use host::{log, open_file_limit};
+use protocol::backup::member_status::BackupTask;
+use protocol::exit_codes::ProgramExit;
 
 use crate::bbr::{self, BbrScript};
-use crate::codec::EncryptionKeys;
+use crate::compress_and_encrypt::EncryptionKeys;
 use crate::config::{BackupConfig, RestoreErrandConfig};
-use crate::context::BackupContext;
+use crate::context_and_task_lock::BackupContext;
 use crate::output::print_task_assigned_to_other_member;
 use crate::restore::RestoreArgs;
 use crate::restore_point::RestorePointArgs;
-use crate::{create, daemon, extract, list, verify};
+use crate::{create, daemon, extract, list_and_remove, verify};
 
 /// Takes, verifies and restores backups of the cluster, with point-in-time recovery.
 ///
@@ -122,7 +122,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     log::set_instance(&member.instance);
     let daemon = Daemon::new("galera-backup", &config.run_dir, &config.log_dir).with_single_malloc_arena();
     if *stop {
-        prepare::drop_privileges(&member.mariadb.user)?;
+        startup_setup::drop_privileges(&member.mariadb.user)?;
         return daemon.stop(Duration::from_secs(20)).map(|()| ProgramExit::Done);
     }
     if let Some(BackupSubcommand::RestoreErrand { file: errand_file }) = &arguments.command {
@@ -132,9 +132,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     match &arguments.command {
         None => create::create_backup_if_assigned(&context),
         Some(BackupSubcommand::Take) => create::create_backup_and_prune(&context),
-        Some(BackupSubcommand::List) => list::list_backups(&context),
+        Some(BackupSubcommand::List) => list_and_remove::list_backups(&context),
         Some(BackupSubcommand::Transactions { backup, since }) => {
-            list::list_transactions(&context, backup.as_deref(), *since)
+            list_and_remove::list_transactions(&context, backup.as_deref(), *since)
         }
         Some(BackupSubcommand::Verify { if_assigned: true, .. }) => verify::verify_backup_if_assigned(&context),
         Some(BackupSubcommand::Verify { backup, .. }) => verify::verify_backup_locally(&context, backup.as_deref()),
@@ -151,12 +151,12 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             extract::dump_tables(&context, target, database, table)
         }
         Some(BackupSubcommand::Unpack(target)) => extract::extract_datadir(&context, target),
-        Some(BackupSubcommand::Remove { backup }) => list::remove_backup(&context, backup),
+        Some(BackupSubcommand::Remove { backup }) => list_and_remove::remove_backup(&context, backup),
         Some(BackupSubcommand::Daemon) if *detach => daemon.spawn_detached().map(|()| ProgramExit::Done),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
         // Handled above, because its file must be read as root.
         Some(BackupSubcommand::RestoreErrand { .. }) => Ok(ProgramExit::Done),
-        Some(BackupSubcommand::PreStop) => Ok(context.wait_for_running_task()),
+        Some(BackupSubcommand::PreStop) => Ok(context.wait_for_backup_or_restore()),
         Some(BackupSubcommand::Bbr { script }) => bbr::run_bbr_script(&context, *script),
     }
 }
@@ -201,14 +201,14 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
         (Some(BackupSubcommand::Bbr { script: BbrScript::Backup | BbrScript::Restore }), _) => {
             let folder = std::env::var_os("BBR_ARTIFACT_DIRECTORY");
             work_dir = folder.ok_or_else(|| ConfigError::new("BBR_ARTIFACT_DIRECTORY is not set"))?.into();
-            prepare::create_dir_for_user(user, &work_dir);
+            startup_setup::create_dir_for_user(user, &work_dir);
             // Use a relative path, because only root may traverse the parent directories.
             artifact = Some(Path::new("."));
         }
         (None | Some(BackupSubcommand::Take | BackupSubcommand::Daemon), _)
-            if config.s3.is_none() && prepare::ensure_disk_mounted(&config.mounted_at).is_ok() =>
+            if config.s3.is_none() && startup_setup::ensure_disk_mounted(&config.mounted_at).is_ok() =>
         {
-            prepare::create_dir_for_user(user, &config.directory.join(&config.deployment));
+            startup_setup::create_dir_for_user(user, &config.directory.join(&config.deployment));
         }
         _ => {}
     }
@@ -220,10 +220,10 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
     std::env::set_current_dir(&work_dir)
         .with_context(|| format!("could not change to directory {}", work_dir.display()))?;
     Daemon::reset_priority_and_session();
-    open_files::raise_limit(member.max_open_files)?;
-    prepare::prepare_and_drop_privileges(
+    open_file_limit::raise_limit(member.max_open_files)?;
+    startup_setup::prepare_and_drop_privileges(
         user,
-        &[backup_paths, prepare::member_paths_to_prepare(&member, &[&config.member])?],
+        &[backup_paths, startup_setup::member_paths_to_prepare(&member, &[&config.member])?],
     )?;
     BackupContext::new(config, member, keys, artifact)
 }

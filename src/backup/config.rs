@@ -9,7 +9,7 @@ use galera::timestamp::Timestamp;
 use host::config::{Config, Secret};
 use serde::Deserialize;
 
-use crate::codec::EncryptionKeys;
+use crate::compress_and_encrypt::EncryptionKeys;
 
 /// Contents of `galera-backup.yml`.
 #[derive(Debug, Clone, Deserialize)]

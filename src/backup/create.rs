@@ -14,27 +14,27 @@ use anyhow::{Context, Result, bail, ensure};
 use galera::binlog::LOCAL_GTID_DOMAIN_ID;
 use galera::mariabackup_log::{self, MariabackupSummary};
 use galera::timestamp::Timestamp;
-use host::datadir::DataDir;
-use host::sql::{self, LossyText};
+use host::datadir_and_galera_files::DataDir;
+use host::sql::{self, LossyUtf8Column};
 use host::sst_stream::{self, TruncatedStream};
 use host::state_store::StateStore;
-use host::{backup_status, clock, mariadbd, seed};
+use host::{backup_status_file, clock, mariadbd, seed_and_heartbeat};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 use protocol::backup::binlog_chain::{BackupChainPosition, last_commit_in_chain};
-use protocol::backup::manifest::{BackupManifest, StoredBackup, expired_backups};
-use protocol::backup::status::BackupTask;
-use protocol::exit::ProgramExit;
+use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, expired_backups};
+use protocol::backup::member_status::BackupTask;
+use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 
-use crate::checksums::TableChecksumSample;
-use crate::context::BackupContext;
+use crate::context_and_task_lock::BackupContext;
+use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
 use crate::output::{print_backup_removed, print_task_assigned_to_other_member, print_wrapped};
-use crate::prepare::wait_for_mariabackup;
-use crate::repository::data_key;
-use crate::rules::assignment::{NoBackupSourceReason, is_restore_running, select_backup_source};
-use crate::stall_watchdog::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
+use crate::repository::data_object_key;
+use crate::rules::task_assignment_and_schedule::{NoBackupSourceReason, is_restore_running, select_backup_source};
+use crate::table_checksums::TableChecksumSample;
+use crate::unpack_and_prepare::wait_for_mariabackup;
 
 /// Takes a backup if this member is the selected backup source. The errand runs on all instances, which all select the
 /// same member.
@@ -128,7 +128,7 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
     let (sample, log_from, min_seqno) = query_with_timeout(context, |_, server| {
         let from = BinlogFilesSnapshot::from_server(server)?.and_then(|log| log.end_position());
         let before = sql::query_last_committed(server).context("the server reported no seqno")?;
-        seed::commit_marker_transaction(server).context("could not commit a marker transaction")?;
+        seed_and_heartbeat::commit_marker_transaction(server).context("could not commit a marker transaction")?;
         Ok((TableChecksumSample::collect_before_backup(server)?, from, before.saturating_add(1)))
     })?;
     let error_log_offset = mariadbd::error_log_size_bytes(&context.member);
@@ -140,11 +140,11 @@ fn take_backup(context: &BackupContext, name: String) -> Result<BackupManifest> 
     let finished_at = clock::now();
     query_with_timeout(context, move |context, server| {
         // This causal read fails if the member was partitioned or evicted as inconsistent during the backup.
-        seed::read_heartbeat_token(server)
+        seed_and_heartbeat::read_heartbeat_token(server)
             .context("could not check that this member is still in the primary component")?;
         let settings = server.query_first("SELECT VERSION(), @@lower_case_table_names")?;
         let (version, lower_case_table_names) = settings.context("the server reported no version")?;
-        let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |LossyText(name)| name)?;
+        let mut databases: Vec<String> = server.query_map("SHOW DATABASES", |LossyUtf8Column(name)| name)?;
         databases.retain(|entry| {
             !["information_schema", "mariadb_galera", "mysql", "performance_schema", "sys"].contains(&&**entry)
         });
@@ -197,7 +197,7 @@ fn query_with_timeout<T: Send + 'static>(
 /// Returns the binlog chain of the newest backup if this member's binlog continues it without a gap. `None` means that
 /// the new backup starts a new chain.
 fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[StoredBackup]) -> Result<Option<String>> {
-    let status = backup_status::read_backup_status(&context.member.paths.run_dir).unwrap_or_default();
+    let status = backup_status_file::read_backup_status(&context.member.paths.run_dir).unwrap_or_default();
     let newest = backups
         .last()
         .filter(|newest| !status.archive_state.awaits_backup_after_schema_change(&newest.manifest))
@@ -207,7 +207,7 @@ fn continuable_chain(context: &BackupContext, server: &mut Conn, backups: &[Stor
     };
     let end = last_commit_in_chain(chain, backups, &context.repository.list_segments(Some(chain))?);
     // Wait until this member has applied everything that another member may have archived.
-    seed::read_heartbeat_token(server)?;
+    seed_and_heartbeat::read_heartbeat_token(server)?;
     let is_continuous = |(log, end): (BinlogFilesSnapshot, _)| {
         log.find_commit(end, None).is_some_and(|at| log.scan_until_chain_break(&at, |_, _| true).is_none())
     };
@@ -264,7 +264,7 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
         next_read_at: Instant::now(),
     };
     let repository = context.repository.clone();
-    let key = data_key(name, repository.keys.is_encryption_enabled());
+    let key = data_object_key(name, repository.keys.is_encryption_enabled());
     let store = move || {
         repository.write_object(&key, expected, |writer| sst_stream::repair_dropped_databases(throttled, writer))
     };

@@ -2,17 +2,17 @@
 
 use anyhow::{Result, ensure};
 use host::files::{rename_durably, sync_filesystem};
-use protocol::backup::status::BackupTask;
-use protocol::exit::ProgramExit;
-use protocol::text::wrap_indented;
+use protocol::backup::member_status::BackupTask;
+use protocol::exit_codes::ProgramExit;
+use protocol::terminal_text::wrap_indented;
 
-use crate::context::BackupContext;
+use crate::binlog_replay::replay_binlogs;
+use crate::context_and_task_lock::BackupContext;
+use crate::io_guards_and_hashing::KillOnDropChild;
 use crate::output::{format_restore_point, print_wrapped};
-use crate::prepare::{PreparedDatadir, prepare_datadir};
-use crate::replay::replay_binlogs;
 use crate::restore_point::{RestorePoint, RestorePointArgs};
 use crate::scratch_server::ScratchServer;
-use crate::stall_watchdog::KillOnDropChild;
+use crate::unpack_and_prepare::{PreparedDatadir, prepare_datadir};
 
 /// Unpacks a backup and replays its binlogs up to the restore point. No server is left running on the data.
 pub(crate) fn unpack_and_replay_to_restore_point(
@@ -47,7 +47,7 @@ pub fn dump_tables(
         // it.
         dumper.args(["--skip-add-drop-table", "--skip-add-locks", "--hex-blob"]).args(database_options);
         let mut dumper = KillOnDropChild::spawn(dumper.args(["--", database]).args(tables))?;
-        let status = server.run_with_watchdog("the dump", move || Ok(dumper.0.wait()?))?;
+        let status = server.run_with_stall_and_disk_watchdog("the dump", move || Ok(dumper.0.wait()?))?;
         ensure!(status.success(), "mariadb-dump ended with {status}");
         Ok(ProgramExit::Done)
     })

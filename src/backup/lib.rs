@@ -4,33 +4,33 @@
 //! | Area | Modules |
 //! |---|---|
 //! | Entry points | [`cli`], [`daemon`] (monit), [`bbr`] (BOSH Backup and Restore) |
-//! | Commands | [`create`], [`list`], [`verify`], [`extract`], [`restore`] |
-//! | Storage | [`repository`], [`codec`], `storage` |
+//! | Commands | [`create`], [`list_and_remove`], [`verify`], [`extract`], [`restore`] |
+//! | Storage | [`repository`], [`compress_and_encrypt`], `storage` |
 //! | Binlog archiving | `binlog_archive`, `local_binlog`, `binlog_reader` |
-//! | Rebuilding a data directory | [`restore_point`], `prepare`, `replay`, `scratch_server` |
-//! | Support | [`config`], [`context`], [`output`], `checksums`, `stall_watchdog` |
+//! | Rebuilding a data directory | [`restore_point`], `unpack_and_prepare`, `binlog_replay`, `scratch_server` |
+//! | Support | [`config`], [`context_and_task_lock`], [`output`], `table_checksums`, `io_guards_and_hashing` |
 
 pub mod bbr;
 mod binlog_archive;
 mod binlog_reader;
-mod checksums;
+mod binlog_replay;
 pub mod cli;
-pub mod codec;
+pub mod compress_and_encrypt;
 pub mod config;
-pub mod context;
+pub mod context_and_task_lock;
 pub mod create;
 pub mod daemon;
 pub mod extract;
-pub mod list;
+mod io_guards_and_hashing;
+pub mod list_and_remove;
 mod local_binlog;
 pub mod output;
-mod prepare;
-mod replay;
 pub mod repository;
 pub mod restore;
 pub mod restore_point;
 pub mod rules;
 mod scratch_server;
-mod stall_watchdog;
 mod storage;
+mod table_checksums;
+mod unpack_and_prepare;
 pub mod verify;

@@ -6,11 +6,11 @@ use std::ops::Range;
 use std::path::PathBuf;
 
 use anyhow::{Context, Result, ensure};
-use galera::binlog::{BINLOG_MAGIC, BinlogEventRole, BinlogTransaction, CommitId, LOCAL_GTID_DOMAIN_ID};
+use galera::binlog::{BINLOG_MAGIC, BinlogCommitId, BinlogEventRole, BinlogTransaction, LOCAL_GTID_DOMAIN_ID};
 use host::log;
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::binlog_chain::{BinlogContinuityChecker, ChainBreak};
+use protocol::backup::binlog_chain::{BinlogChainBreak, BinlogContinuityChecker};
 
 use crate::binlog_reader::BinlogReader;
 
@@ -110,18 +110,18 @@ impl BinlogFilesSnapshot {
         &self,
         from: &BinlogRange,
         mut visit: impl FnMut(BinlogTransaction, BinlogRange) -> bool,
-    ) -> Option<ChainBreak> {
-        let (mut continuity, mut chain_break) = (BinlogContinuityChecker::default(), Some(ChainBreak::Gap));
+    ) -> Option<BinlogChainBreak> {
+        let (mut continuity, mut chain_break) = (BinlogContinuityChecker::default(), Some(BinlogChainBreak::Gap));
         let read = self.for_each_transaction(from, |transaction, range, first| {
             chain_break = continuity.check_next(&transaction, first);
             chain_break.is_none() && visit(transaction, range)
         });
-        read.inspect_err(log_read_error).map_or(Some(ChainBreak::Gap), |()| chain_break)
+        read.inspect_err(log_read_error).map_or(Some(BinlogChainBreak::Gap), |()| chain_break)
     }
 
     /// Locates a commit in the local binlog. `hint` is its previous location, which is rechecked because an SST may
     /// have replaced the files.
-    pub fn find_commit(&self, commit: CommitId, hint: Option<&BinlogRange>) -> Option<BinlogRange> {
+    pub fn find_commit(&self, commit: BinlogCommitId, hint: Option<&BinlogRange>) -> Option<BinlogRange> {
         let search = |file: &str, bytes| {
             let (mut found, mut has_earlier) = (None, false);
             let mut visit = |transaction: BinlogTransaction, range| {

@@ -6,8 +6,8 @@ use std::process::ExitCode;
 use anyhow::Context;
 use backup::cli;
 use clap::CommandFactory;
-use host::manuals::write_manuals;
-use protocol::exit::ProgramExit;
+use host::man_and_completions::write_man_pages_and_completions;
+use protocol::exit_codes::ProgramExit;
 
 const PROGRAM: &str = "galera-backup";
 
@@ -17,9 +17,9 @@ fn main() -> ExitCode {
     if let [command, share] = args.as_slice()
         && command.as_os_str() == "manuals"
     {
-        let written = write_manuals(share, PROGRAM, cli::Args::command());
+        let written = write_man_pages_and_completions(share, PROGRAM, cli::Args::command());
         let written = written.with_context(|| format!("could not write {}", share.display()));
-        return host::cli::report_exit(PROGRAM, written.map(|()| ProgramExit::Done));
+        return host::cli::print_error_and_get_exit_code(PROGRAM, written.map(|()| ProgramExit::Done));
     }
     cli::main()
 }

@@ -16,15 +16,15 @@ use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail};
-use galera::binlog::CommitId;
+use galera::binlog::BinlogCommitId;
 use galera::timestamp::Timestamp;
 use protocol::backup::binlog_chain::{BinlogSegment, is_segment_expired};
-use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord};
+use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::codec::EncryptionKeys;
-use crate::stall_watchdog::HashingStream;
+use crate::compress_and_encrypt::EncryptionKeys;
+use crate::io_guards_and_hashing::HashingStream;
 use crate::storage::ObjectStorage;
 
 /// Buffer size for reading and writing backup data.
@@ -87,8 +87,9 @@ impl BackupRepository {
                 inventory.unfinished.push(name.to_owned());
                 continue;
             }
-            let is_complete =
-                |manifest: &BackupManifest| manifest.name == name && keys.contains(&backup_data_key(manifest));
+            let is_complete = |manifest: &BackupManifest| {
+                manifest.name == name && keys.contains(&data_object_key_from_manifest(manifest))
+            };
             let Some(manifest) = self.read_json(&manifest_key(name))?.filter(is_complete) else {
                 inventory.unreadable.push(name.to_owned());
                 continue;
@@ -143,7 +144,7 @@ impl BackupRepository {
         let keys = self.list_keys(&chain.map_or("logs".into(), |chain| format!("logs/{chain}")))?;
         Ok(keys
             .iter()
-            .filter_map(|key| parse_segment_key(key).filter(|segment| segment_key(segment) == *key))
+            .filter_map(|key| parse_segment_key(key).filter(|segment| segment_object_key(segment) == *key))
             .collect())
     }
 
@@ -232,16 +233,16 @@ fn parse_verification_number(name: &str, key: &str) -> Option<u32> {
     key.strip_prefix(&format!("full/{name}/verified-"))?.strip_suffix(".json")?.parse().ok()
 }
 
-pub(crate) fn data_key(name: &str, encrypted: bool) -> String {
+pub(crate) fn data_object_key(name: &str, encrypted: bool) -> String {
     format!("full/{name}/data.mbstream.zst{}", if encrypted { ENCRYPTED_SUFFIX } else { "" })
 }
 
-pub(crate) fn backup_data_key(backup: &BackupManifest) -> String {
-    data_key(&backup.name, !backup.recipients.is_empty())
+pub(crate) fn data_object_key_from_manifest(backup: &BackupManifest) -> String {
+    data_object_key(&backup.name, !backup.recipients.is_empty())
 }
 
-pub(crate) fn segment_key(BinlogSegment { chain, after, last, encrypted }: &BinlogSegment) -> String {
-    let commit = |commit: &CommitId| format!("{:012}-{}", commit.seqno, commit.time.0 / 1000);
+pub(crate) fn segment_object_key(BinlogSegment { chain, after, last, encrypted }: &BinlogSegment) -> String {
+    let commit = |commit: &BinlogCommitId| format!("{:012}-{}", commit.seqno, commit.time.0 / 1000);
     format!(
         "logs/{chain}/{}-{}.binlog.zst{}",
         commit(after),
@@ -254,7 +255,7 @@ fn parse_segment_key(key: &str) -> Option<BinlogSegment> {
     let (chain, file) = key.strip_prefix("logs/")?.split_once('/')?;
     let mut numbers = file.split_once(".binlog.zst")?.0.split('-').map(|field| field.parse::<u64>().ok());
     let mut commit =
-        || Some(CommitId { seqno: numbers.next()??, time: Timestamp(numbers.next()??.checked_mul(1000)?) });
+        || Some(BinlogCommitId { seqno: numbers.next()??, time: Timestamp(numbers.next()??.checked_mul(1000)?) });
     Some(BinlogSegment {
         chain: chain.to_owned(),
         after: commit()?,

@@ -6,23 +6,23 @@
 use anyhow::Result;
 use clap::Args;
 use galera::uuid::Uuid;
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::files::sync_filesystem;
 use host::print_line;
 use node::coordinator::from_backup::{StagedRestore, bootstrap_from_backup};
+use protocol::backup::member_status::BackupTask;
 use protocol::backup::restore_rules::{RestoreConsent, check_restore};
-use protocol::backup::status::BackupTask;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::format;
-use report::recorder::FullReportRecorder;
+use report::pre_bootstrap_recorder::FullReportRecorder;
 
-use crate::context::BackupContext;
+use crate::context_and_task_lock::BackupContext;
 use crate::extract::unpack_and_replay_to_restore_point;
 use crate::output::print_wrapped;
-use crate::output::restore::{RestorePreview, restore_proof_text};
-use crate::prepare::ensure_same_release_series;
+use crate::output::restore_preview::{RestorePreview, restore_proof_text};
 use crate::restore_point::{RestorePoint, RestorePointArgs};
 use crate::scratch_server::assign_new_state_uuid;
+use crate::unpack_and_prepare::ensure_same_release_series;
 
 /// Arguments of `galera-backup restore`: the restore point and the operator's confirmations.
 #[derive(Debug, Clone, Args)]

@@ -2,15 +2,15 @@
 
 use anyhow::{Context, Result, anyhow, bail};
 use clap::Args;
-use galera::binlog::{BinlogEventRole, BinlogTransaction, CommitId, Gtid};
+use galera::binlog::{BinlogCommitId, BinlogEventRole, BinlogTransaction, Gtid};
 use galera::timestamp::Timestamp;
 use host::cli;
 use protocol::backup::binlog_chain::{BinlogSegment, last_commit_in_chain, segments_to_replay};
-use protocol::backup::manifest::StoredBackup;
-use protocol::text::wrap_indented;
+use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::terminal_text::wrap_indented;
 
 use crate::binlog_reader::BinlogReader;
-use crate::repository::{BackupRepository, segment_key};
+use crate::repository::{BackupRepository, segment_object_key};
 use crate::rules::recovery_target::{RecoveryTarget, ReplayPlan, ReplayPlanner, TargetUnreachable};
 
 /// Command-line arguments that select a backup and a recovery target.
@@ -123,8 +123,8 @@ fn read_segment_transactions(
     segment: &BinlogSegment,
     mut on_transaction: impl FnMut(&BinlogTransaction) -> Result<()>,
 ) -> Result<()> {
-    repository.read_object(&segment_key(segment), None, |reader| {
-        let (mut events, mut last) = (BinlogReader::from_start(reader)?, None::<CommitId>);
+    repository.read_object(&segment_object_key(segment), None, |reader| {
+        let (mut events, mut last) = (BinlogReader::from_start(reader)?, None::<BinlogCommitId>);
         while let Some(event) = events.next_event()? {
             if let BinlogEventRole::TransactionEnd(transaction) = event {
                 last = transaction.commit_id();

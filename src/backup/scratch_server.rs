@@ -8,19 +8,21 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use galera::grastate::{self, Grastate};
 use galera::position::Position;
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::files::{remove_durably, write_atomically};
 use host::log;
 use host::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use host::processes::{ProcessHandle, kill_clients_of_socket};
 use host::random::random_uuid;
-use host::sql::{self, LossyText};
+use host::sql::{self, LossyUtf8Column};
 use mysql::Conn;
 use mysql::prelude::Queryable;
 
-use crate::context::BackupContext;
-use crate::prepare::PreparedDatadir;
-use crate::stall_watchdog::{KillOnDropChild, command_killed_with_parent, ensure_disk_reserve, run_with_stall_timeout};
+use crate::context_and_task_lock::BackupContext;
+use crate::io_guards_and_hashing::{
+    KillOnDropChild, command_killed_with_parent, ensure_disk_reserve, run_with_stall_timeout,
+};
+use crate::unpack_and_prepare::PreparedDatadir;
 
 /// A temporary `mariadbd` that runs on an unpacked backup. The process is killed on drop.
 pub(crate) struct ScratchServer<'a> {
@@ -87,7 +89,7 @@ impl<'a> ScratchServer<'a> {
         )?;
         let (pid, user) = (i32::try_from(process.0.id())?, context.member.mariadb.admin_user.clone());
         let mut scratch = ScratchServer { context, datadir, process, socket: socket.clone() };
-        scratch.run_with_watchdog("startup of the temporary server", move || {
+        scratch.run_with_stall_and_disk_watchdog("startup of the temporary server", move || {
             while let Err(e) = sql::connect(&socket, &user) {
                 if ProcessHandle::from_pid(pid).is_none() || matches!(e, mysql::Error::MySqlError(_)) {
                     bail!(
@@ -104,7 +106,7 @@ impl<'a> ScratchServer<'a> {
     }
 
     /// Runs `work`, and fails if the server's I/O stalls. Kills the server if the member's disk becomes nearly full.
-    pub fn run_with_watchdog<T: Send + 'static>(
+    pub fn run_with_stall_and_disk_watchdog<T: Send + 'static>(
         &mut self,
         description: &str,
         work: impl FnOnce() -> Result<T> + Send + 'static,
@@ -121,14 +123,14 @@ impl<'a> ScratchServer<'a> {
         disk_check.and(done)
     }
 
-    /// Runs `query` on a new connection to the scratch server, under [`Self::run_with_watchdog`].
+    /// Runs `query` on a new connection to the scratch server, under [`Self::run_with_stall_and_disk_watchdog`].
     pub fn with_connection<T: Send + 'static>(
         &mut self,
         query: impl FnOnce(&mut Conn) -> Result<T> + Send + 'static,
     ) -> Result<T> {
         let connected = sql::connect_for_long_statements(&self.socket, &self.context.member.mariadb.admin_user);
         let mut connection = connected.map_err(sql::to_readable_error)?;
-        self.run_with_watchdog("the temporary server", move || query(&mut connection))
+        self.run_with_stall_and_disk_watchdog("the temporary server", move || query(&mut connection))
     }
 
     /// Builds a command for a MariaDB client tool that connects to the scratch server.
@@ -186,7 +188,7 @@ pub(crate) fn assign_new_state_uuid(
         // An event runs only on the member that created it. Other members and binlog replay mark it SLAVESIDE_DISABLED.
         Ok(server.query_map(
             "SELECT CONCAT(db, '.', name) FROM mysql.event WHERE status = 'SLAVESIDE_DISABLED'",
-            |LossyText(name)| name,
+            |LossyUtf8Column(name)| name,
         )?)
     })?;
     server.stop()?;

@@ -4,23 +4,23 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, bail};
 use host::clock;
-use host::sql::LossyText;
+use host::sql::LossyUtf8Column;
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
-use protocol::backup::status::BackupTask;
-use protocol::exit::ProgramExit;
+use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use protocol::backup::member_status::BackupTask;
+use protocol::exit_codes::ProgramExit;
 
-use crate::checksums::checksum_table;
-use crate::context::BackupContext;
+use crate::binlog_replay::replay_binlogs;
+use crate::context_and_task_lock::BackupContext;
 use crate::output::{format_gtid_and_time, print_task_assigned_to_other_member, print_wrapped};
-use crate::prepare::prepare_datadir;
-use crate::replay::replay_binlogs;
 use crate::repository::CorruptBackupError;
 use crate::restore_point::{RestorePoint, select_backup};
-use crate::rules::assignment::select_verifier;
 use crate::rules::recovery_target::RecoveryTarget;
+use crate::rules::task_assignment_and_schedule::select_verifier;
 use crate::scratch_server::ScratchServer;
+use crate::table_checksums::checksum_table;
+use crate::unpack_and_prepare::prepare_datadir;
 
 /// Verifies the newest backup if this member is the selected verifier. The errand runs on all instances.
 pub fn verify_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
@@ -104,10 +104,10 @@ fn check_tables(server: &mut Conn, backup: &BackupManifest) -> Result<usize> {
     let mut problems = Vec::new();
     for check in &tables {
         let statement = format!("EXECUTE IMMEDIATE _utf8mb4 X'{check}'");
-        let rows: Vec<(LossyText, String, String, LossyText)> =
+        let rows: Vec<(LossyUtf8Column, String, String, LossyUtf8Column)> =
             server.query(statement).context("could not check a table")?;
         let errors = rows.into_iter().filter(|(_, _, kind, _)| kind.eq_ignore_ascii_case("error"));
-        problems.extend(errors.map(|(LossyText(table), _, _, LossyText(text))| format!("{table}: {text}")));
+        problems.extend(errors.map(|(LossyUtf8Column(table), _, _, LossyUtf8Column(text))| format!("{table}: {text}")));
     }
     // The result of `CHECKSUM TABLE` may differ between server versions.
     let same_version = server

@@ -1,8 +1,8 @@
 //! Short summary of the cluster's backups, for the status output and for confirmation prompts.
 
 use galera::timestamp::format_duration_ms;
-use protocol::backup::protection::ClusterBackupStatus;
-use protocol::backup::status::{BackupSummary, BinlogArchiveState};
+use protocol::backup::cluster_status::ClusterBackupStatus;
+use protocol::backup::member_status::{BackupSummary, BinlogArchiveState};
 use protocol::shell_commands::BACKUP_COMMAND;
 use protocol::types::observation::PeerStatus;
 

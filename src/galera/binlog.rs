@@ -63,7 +63,7 @@ impl FromStr for Gtid {
 /// Identifies a commit in the binlog of any member. A forced bootstrap reuses seqnos and GTIDs, so the ID includes the
 /// time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct CommitId {
+pub struct BinlogCommitId {
     pub seqno: u64,
     /// Start time of the transaction's last statement, with one-second resolution.
     pub time: Timestamp,
@@ -83,8 +83,8 @@ pub struct BinlogTransaction {
 
 impl BinlogTransaction {
     /// Returns the ID of this commit; `None` if the binlog has no seqno for it.
-    pub fn commit_id(&self) -> Option<CommitId> {
-        self.seqno.map(|seqno| CommitId { seqno, time: self.time })
+    pub fn commit_id(&self) -> Option<BinlogCommitId> {
+        self.seqno.map(|seqno| BinlogCommitId { seqno, time: self.time })
     }
 }
 

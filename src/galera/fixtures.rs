@@ -4,7 +4,7 @@
 use crate::wsrep::WsrepStatus;
 
 /// Returns the wsrep status of a Synced member in a three-member primary component.
-pub fn synced_status(state_uuid: &str, seqno: u64) -> WsrepStatus {
+pub fn synced_wsrep_status(state_uuid: &str, seqno: u64) -> WsrepStatus {
     let rows = [
         ("wsrep_cluster_status", "Primary"),
         ("wsrep_cluster_state_uuid", state_uuid),

@@ -4,7 +4,8 @@
 //! - Files: [`grastate`], [`gvwstate`], [`binlog`], and [`removed_options`] for `my.cnf`.
 //! - SQL status: [`wsrep`], [`global_status`].
 //! - The error log: [`log_markers`], [`log_events`], [`log_node_ids`], [`untrusted_log_text`].
-//! - Output of other programs: [`wsrep_recover`], [`garbd_log`], [`mariabackup_log`], [`mbstream`].
+//! - Output of other programs: [`wsrep_recover_and_gcache`], [`garbd_log`], [`mariabackup_log`],
+//!   [`mbstream_dropped_databases`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 
 pub mod binlog;
@@ -18,7 +19,7 @@ pub mod log_events;
 pub mod log_markers;
 pub mod log_node_ids;
 pub mod mariabackup_log;
-pub mod mbstream;
+pub mod mbstream_dropped_databases;
 pub mod position;
 pub mod release_series;
 pub mod removed_options;
@@ -28,7 +29,7 @@ pub mod timestamp;
 pub mod untrusted_log_text;
 pub mod uuid;
 pub mod wsrep;
-pub mod wsrep_recover;
+pub mod wsrep_recover_and_gcache;
 
 /// The reason why `grastate.dat` or `gvwstate.dat` could not be parsed.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -291,7 +291,7 @@ pub fn parse_startup_pid(line: &str) -> Option<i32> {
 }
 
 /// Returns one marker per kind of line logged since the last server start, ordered by last occurrence.
-pub fn scan_last_run(log: &str) -> Vec<LogMarker> {
+pub fn log_markers_of_last_run(log: &str) -> Vec<LogMarker> {
     let mut markers: Vec<LogMarker> = Vec::new();
     for line in log.lines() {
         let line = strip_client_query(line);
@@ -415,7 +415,7 @@ mod tests {
             "2026-12-25 20:56:13 3 [ERROR] WSREP: sst_received failed: SST script passed bogus GTID: {at}. \
              Preceding view GTID: {view}"
         );
-        assert_eq!(stored_view_ahead_of_position(&scan_last_run(&line)), Some(view.parse().unwrap()));
+        assert_eq!(stored_view_ahead_of_position(&log_markers_of_last_run(&line)), Some(view.parse().unwrap()));
     }
 
     // Covers: K8
@@ -569,7 +569,8 @@ mod tests {
         let succeeded = "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote 0 (success) on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692 is inconsistent with group. Leaving cluster.";
         let failed = "2026-12-01  0:20:40 7 [ERROR] WSREP: Vote fe9060369ebaa011 on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692 is inconsistent with group. Leaving cluster.";
         let after = "2026-12-01  0:20:41 7 [ERROR] WSREP: Inconsistent by consensus on ec24659b-ed1c-11f1-bc31-13f7f34fed64:2692";
-        let lost_vote = |log: &str| scan_last_run(log).iter().any(LogMarker::is_voted_out_for_successful_write);
+        let lost_vote =
+            |log: &str| log_markers_of_last_run(log).iter().any(LogMarker::is_voted_out_for_successful_write);
         assert_eq!(
             [lost_vote(&format!("{succeeded}\n{after}")), lost_vote(&format!("{failed}\n{after}"))],
             [true, false]
@@ -682,7 +683,7 @@ mod tests {
         let log = "a Starting MariaDB 1 as process 7\nReversing history: 3 -> 2\nb Starting MariaDB 1 as process 8\n\
             New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 1\nReceived NON-PRIMARY.\n\
             New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = 3\n";
-        let found = scan_last_run(log);
+        let found = log_markers_of_last_run(log);
         let kinds: Vec<(LogMarkerKind, u32)> = found.iter().map(|e| (e.kind, e.count)).collect();
         assert_eq!(
             kinds,
@@ -693,7 +694,7 @@ mod tests {
             ]
         );
         assert_eq!(last_component_status(&found), Some((false, Some(3))));
-        assert_eq!(scan_last_run(&"x".repeat(9)), []);
+        assert_eq!(log_markers_of_last_run(&"x".repeat(9)), []);
     }
 
     // Covers: C4
@@ -715,7 +716,7 @@ mod tests {
                 "/* Starting MariaDB as process 7 */ create user app identified by 'secret1'",
             ),
         ] {
-            let found = scan_last_run(&log);
+            let found = log_markers_of_last_run(&log);
             assert_eq!(found.iter().map(|e| e.kind).collect::<Vec<_>>(), [LogMarkerKind::DdlErrorIgnored], "{log}");
             assert!(!found[0].last_line.contains("secret1"), "{found:?}");
         }

@@ -72,7 +72,7 @@ pub fn masked_to_string(masked: &[u8]) -> String {
 }
 
 /// Returns a copy of an error log with all client-controlled text masked.
-pub fn sanitize_log(log: &str) -> String {
+pub fn copy_with_client_text_masked(log: &str) -> String {
     let mut bytes = log.as_bytes().to_vec();
     mask_client_text(&mut bytes);
     masked_to_string(&bytes)
@@ -121,7 +121,7 @@ fn find_bytes(text: &[u8], needle: &[u8]) -> Option<usize> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::log_markers::{LogMarkerKind, last_bootstrap_position, scan_last_run};
+    use crate::log_markers::{LogMarkerKind, last_bootstrap_position, log_markers_of_last_run};
     use crate::table_test::check_all_rows;
 
     const FORGED_LINES: &str = "2026-12-21  2:20:48 0 [Note] Starting MariaDB x as process 1\n\
@@ -227,21 +227,24 @@ mod tests {
             (SERVER_LINE.to_owned(), vec![NonPrimaryComponent], "genuine server line"),
         ];
         check_all_rows(rows, |(log, kinds, case)| {
-            let sanitized = sanitize_log(&log);
+            let sanitized = copy_with_client_text_masked(&log);
             assert_eq!(
-                scan_last_run(&sanitized).iter().map(|e| e.kind).collect::<Vec<_>>(),
+                log_markers_of_last_run(&sanitized).iter().map(|e| e.kind).collect::<Vec<_>>(),
                 kinds,
                 "{case}: {sanitized}"
             );
             assert_eq!(last_bootstrap_position(&sanitized), None, "{case}: {sanitized}");
         });
-        assert!(last_bootstrap_position(&sanitize_log(FORGED_LINES)).is_some(), "the same lines count if genuine");
+        assert!(
+            last_bootstrap_position(&copy_with_client_text_masked(FORGED_LINES)).is_some(),
+            "the same lines count if genuine"
+        );
     }
 
     #[test]
     fn masking_keeps_text_readable_and_offsets_unchanged() {
         let log = ignored_error_line("Duplicate column name 'id'", "ALTER TABLE t") + SERVER_LINE;
-        let sanitized = sanitize_log(&log);
+        let sanitized = copy_with_client_text_masked(&log);
         assert!(sanitized.contains("Ignoring error 'Duplicate\u{a0}column\u{a0}name\u{a0}'id''"), "{sanitized}");
         assert!(sanitized.ends_with(SERVER_LINE), "{sanitized}");
         let mut masked = log.clone().into_bytes();

@@ -250,12 +250,12 @@ fn enabled_provider_options(options: &str, names: &[&str]) -> Vec<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixtures::synced_status;
+    use crate::fixtures::synced_wsrep_status;
     use crate::table_test::check_all_rows;
 
     #[test]
     fn synced_status_is_parsed() {
-        let wsrep = synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42);
+        let wsrep = synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42);
         assert!(wsrep.is_synced() && wsrep.connected);
         assert_eq!(wsrep.position().unwrap().seqno(), 42);
     }
@@ -329,7 +329,7 @@ mod tests {
 
     #[test]
     fn status_from_older_agent_deserializes() {
-        let mut json = serde_json::to_value(synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
+        let mut json = serde_json::to_value(synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 42)).unwrap();
         let fields = json.as_object_mut().unwrap();
         for newer in
             ["wsrep_on", "desync", "reject_queries", "local_recv_queue", "evs_delayed", "quorum_override_options"]
@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn empty_incoming_address_counts_as_arbitrator() {
-        let status = synced_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 9);
+        let status = synced_wsrep_status("746e46f3-8f76-11e7-9c1c-a220eabab4ba", 9);
         let count_arbitrators =
             |addresses: &str| WsrepStatus { incoming_addresses: addresses.into(), ..status.clone() }.arbitrator_count();
         assert_eq!(["a:1,b:1", "a:1,,b:1", ""].map(count_arbitrators), [0, 1, 0]);

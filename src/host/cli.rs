@@ -8,12 +8,12 @@ use std::time::Duration;
 
 use clap::{Args, Parser};
 use galera::timestamp::Timestamp;
-use protocol::exit::ProgramExit;
-use protocol::text::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
+use protocol::exit_codes::ProgramExit;
+use protocol::terminal_text::{sanitize_for_terminal, wrap_indented, wrap_long_lines};
 
 use crate::config::ConfigError;
 use crate::daemon::Daemon;
-use crate::early_log;
+use crate::startup_failure_log;
 
 /// Prints a line for the operator to stdout, sanitized for the terminal. Unlike `println!`, it ignores write errors, so
 /// a closed pipe (`| head`) cannot panic or interrupt a running operation.
@@ -21,7 +21,7 @@ use crate::early_log;
 macro_rules! print_line {
     ($($arg:tt)*) => {{
         use std::io::Write as _;
-        let _ = writeln!(std::io::stdout(), "{}", ::protocol::text::sanitize_for_terminal(&format!($($arg)*)));
+        let _ = writeln!(std::io::stdout(), "{}", ::protocol::terminal_text::sanitize_for_terminal(&format!($($arg)*)));
     }};
 }
 
@@ -48,7 +48,7 @@ pub struct DaemonArgs {
 /// Implements `main`: parses the arguments, calls `run`, and converts its result to an exit code.
 pub fn run_main<A: Parser>(program: &str, run: impl FnOnce(A) -> anyhow::Result<ProgramExit>) -> ExitCode {
     match parse_args() {
-        Ok(arguments) => report_exit(program, run(arguments)),
+        Ok(arguments) => print_error_and_get_exit_code(program, run(arguments)),
         Err(code) => code,
     }
 }
@@ -64,7 +64,7 @@ pub fn run_daemon_main<A: Parser>(
         run(&arguments).inspect_err(|error| {
             // A detached process already has its stderr redirected to the log.
             if let Some(log) = log.filter(|_| !Daemon::is_detached()) {
-                early_log::log_startup_failure(program, &log, &format!("{error:#}"));
+                startup_failure_log::log_startup_failure(program, &log, &format!("{error:#}"));
             }
         })
     })
@@ -95,7 +95,7 @@ pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
 }
 
 /// Converts a program's result to its exit code. An error is printed to stderr with its causes.
-pub fn report_exit(program: &str, result: anyhow::Result<ProgramExit>) -> ExitCode {
+pub fn print_error_and_get_exit_code(program: &str, result: anyhow::Result<ProgramExit>) -> ExitCode {
     match result {
         Ok(exit) => ExitCode::from(exit.code()),
         Err(error) => {

@@ -15,7 +15,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::libc;
 use nix::sys::signal::Signal;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use rustix::process::{getpriority_process, setpriority_process};
 
 use crate::files::write_atomically;

@@ -9,17 +9,17 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail, ensure};
-use galera::log_markers::{LogMarker, has_received_sst, parse_startup_pid, scan_last_run};
+use galera::log_markers::{LogMarker, has_received_sst, log_markers_of_last_run, parse_startup_pid};
 use galera::position::Position;
 use galera::untrusted_log_text;
-use galera::wsrep_recover::{RecoveredPosition, parse_recovered_position};
+use galera::wsrep_recover_and_gcache::{RecoveredPosition, parse_recovered_position};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::types::observation::StartMode;
 
 use crate::config::MemberConfig;
-use crate::datadir::DataDir;
+use crate::datadir_and_galera_files::DataDir;
 use crate::files::remove_durably;
 use crate::log;
 use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_process_tree, process_tree_io_bytes};
@@ -391,7 +391,7 @@ fn read_masked_error_log(config: &MemberConfig, offset: u64) -> std::io::Result<
 
 /// Returns the markers that the last server run wrote to the error log. A missing marker proves nothing.
 pub fn last_run_log_markers(config: &MemberConfig) -> Vec<LogMarker> {
-    scan_last_run(&read_error_log_from(config, 0))
+    log_markers_of_last_run(&read_error_log_from(config, 0))
 }
 
 /// Returns the error log lines after `offset` that explain a server exit: the last three errors, preceded by any "No

@@ -6,22 +6,24 @@ use std::path::Path;
 use anyhow::Result;
 use galera::wsrep::WsrepStatus;
 use protocol::rules::position::determine_position_status;
-use protocol::types::capacity::Capacity;
+use protocol::types::cluster_topology::Member;
+use protocol::types::forecast_measurements::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
-use protocol::types::member::Member;
-use protocol::types::observation::{HostStatus, ListeningPorts, MemberIdentity, Observation, SqlProbe, SupervisorPoll};
-use protocol::types::process::{CrashStats, ServerProcess};
+use protocol::types::observation::{
+    HostStatus, ListeningPorts, MemberIdentity, Observation, SqlProbe, SupervisorPollResult,
+};
+use protocol::types::process_and_crashes::{CrashStats, ServerProcess};
 
-use crate::bosh_next_state::BoshNextState;
+use crate::bosh_delete_intent::BoshDeleteIntent;
 use crate::clock::{self, boot_id, boot_uuid, unix_time_secs};
 use crate::config::MemberConfig;
 use crate::control_socket::{ControlReply, ControlRequest, send_request};
-use crate::datadir::DataDir;
+use crate::datadir_and_galera_files::DataDir;
 use crate::journal::Journal;
 use crate::processes::find_mariadbd;
 use crate::state_store::StateStore;
 use crate::supervisor_poller::UNRESPONSIVE_MESSAGE;
-use crate::{client_drain, log, sql};
+use crate::{log, rotation_and_idle_sessions, sql};
 
 pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIdentity {
     MemberIdentity {
@@ -42,7 +44,7 @@ pub fn member_identity(config: &MemberConfig, own_member: &Member) -> MemberIden
 pub fn observe_files_and_processes(
     config: &MemberConfig,
     own_member: &Member,
-    supervisor: SupervisorPoll,
+    supervisor: SupervisorPollResult,
     sql: (SqlProbe, Option<WsrepStatus>),
 ) -> Observation {
     let datadir = DataDir::new(&config.mariadb.data_dir);
@@ -74,18 +76,22 @@ pub fn observe_files_and_processes(
         stall_damping_active: false,
         missing_tables: Vec::new(),
         schema: None,
-        quarantined_dirs: datadir.list_quarantined_dirs().iter().map(|path| path.display().to_string()).collect(),
+        quarantined_dirs: datadir
+            .list_quarantined_and_abandoned_dirs()
+            .iter()
+            .map(|path| path.display().to_string())
+            .collect(),
         wsrep,
         disk,
         host: HostStatus::default(),
-        capacity: Capacity::default(),
+        capacity: ForecastMeasurements::default(),
         journal_stats: JournalStats::default(),
         peer_ports: Vec::new(),
         arbitrators: Vec::new(),
         member_state,
         maintenance: store.load_maintenance(unix_time_secs(), &config.cluster),
-        being_deleted: BoshNextState::load_saved(&config.paths).leave_intent().instance_deleted,
-        out_of_rotation: client_drain::is_out_of_rotation(&config.paths.state_dir),
+        being_deleted: BoshDeleteIntent::load_saved(&config.paths).leave_intent().instance_deleted,
+        out_of_rotation: rotation_and_idle_sessions::is_out_of_rotation(&config.paths.state_dir),
         position_status,
         applied_all_delivered: false,
     }
@@ -114,23 +120,23 @@ pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
     Some(space.blocks_available().saturating_mul(space.fragment_size()))
 }
 
-/// Polls the local supervisor's status. A timeout is reported as [`SupervisorPoll::Absent`].
-pub fn poll_supervisor(config: &MemberConfig) -> SupervisorPoll {
+/// Polls the local supervisor's status. A timeout is reported as [`SupervisorPollResult::Absent`].
+pub fn poll_supervisor(config: &MemberConfig) -> SupervisorPollResult {
     try_poll_supervisor(&config.paths.run_dir)
-        .unwrap_or_else(|| SupervisorPoll::Absent { reason: UNRESPONSIVE_MESSAGE.into() })
+        .unwrap_or_else(|| SupervisorPollResult::Absent { reason: UNRESPONSIVE_MESSAGE.into() })
 }
 
 /// Polls the local supervisor's status. Returns `None` if it is running but does not respond in time.
-pub fn try_poll_supervisor(run_dir: &Path) -> Option<SupervisorPoll> {
+pub fn try_poll_supervisor(run_dir: &Path) -> Option<SupervisorPollResult> {
     use std::io::ErrorKind::TimedOut;
     use std::io::ErrorKind::WouldBlock;
     match send_request(run_dir, &ControlRequest::Status) {
-        Ok(ControlReply::Status(status)) => Some(SupervisorPoll::Present(status)),
-        Ok(other) => Some(SupervisorPoll::Absent { reason: format!("unexpected reply {other:?}") }),
+        Ok(ControlReply::Status(status)) => Some(SupervisorPollResult::Present(status)),
+        Ok(other) => Some(SupervisorPollResult::Absent { reason: format!("unexpected reply {other:?}") }),
         Err(e) => {
             let error_kind = e.root_cause().downcast_ref::<std::io::Error>().map(std::io::Error::kind);
             (!matches!(error_kind, Some(TimedOut | WouldBlock)))
-                .then(|| SupervisorPoll::Absent { reason: describe_absent_supervisor(&e) })
+                .then(|| SupervisorPollResult::Absent { reason: describe_absent_supervisor(&e) })
         }
     }
 }

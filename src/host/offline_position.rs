@@ -12,10 +12,10 @@ use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
 use crate::clock::boot_uuid;
 use crate::config::MemberConfig;
-use crate::datadir::DataDir;
+use crate::datadir_and_galera_files::DataDir;
 use crate::log;
 use crate::mariadbd::{self, CancellableJobProgress};
-use crate::upgrade::ensure_no_downgrade;
+use crate::version_checks_and_upgrade::ensure_no_downgrade;
 
 /// Inspects the data directory of a stopped server and determines its position. This can take as long as InnoDB
 /// recovery, and returns early if `progress` is canceled.

@@ -11,8 +11,8 @@ use anyhow::{Context, Result};
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
-use protocol::supervisor::running::donor_watchdog::DonorSample;
-use protocol::types::process::{ProcessId, ServerProcess};
+use protocol::supervisor::running::donor_watchdog::OutgoingTransferSample;
+use protocol::types::process_and_crashes::{ProcessId, ServerProcess};
 
 /// Handle to a process, identified by PID and start time so that a reused PID does not match.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -340,7 +340,7 @@ pub fn sst_bytes_written(server: i32) -> Option<u64> {
 }
 
 /// Samples the donor SST scripts of `server` and the bytes that they have sent. Returns `None` if it is not donating.
-pub fn donor_sst_progress(server: i32) -> Option<DonorSample> {
+pub fn donor_sst_progress(server: i32) -> Option<OutgoingTransferSample> {
     const SENDER_PROGRAMS: [&str; 5] = ["socat", "rsync", "openssl", "stunnel", "stunnel4"];
     let scripts = donor_script_pids(server);
     let is_sender = |pid: &i32| {
@@ -350,7 +350,7 @@ pub fn donor_sst_progress(server: i32) -> Option<DonorSample> {
     let descendant_pids = scripts.iter().flat_map(|script| descendants(*script)).filter(is_sender);
     let process_id = |pid: i32| ProcessHandle::from_pid(pid).map(|handle| handle.process_id());
     let sent = descendant_pids.filter_map(|pid| Some((process_id(pid)?, sum_io_counters(pid, &["rchar", "wchar"]))));
-    (!scripts.is_empty()).then(|| DonorSample {
+    (!scripts.is_empty()).then(|| OutgoingTransferSample {
         sst_scripts: scripts.iter().copied().filter_map(process_id).collect(),
         sent_bytes: sent.collect(),
     })

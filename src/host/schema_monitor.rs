@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 
 use mysql::prelude::Queryable;
 use protocol::state::DatadirFingerprint;
-use protocol::types::schema::SchemaSummary;
+use protocol::types::schema_summary::SchemaSummary;
 
 use crate::config::MariaDbConfig;
-use crate::datadir::DataDir;
+use crate::datadir_and_galera_files::DataDir;
 use crate::{log, sql, unsupported_tables};
 
 const MIN_SCAN_INTERVAL: Duration = Duration::from_secs(10);

@@ -25,15 +25,15 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
 /// A text column with client-controlled content, decoded lossily. MariaDB's UTF-8 allows surrogates, and the `mysql`
 /// crate panics when it converts those to a `String`.
 #[derive(Debug, Default)]
-pub struct LossyText(pub String);
+pub struct LossyUtf8Column(pub String);
 
-impl From<Vec<u8>> for LossyText {
-    fn from(bytes: Vec<u8>) -> LossyText {
-        LossyText(String::from_utf8_lossy(&bytes).into_owned())
+impl From<Vec<u8>> for LossyUtf8Column {
+    fn from(bytes: Vec<u8>) -> LossyUtf8Column {
+        LossyUtf8Column(String::from_utf8_lossy(&bytes).into_owned())
     }
 }
 
-impl FromValue for LossyText {
+impl FromValue for LossyUtf8Column {
     type Intermediate = Vec<u8>;
 }
 
@@ -105,17 +105,17 @@ fn connect_blocking(socket: &Path, user: &str, read_timeout: Duration) -> mysql:
 
 /// Probes the server with a new connection. Returns the outcome, and the wsrep status if the server responded.
 pub fn probe_server(socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>) {
-    SqlProber::default().probe_server(socket, user)
+    SqlProberWithFallbackConnection::default().probe_server(socket, user)
 }
 
 /// Runs recurring queries, and keeps the previous connection open as a fallback. If clients exhaust `max_connections`
 /// (error 1040), monitoring and administrative statements continue on that connection.
 #[derive(Debug, Default)]
-pub struct SqlProber {
+pub struct SqlProberWithFallbackConnection {
     fallback_connection: Mutex<Option<Conn>>,
 }
 
-impl SqlProber {
+impl SqlProberWithFallbackConnection {
     /// Like [`probe_server`], but can still return the wsrep status if the server rejects new connections.
     pub fn probe_server(&self, socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>) {
         let started_at = Instant::now();
@@ -231,11 +231,12 @@ pub fn query_name_value_pairs(connection: &mut Conn, statement: &str) -> mysql::
 
 /// Formats the process list, one line per session. Statement text is omitted because it may contain user data.
 pub fn format_processlist(connection: &mut Conn) -> mysql::Result<Vec<String>> {
-    type ConnectionRow = (u64, LossyText, LossyText, Option<LossyText>, String, Option<i64>, Option<LossyText>);
+    type ConnectionRow =
+        (u64, LossyUtf8Column, LossyUtf8Column, Option<LossyUtf8Column>, String, Option<i64>, Option<LossyUtf8Column>);
     let statement = "SELECT ID, USER, HOST, DB, COMMAND, TIME, STATE FROM information_schema.PROCESSLIST \
         ORDER BY TIME DESC LIMIT 500";
     let rows: Vec<ConnectionRow> = connection.query(statement)?;
-    let line = |(id, LossyText(user), LossyText(host), db, command, time, state): ConnectionRow| {
+    let line = |(id, LossyUtf8Column(user), LossyUtf8Column(host), db, command, time, state): ConnectionRow| {
         let (db, time) = (db.map_or("-".into(), |db| db.0), time.unwrap_or_default());
         format!("{id:>8} {user:<20} {host:<24} {db:<16} {command:<10} {time:>8} s  {}", state.unwrap_or_default().0)
     };
@@ -243,12 +244,13 @@ pub fn format_processlist(connection: &mut Conn) -> mysql::Result<Vec<String>> {
 }
 
 fn query_sessions(connection: &mut Conn) -> mysql::Result<Vec<ProcesslistSession>> {
-    type SessionRow = (u64, u64, LossyText, String, Option<i64>, Option<LossyText>, Option<LossyText>);
+    type SessionRow =
+        (u64, u64, LossyUtf8Column, String, Option<i64>, Option<LossyUtf8Column>, Option<LossyUtf8Column>);
     let statement = "SELECT ID, QUERY_ID, USER, COMMAND, TIME, STATE, LEFT(INFO, 64) \
         FROM information_schema.PROCESSLIST WHERE ID <> CONNECTION_ID()";
     let rows: Vec<SessionRow> = connection.query(statement)?;
     let session =
-        |(id, query_id, LossyText(user), command, seconds, state, statement): SessionRow| ProcesslistSession {
+        |(id, query_id, LossyUtf8Column(user), command, seconds, state, statement): SessionRow| ProcesslistSession {
             id,
             query_id,
             user,
@@ -265,7 +267,7 @@ fn query_metadata_locks(connection: &mut Conn) -> mysql::Result<Vec<MetadataLock
     let statement = "SELECT THREAD_ID, LOCK_MODE, TABLE_SCHEMA, TABLE_NAME FROM information_schema.METADATA_LOCK_INFO \
                      WHERE LOCK_TYPE = 'Table metadata lock'";
     let lock = |row| {
-        let (session_id, mode, LossyText(schema), LossyText(table)) = mysql::from_row_opt(row).ok()?;
+        let (session_id, mode, LossyUtf8Column(schema), LossyUtf8Column(table)) = mysql::from_row_opt(row).ok()?;
         Some(MetadataLock { session_id, mode, table: (schema, table) })
     };
     match connection.query_map(statement, lock) {
@@ -285,14 +287,14 @@ pub fn kill_session_if_idle(
 ) -> mysql::Result<Option<String>> {
     let mut connection = connect(socket, user)?;
     // Avoid a prepared statement, because any client can exhaust `max_prepared_stmt_count`.
-    let owner: Option<LossyText> = connection.query_first(format!(
+    let owner: Option<LossyUtf8Column> = connection.query_first(format!(
         "SELECT USER FROM information_schema.PROCESSLIST WHERE ID = {session} AND COMMAND = 'Sleep' AND TIME >= {}",
         min_idle.as_secs()
     ))?;
     if owner.is_some() {
         connection.query_drop(format!("KILL CONNECTION {session}"))?;
     }
-    Ok(owner.map(|LossyText(name)| name))
+    Ok(owner.map(|LossyUtf8Column(name)| name))
 }
 
 /// Waits until the server has applied every write set delivered so far (`wsrep_sync_wait`). Fails on timeout.
@@ -403,7 +405,7 @@ fn classify_error(error: &mysql::Error) -> SqlProbe {
 }
 
 /// Quotes text as a SQL string literal, for statements that cannot take parameters. The session must not use
-/// `NO_BACKSLASH_ESCAPES`; [`crate::seed`] ensures that.
+/// `NO_BACKSLASH_ESCAPES`; [`crate::seed_and_heartbeat`] ensures that.
 pub fn quote_literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }

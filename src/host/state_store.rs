@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 use protocol::state::MemberState;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::fence::{Fence, OperationOutcome};
-use protocol::types::maintenance::{LocalMaintenance, MaintenanceRecords};
-use protocol::types::member::ClusterTopology;
+use protocol::types::maintenance::{LocalMaintenanceRecords, MaintenanceRecords};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -111,14 +111,14 @@ impl StateStore {
 
     /// Loads this member's maintenance records. Records about members that are no longer in `cluster` are dropped, so
     /// that they do not apply to a later member with the same name.
-    pub fn load_maintenance(&self, read_at_unix_secs: u64, cluster: &ClusterTopology) -> LocalMaintenance {
+    pub fn load_maintenance(&self, read_at_unix_secs: u64, cluster: &ClusterTopology) -> LocalMaintenanceRecords {
         match self.read_versioned::<MaintenanceRecords>("maintenance.json") {
             Ok(records) => {
                 let records =
                     records.unwrap_or_default().retain_deployed_members(|name| cluster.member(name).is_some());
-                LocalMaintenance { records, read_error: None, read_at_unix_secs }
+                LocalMaintenanceRecords { records, read_error: None, read_at_unix_secs }
             }
-            Err(e) => LocalMaintenance {
+            Err(e) => LocalMaintenanceRecords {
                 records: MaintenanceRecords::default(),
                 read_error: Some(format!("{e:#}")),
                 read_at_unix_secs,
@@ -216,7 +216,7 @@ mod tests {
         store.save_maintenance(&records).unwrap();
         assert_eq!(
             store.load_maintenance(5, &cluster_of_size(3)),
-            LocalMaintenance { records, read_error: None, read_at_unix_secs: 5 }
+            LocalMaintenanceRecords { records, read_error: None, read_at_unix_secs: 5 }
         );
         store
             .save_maintenance(&MaintenanceRecords::from(vec![maintenance_on_record(

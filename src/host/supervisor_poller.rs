@@ -4,7 +4,7 @@ use std::sync::mpsc::channel;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use protocol::types::observation::SupervisorPoll;
+use protocol::types::observation::SupervisorPollResult;
 
 /// Reason reported for a supervisor that is running but does not respond.
 pub const UNRESPONSIVE_MESSAGE: &str = "galera-start is running but not responding: its disk may be hung";
@@ -26,7 +26,7 @@ pub struct SupervisorPoller {
 #[derive(Debug, Default)]
 struct SupervisorPollerState {
     in_flight: bool,
-    last_response: Option<(Instant, SupervisorPoll)>,
+    last_response: Option<(Instant, SupervisorPollResult)>,
 }
 
 impl SupervisorPoller {
@@ -34,8 +34,8 @@ impl SupervisorPoller {
     /// `None` on timeout.
     pub fn poll(
         self: &Arc<SupervisorPoller>,
-        request: impl FnOnce() -> Option<SupervisorPoll> + Send + 'static,
-    ) -> SupervisorPoll {
+        request: impl FnOnce() -> Option<SupervisorPollResult> + Send + 'static,
+    ) -> SupervisorPollResult {
         let (sender, receiver) = channel();
         let should_start = self.state.lock().is_ok_and(|mut state| !std::mem::replace(&mut state.in_flight, true));
         if should_start {
@@ -54,18 +54,19 @@ impl SupervisorPoller {
         self.cached_response()
     }
 
-    fn record_response(&self, response: Option<SupervisorPoll>) {
+    fn record_response(&self, response: Option<SupervisorPollResult>) {
         if let Ok(mut state) = self.state.lock() {
             state.in_flight = false;
             state.last_response = response.map(|response| (Instant::now(), response)).or(state.last_response.take());
         }
     }
 
-    fn cached_response(&self) -> SupervisorPoll {
+    fn cached_response(&self) -> SupervisorPollResult {
         let cached = self.state.lock().ok().and_then(|state| state.last_response.clone());
-        cached
-            .filter(|(at, _)| at.elapsed() < CACHED_STATUS_TTL)
-            .map_or_else(|| SupervisorPoll::Absent { reason: UNRESPONSIVE_MESSAGE.into() }, |(_, response)| response)
+        cached.filter(|(at, _)| at.elapsed() < CACHED_STATUS_TTL).map_or_else(
+            || SupervisorPollResult::Absent { reason: UNRESPONSIVE_MESSAGE.into() },
+            |(_, response)| response,
+        )
     }
 }
 
@@ -73,8 +74,8 @@ impl SupervisorPoller {
 mod tests {
     use super::*;
 
-    fn absent_with_reason(reason: &str) -> SupervisorPoll {
-        SupervisorPoll::Absent { reason: reason.into() }
+    fn absent_with_reason(reason: &str) -> SupervisorPollResult {
+        SupervisorPollResult::Absent { reason: reason.into() }
     }
 
     #[test]
@@ -108,6 +109,6 @@ mod tests {
         let poller = Arc::new(SupervisorPoller::default());
         poller.state.lock().unwrap().in_flight = true;
         let result = poller.poll(|| Some(absent_with_reason("x")));
-        assert!(matches!(result, SupervisorPoll::Absent { reason } if reason.contains("not responding")));
+        assert!(matches!(result, SupervisorPollResult::Absent { reason } if reason.contains("not responding")));
     }
 }

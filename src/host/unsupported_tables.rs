@@ -6,10 +6,10 @@ use std::path::Path;
 
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::types::schema::{TableCountWithExamples, UnsupportedTables};
+use protocol::types::schema_summary::{TableCountWithExamples, UnsupportedTables};
 
-use crate::datadir::DataDir;
-use crate::sql::{self, LossyText};
+use crate::datadir_and_galera_files::DataDir;
+use crate::sql::{self, LossyUtf8Column};
 
 /// Lists InnoDB tables that have `GEN_CLUST_INDEX`, which InnoDB creates if there is no primary key or usable unique
 /// key. Sequences have it too, and are excluded by `DICT_TF_MASK_NO_ROLLBACK`. A `#` starts a partition suffix.
@@ -24,7 +24,7 @@ const TABLES_WITHOUT_PK_QUERY: &str = "SET STATEMENT max_statement_time = 300 FO
 /// Finds the user tables that have no primary key or do not use InnoDB.
 pub fn find_unsupported_tables(connection: &mut Conn, data_dir: &Path) -> anyhow::Result<UnsupportedTables> {
     let without_pk = TableCountWithExamples::from_names(
-        connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyText(name)| name).map_err(sql::to_readable_error)?,
+        connection.query_map(TABLES_WITHOUT_PK_QUERY, |LossyUtf8Column(name)| name).map_err(sql::to_readable_error)?,
     );
     Ok(UnsupportedTables {
         without_pk,

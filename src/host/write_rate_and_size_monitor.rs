@@ -1,15 +1,15 @@
-//! Periodically measures the local member's [`Capacity`]: write rate, gcache size and data size.
+//! Periodically measures the local member's [`ForecastMeasurements`]: write rate, gcache size and data size.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use galera::global_status::GlobalStatus;
-use protocol::types::capacity::{Capacity, WriteRateMeter};
+use protocol::types::forecast_measurements::{ForecastMeasurements, WriteRateMeter};
 
 use crate::config::MariaDbConfig;
-use crate::datadir::DataDir;
-use crate::sql::SqlProber;
+use crate::datadir_and_galera_files::DataDir;
+use crate::sql::SqlProberWithFallbackConnection;
 
 const QUERY_INTERVAL: Duration = Duration::from_secs(5);
 /// The status query is skipped if the observation has already taken this long, because health checks and decisions wait
@@ -22,7 +22,7 @@ const DATADIR_SCAN_INTERVAL: Duration = Duration::from_secs(300);
 /// Samples the server's status and the data directory's size, and caches the results.
 #[derive(Debug, Default)]
 pub struct WriteRateAndSizeMonitor {
-    capacity: Capacity,
+    capacity: ForecastMeasurements,
     global_status: Arc<GlobalStatus>,
     write_rate_meter: WriteRateMeter,
     last_queried_at: Option<Instant>,
@@ -35,7 +35,12 @@ pub struct WriteRateAndSizeMonitor {
 impl WriteRateAndSizeMonitor {
     /// Refreshes the measurements that are due and returns the latest values. Call only after the server has responded
     /// to the current observation, which has taken `observation_elapsed` so far.
-    pub fn poll(&mut self, prober: &SqlProber, server: &MariaDbConfig, observation_elapsed: Duration) -> Capacity {
+    pub fn poll(
+        &mut self,
+        prober: &SqlProberWithFallbackConnection,
+        server: &MariaDbConfig,
+        observation_elapsed: Duration,
+    ) -> ForecastMeasurements {
         if self.last_response_at.take_if(|at| at.elapsed() >= STALE_AFTER).is_some() {
             (self.capacity.flushes_log_at_commit, self.capacity.write_rate, self.global_status) =
                 (None, None, Arc::default());

@@ -4,10 +4,10 @@
 use galera::gvwstate::SavedView;
 use galera::uuid::Uuid;
 use protocol::coordinator::{CommandResult, Coordinator, CoordinatorCommand, MemberCommand};
-use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof};
+use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof};
 use protocol::rules::startup::NonPrimaryDecision;
 use protocol::state::MemberState;
-use protocol::supervisor::running::startup_watchdog::AbortReason;
+use protocol::supervisor::running::startup_watchdog::StartupAbortReason;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::supervisor::transitions::stop::StopReason;
 use protocol::types::observation::StartMode;
@@ -155,7 +155,7 @@ pub fn enabled_actions(world: &SimWorld, actions: &mut Vec<ModelAction>) {
             }
             // The coordinator of a joint bootstrap stops its members long before their own timeout expires.
             SimServerState::PcRecovering
-                if node.is_awaiting_joint_view()
+                if node.has_unformed_synthetic_view()
                     && node.fence.as_ref().is_some_and(|f| operation_ids.contains(&f.operation_id)) => {}
             SimServerState::PcRecovering | SimServerState::Joining { .. } => actions.push(ModelAction::AbortStart(i)),
             SimServerState::Live { .. } if node.stale_view.is_some() => actions.push(ModelAction::DetectMemberLoss(i)),
@@ -494,7 +494,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             world.execute_effects(i, effects);
         }
         // The model has no clock, so a start can be aborted at any time. The reason does not matter.
-        ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(AbortReason::NoPrimaryToJoin)),
+        ModelAction::AbortStart(i) => world.stop_server(i, &StopReason::Aborted(StartupAbortReason::NoPrimaryToJoin)),
         ModelAction::RecordOrigin(i) => world.record_epoch_history_after_sync(i),
         ModelAction::ApplyBacklog => {
             let lagging: Vec<usize> = world.member_range().filter(|i| has_apply_backlog(&world.nodes[*i])).collect();
@@ -600,12 +600,13 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
                 let cluster = OverridableRules::cluster_for(world);
                 let statuses = rules
                     .distort_statuses(observe::poll_all_members(world, coordinator.host), FenceCheck::AssumeFenced);
-                let unfenced = find_proof(&BootstrapEvidence::new(cluster, &statuses, FenceCheck::AssumeFenced))
-                    .ok()
-                    .and_then(|proof| {
-                        let operation_id = coordinator.machine.operation_id();
-                        Coordinator::new_unfenced(operation_id, proof, &statuses, cluster, world.epoch_stamp())
-                    });
+                let unfenced =
+                    find_automatic_proof(&BootstrapEvidence::new(cluster, &statuses, FenceCheck::AssumeFenced))
+                        .ok()
+                        .and_then(|proof| {
+                            let operation_id = coordinator.machine.operation_id();
+                            Coordinator::new_unfenced(operation_id, proof, &statuses, cluster, world.epoch_stamp())
+                        });
                 world.coordinators[index].machine = unfenced.unwrap_or(coordinator.machine);
             }
         }

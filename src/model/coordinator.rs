@@ -8,7 +8,7 @@ use protocol::coordinator::{
     FENCE_RENEWAL_INTERVAL, MemberCommand,
 };
 use protocol::rules::bootstrap::{BootstrapMethod, ForcedBootstrap};
-use protocol::supervisor::transitions::requests::RequestContext;
+use protocol::supervisor::transitions::fence_owner_requests::RequestContext;
 use protocol::supervisor::transitions::{Effect, StartOptions, Transitions};
 use protocol::types::fence::{Fence, FenceRefused, RequestedStartMode, grant_fence, renew_fence};
 use protocol::types::position_status::{PositionSource, PositionStatus};
@@ -238,7 +238,7 @@ fn deliver_message(
         server_running: node.server != SimServerState::Down,
         is_non_primary: matches!(node.server, SimServerState::Live { primary: false, .. }),
         position_status: &position_status,
-        awaiting_joint_view: node.is_awaiting_joint_view(),
+        awaiting_joint_view: node.has_unformed_synthetic_view(),
         blocking_maintenance: None,
     };
     let transitions = world.transitions(i);

@@ -8,7 +8,7 @@ use protocol::supervisor::transitions::StartOptions;
 use protocol::types::observation::StartMode;
 
 use crate::world::{
-    MemberBitset, SimErrorLog, SimGrastate, SimNode, SimServerState, SimVmState, SimWorld, StalePrimaryView,
+    MemberBitset, SimGrastate, SimLastRunLogFacts, SimNode, SimServerState, SimVmState, SimWorld, StalePrimaryView,
     member_indices, node_gcomm_uuid,
 };
 
@@ -50,7 +50,7 @@ impl SimWorld {
             }
             StartMode::Adopted => false,
         };
-        node.last_run = SimErrorLog { pid, ..SimErrorLog::default() };
+        node.last_run = SimLastRunLogFacts { pid, ..SimLastRunLogFacts::default() };
         node.grastate = SimGrastate { seqno: None, safe_to_bootstrap: false, ..node.grastate };
         node.group_name.clone_from(&options.group_name);
         if let Some(view) = &node.synthetic_view {

@@ -39,8 +39,8 @@ use protocol::fixtures::cluster_of_size;
 use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, prove_forced};
 use protocol::rules::startup::{self, NonPrimaryDecision, StartDecision, WaitReason};
 use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::fence::Fence;
-use protocol::types::member::{ClusterTopology, Member};
 use protocol::types::observation::{Observation, PeerStatus, PollResult};
 use stateright::{Model, Property};
 

@@ -10,7 +10,7 @@ use galera::log_markers::LogMarkerKind;
 use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
-use galera::wsrep_recover::RecoveredPosition;
+use galera::wsrep_recover_and_gcache::RecoveredPosition;
 use protocol::fixtures::{STATE_UUID, down_member, member, primary_member, refusing_peer, running, unreachable_peer};
 use protocol::rules::position::{
     DatadirInspection, LastRunEvidence, determine_offline_position, has_unrecorded_bootstrap, joint_view_never_formed,
@@ -95,7 +95,7 @@ pub fn inspect_datadir(node: &SimNode) -> DatadirInspection {
     let at = |seqno| Position::new(node.state_uuid(), seqno);
     let unrecorded_bootstrap =
         has_unrecorded_bootstrap(&disk, member_state, &evidence).then(|| run.bootstrap_seqno.and_then(at));
-    let joint_view_unused = joint_view_never_formed(node.is_awaiting_joint_view(), &position_status, member_state);
+    let joint_view_unused = joint_view_never_formed(node.has_unformed_synthetic_view(), &position_status, member_state);
     DatadirInspection {
         position_status,
         suspicion,

@@ -51,7 +51,8 @@ pub fn precheck_abandon_data(world: &mut SimWorld, i: usize) {
     let statuses = observe::poll_all_members(world, i);
     let peers = statuses.iter().filter(|peer| peer.member.index as usize != i).filter_map(PeerStatus::observation);
     let own = observe::cached_observation(world, i);
-    if join::check_abandon(&own, &find_primary_components(peers)).is_ok_and(|loss| loss != AbandonDataLoss::NoData) {
+    if join::check_abandon_data(&own, &find_primary_components(peers)).is_ok_and(|loss| loss != AbandonDataLoss::NoData)
+    {
         (world.may_abandon, world.pending_abandon) = (false, Some((i, own.position_status.upper_bound())));
     }
 }

@@ -9,19 +9,19 @@ use protocol::arbitrary::{MAX_MEMBERS, any_peer_statuses};
 use protocol::fixtures::*;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, expected_joiners, plan_bootstrap};
 use protocol::rules::bootstrap::{
-    BootstrapEvidence, BootstrapProof, FenceCheck, find_proof, prove_forced, suggest_forced_bootstrap,
+    BootstrapEvidence, BootstrapProof, FenceCheck, find_automatic_proof, prove_forced, suggest_forced_bootstrap,
 };
-use protocol::rules::donors::select_donors;
+use protocol::rules::donor_selection::select_donors;
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::health::{HealthPolicy, evaluate_health, monit_status};
-use protocol::rules::join::{check_abandon, check_join};
+use protocol::rules::join::{check_abandon_data, check_join};
 use protocol::rules::leave::{BoshDeletionIntent, check_leave};
 use protocol::rules::pc_recovery::{PcRecoveryDecision, check_pc_recovery};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
 use protocol::state::MemberState;
 use protocol::types::auto_recovery::AutoRecovery;
-use protocol::types::member::ClusterTopology;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::position_status::PositionStatus;
 
@@ -59,7 +59,7 @@ proptest! {
     fn decisions_agree_across_members_and_poll_order(peers in any_peer_statuses(), order in Just((0..MAX_MEMBERS as usize).collect::<Vec<_>>()).prop_shuffle()) {
         let cluster = cluster_for(&peers);
         let evidence = BootstrapEvidence::new(&cluster, &peers, FenceCheck::AssumeFenced);
-        let actual = find_proof(&evidence);
+        let actual = find_automatic_proof(&evidence);
         let some_primary = !matches!(find_primary_components(observations(&peers).map(|(_, o)| o)), PrimaryComponents::None);
         if let Ok(actual) = &actual {
             prop_assert!(!some_primary, "bootstrap beside a primary component: {actual}");
@@ -70,7 +70,7 @@ proptest! {
         prop_assert!(names.windows(2).all(|pair| pair[0] == pair[1]), "members disagree on the bootstrap member: {decided:#?}");
 
         let shuffled: Vec<PeerStatus> = order.iter().filter_map(|n| peers.get(*n).cloned()).collect();
-        let reordered = find_proof(&BootstrapEvidence::new(&cluster, &shuffled, FenceCheck::AssumeFenced));
+        let reordered = find_automatic_proof(&BootstrapEvidence::new(&cluster, &shuffled, FenceCheck::AssumeFenced));
         let components = |p: &BootstrapProof| (p.rule(), p.member().to_owned(), p.position(), p.method());
         prop_assert_eq!(actual.as_ref().ok().map(components), reordered.as_ref().ok().map(components));
         for (n, own) in observations(&peers) {
@@ -150,7 +150,7 @@ proptest! {
             // For a server that runs without a supervisor, the diagnosis advises starting the supervisor first.
             let needs_operator = needs_operator && !diagnosed.is_some_and(|m| m.finding.is_unsupervised());
             if needs_operator && matches!(&components, PrimaryComponents::One(primary) if is_joinable(primary)) {
-                prop_assert!(check_abandon(own, &components).is_ok(), "{diagnosed:#?}: {:?}", check_abandon(own, &components));
+                prop_assert!(check_abandon_data(own, &components).is_ok(), "{diagnosed:#?}: {:?}", check_abandon_data(own, &components));
             }
         }
     }

@@ -1,14 +1,14 @@
 //! Regression scenarios that span several rules. Each test builds the observations directly, without the model checker.
 
 use galera::gvwstate::SavedView;
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use galera::position::Position;
 use galera::table_test::check_all_rows;
 use galera::uuid::Uuid;
 use protocol::fixtures::*;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
 use protocol::rules::bootstrap::{
-    BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, find_proof, prove_forced,
+    BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, find_automatic_proof, prove_forced,
 };
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::join::{JoinAllowed, JoinRefused, check_join};
@@ -20,15 +20,15 @@ use protocol::rules::position::{
 };
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
-use protocol::state::{BootstrapIntent, MemberId, MemberState, MemberStateFields, PendingJoin};
+use protocol::state::{BootstrapIntent, MemberNameAndInstanceId, MemberState, MemberStateFields, PendingJoin};
 use protocol::supervisor::transitions::{Effect, EpochStamp, Transitions};
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::datadir::FileState;
 use protocol::types::epoch::{Epoch, EpochHistory};
 use protocol::types::fence::BootstrapRequest;
-use protocol::types::member::ClusterTopology;
-use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase, SupervisorPoll};
+use protocol::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase, SupervisorPollResult};
 use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
-use protocol::types::process::ProcessId;
+use protocol::types::process_and_crashes::ProcessId;
 
 fn single_primary(observations: &[&Observation]) -> PrimaryComponent {
     match find_primary_components(observations.iter().copied()) {
@@ -49,14 +49,16 @@ fn saved_view_with_flag(n: u32, seq: u32, members: &[u32], bootstrap: bool) -> F
 
 fn with_last_members(observation: Observation, ids: &[u32]) -> Observation {
     observation.with(|observation| {
-        observation.member_state.last_known_members =
-            ids.iter().map(|n| MemberId { name: format!("mysql/{n}"), instance_id: format!("id-{n}") }).collect();
+        observation.member_state.last_known_members = ids
+            .iter()
+            .map(|n| MemberNameAndInstanceId { name: format!("mysql/{n}"), instance_id: format!("id-{n}") })
+            .collect();
     })
 }
 
 /// Returns an intent to bootstrap from mysql/1.
 fn bootstrap_intent(epoch_id: Uuid) -> BootstrapIntent {
-    let member_id = MemberId { name: "mysql/1".into(), instance_id: "id-1".into() };
+    let member_id = MemberNameAndInstanceId { name: "mysql/1".into(), instance_id: "id-1".into() };
     BootstrapIntent {
         epoch_id,
         bootstrap_member: member_id,
@@ -169,7 +171,7 @@ fn failed_pc_recovery_does_not_hide_manual_bootstrap() {
     member_state.set_started_process(ProcessId { pid: 17, start_ticks: 5 });
     member_state.resolve_pending_epoch(None);
     let a = down_member(0, 50).stopped_cleanly().with_member_state(member_state.clone());
-    let last_run = LastRunEvidence::from_error_log(&scan_last_run(log), &member_state);
+    let last_run = LastRunEvidence::from_error_log(&log_markers_of_last_run(log), &member_state);
     assert!(has_unrecorded_bootstrap(&a.disk, &member_state, &last_run));
 }
 
@@ -227,7 +229,7 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
     let joiner = down_member(2, 38)
         .with_saved_view(saved_view_with_flag(2, 10, &[2], false))
         .with_member_state(member_state.clone());
-    let last_run = LastRunEvidence::from_error_log(&scan_last_run(log), &member_state);
+    let last_run = LastRunEvidence::from_error_log(&log_markers_of_last_run(log), &member_state);
     assert!(!has_unrecorded_bootstrap(&joiner.disk, &member_state, &last_run));
     // The same holds while the server runs. A manual bootstrap would have produced view number 1.
     let process = primary_member(2, 38, &[2]).with(|o| {
@@ -248,11 +250,13 @@ fn joiner_left_alone_is_not_a_manual_bootstrap() {
         matches!(check_pc_recovery(&joiner, &others), PcRecoveryDecision::Blocked(PcRecoveryBlocked::MemberAhead(name, _)) if name == "mysql/0")
     );
     // A process that the supervisor did not start, or one that logs `start_prim`, does count as a manual bootstrap.
-    let manual =
-        LastRunEvidence::from_error_log(&scan_last_run(&log.replace("process 17", "process 18")), &member_state);
+    let manual = LastRunEvidence::from_error_log(
+        &log_markers_of_last_run(&log.replace("process 17", "process 18")),
+        &member_state,
+    );
     assert!(has_unrecorded_bootstrap(&joiner.disk, &member_state, &manual));
     let bootstrapped = LastRunEvidence::from_error_log(
-        &scan_last_run(&format!("{log}[Note] WSREP: start_prim is enabled\n")),
+        &log_markers_of_last_run(&format!("{log}[Note] WSREP: start_prim is enabled\n")),
         &member_state,
     );
     assert!(has_unrecorded_bootstrap(&joiner.disk, &member_state, &bootstrapped));
@@ -300,7 +304,8 @@ fn emptied_member_of_last_view_blocks_bootstrap() {
     let observation_of =
         |n| with_last_members(down_member(n, 90).with_saved_view(saved_view(n, 9, &[0, 1, 2])), &[0, 1]);
     let statuses = [reachable(observation_of(0)), reachable(observation_of(1)), reachable(empty_member(2))];
-    let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+    let actual =
+        find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
     assert!(matches!(actual, Err(BootstrapRefused::MayHaveLostData(_))), "{actual:?}");
 }
 
@@ -323,7 +328,8 @@ fn emptied_member_of_previous_view_blocks_bootstrap() {
             })
         };
         let statuses = [reachable(observation_of(0)), reachable(observation_of(1)), reachable(empty_member(2))];
-        let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+        let actual =
+            find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
         assert_eq!(actual.is_ok(), proven, "{case}: {actual:?}");
     });
 }
@@ -338,7 +344,7 @@ fn stale_departure_does_not_hide_a_member() {
     let c = with_two_members(
         down_member(2, 80).with(|o| o.member_state.gracefully_departed_members = vec!["mysql/1".into()]),
     );
-    let actual = find_proof(&BootstrapEvidence::new(
+    let actual = find_automatic_proof(&BootstrapEvidence::new(
         &cluster_without("mysql/1"),
         &[reachable(a), reachable(c)],
         FenceCheck::AssumeFenced,
@@ -356,7 +362,7 @@ fn pc_recovery_checks_for_removed_members() {
         with_two_members(with_last_members(down_member(n, 90).with_saved_view(saved_view(n, 9, &[0, 1])), &[0, 1, 2]))
     };
     assert!(
-        find_proof(&BootstrapEvidence::new(
+        find_automatic_proof(&BootstrapEvidence::new(
             &cluster_without("mysql/2"),
             &[reachable(observation_of(0)), reachable(observation_of(1))],
             FenceCheck::AssumeFenced
@@ -415,7 +421,8 @@ fn empty_datadir_after_interrupted_join_counts_as_no_data() {
 fn superseded_member_is_never_bootstrapped_automatically() {
     let c = down_member(2, 100).with(|o| o.member_state.mark_diverged(Some(position_at(90))));
     let statuses = [reachable(down_member(0, 95)), reachable(down_member(1, 95)), reachable(c)];
-    let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+    let actual =
+        find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
     assert!(matches!(actual, Err(BootstrapRefused::IneligibleMemberAhead(_))), "{actual:?}");
 }
 
@@ -461,9 +468,12 @@ fn bootstrap_extends_longest_known_epoch_history() {
     ];
     let fenced: Vec<PeerStatus> =
         statuses.iter().map(|v| reachable(v.observation().unwrap().clone().fenced())).collect();
-    let proven =
-        find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &fenced, FenceCheck::RequireFencedBy(OPERATION_ID)))
-            .unwrap();
+    let proven = find_automatic_proof(&BootstrapEvidence::new(
+        &cluster_of_size(3),
+        &fenced,
+        FenceCheck::RequireFencedBy(OPERATION_ID),
+    ))
+    .unwrap();
     let request = BootstrapRequest::from_proof(&proven, Uuid::from_u128(9)).unwrap();
     let (epoch, prior_epochs) = request.build_epoch(proven.member(), &first.epoch_history, "galera");
     assert_eq!((proven.member(), epoch.number, &prior_epochs), ("mysql/0", 3, &second.epoch_history));
@@ -544,8 +554,11 @@ fn bootstrap_intent_of_missing_member_blocks_bootstrap() {
     let mut wrong = Vec::new();
     for (b, c, expected, case) in cases {
         let statuses = [reachable(last()), b, reachable(c)];
-        let actual = match find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced))
-        {
+        let actual = match find_automatic_proof(&BootstrapEvidence::new(
+            &cluster_of_size(3),
+            &statuses,
+            FenceCheck::AssumeFenced,
+        )) {
             Ok(proof) => proof.member().to_owned(),
             Err(refusal) => refusal.to_string(),
         };
@@ -682,7 +695,8 @@ fn abandoned_bootstrap_intent_does_not_block_bootstrap() {
             reachable(survivor),
             reachable(with_intent(down_member(2, 48))),
         ];
-        let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+        let actual =
+            find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
         assert!(actual.is_ok(), "{case}: {actual:?}");
     }
 }
@@ -713,7 +727,8 @@ fn manual_promotion_is_still_detected_after_graceful_stop() {
         o.position_status = PositionStatus::Known { position: position_at(47), source: PositionSource::CleanShutdown }
     });
     let statuses = [reachable(ahead), reachable(down_member(1, 45)), reachable(down_member(2, 45))];
-    let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+    let actual =
+        find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
     assert!(actual.is_err(), "{actual:?}");
 }
 
@@ -803,7 +818,8 @@ fn jointly_promoted_member_adopts_the_new_epoch() {
         (&second.epoch_history, Some(id))
     );
     let statuses = [reachable(with_intent(down_member(0, 48))), reachable(coordinator), reachable(follower)];
-    let actual = find_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
+    let actual =
+        find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), &statuses, FenceCheck::AssumeFenced));
     assert!(actual.as_ref().is_ok_and(|proof| proof.position() == Some(position_at(50))), "{actual:?}");
     // A manual promotion in a different component does not match the intent.
     let other = with_intent(down_member(0, 48))
@@ -954,7 +970,7 @@ fn view_after_manual_promotion_is_not_pc_recovery() {
 fn permanent_conditions_are_not_reported_as_transient() {
     let branch = |n, id| primary_member(n, 50, &[0, 1]).with_member_state(state_with_epochs(&[(1, 0), (id, 48)]));
     let old = down_member(0, 9).with_position_recovery_failures(0).with(|o| {
-        if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+        if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
             supervisor.position_recovery_failures = None;
         }
     });
@@ -1043,7 +1059,7 @@ fn stale_address_list_does_not_count_arbitrator_as_member() {
 fn only_latest_bootstrap_intent_per_member_is_kept() {
     let mut member_state = state_with_epochs(&[(1, 0)]);
     let other = BootstrapIntent {
-        bootstrap_member: MemberId { name: "mysql/2".into(), instance_id: "id-2".into() },
+        bootstrap_member: MemberNameAndInstanceId { name: "mysql/2".into(), instance_id: "id-2".into() },
         ..bootstrap_intent(Uuid::from_u128(8))
     };
     member_state.record_bootstrap_intent(other.clone());

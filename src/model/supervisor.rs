@@ -9,13 +9,13 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use protocol::rules::leave::should_isolate_before_stop;
 use protocol::rules::position::detect_position_regression;
 use protocol::rules::primary_origin::{bosh_identities_in_own_component, determine_primary_origin};
-use protocol::state::{ApplyCheckpoint, CleanShutdown, MemberState, SyncedSnapshot};
+use protocol::state::{AppliedBeforeViewCheckpoint, CleanShutdown, MemberState, SyncedMemberSnapshot};
 use protocol::supervisor::transitions::stop::{
     PreShutdownSnapshot, RemainingComponent, ServerExit, ShutdownPlan, StopReason,
 };
 use protocol::supervisor::transitions::synced::ManualBootstrapEvidence;
 use protocol::supervisor::transitions::{
-    Effect, EpochStamp, JoinSample, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, Transitions,
+    Effect, EpochStamp, JoinProgressSample, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, Transitions,
 };
 use protocol::types::observation::{Observation, StartMode};
 
@@ -226,7 +226,7 @@ impl SimWorld {
             SimServerState::Down | SimServerState::PcRecovering => {}
             SimServerState::Joining { .. } => {
                 let (sst_boot_id, is_ist) = (node.last_run.is_sst.then_some(Uuid::NIL), node.last_run.is_ist);
-                let sample = JoinSample {
+                let sample = JoinProgressSample {
                     transfer_after_pc_recovery: node.pc_recovery_baseline,
                     boot_id: None,
                     sst_boot_id,
@@ -353,7 +353,7 @@ impl SimWorld {
             logged_position: node.last_run.bootstrap_seqno.and_then(at),
             ..ManualBootstrapEvidence::default()
         };
-        let settled = SyncedSnapshot {
+        let settled = SyncedMemberSnapshot {
             position,
             sst_boot_id: None,
             view: node.saved_view.clone(),
@@ -363,7 +363,7 @@ impl SimWorld {
                 .saved_view
                 .as_ref()
                 .filter(|_| node.last_commit_flushed)
-                .map(|view| ApplyCheckpoint { view: view.id(), position }),
+                .map(|view| AppliedBeforeViewCheckpoint { view: view.id(), position }),
             members: bosh_identities_in_own_component(MEMBER_NAMES[i], &observations),
             expected_instance_ids: (0..8).map(|j| member_id(j).instance_id).collect(),
             datadir_identity: None,

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use galera::table_test;
 use protocol::fixtures::*;
 use protocol::maintenance;
-use protocol::state::{ApplyCheckpoint, MemberStateFields};
+use protocol::state::{AppliedBeforeViewCheckpoint, MemberStateFields};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 use stateright::{Checker, HasDiscoveries, Path};
 
@@ -505,7 +505,7 @@ fn properties_hold_with_manual_bootstrap_after_aborted_start() {
             .find(start_allowed)
             .unwrap();
     let in_joint_bootstrap = world_after(coordinated, &[DecideStart(1), CrashCoordinator(0)]);
-    assert!(in_joint_bootstrap.nodes[1].is_awaiting_joint_view());
+    assert!(in_joint_bootstrap.nodes[1].has_unformed_synthetic_view());
     let joining = world_after(healthy().with_slow_transfers(), &[BoshStop(1), Commit, Boot(1), DecideStart(1)]);
     let rows = [
         (world_after(in_pc_recovery, &[BoshStop(1)]), "stopped during PC recovery"),
@@ -872,8 +872,9 @@ fn assume_empty_is_behind(status: PeerStatus, _: FenceCheck) -> PeerStatus {
 fn assume_backlog_applied(status: PeerStatus, _: FenceCheck) -> PeerStatus {
     map_observation(status, |observation| {
         let last = observation.last_primary_view().map(|v| v.id());
-        observation.member_state.apply_checkpoint =
-            last.zip(observation.position_status.position()).map(|(view, position)| ApplyCheckpoint { view, position });
+        observation.member_state.apply_checkpoint = last
+            .zip(observation.position_status.position())
+            .map(|(view, position)| AppliedBeforeViewCheckpoint { view, position });
     })
 }
 

@@ -10,11 +10,11 @@ use galera::uuid::Uuid;
 use protocol::coordinator::Coordinator;
 use protocol::fixtures::{STATE_UUID, epoch_history, gcomm_uuid, member};
 use protocol::rules::bootstrap::{ForcedBootstrap, ForcedBootstrapExpiry};
-use protocol::state::{MemberId, MemberState, MemberStateFields};
+use protocol::state::{MemberNameAndInstanceId, MemberState, MemberStateFields};
 use protocol::supervisor::transitions::PcRecoveryBaseline;
 use protocol::types::fence::Fence;
 use protocol::types::position_status::PositionStatus;
-use protocol::types::process::ProcessId;
+use protocol::types::process_and_crashes::ProcessId;
 
 use crate::effect_order_check::EffectKind;
 
@@ -67,7 +67,7 @@ pub struct SimGrastate {
 
 /// The facts that the error log records about the last run of `mariadbd`.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
-pub struct SimErrorLog {
+pub struct SimLastRunLogFacts {
     pub pid: i32,
     /// Seqno at which this run bootstrapped a new component, if it did.
     pub bootstrap_seqno: Option<u64>,
@@ -94,7 +94,7 @@ pub struct SimNode {
     pub synthetic_view: Option<SavedView>,
     /// The server's UUID in the Galera group. Changes only if the server starts with a synthetic view.
     pub gcomm_uuid: Uuid,
-    pub last_run: SimErrorLog,
+    pub last_run: SimLastRunLogFacts,
     pub member_state: MemberState,
     /// The previous copy of the state file. Set only while the current copy is unreadable.
     pub previous_member_state: Option<MemberState>,
@@ -284,9 +284,9 @@ pub fn node_gcomm_uuid(n: usize) -> Uuid {
     gcomm_uuid(u32::try_from(n).unwrap())
 }
 
-pub fn member_id(n: usize) -> MemberId {
+pub fn member_id(n: usize) -> MemberNameAndInstanceId {
     let member = member(u32::try_from(n).unwrap());
-    MemberId { name: member.name, instance_id: member.id }
+    MemberNameAndInstanceId { name: member.name, instance_id: member.id }
 }
 
 pub fn process_id(pid: i32) -> ProcessId {
@@ -307,7 +307,7 @@ impl SimNode {
     }
 
     /// Returns whether the server was given a synthetic view that has not formed yet.
-    pub fn is_awaiting_joint_view(&self) -> bool {
+    pub fn has_unformed_synthetic_view(&self) -> bool {
         self.synthetic_view.is_some() && self.saved_view.is_none()
     }
 
@@ -384,7 +384,7 @@ impl SimWorld {
             gvwstate_corrupt: false,
             synthetic_view: None,
             gcomm_uuid: Uuid::NIL,
-            last_run: SimErrorLog::default(),
+            last_run: SimLastRunLogFacts::default(),
             member_state: MemberState::default(),
             previous_member_state: None,
             position_status: PositionStatus::Empty,

@@ -1,14 +1,14 @@
 //! Proptest strategies that generate arbitrary cluster states.
 #![allow(clippy::indexing_slicing)]
 
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
 use crate::fixtures::*;
-use crate::state::{BootstrapIntent, MemberId, MemberState};
+use crate::state::{BootstrapIntent, MemberNameAndInstanceId, MemberState};
 use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::{Observation, PeerStatus, PortProbe, SqlProbe, SupervisorPhase};
 use crate::types::position_status::UnknownPositionReason;
@@ -123,8 +123,10 @@ fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observat
                 members.iter().map(|n| format!("mysql/{n}")).collect()
         }),
         17 => observation.with(|observation| {
-            let member_id =
-                MemberId { name: format!("mysql/{}", members[0]), instance_id: format!("id-{}", members[0]) };
+            let member_id = MemberNameAndInstanceId {
+                name: format!("mysql/{}", members[0]),
+                instance_id: format!("id-{}", members[0]),
+            };
             let epoch_id = Uuid::from_u128(u128::from(seed % 6));
             let epochs = epoch_history(&[(u128::from(seed % 3) + 1, 0)]);
             observation.member_state.bootstrap_intents = vec![BootstrapIntent {
@@ -147,7 +149,9 @@ fn mutate_observation(observation: Observation, kind: u8, seed: u64) -> Observat
         21 => observation.with_view_age(seed % 99),
         22 => observation
             .with_peer_probes(&members, pick(&[PortProbe::Open, PortProbe::Refused, PortProbe::NoResponse], seed >> 8)),
-        23 => observation.with(|observation| observation.log_findings = scan_last_run(pick(&LOG_LINES, seed))),
+        23 => {
+            observation.with(|observation| observation.log_findings = log_markers_of_last_run(pick(&LOG_LINES, seed)))
+        }
         // A VM whose jobs are still starting.
         24 if observation.wsrep.is_none() => {
             observation.with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor()

@@ -4,33 +4,33 @@
 use std::sync::{Arc, LazyLock};
 use std::time::{Duration, Instant};
 
-use galera::fixtures::synced_status;
+use galera::fixtures::synced_wsrep_status;
 use galera::grastate::Grastate;
 use galera::gvwstate::SavedView;
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use galera::position::Position;
 use galera::release_series::ReleaseSeries;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
-use crate::state::{ApplyCheckpoint, MemberState, MemberStateFields};
+use crate::state::{AppliedBeforeViewCheckpoint, MemberState, MemberStateFields};
 use crate::types::auto_recovery::AutoRecovery;
-use crate::types::capacity::Capacity;
+use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::epoch::{Epoch, EpochHistory};
 use crate::types::fence::Fence;
+use crate::types::forecast_measurements::ForecastMeasurements;
 use crate::types::journal_stats::JournalStats;
 use crate::types::maintenance::{
-    LocalMaintenance, MaintenanceExceptionStatus, MaintenanceRecord, MaintenanceScope, MaintenanceSetting,
+    LocalMaintenanceRecords, MaintenanceRecord, MaintenanceScope, MaintenanceSetting, OverrideAndCooldownStatus,
     UnfinishedOperation,
 };
-use crate::types::member::{ClusterTopology, Member};
 use crate::types::observation::{
     HostStatus, ListeningPorts, MemberIdentity, Observation, PeerPortProbes, PeerStatus, PollResult, PortProbe,
-    SqlProbe, SupervisorPhase, SupervisorPoll, SupervisorStatus,
+    SqlProbe, SupervisorPhase, SupervisorPollResult, SupervisorStatus,
 };
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
-use crate::types::process::{CrashStats, ServerProcess};
+use crate::types::process_and_crashes::{CrashStats, ServerProcess};
 
 /// The default state UUID of all test fixtures.
 pub const STATE_UUID: Uuid = Uuid::from_u128(0x746e46f38f7611e79c1ca220eabab4ba);
@@ -75,7 +75,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             mariadb_series: Some(ReleaseSeries::V10_11),
         },
         observed_at: String::new(),
-        supervisor: SupervisorPoll::Present(Box::new(SupervisorStatus {
+        supervisor: SupervisorPollResult::Present(Box::new(SupervisorStatus {
             phase: SupervisorPhase::Waiting,
             phase_elapsed_secs: 60,
             detail: "waits".into(),
@@ -86,7 +86,7 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             child: None,
             view_age_secs: None,
             pending_post_sync: None,
-            maintenance_gate: MaintenanceExceptionStatus::default(),
+            maintenance_gate: OverrideAndCooldownStatus::default(),
             position_regression: None,
             tables_without_files: Vec::new(),
             position_recovery_failures: Some(0),
@@ -118,12 +118,12 @@ pub fn down_member(index: u32, seqno: u64) -> Observation {
             gcache_state_uuid: Some(STATE_UUID),
         },
         host: HostStatus::default(),
-        capacity: Capacity::default(),
+        capacity: ForecastMeasurements::default(),
         journal_stats: JournalStats::default(),
         peer_ports: Vec::new(),
         arbitrators: Vec::new(),
         member_state: state_with_epochs(&[(1, 0)]),
-        maintenance: LocalMaintenance::default(),
+        maintenance: LocalMaintenanceRecords::default(),
         being_deleted: false,
         out_of_rotation: false,
         position_status,
@@ -187,7 +187,7 @@ pub fn empty_member(index: u32) -> Observation {
 /// Returns an observation of a Synced member in a primary component that consists of `members`.
 pub fn primary_member(index: u32, seqno: u64, members: &[u32]) -> Observation {
     let mut o = running(index, seqno);
-    let mut wsrep = synced_status(&STATE_UUID.to_string(), seqno);
+    let mut wsrep = synced_wsrep_status(&STATE_UUID.to_string(), seqno);
     wsrep.cluster_size = u32::try_from(members.len()).unwrap();
     wsrep.gcomm_uuid = Some(gcomm_uuid(index));
     wsrep.incoming_addresses = members.iter().map(|m| format!("10.0.0.{m}:3306")).collect::<Vec<_>>().join(",");
@@ -219,7 +219,7 @@ pub fn member_waiting_for_primary(index: u32, seqno: u64, component_size: u32) -
     running(index, seqno).with(|o| {
         o.process_uptime_secs = Some(600);
         o.listening_ports.galera = true;
-        o.log_findings = scan_last_run(&format!(
+        o.log_findings = log_markers_of_last_run(&format!(
             "[Warning] WSREP: no nodes coming from prim view, prim not possible\n\
              [Note] WSREP: New COMPONENT: primary = no, bootstrap = no, my_idx = 0, memb_num = {component_size}"
         ));
@@ -279,7 +279,7 @@ impl Observation {
     pub fn with_maintenance_records(self, records: &[MaintenanceRecord]) -> Observation {
         self.with(|o| {
             o.maintenance =
-                LocalMaintenance { records: records.to_vec().into(), read_error: None, read_at_unix_secs: 2000 }
+                LocalMaintenanceRecords { records: records.to_vec().into(), read_error: None, read_at_unix_secs: 2000 }
         })
     }
 
@@ -289,9 +289,13 @@ impl Observation {
     }
 
     /// Sets the supervisor's maintenance override and remaining cooldown polls.
-    pub fn with_maintenance_gate(mut self, override_owner: Option<&str>, polls_left: u8) -> Observation {
-        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
-            supervisor.maintenance_gate = MaintenanceExceptionStatus {
+    pub fn with_maintenance_override_and_cooldown(
+        mut self,
+        override_owner: Option<&str>,
+        polls_left: u8,
+    ) -> Observation {
+        if let SupervisorPollResult::Present(supervisor) = &mut self.supervisor {
+            supervisor.maintenance_gate = OverrideAndCooldownStatus {
                 override_owner: override_owner.map(str::to_owned),
                 cooldown_polls_left: polls_left,
             };
@@ -327,7 +331,7 @@ impl Observation {
     }
 
     pub fn with_phase(mut self, phase: SupervisorPhase) -> Observation {
-        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+        if let SupervisorPollResult::Present(supervisor) = &mut self.supervisor {
             supervisor.phase = phase;
         }
         self
@@ -347,7 +351,7 @@ impl Observation {
     }
 
     pub fn with_fence(mut self, fence: Fence, phase: SupervisorPhase) -> Observation {
-        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+        if let SupervisorPollResult::Present(supervisor) = &mut self.supervisor {
             supervisor.phase = phase;
             supervisor.fence = Some(fence);
         }
@@ -355,7 +359,7 @@ impl Observation {
     }
 
     pub fn set_fence_operation_id(&mut self, operation_id: Uuid) {
-        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor
+        if let SupervisorPollResult::Present(supervisor) = &mut self.supervisor
             && let Some(fence) = &mut supervisor.fence
         {
             fence.operation_id = operation_id;
@@ -363,7 +367,7 @@ impl Observation {
     }
 
     pub fn with_view_age(mut self, seconds: u64) -> Observation {
-        if let SupervisorPoll::Present(supervisor) = &mut self.supervisor {
+        if let SupervisorPollResult::Present(supervisor) = &mut self.supervisor {
             supervisor.view_age_secs = Some(seconds);
         }
         self
@@ -376,14 +380,14 @@ impl Observation {
     /// Marks position recovery as having failed `failures` times.
     pub fn with_position_recovery_failures(self, failures: u32) -> Observation {
         self.with_unknown_position(UnknownPositionReason::RecoveryFailed).with(|o| {
-            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
                 supervisor.position_recovery_failures = Some(failures);
             }
         })
     }
 
     pub fn without_supervisor(mut self) -> Observation {
-        self.supervisor = SupervisorPoll::Absent { reason: "not there".into() };
+        self.supervisor = SupervisorPollResult::Absent { reason: "not there".into() };
         self
     }
 
@@ -439,7 +443,7 @@ impl Observation {
     pub fn caught_up_with_view(mut self) -> Observation {
         let view = self.disk.saved_view.content().unwrap().id();
         self.member_state.apply_checkpoint =
-            self.position_status.position().map(|position| ApplyCheckpoint { view, position });
+            self.position_status.position().map(|position| AppliedBeforeViewCheckpoint { view, position });
         self
     }
 

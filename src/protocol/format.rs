@@ -1,7 +1,7 @@
 //! Formatting helpers for operator-facing messages: sizes, durations, name lists and refusals.
 
-use crate::text::wrap_indented;
-use crate::types::member::join_names;
+use crate::terminal_text::wrap_indented;
+use crate::types::cluster_topology::join_names;
 
 /// Formats the closing message of a command that was refused and changed nothing, wrapped for a terminal.
 pub fn refusal_message(reason: &impl std::fmt::Display) -> String {

@@ -35,8 +35,8 @@
 //! | [`coordinator`] | State machine that fences the members, bootstraps the cluster and joins the rest |
 //! | [`maintenance`] | Maintenance mode, which suspends automatic actions |
 //! | [`backup`] | Backup and restore types and rules that other crates share |
-//! | [`exit`] | Process exit codes |
-//! | [`mod@format`], [`text`], [`member_table`] | Formatting for an 80-column terminal |
+//! | [`exit_codes`] | Process exit codes |
+//! | [`mod@format`], [`terminal_text`], [`member_table`] | Formatting for an 80-column terminal |
 //! | [`operator_instruction`], [`shell_commands`] | Instructions and commands suggested to the operator |
 //! | `fixtures`, `arbitrary` | Test fixtures and proptest strategies (feature `testing`) |
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
@@ -45,7 +45,7 @@
 pub mod arbitrary;
 pub mod backup;
 pub mod coordinator;
-pub mod exit;
+pub mod exit_codes;
 #[cfg(any(test, feature = "testing"))]
 pub mod fixtures;
 pub mod format;
@@ -56,5 +56,5 @@ pub mod rules;
 pub mod shell_commands;
 pub mod state;
 pub mod supervisor;
-pub mod text;
+pub mod terminal_text;
 pub mod types;

@@ -1,6 +1,6 @@
 //! Renders the members' states and positions as a table for an 80-column terminal.
 
-use crate::text::wrap_after_prefix;
+use crate::terminal_text::wrap_after_prefix;
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 

@@ -1,7 +1,7 @@
 //! Instructions for the operator, with the shell commands that carry them out.
 
 use crate::shell_commands::ShellCommand;
-use crate::text::wrap_after_prefix;
+use crate::terminal_text::wrap_after_prefix;
 
 /// One sentence of advice for the operator, and the shell commands that carry it out.
 pub struct OperatorInstruction {

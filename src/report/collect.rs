@@ -7,7 +7,7 @@ use anyhow::{Result, bail};
 use futures_util::future::join_all;
 use host::agent_api::client::{AgentClient, agent_not_answering_message, block_on};
 use host::agent_api::routes;
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 use reqwest::StatusCode;
 
 use super::member::{ReportChunk, ReportWindowAndLimit};

@@ -7,17 +7,17 @@
 //! diagnosis and a timeline.
 //!
 //! - [`member`]: collects and masks one member's part, on that member's VM.
-//! - `collect` and `write`: fetch the parts from the agents, and write them to files.
+//! - `collect` and `chunk_writer`: fetch the parts from the agents, and write them to files.
 //! - [`output`]: renders the summary, `report.txt`.
 //! - [`incident_dir`]: creates, packs and prunes report directories.
-//! - [`recorder`]: saves a report for the bootstrap coordinator.
+//! - [`pre_bootstrap_recorder`]: saves a report for the bootstrap coordinator.
 
+mod chunk_writer;
 mod collect;
 pub mod incident_dir;
 pub mod member;
 pub mod output;
-pub mod recorder;
-mod write;
+pub mod pre_bootstrap_recorder;
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -34,13 +34,13 @@ use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::agent_api::observer::MemberObserver;
 use host::config::MemberConfig;
-use protocol::types::member::{ClusterTopology, Member};
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::PeerStatus;
 use serde_json::{Value, json};
 
+use self::chunk_writer::{ReportFileWriter, member_dir_name};
 use self::member::{CollectionStopped, MemberReportCollector, ReportWindowAndLimit, SecretMasker};
 use self::output::{IncidentSummary, render_connectivity_matrix, timeline_heading};
-use self::write::{ReportFileWriter, member_dir_name};
 
 /// A member's clock skew is mentioned in the report only if it exceeds this.
 const MAX_CLOCK_SKEW_MS: u64 = 2000;

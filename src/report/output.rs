@@ -6,8 +6,8 @@ use diagnostics::backup_summary;
 use diagnostics::diagnosis::Diagnosis;
 use galera::timestamp::Timestamp;
 use protocol::member_table;
-use protocol::text::wrap_indented;
-use protocol::types::member::ClusterTopology;
+use protocol::terminal_text::wrap_indented;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::{PeerStatus, PortProbe};
 
 /// The part of `report.txt` that precedes the timeline.

@@ -6,7 +6,8 @@ use app::arbitrator::config::ArbitratorConfig;
 use app::proxy::config::ProxyConfig;
 use fuzz::{SECRET, disk, mutate, split_input};
 use host::config::{
-    AgentConfig, BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, has_top_level_key, load, standalone,
+    AgentConfig, BootstrapConfig, Config, ConfigError, MemberConfig, SeedConfig, galera_ctl_yml, has_top_level_key,
+    load,
 };
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 
@@ -70,7 +71,7 @@ fn check_member(config: &MemberConfig) {
 fn check_standalone(content: &[u8]) {
     let path = disk::write_file("config.yml", content);
     let _ = has_top_level_key(&path, "paths").map_err(|e| check_error(&e));
-    let Ok(ctl_config) = standalone::load_ctl_config(&path).map_err(|e| check_error(&e)) else { return };
+    let Ok(ctl_config) = galera_ctl_yml::load_ctl_config(&path).map_err(|e| check_error(&e)) else { return };
     let _ = (ctl_config.run_as_user(), ctl_config.private_files().len());
     if let Ok(client) = ctl_config.client_config() {
         assert!(!client.cluster.members.is_empty());

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use app::proxy::writer;
+use app::proxy::snapshot_and_writer_choice;
 use fuzz::{assert_json_round_trip, disk, lossy_text, mutate, split_input};
 use galera::grastate::Grastate;
 use galera::gvwstate::SavedView;
@@ -14,11 +14,11 @@ use galera::position::Position;
 use galera::timestamp::{Timestamp, format_duration_ms};
 use galera::uuid::Uuid;
 use galera::wsrep::WsrepStatus;
-use galera::wsrep_recover::{RecoveredPosition, parse_gcache_state_uuid, parse_recovered_position};
-use host::bosh_next_state::BoshNextState;
+use galera::wsrep_recover_and_gcache::{RecoveredPosition, parse_gcache_state_uuid, parse_recovered_position};
+use host::bosh_delete_intent::BoshDeleteIntent;
 use host::clock::BootInstant;
 use host::config::MemberPaths;
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::journal::Journal;
 use host::state_store::StateStore;
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
@@ -209,19 +209,22 @@ fn check_next_state(content: &[u8]) {
         private_files: Vec::new(),
         persistent_disk: None,
     };
-    let saved = BoshNextState::load_saved(&paths);
+    let saved = BoshDeleteIntent::load_saved(&paths);
     let _ = saved.leave_intent();
     saved.save_for_drain(&paths).expect("save");
-    assert_eq!(BoshNextState::load_saved(&paths), saved);
-    BoshNextState::remove_saved(&paths);
+    assert_eq!(BoshDeleteIntent::load_saved(&paths), saved);
+    BoshDeleteIntent::remove_saved(&paths);
 }
 
 /// Parses the input as HAProxy's stick table and statistics, separated by an empty line, and as the writer map file.
 fn check_haproxy(text: &str) {
     let (table, statistics) = text.split_once("\n\n").unwrap_or((text, ""));
-    let _ = writer::parse_snapshot(table, statistics).servers_with_misrouted_sessions();
-    if let Some(saved) = writer::parse_writer_map(text) {
-        assert_eq!(writer::parse_writer_map(&writer::render_writer_map(Some(saved))), Some(saved));
+    let _ = snapshot_and_writer_choice::parse_snapshot(table, statistics).servers_with_misrouted_sessions();
+    if let Some(saved) = snapshot_and_writer_choice::parse_writer_map(text) {
+        assert_eq!(
+            snapshot_and_writer_choice::parse_writer_map(&snapshot_and_writer_choice::render_writer_map(Some(saved))),
+            Some(saved)
+        );
     }
 }
 

@@ -46,7 +46,7 @@ fn check_error_log(content: &str) {
         last_bootstrap_position(content),
         tables_with_missing_tablespace(content),
     );
-    let markers = scan_last_run(content);
+    let markers = log_markers_of_last_run(content);
     let _ = (last_started_pid(&markers), last_component_status(&markers), GarbdComponent::last_in_log(content));
     // There is at most one marker per kind, which bounds the size of an agent's response.
     assert!(markers.len() <= 24 && markers.iter().all(|e| e.last_line.chars().count() <= 240));

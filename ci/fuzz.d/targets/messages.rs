@@ -12,7 +12,7 @@ use host::agent_api::routes;
 use host::control_socket::{self, ControlReply, ControlRequest};
 use libfuzzer_sys::{Corpus, fuzz_mutator, fuzz_target};
 use protocol::types::arbitrator::ArbitratorStatus;
-use protocol::types::maintenance::LocalMaintenance;
+use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::Observation;
 use report::member::ReportChunk;
 use serde::Serialize;
@@ -61,7 +61,7 @@ fuzz_target!(|data: &[u8]| -> Corpus {
         "write_check" => check_round_trip::<routes::ReplicationCheckBody>(content),
         "maintenance" => check_maintenance(content),
         "override" => check_round_trip::<routes::MaintenanceOverrideBody>(content),
-        "local_maintenance" => check_round_trip::<LocalMaintenance>(content),
+        "local_maintenance" => check_round_trip::<LocalMaintenanceRecords>(content),
         "arbitrator" => check_round_trip::<ArbitratorStatus>(content),
         "chunk" => check_round_trip::<ReportChunk>(content),
         "error" => check_round_trip::<routes::ErrorResponse>(content),

@@ -16,16 +16,18 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use host::agent_api::client::AgentClient;
-use host::agent_api::commands::run_bootstrap_sequence;
+use host::agent_api::coordinator_commands::run_bootstrap_sequence;
 use host::agent_api::routes::{self, FenceBody, StartBody, UnfenceBody};
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest};
 use node::coordinator::{run_hooks_for_external_bootstrap, spawn_result_hooks};
-use protocol::maintenance::{ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed};
-use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapProof, FenceCheck, find_proof};
+use protocol::maintenance::{
+    ActionInitiator, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
+};
+use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapProof, FenceCheck, find_automatic_proof};
 use protocol::rules::health::monit_status;
+use protocol::types::cluster_topology::Member;
 use protocol::types::fence::{CF_COMPAT_OPERATION_ID, CF_COMPAT_OWNER, Fence};
-use protocol::types::member::Member;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use serde_json::json;
 
@@ -255,9 +257,9 @@ fn obtain_bootstrap_proof(
 ) -> Result<(BootstrapProof, Vec<PeerStatus>), String> {
     let peers = client.poll_members(&config.cluster.members.iter().collect::<Vec<_>>());
     let evidence = BootstrapEvidence::new(&config.cluster, &peers, FenceCheck::RequireFencedBy(CF_COMPAT_OPERATION_ID));
-    let proof = find_proof(&evidence).map_err(|refusal| format!("refused: {refusal}"))?;
+    let proof = find_automatic_proof(&evidence).map_err(|refusal| format!("refused: {refusal}"))?;
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
-    check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
+    check_maintenance_allows_action(MaintenanceGatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
         .map_err(|reason| format!("refused: {reason}"))?;
     let own = peers.iter().find(|v| v.member.name == config.instance);
     let own = own.and_then(|v| v.observation()).and_then(|o| o.position_status.position());
@@ -343,7 +345,7 @@ async fn poll_until(
 #[cfg(test)]
 mod tests {
     use protocol::fixtures::{down_member, primary_member};
-    use protocol::types::observation::SupervisorPoll;
+    use protocol::types::observation::SupervisorPollResult;
 
     use super::*;
 
@@ -353,7 +355,7 @@ mod tests {
         let waits = down_member(0, 9);
         assert_eq!(startup_result(&waits), None);
         let refuses = waits.clone().with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                 s.join_refusal = Some("AheadOfCluster: 3 transactions".into());
             }
         });

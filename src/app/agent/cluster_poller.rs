@@ -32,7 +32,7 @@ const STARTUP_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// The result of one poll of all members.
 #[derive(Debug)]
-pub(super) struct ClusterPoll {
+pub(super) struct DiagnosedClusterPoll {
     pub(super) diagnosis: Diagnosis,
     pub(super) forecast: Result<FailureForecast, ForecastUnavailable>,
     pub(super) peers: Vec<PeerStatus>,
@@ -49,9 +49,9 @@ pub(super) struct ClusterPoll {
 }
 
 /// The latest cluster poll, shared between threads. `None` until the first poll completes.
-pub(super) type SharedClusterPoll = Arc<Mutex<Option<Arc<ClusterPoll>>>>;
+pub(super) type SharedClusterPoll = Arc<Mutex<Option<Arc<DiagnosedClusterPoll>>>>;
 
-pub(super) fn latest_poll(shared: &SharedClusterPoll) -> Option<Arc<ClusterPoll>> {
+pub(super) fn latest_poll(shared: &SharedClusterPoll) -> Option<Arc<DiagnosedClusterPoll>> {
     shared.lock().ok()?.clone()
 }
 
@@ -129,7 +129,7 @@ impl ClusterPoller {
         let in_maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation))
             .active_for_member(&self.config.instance)
             .is_some();
-        let poll = ClusterPoll {
+        let poll = DiagnosedClusterPoll {
             peer_served_at,
             forecast: forecast_failures(&self.config.cluster, &peers),
             wall_time: SystemTime::now(),

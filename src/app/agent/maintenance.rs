@@ -10,8 +10,8 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use diagnostics::maintenance_exit::end_expired_maintenance_and_prune_operations;
+use host::agent_api::auth_and_responses::error_response;
 use host::agent_api::client::AgentClient;
-use host::agent_api::responses::error_response;
 use host::agent_api::routes::{AcceptedResponse, MaintenanceOverrideBody, MaintenanceUpdateBody};
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
@@ -19,8 +19,8 @@ use host::control_socket::ControlRequest;
 use host::journal::Journal;
 use host::log;
 use host::state_store::StateStore;
-use protocol::types::maintenance::{LocalMaintenance, MaintenanceRecord, MaintenanceRecords, MaintenanceScope};
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
+use protocol::types::maintenance::{LocalMaintenanceRecords, MaintenanceRecord, MaintenanceRecords, MaintenanceScope};
 use serde_json::json;
 
 use super::server::{AgentState, JsonBody, forward_to_supervisor};
@@ -67,7 +67,7 @@ impl MaintenanceManager {
         Ok(manager)
     }
 
-    fn load_local_state(&self) -> LocalMaintenance {
+    fn load_local_state(&self) -> LocalMaintenanceRecords {
         self.store.load_maintenance(unix_time_secs(), &self.config.cluster)
     }
 

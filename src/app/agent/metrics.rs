@@ -14,13 +14,13 @@ use axum::routing::get;
 use diagnostics::forecast::FailureForecast;
 use galera::global_status::{GlobalStatus, STATUS_NAMES, VARIABLE_NAMES};
 use host::agent_api::routes;
-use protocol::backup::protection::ClusterBackupStatus;
+use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::MemberHealth;
 use protocol::types::observation::{Observation, PortProbe, SqlProbe, SupervisorPhase, SupervisorStatus};
 use protocol::types::position_status::PositionStatus;
 
-use super::cluster_poller::ClusterPoll;
+use super::cluster_poller::DiagnosedClusterPoll;
 use super::prometheus_text::{MetricType, MetricsWriter};
 use super::server::AgentState;
 
@@ -31,7 +31,7 @@ pub(super) struct MetricsInput<'a> {
     pub(super) global_status: &'a GlobalStatus,
     pub(super) observation_age_secs: f64,
     pub(super) position_age_secs: f64,
-    pub(super) cluster_poll: Option<&'a ClusterPoll>,
+    pub(super) cluster_poll: Option<&'a DiagnosedClusterPoll>,
 }
 
 pub(super) fn routes() -> Router<Arc<AgentState>> {
@@ -360,7 +360,7 @@ fn write_host_metrics(writer: &mut MetricsWriter, observation: &Observation) {
     }
 }
 
-fn write_cluster_metrics(writer: &mut MetricsWriter, input: &MetricsInput, cluster_poll: &ClusterPoll) {
+fn write_cluster_metrics(writer: &mut MetricsWriter, input: &MetricsInput, cluster_poll: &DiagnosedClusterPoll) {
     let (gauge, diagnosis) = (MetricType::Gauge, &cluster_poll.diagnosis);
     let code = diagnosis.code.to_string();
     writer.write_sample(

@@ -4,13 +4,13 @@
 //!
 //! - [`server`]: routing, the observer thread, health checks and command forwarding.
 //! - `cluster_poller`, `fallback_health`: background threads that poll the other members.
-//! - `draining`, `maintenance`: client draining for switchovers, and maintenance mode records.
+//! - `client_drain`, `maintenance`: client draining for switchovers, and maintenance mode records.
 //! - `metrics`, [`prometheus_text`], `status_page`, `report`, `relay`: read-only endpoints.
 //! - `cf_compat`: routes compatible with Cloud Foundry's galera-agent.
 
 mod cf_compat;
+mod client_drain;
 mod cluster_poller;
-mod draining;
 mod fallback_health;
 mod maintenance;
 mod metrics;

@@ -7,8 +7,8 @@ use std::time::Duration;
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
 use axum::response::Response;
+use host::agent_api::auth_and_responses::{error_response, json_response};
 use host::agent_api::client::AgentClient;
-use host::agent_api::responses::{error_response, json_response};
 use host::agent_api::routes::relay_query;
 use protocol::types::observation::PeerStatus;
 

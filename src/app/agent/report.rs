@@ -13,7 +13,7 @@ use axum::http::header::CONTENT_TYPE;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::timestamp::Timestamp;
-use host::agent_api::responses::error_response;
+use host::agent_api::auth_and_responses::error_response;
 use host::agent_api::routes;
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, mpsc};

@@ -17,10 +17,10 @@ use axum::routing::{get, post};
 use axum::{Json, Router};
 use galera::global_status::GlobalStatus;
 use galera::position::Position;
-use host::agent_api::connection_limits::serve_connections;
+use host::agent_api::accept_loop_and_limits::serve_connections;
+use host::agent_api::auth_and_responses::{error_response, json_response, require_auth};
 use host::agent_api::credentials::BasicAuthCredentials;
 use host::agent_api::observer::MemberObserver;
-use host::agent_api::responses::{error_response, json_response, require_auth};
 use host::agent_api::routes::{
     self, AcceptedResponse, BootstrapIntentBody, FenceBody, PeerDepartedBody, ReplicationCheckBody,
     ReplicationCheckResponse, StartBody, StopBody, UnfenceBody,
@@ -28,10 +28,10 @@ use host::agent_api::routes::{
 use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use host::config::{AgentConfig, MemberConfig};
 use host::control_socket::{self, ControlReply, ControlRequest};
-use host::{log, seed, sql};
+use host::{log, seed_and_heartbeat, sql};
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::health::{HealthPolicy, MemberHealth, evaluate_health};
-use protocol::rules::stall_damping::StallDamper;
+use protocol::rules::stall_damping::WriteStallDamper;
 use protocol::types::fence::Fence;
 use protocol::types::observation::Observation;
 use serde_json::json;
@@ -39,8 +39,8 @@ use tokio::net::TcpListener;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::cluster_poller::{self, ClusterPoll, SharedClusterPoll, latest_poll};
-use super::draining::{self, ClientDrainTracker};
+use super::client_drain::{self, ProxyStatusAndDrainTracker};
+use super::cluster_poller::{self, DiagnosedClusterPoll, SharedClusterPoll, latest_poll};
 use super::fallback_health::ServingPeerMonitor;
 use super::maintenance::{self, MaintenanceManager};
 use super::{cf_compat, metrics, relay, report, status_page};
@@ -85,7 +85,7 @@ pub(super) struct AgentState {
     pub(super) member_config: MemberConfig,
     pub(super) config_dirs: Vec<PathBuf>,
     pub(super) maintenance: Arc<MaintenanceManager>,
-    pub(super) client_drain: ClientDrainTracker,
+    pub(super) client_drain: ProxyStatusAndDrainTracker,
     credentials: BasicAuthCredentials,
     wake_observer: SyncSender<()>,
     snapshot: watch::Receiver<Option<Arc<ObservationSnapshot>>>,
@@ -130,9 +130,9 @@ fn routes(agent: Arc<AgentState>) -> Router {
         .route(routes::STOP, post(handle_stop))
         .route(routes::DEPARTED, post(handle_departed))
         .route(routes::WRITE_CHECK, post(handle_write_check))
-        .route(routes::PROXIES, get(draining::handle_list_proxies))
-        .route(routes::DRAIN_CLIENTS, post(draining::handle_drain_clients))
-        .route(routes::CLOSE_SESSIONS, post(draining::handle_close_idle_connections))
+        .route(routes::PROXIES, get(client_drain::handle_list_proxies))
+        .route(routes::DRAIN_CLIENTS, post(client_drain::handle_drain_clients))
+        .route(routes::CLOSE_SESSIONS, post(client_drain::handle_close_idle_connections))
         .route(routes::MAINTENANCE, get(maintenance::handle_get_maintenance).post(maintenance::handle_set_maintenance))
         .route(routes::MAINTENANCE_OVERRIDE, post(maintenance::handle_maintenance_override))
         .route("/mysql_status", get(cf_compat::handle_mysql_status))
@@ -192,7 +192,7 @@ impl AgentState {
         let shared_poll = Arc::clone(&cluster_poll);
         std::thread::Builder::new().name("observer".into()).spawn(move || {
             let mut last: Option<MemberHealth> = None;
-            let (mut stall_damping, origin) = (StallDamper::default(), Instant::now());
+            let (mut stall_damping, origin) = (WriteStallDamper::default(), Instant::now());
             let mut position: (Option<Position>, Instant) = (None, Instant::now());
             loop {
                 let started_at = Instant::now();
@@ -217,7 +217,7 @@ impl AgentState {
                 if position.0 != observation.position_status.position() {
                     position = (observation.position_status.position(), started_at);
                 }
-                let (finished_at, global_status) = (Instant::now(), observer.global_status());
+                let (finished_at, global_status) = (Instant::now(), observer.last_global_status_sample());
                 let snapshot = ObservationSnapshot {
                     started_at,
                     finished_at,
@@ -239,7 +239,7 @@ impl AgentState {
         })?;
         let credentials =
             BasicAuthCredentials::new(&config.username, &config.password, config.previous_password.as_ref());
-        let client_drain = ClientDrainTracker::default();
+        let client_drain = ProxyStatusAndDrainTracker::default();
         Ok(Arc::new(AgentState {
             member_config,
             config_dirs,
@@ -253,7 +253,7 @@ impl AgentState {
     }
 
     /// Returns the result of the latest poll of all members, or `None` before the first poll completes.
-    pub(super) fn latest_cluster_poll(&self) -> Option<Arc<ClusterPoll>> {
+    pub(super) fn latest_cluster_poll(&self) -> Option<Arc<DiagnosedClusterPoll>> {
         latest_poll(&self.cluster_poll)
     }
 
@@ -477,9 +477,9 @@ async fn handle_write_check(State(agent): State<Arc<AgentState>>, body: JsonBody
         let mut connection = sql::connect(&server.socket, &server.admin_user)?;
         let token = token.to_string();
         if write {
-            seed::write_heartbeat_token(&mut connection, &token)?;
+            seed_and_heartbeat::write_heartbeat_token(&mut connection, &token)?;
         }
-        seed::read_heartbeat_token(&mut connection).map(|found| found == Some(token))
+        seed_and_heartbeat::read_heartbeat_token(&mut connection).map(|found| found == Some(token))
     })
     .await;
     match checked {

@@ -13,7 +13,7 @@ use diagnostics::forecast::render::ForecastText;
 use diagnostics::forecast::{FailureForecast, ForecastUnavailable};
 use diagnostics::status_page::{ColorMode, StatusPage, html_text};
 use diagnostics::timeline::html::escape_html;
-use host::agent_api::responses::error_response;
+use host::agent_api::auth_and_responses::error_response;
 use protocol::types::observation::PeerStatus;
 
 use super::server::{AgentState, OBSERVATION_TIMED_OUT};

@@ -11,9 +11,9 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use galera::garbd_log::GarbdComponent;
-use host::agent_api::connection_limits::serve_connections;
+use host::agent_api::accept_loop_and_limits::serve_connections;
+use host::agent_api::auth_and_responses::{self, error_response, json_response};
 use host::agent_api::credentials::BasicAuthCredentials;
-use host::agent_api::responses::{self, error_response, json_response};
 use host::agent_api::routes::ARBITRATOR;
 use host::agent_api::tls::TlsOrPlaintextAcceptor;
 use protocol::types::arbitrator::ArbitratorStatus;
@@ -59,7 +59,7 @@ fn routes(state: Arc<ArbitratorApiState>) -> Router {
 }
 
 async fn require_auth(State(state): State<Arc<ArbitratorApiState>>, request: Request, next: Next) -> Response {
-    responses::require_auth(&state.credentials, request, next).await
+    auth_and_responses::require_auth(&state.credentials, request, next).await
 }
 
 /// Answers a health check with `voting` or `not-voting`. Authenticated clients also get the reason for not voting.

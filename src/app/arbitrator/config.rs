@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use host::config::{AgentClientConfig, Config, ListenAddress, ListenTls};
-use protocol::types::member::{Arbitrator, ClusterTopology};
+use protocol::types::cluster_topology::{Arbitrator, ClusterTopology};
 use serde::Deserialize;
 
 /// The contents of `galera-arbitrator.yml`.

@@ -13,7 +13,7 @@ use protocol::rules::arbitrator::{
 };
 use protocol::supervisor::stopped::backoff::restart_backoff;
 use protocol::types::arbitrator::ArbitratorStatus;
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 
 use super::config::ArbitratorConfig;

@@ -7,12 +7,12 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Parser;
 use host::cli::{self, DaemonArgs};
-use host::config::standalone::{self, MemberOrStandaloneConfig};
+use host::config::galera_ctl_yml::{self, MemberOrCtlConfig};
 use host::config::{self, AgentConfig, MemberConfig};
 use host::daemon::Daemon;
 use host::log;
-use host::prepare::{self, PathsToPrepare};
-use protocol::exit::ProgramExit;
+use host::startup_setup::{self, PathsToPrepare};
+use protocol::exit_codes::ProgramExit;
 
 use crate::agent::server;
 
@@ -44,13 +44,13 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     let daemon = Daemon::new("galera-agent", &config.run_dir, &config.log_dir).with_single_malloc_arena();
     if arguments.daemon.stop {
         // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
-        prepare::drop_privileges(&config.user)?;
+        startup_setup::drop_privileges(&config.user)?;
         daemon.stop(STOP_TIMEOUT)?;
         return Ok(ProgramExit::Done);
     }
     // In a standalone setup, another tool manages mariadbd and its directories.
-    let ctl_config = standalone::load_ctl_config(&config.member)?;
-    let is_supervised = matches!(ctl_config, MemberOrStandaloneConfig::Member(_));
+    let ctl_config = galera_ctl_yml::load_ctl_config(&config.member)?;
+    let is_supervised = matches!(ctl_config, MemberOrCtlConfig::Member(_));
     let member: MemberConfig = ctl_config.into_member_config()?;
     log::set_instance(&member.instance);
     Daemon::reset_priority_and_session();
@@ -62,7 +62,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     };
     // The agent reads the same private files as the supervisor, and may start before it after a reboot.
     let member_paths = if is_supervised {
-        prepare::member_paths_to_prepare(&member, &configuration)?
+        startup_setup::member_paths_to_prepare(&member, &configuration)?
     } else {
         PathsToPrepare {
             directories: vec![&member.paths.state_dir],
@@ -70,7 +70,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             root_owned_config_files: configuration.to_vec(),
         }
     };
-    prepare::prepare_and_drop_privileges(&config.user, &[agent_paths, member_paths])?;
+    startup_setup::prepare_and_drop_privileges(&config.user, &[agent_paths, member_paths])?;
     if arguments.daemon.detach {
         daemon.spawn_detached()?;
         return Ok(ProgramExit::Done);

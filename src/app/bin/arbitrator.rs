@@ -10,9 +10,9 @@ use clap::Parser;
 use host::cli::{self, DaemonArgs};
 use host::config::{self, ConfigError};
 use host::daemon::Daemon;
-use host::prepare::{self, PathsToPrepare};
+use host::startup_setup::{self, PathsToPrepare};
 use host::{log, signals};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::types::arbitrator::ArbitratorStatus;
 
 use crate::arbitrator::config::ArbitratorConfig;
@@ -56,7 +56,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     let daemon = Daemon::new("galera-arbitrator", &config.run_dir, &config.log_dir);
     if arguments.daemon.stop || arguments.drain {
         // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
-        prepare::drop_privileges(&config.user)?;
+        startup_setup::drop_privileges(&config.user)?;
         // Allow for a member poll in progress, followed by garbd's own stop timeout.
         daemon.stop(config.agent_timeout + config.stop_timeout + Duration::from_secs(15))?;
         if arguments.drain {
@@ -70,7 +70,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.daemon.config],
     };
-    prepare::prepare_and_drop_privileges(&config.user, &[required_paths])?;
+    startup_setup::prepare_and_drop_privileges(&config.user, &[required_paths])?;
     if arguments.daemon.detach {
         daemon.spawn_detached()?;
         return Ok(ProgramExit::Done);

@@ -6,11 +6,11 @@ use std::process::ExitCode;
 use clap::Parser;
 use host::cli;
 use host::config::{self, BootstrapConfig, ConfigError};
-use host::prepare::{self, PathsToPrepare};
+use host::startup_setup::{self, PathsToPrepare};
 use node::coordinator;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::rules::bootstrap::ForcedBootstrap;
-use report::recorder::FullReportRecorder;
+use report::pre_bootstrap_recorder::FullReportRecorder;
 
 /// Recovers a cluster that has no primary component: collects every member's position, bootstraps the most advanced
 /// member if that provably loses no commits, joins the others, and verifies the result.
@@ -75,7 +75,7 @@ fn run(arguments: &Args) -> anyhow::Result<ProgramExit> {
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.config],
     };
-    prepare::prepare_and_drop_privileges(&config.user, &[required_paths])?;
+    startup_setup::prepare_and_drop_privileges(&config.user, &[required_paths])?;
     coordinator::run_bootstrap_errand(
         config,
         arguments.dry_run,

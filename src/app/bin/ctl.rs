@@ -7,10 +7,10 @@ use std::process::{Command, ExitCode};
 use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
 use host::cli;
-use host::config::{MemberConfig, standalone};
-use host::prepare::{self, PathsToPrepare};
+use host::config::{MemberConfig, galera_ctl_yml};
+use host::startup_setup::{self, PathsToPrepare};
 use nix::unistd::Uid;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::shell_commands;
 
 use crate::ctl::events::EventsArgs;
@@ -21,9 +21,9 @@ use crate::ctl::report::ReportArgs;
 use crate::ctl::rolling::restart::RollingRestartArgs;
 use crate::ctl::rolling::schema::SchemaSubcommand;
 use crate::ctl::status::{self, StatusArgs, StatusVerbosity};
-use crate::ctl::switchover::{MemberSubcommand, WriterSubcommand};
+use crate::ctl::switchover_and_rotation::{MemberSubcommand, WriterSubcommand};
 use crate::ctl::timeline::TimelineArgs;
-use crate::ctl::{local, upgrade_check};
+use crate::ctl::{local_status, upgrade_check};
 
 /// Inspects a MariaDB Galera cluster and runs operations that need an operator's decision.
 ///
@@ -96,7 +96,7 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         return Err(Command::new(shell_commands::BACKUP_COMMAND).arg("restore").args(args).exec())
             .context("could not run the backup job");
     }
-    let ctl_config = standalone::load_ctl_config(&arguments.config)?;
+    let ctl_config = galera_ctl_yml::load_ctl_config(&arguments.config)?;
     // Run as the MariaDB user: the admin account uses unix_socket authentication, and no subcommand needs root.
     if let Some(user) = ctl_config.run_as_user().or(Uid::effective().is_root().then_some("root")) {
         let required_paths = PathsToPrepare {
@@ -104,7 +104,7 @@ fn run(arguments: Args) -> Result<ProgramExit> {
             root_owned_config_files: vec![&arguments.config],
             ..PathsToPrepare::default()
         };
-        prepare::prepare_and_drop_privileges(user, &[required_paths])?;
+        startup_setup::prepare_and_drop_privileges(user, &[required_paths])?;
     }
     match &arguments.command {
         CtlSubcommand::Status(options) => {
@@ -125,9 +125,9 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         CtlSubcommand::Writer(args) => args.run(&config),
         CtlSubcommand::Restart(args) => args.run(&config),
         CtlSubcommand::Schema(args) => args.run(&config),
-        CtlSubcommand::Seqno => local::print_seqno(&config),
-        CtlSubcommand::State => local::print_galera_check_state(&config),
-        CtlSubcommand::Healthy => local::print_local_health(&config),
+        CtlSubcommand::Seqno => local_status::print_seqno(&config),
+        CtlSubcommand::State => local_status::print_galera_check_state(&config),
+        CtlSubcommand::Healthy => local_status::print_local_health(&config),
         CtlSubcommand::UpgradeCheck => upgrade_check::run_upgrade_check(&config),
         CtlSubcommand::Rejoin(rejoin) => rejoin.run(&config),
         CtlSubcommand::Report(args) => args.run(&config),

@@ -6,10 +6,10 @@ use std::process::ExitCode;
 use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig};
-use host::prepare::{self, PathsToPrepare};
-use host::{cli, early_log, log};
+use host::startup_setup::{self, PathsToPrepare};
+use host::{cli, log, startup_failure_log};
 use node::bosh_hooks::drain;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
 /// BOSH drain hook: checks that the cluster can do without this member, asks galera-start to stop mariadbd gracefully,
 /// and waits until it has exited.
@@ -40,14 +40,14 @@ pub fn main() -> ExitCode {
     };
     let config = load_config_and_drop_root(&arguments);
     if let (Err(error), Some(log)) = (&config, &arguments.log) {
-        early_log::log_startup_failure("galera-drain", log, &format!("{error:#}"));
+        startup_failure_log::log_startup_failure("galera-drain", log, &format!("{error:#}"));
     }
     let result = config.and_then(|config| drain::run_drain(&config, &arguments.hook_args));
     if let Ok(ProgramExit::Done) = result {
         // Print this last, and only on success: BOSH treats an integer on stdout as success, whatever the exit code.
         println!("0");
     }
-    cli::report_exit("galera-drain", result)
+    cli::print_error_and_get_exit_code("galera-drain", result)
 }
 
 fn load_config_and_drop_root(arguments: &Args) -> Result<MemberConfig> {
@@ -56,6 +56,6 @@ fn load_config_and_drop_root(arguments: &Args) -> Result<MemberConfig> {
     // Run as the MariaDB user: the admin account uses unix_socket authentication, and that user owns the log directory.
     let required_paths =
         PathsToPrepare { directories: vec![&config.paths.log_dir, &config.paths.run_dir], ..PathsToPrepare::default() };
-    prepare::prepare_and_drop_privileges(&config.mariadb.user, &[required_paths])?;
+    startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &[required_paths])?;
     Ok(config)
 }

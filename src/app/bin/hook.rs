@@ -5,14 +5,14 @@ use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 use clap::{Parser, Subcommand};
-use host::bosh_next_state::BoshNextState;
+use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::{self, MemberConfig, SeedConfig};
 use host::mariadbd::CancellableJobProgress;
-use host::{cli, log, prepare, print_line, upgrade};
+use host::{cli, log, print_line, startup_setup, version_checks_and_upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
-use node::bosh_hooks::{output, post_start, post_stop};
+use node::bosh_hooks::{leave_refusal, post_start, post_stop};
 use node::supervisor;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
 use crate::post_deploy;
 
@@ -53,18 +53,18 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     let required_paths = match arguments.hook {
         BoshHook::PreStart => {
             config::load::<SeedConfig>(&config.paths.seed_file)?;
-            vec![prepare::member_paths_to_prepare(&config, &[&arguments.config])?]
+            vec![startup_setup::member_paths_to_prepare(&config, &[&arguments.config])?]
         }
         _ => Vec::new(),
     };
-    prepare::prepare_and_drop_privileges(&config.mariadb.user, &required_paths)?;
+    startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &required_paths)?;
     match arguments.hook {
         BoshHook::PreStart => {
-            prepare::ensure_sst_programs_installed(&config)?;
-            upgrade::ensure_no_downgrade(&config)?;
-            upgrade::ensure_options_supported(&config)?;
-            prepare::ensure_space_for_new_datadir(&config)?;
-            prepare::initialize_datadir_if_empty(&config, &CancellableJobProgress::default())?;
+            startup_setup::ensure_sst_programs_installed(&config)?;
+            version_checks_and_upgrade::ensure_no_downgrade(&config)?;
+            version_checks_and_upgrade::ensure_my_cnf_valid_for_11_8(&config)?;
+            startup_setup::ensure_space_for_new_datadir(&config)?;
+            startup_setup::initialize_datadir_if_empty(&config, &CancellableJobProgress::default())?;
             supervisor::write_bosh_start_marker(&config.paths.run_dir)?;
             Ok(ProgramExit::Done)
         }
@@ -76,7 +76,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
 }
 
 fn run_pre_stop(config: &MemberConfig) -> Result<ProgramExit> {
-    let next = BoshNextState::from_env();
+    let next = BoshDeleteIntent::from_env();
     next.save_for_drain(&config.paths)?;
     let report = |message: &str| print_line!("{} {} {message}", log::now_rfc3339(), config.instance);
     match LeaveGate::new(config, next.leave_intent()).wait_until_allowed(report)? {
@@ -85,8 +85,8 @@ fn run_pre_stop(config: &MemberConfig) -> Result<ProgramExit> {
             Ok(ProgramExit::Done)
         }
         Err(refusal) => {
-            BoshNextState::remove_saved(&config.paths);
-            bail!("{}", output::leave_refusal_message(&config.instance, &refusal))
+            BoshDeleteIntent::remove_saved(&config.paths);
+            bail!("{}", leave_refusal::leave_refusal_message(&config.instance, &refusal))
         }
     }
 }

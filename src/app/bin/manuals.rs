@@ -7,8 +7,8 @@ use std::process::ExitCode;
 use anyhow::{Context, Result};
 use clap::{CommandFactory, Parser};
 use host::cli;
-use host::manuals::write_manuals;
-use protocol::exit::ProgramExit;
+use host::man_and_completions::write_man_pages_and_completions;
+use protocol::exit_codes::ProgramExit;
 
 use super::{bootstrap, ctl};
 
@@ -28,7 +28,7 @@ pub fn main() -> ExitCode {
 }
 
 fn write_all_manuals(share: &Path) -> Result<ProgramExit> {
-    write_manuals(share, "galera-bootstrap", bootstrap::Args::command())?;
-    write_manuals(share, "galera-ctl", ctl::Args::command())?;
+    write_man_pages_and_completions(share, "galera-bootstrap", bootstrap::Args::command())?;
+    write_man_pages_and_completions(share, "galera-ctl", ctl::Args::command())?;
     Ok(ProgramExit::Done)
 }

@@ -7,9 +7,9 @@ use anyhow::Result;
 use clap::Parser;
 use host::cli::{self, DaemonArgs};
 use host::daemon::Daemon;
-use host::prepare::{self, PathsToPrepare};
-use host::{config, log, open_files};
-use protocol::exit::ProgramExit;
+use host::startup_setup::{self, PathsToPrepare};
+use host::{config, log, open_file_limit};
+use protocol::exit_codes::ProgramExit;
 
 use crate::proxy::config::ProxyConfig;
 use crate::proxy::peer_acl::PeerAclUpdater;
@@ -62,7 +62,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     log::set_instance(&config.instance);
     if arguments.await_start || arguments.healthy || arguments.daemon.stop {
         // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
-        prepare::drop_privileges(&config.user)?;
+        startup_setup::drop_privileges(&config.user)?;
     }
     if arguments.healthy {
         return Ok(if lifecycle::has_healthy_member(&config) { ProgramExit::Done } else { ProgramExit::Failed });
@@ -76,13 +76,13 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         return stop(&config, &daemon);
     }
     Daemon::reset_priority_and_session();
-    open_files::raise_limit_or_warn(config.open_files)?;
+    open_file_limit::raise_limit_or_warn(config.open_files)?;
     let required_paths = PathsToPrepare {
         directories: vec![&config.run_dir, &config.log_dir, &config.data_dir],
         private_files: &config.private_files,
         root_owned_config_files: vec![&arguments.daemon.config],
     };
-    prepare::prepare_and_drop_privileges(&config.user, &[required_paths])?;
+    startup_setup::prepare_and_drop_privileges(&config.user, &[required_paths])?;
     if arguments.drain {
         return drain(&config, &arguments.hook_args);
     }

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use clap::Parser;
-use host::prepare::{self, PathsToPrepare};
+use host::startup_setup::{self, PathsToPrepare};
 use host::{cli, config};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
 use crate::smoke;
 use crate::smoke::config::SmokeConfig;
@@ -40,6 +40,6 @@ fn run(arguments: &Args) -> anyhow::Result<ProgramExit> {
         root_owned_config_files: vec![&arguments.config],
         ..PathsToPrepare::default()
     };
-    prepare::prepare_and_drop_privileges(&config.run_as_user, &[required_paths])?;
+    startup_setup::prepare_and_drop_privileges(&config.run_as_user, &[required_paths])?;
     smoke::run_smoke_test(&config)
 }

@@ -7,10 +7,10 @@ use clap::Parser;
 use host::cli::{self, DaemonArgs};
 use host::config::{self, MemberConfig, SeedConfig};
 use host::daemon::Daemon;
-use host::{log, open_files, prepare};
+use host::{log, open_file_limit, startup_setup};
 use node::supervisor;
-use protocol::exit::ProgramExit;
-use report::recorder::FullReportRecorder;
+use protocol::exit_codes::ProgramExit;
+use report::pre_bootstrap_recorder::FullReportRecorder;
 
 /// Supervises this VM's mariadbd: starts it without risking committed data, monitors it, and stops it.
 ///
@@ -41,16 +41,16 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     let daemon = Daemon::new("galera-start", &config.paths.run_dir, &config.paths.log_dir);
     if arguments.daemon.stop {
         // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
-        prepare::drop_privileges(&config.mariadb.user)?;
+        startup_setup::drop_privileges(&config.mariadb.user)?;
         // Allow for the supervisor's own timeouts, plus a margin for the steps before and after them.
         daemon.stop(config.timeouts.drain_grace + config.timeouts.stop + std::time::Duration::from_secs(15))?;
         return Ok(ProgramExit::Done);
     }
     Daemon::reset_priority_and_session();
-    open_files::raise_limit_or_warn(config.max_open_files)?;
-    prepare::prepare_and_drop_privileges(
+    open_file_limit::raise_limit_or_warn(config.max_open_files)?;
+    startup_setup::prepare_and_drop_privileges(
         &config.mariadb.user,
-        &[prepare::member_paths_to_prepare(&config, &[&arguments.daemon.config])?],
+        &[startup_setup::member_paths_to_prepare(&config, &[&arguments.daemon.config])?],
     )?;
     if arguments.daemon.detach {
         daemon.spawn_detached()?;

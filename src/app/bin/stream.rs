@@ -5,7 +5,7 @@ use std::process::ExitCode;
 
 use clap::Parser;
 use host::{cli, sst_stream};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
 /// Compresses or decompresses an SST stream from standard input to standard output.
 ///

@@ -10,8 +10,8 @@ use clap::Args;
 use diagnostics::timeline::journal::parse_journal_line;
 use galera::timestamp::Timestamp;
 use host::config::MemberConfig;
-use protocol::exit::ProgramExit;
-use protocol::text::wrap_after_prefix;
+use protocol::exit_codes::ProgramExit;
+use protocol::terminal_text::wrap_after_prefix;
 
 /// Interval at which `--follow` checks the journals for new lines.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

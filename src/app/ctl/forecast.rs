@@ -7,10 +7,10 @@ use clap::Args;
 use diagnostics::forecast::forecast_failures;
 use diagnostics::forecast::render::{render_forecast_json, render_forecast_page};
 use host::agent_api::client::AgentClient;
-use host::config::standalone::ClusterClientConfig;
-use protocol::exit::ProgramExit;
-use protocol::text::wrap_indented;
-use protocol::types::member::Member;
+use host::config::galera_ctl_yml::ClusterClientConfig;
+use protocol::exit_codes::ProgramExit;
+use protocol::terminal_text::wrap_indented;
+use protocol::types::cluster_topology::Member;
 
 /// Options of `galera-ctl forecast`.
 #[derive(Debug, Clone, Args)]

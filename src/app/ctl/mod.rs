@@ -1,20 +1,20 @@
 //! The subcommands of `galera-ctl`. Several BOSH errands are thin wrappers around them.
 //!
 //! - Inspect the cluster: [`status`] (also `diagnose`), [`forecast`], [`upgrade_check`].
-//! - Inspect this member: [`local`] (`seqno`, `state`, `healthy`), [`events`].
+//! - Inspect this member: [`local_status`] (`seqno`, `state`, `healthy`), [`events`].
 //! - Investigate an incident: [`report`], [`timeline`].
-//! - Change the cluster: [`maintenance`], [`rejoin`], [`switchover`] (`member`, `writer`), [`rolling`] (`restart`,
-//!   `schema`).
+//! - Change the cluster: [`maintenance`], [`rejoin`], [`switchover_and_rotation`] (`member`, `writer`), [`rolling`]
+//!   (`restart`, `schema`).
 
 pub mod events;
 pub mod forecast;
-pub mod local;
+pub mod local_status;
 pub mod maintenance;
 pub mod rejoin;
 pub mod report;
 pub mod rolling;
 pub mod status;
-pub mod switchover;
+pub mod switchover_and_rotation;
 pub mod timeline;
 pub mod upgrade_check;
 

@@ -9,8 +9,8 @@ use galera::timestamp::Timestamp;
 use host::agent_api::client::AgentClient;
 use host::config::{Config, ConfigError, MemberConfig, load};
 use host::print_line;
-use protocol::exit::ProgramExit;
-use protocol::types::member::Member;
+use protocol::exit_codes::ProgramExit;
+use protocol::types::cluster_topology::Member;
 use serde::Deserialize;
 
 use super::TimeWindowArgs;

@@ -7,12 +7,12 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context, Result};
 use clap::Args;
 use diagnostics::diagnosis::{ClusterCode, Diagnosis, confirm_diagnosis, diagnose, with_sustained_flow_control_marked};
-use diagnostics::status_page::{ColorMode, StatusDocument, StatusPage, summary};
+use diagnostics::status_page::{ColorMode, DiagnoseJsonDocument, StatusPage, summary};
 use host::agent_api::client::AgentClient;
-use host::config::standalone::ClusterClientConfig;
-use protocol::exit::ProgramExit;
-use protocol::text::sanitize_for_terminal;
-use protocol::types::member::Member;
+use host::config::galera_ctl_yml::ClusterClientConfig;
+use protocol::exit_codes::ProgramExit;
+use protocol::terminal_text::sanitize_for_terminal;
+use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 
 /// Delay before the confirming poll. Must cover both `evs.suspect_timeout` and an agent's observation interval.
@@ -113,8 +113,8 @@ fn print_status(
     let text = if args.json {
         match args.watch {
             // One line per poll, so that consumers can split the stream.
-            Some(_) => serde_json::to_string(&StatusDocument::from_page(&page)),
-            None => serde_json::to_string_pretty(&StatusDocument::from_page(&page)),
+            Some(_) => serde_json::to_string(&DiagnoseJsonDocument::from_page(&page)),
+            None => serde_json::to_string_pretty(&DiagnoseJsonDocument::from_page(&page)),
         }
         .context("could not write JSON")?
     } else if verbosity == StatusVerbosity::Summary {

@@ -10,7 +10,7 @@ use clap::Args;
 use diagnostics::timeline::{LogSource, LogSourceKind, Timeline, TimelineContext};
 use flate2::read::MultiGzDecoder;
 use host::files::{read_tail, write_atomically};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
 use super::TimeWindowArgs;
 

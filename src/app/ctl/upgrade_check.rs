@@ -3,14 +3,14 @@
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::{MariaDbConfig, MemberConfig};
-use host::sql::{self, LossyText};
-use host::{log, print_line, upgrade};
+use host::sql::{self, LossyUtf8Column};
+use host::{log, print_line, version_checks_and_upgrade};
 use mysql::prelude::Queryable;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
-use protocol::text::{wrap_after_prefix, wrap_indented};
-use protocol::types::schema::TableCountWithExamples;
+use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
+use protocol::types::schema_summary::TableCountWithExamples;
 
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";
@@ -22,7 +22,7 @@ pub fn run_upgrade_check(config: &MemberConfig) -> Result<ProgramExit> {
     let server = query_server_facts(&config.mariadb)
         .map_err(|e| log::warn("server.query_failed", &[("reason", &sql::to_readable_error(e))]))
         .ok();
-    let blockers = find_upgrade_blockers(&peers, &upgrade::read_my_cnf(config)?, server.as_ref());
+    let blockers = find_upgrade_blockers(&peers, &version_checks_and_upgrade::read_my_cnf(config)?, server.as_ref());
     print_line!("{}", render_upgrade_check(&blockers, &members_to_upgrade(&peers)));
     Ok(if blockers.is_empty() { ProgramExit::Done } else { ProgramExit::Refused })
 }
@@ -36,7 +36,7 @@ fn query_server_facts(server: &MariaDbConfig) -> mysql::Result<UpgradeServerInfo
             "SELECT CONCAT(User, '@', Host), plugin FROM mysql.user",
         )?,
         system_versioned_tables: TableCountWithExamples::from_names(
-            connection.query_map(VERSIONED_TABLES_QUERY, |LossyText(name)| name)?,
+            connection.query_map(VERSIONED_TABLES_QUERY, |LossyUtf8Column(name)| name)?,
         ),
     })
 }

@@ -13,7 +13,7 @@ use host::processes::{ProcessHandle, find_top_level_process};
 use host::unix_connect::connect_with_timeout;
 
 use super::config::ProxyConfig;
-use super::writer::{HaproxySnapshot, parse_snapshot};
+use super::snapshot_and_writer_choice::{HaproxySnapshot, parse_snapshot};
 
 const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 

@@ -12,11 +12,11 @@ use host::files::{read_if_exists, write_atomically};
 use host::processes::ProcessHandle;
 use host::{log, signals};
 use nix::sys::signal::Signal;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
 use super::config::{PeerProxy, ProxyConfig};
 use super::peer_acl::PeerAclUpdater;
-use super::writer::{self, HaproxySnapshot};
+use super::snapshot_and_writer_choice::{self, HaproxySnapshot};
 use super::{haproxy, lifecycle};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -70,7 +70,7 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
 fn start_with_initial_writer(config: &ProxyConfig) -> Result<ProcessHandle> {
     let peer_writers = query_peer_writers(&config.other_proxies, config.health_port)?;
     let is_member = |n| config.members.iter().any(|m| m.server_id == n);
-    let writer = writer::choose_initial_writer(&peer_writers, load_writer_id(config), is_member);
+    let writer = snapshot_and_writer_choice::choose_initial_writer(&peer_writers, load_writer_id(config), is_member);
     save_writer_id(config, writer)?;
     let name = writer.map_or("first healthy member", |w| config.member_name(w));
     log::info("proxy.starting", &[("writer", &name), ("from_peers", &peer_writers.len())]);
@@ -106,13 +106,16 @@ pub fn wait_for_exit(process: ProcessHandle, timeout: Duration) -> bool {
 
 /// Returns the server ID of the persisted writer, or `None` if there is none or the file is unreadable.
 pub fn load_writer_id(config: &ProxyConfig) -> Option<u32> {
-    read_if_exists(&config.writer_map_path()).ok().flatten().and_then(|text| writer::parse_writer_map(&text))
+    read_if_exists(&config.writer_map_path())
+        .ok()
+        .flatten()
+        .and_then(|text| snapshot_and_writer_choice::parse_writer_map(&text))
 }
 
 /// Persists the writer's server ID in the map file that HAProxy reads at start and reload.
 pub fn save_writer_id(config: &ProxyConfig, writer: Option<u32>) -> Result<()> {
     fs::create_dir_all(&config.data_dir).with_context(|| format!("could not create {}", config.data_dir.display()))?;
-    write_atomically(&config.writer_map_path(), writer::render_writer_map(writer).as_bytes(), 0o640)
+    write_atomically(&config.writer_map_path(), snapshot_and_writer_choice::render_writer_map(writer).as_bytes(), 0o640)
 }
 
 /// State that `galera-proxy` keeps between polls of HAProxy.

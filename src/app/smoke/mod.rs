@@ -9,8 +9,8 @@ use std::time::Instant;
 use anyhow::{Result, bail, ensure};
 use host::print_line;
 use host::random::random_uuid;
-use protocol::exit::ProgramExit;
-use protocol::text::wrap_long_lines;
+use protocol::exit_codes::ProgramExit;
+use protocol::terminal_text::wrap_long_lines;
 
 use self::client::SmokeSession;
 use self::config::{SmokeConfig, SqlEndpoint};

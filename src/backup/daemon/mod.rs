@@ -12,16 +12,18 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
-use host::{backup_status, clock, log};
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::status::{BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
+use host::{backup_status_file, clock, log};
+use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::member_status::{
+    BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
+};
 use protocol::coordinator::is_synced;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
 use crate::binlog_archive;
-use crate::context::BackupContext;
-use crate::rules::assignment::should_archive_binlogs;
+use crate::context_and_task_lock::BackupContext;
+use crate::rules::task_assignment_and_schedule::should_archive_binlogs;
 
 /// Number of recent backups included in the member's status, in addition to the newest verified one.
 const MAX_REPORTED_BACKUPS: usize = 5;
@@ -64,12 +66,13 @@ pub fn run_daemon(context: &BackupContext, config: &Path) -> Result<ProgramExit>
         }
         let mut last_write_ok = true;
         loop {
-            let written = backup_status::write_backup_status(&context.member.paths.run_dir, &daemon.build_status());
+            let written =
+                backup_status_file::write_backup_status(&context.member.paths.run_dir, &daemon.build_status());
             if let (Err(e), true) = (&written, last_write_ok) {
                 log::warn("backup.status_write_failed", &[("reason", &format!("{e:#}"))]);
             }
             last_write_ok = written.is_ok();
-            sleep(backup_status::STATUS_WRITE_INTERVAL);
+            sleep(backup_status_file::STATUS_WRITE_INTERVAL);
         }
     })
 }

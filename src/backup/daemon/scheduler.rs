@@ -8,15 +8,15 @@ use std::time::Instant;
 use anyhow::{Context, Result};
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
 use host::{clock, log};
-use protocol::backup::manifest::StoredBackup;
-use protocol::backup::status::{BackupTask, BackupTaskFailure};
-use protocol::exit::ProgramExit;
+use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
+use protocol::exit_codes::ProgramExit;
 
 use super::BackupDaemon;
 use crate::config::CronSchedule;
-use crate::prepare;
-use crate::rules::assignment::{DueTaskInputs, due_tasks};
-use crate::stall_watchdog::{KillOnDropChild, command_killed_with_parent};
+use crate::io_guards_and_hashing::{KillOnDropChild, command_killed_with_parent};
+use crate::rules::task_assignment_and_schedule::{DueTaskInputs, due_tasks};
+use crate::unpack_and_prepare;
 
 /// Number of consecutive polls in which a task must be due before it starts, because peer status is a few seconds old.
 const CONFIRMATION_POLLS: u32 = 4;
@@ -43,13 +43,13 @@ impl BackupDaemon<'_> {
                 }
             });
             let idle = run.is_none() && self.context.running_task().is_none();
-            if idle && prepare::has_leftover_staging_dir(self.context) {
+            if idle && unpack_and_prepare::has_leftover_staging_dir(self.context) {
                 let cleared = self.context.run_exclusively(BackupTask::Verify, || {
-                    prepare::remove_scratch_server_and_staging_dir(self.context).map(|()| ProgramExit::Done)
+                    unpack_and_prepare::remove_scratch_server_and_staging_dir(self.context).map(|()| ProgramExit::Done)
                 });
                 log::info("backup.leftovers_removed", &[("removed", &cleared.is_ok())]);
             }
-            version = version.or_else(|| prepare::installed_server_version(self.context).ok());
+            version = version.or_else(|| unpack_and_prepare::installed_server_version(self.context).ok());
             self.lock_state().server_version.clone_from(&version);
             let writer = is_local_member_proxy_writer(&self.context.member);
             self.lock_state().is_writer = writer;
@@ -61,7 +61,11 @@ impl BackupDaemon<'_> {
             due_before = task;
             if let Some(task) = task.filter(|_| {
                 consecutive_polls
-                    >= if self.context.is_last_member() { CONFIRMATION_POLLS } else { STANDBY_CONFIRMATION_POLLS }
+                    >= if self.context.is_last_configured_member() {
+                        CONFIRMATION_POLLS
+                    } else {
+                        STANDBY_CONFIRMATION_POLLS
+                    }
             }) {
                 log::info("backup.due", &[("task", &format!("{task:?}"))]);
                 match spawn_task(config, task) {

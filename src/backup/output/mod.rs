@@ -1,14 +1,14 @@
 //! Terminal output shared by the `galera-backup` commands, and the rendering of the backup list.
 
-pub mod restore;
+pub mod restore_preview;
 
-use galera::binlog::{BinlogTransaction, CommitId};
+use galera::binlog::{BinlogCommitId, BinlogTransaction};
 use galera::uuid::Uuid;
 use host::print_line;
-use protocol::backup::manifest::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
-use protocol::backup::status::BackupTask;
+use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+use protocol::backup::member_status::BackupTask;
 use protocol::format::format_bytes;
-use protocol::text::{wrap_after_prefix, wrap_indented};
+use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 
 use crate::rules::recovery_target::ReplayPlan;
 
@@ -79,7 +79,11 @@ fn render_backup_details(StoredBackup { manifest, verification }: &StoredBackup)
 
 /// Renders one backup for `galera-backup list`. `last_archived` is the last commit in the binlogs that follow the
 /// backup, and `current_uuids` are the candidates for the cluster's state UUID.
-pub fn render_backup_entry(stored: &StoredBackup, last_archived: Option<CommitId>, current_uuids: &[Uuid]) -> String {
+pub fn render_backup_entry(
+    stored: &StoredBackup,
+    last_archived: Option<BinlogCommitId>,
+    current_uuids: &[Uuid],
+) -> String {
     let logs =
         last_archived.map_or("none archived".into(), |last| format!("up to {}, seqno {}", last.time, last.seqno));
     let state_uuid_text = match current_uuids {

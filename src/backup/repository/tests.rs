@@ -29,9 +29,9 @@ fn put_object(repository: &BackupRepository, key: &str) -> String {
 fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
     let dir = tempfile::tempdir().unwrap();
     let repository = repository_in(dir.path(), EncryptionKeys::new(&[], None).unwrap());
-    repository.write_object(&data_key("1", false), 0, |_| bail!("the server died")).unwrap_err();
+    repository.write_object(&data_object_key("1", false), 0, |_| bail!("the server died")).unwrap_err();
     for n in [2, 3, 9, 10] {
-        put_object(&repository, &backup_data_key(&manifest(n)));
+        put_object(&repository, &data_object_key_from_manifest(&manifest(n)));
     }
     fs::write(dir.path().join(manifest_key("3")), "{").unwrap();
     [4, 9, 10].into_iter().for_each(|n| repository.write_manifest(&manifest(n)).unwrap());
@@ -44,7 +44,7 @@ fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
         (stored_backups("9! 10"), "2".into(), "3 4".into())
     );
 
-    [(3, 9), (9, 10)].into_iter().for_each(|item| drop(put_object(&repository, &segment_key(&segment(item)))));
+    [(3, 9), (9, 10)].into_iter().for_each(|item| drop(put_object(&repository, &segment_object_key(&segment(item)))));
     repository.prune_binlogs().unwrap();
     assert_eq!(repository.list_segments(None).unwrap().len(), 2, "unreadable backups may need any segment");
     unreadable.iter().for_each(|name| repository.remove_backup(name).unwrap());
@@ -54,7 +54,7 @@ fn only_complete_backups_are_listed_and_their_binlogs_are_kept() {
 
 #[test]
 fn wrong_key_is_not_corruption_but_a_changed_byte_is() {
-    let (dir, key, private) = (tempfile::tempdir().unwrap(), data_key("1", true), age::pq::Identity::generate());
+    let (dir, key, private) = (tempfile::tempdir().unwrap(), data_object_key("1", true), age::pq::Identity::generate());
     let with = |identity| {
         repository_in(dir.path(), EncryptionKeys::new(&[private.to_public().to_string()], identity).unwrap())
     };
@@ -90,7 +90,7 @@ proptest! {
     #[test]
     fn segment_key_round_trips(after: u32, last: u32, encrypted: bool, other in "logs/l/[0-9-]{0,90}.binlog.zst") {
         let segment = BinlogSegment { encrypted, ..segment((after.into(), last.into())) };
-        prop_assert_eq!(parse_segment_key(&segment_key(&segment)), Some(segment));
+        prop_assert_eq!(parse_segment_key(&segment_object_key(&segment)), Some(segment));
         let _ = parse_segment_key(&other);
     }
 }

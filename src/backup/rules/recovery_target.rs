@@ -3,10 +3,10 @@
 
 use std::fmt::{self, Display};
 
-use galera::binlog::{BinlogTransaction, CommitId, Gtid};
+use galera::binlog::{BinlogCommitId, BinlogTransaction, Gtid};
 use galera::timestamp::Timestamp;
 use protocol::backup::binlog_chain::BackupChainPosition;
-use protocol::backup::manifest::{BackupManifest, StoredBackup};
+use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
 
 /// The point in time at which a restore stops applying binlogs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -129,7 +129,7 @@ pub struct ReplayPlanner<'a> {
 
 impl<'a> ReplayPlanner<'a> {
     /// Creates a planner for a backup at `start`. `after` is the commit that precedes the first segment to be read.
-    pub fn new(start: &'a BackupChainPosition, after: CommitId, target: RecoveryTarget) -> ReplayPlanner<'a> {
+    pub fn new(start: &'a BackupChainPosition, after: BinlogCommitId, target: RecoveryTarget) -> ReplayPlanner<'a> {
         ReplayPlanner {
             start,
             target,

@@ -5,7 +5,7 @@ mod state_uuids;
 use std::time::Duration;
 
 use diagnostics::diagnosis::diagnose;
-use galera::binlog::{BinlogTransaction, CommitId, Gtid};
+use galera::binlog::{BinlogCommitId, BinlogTransaction, Gtid};
 use galera::position::Position;
 use galera::table_test::check_all_rows;
 use galera::timestamp::Timestamp;
@@ -16,22 +16,24 @@ use protocol::backup::binlog_chain::{
     BackupChainPosition, BinlogContinuityChecker, BinlogSegment, is_segment_expired, last_commit_in_chain,
     segments_to_replay,
 };
-use protocol::backup::manifest::{
+use protocol::backup::manifest_and_retention::{
     BackupManifest, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
+};
+use protocol::backup::member_status::{
+    BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
 };
 use protocol::backup::restore_rules::{
     self, DiscardedData, RestoreConsent, check_restore, data_discarded_by_restore, plan_restore_epoch,
 };
-use protocol::backup::status::{BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
 use protocol::fixtures::*;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 
-use super::assignment::{
+use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
+use super::task_assignment_and_schedule::{
     DueTaskInputs, NoBackupSourceReason, due_tasks, is_restore_running, select_backup_source, select_verifier,
     should_archive_binlogs,
 };
-use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
 
 /// Returns the timestamp of transaction `n`. In these tests, `n` is also its GTID sequence number and its seqno.
 fn time(n: u64) -> Timestamp {
@@ -42,8 +44,8 @@ fn gtid(sequence: u64) -> Gtid {
     Gtid { domain_id: 0, server_id: 1, sequence }
 }
 
-fn commit_id(seqno: u64) -> CommitId {
-    CommitId { seqno, time: time(seqno) }
+fn commit_id(seqno: u64) -> BinlogCommitId {
+    BinlogCommitId { seqno, time: time(seqno) }
 }
 
 fn commit(n: u64) -> BinlogTransaction {
@@ -174,7 +176,7 @@ fn retention_expires_only_replaceable_backups() {
 
 #[test]
 fn replay_follows_the_longest_gapless_segment_path() {
-    let forked = BinlogSegment { after: CommitId { seqno: 7, time: time(70) }, ..segment((7, 12)) };
+    let forked = BinlogSegment { after: BinlogCommitId { seqno: 7, time: time(70) }, ..segment((7, 12)) };
     let rows = [
         (vec![segment((7, 9)), segment((5, 7)), segment((1, 5))], vec![(5, 7), (7, 9)], "segments are sorted"),
         (vec![segment((3, 7)), segment((7, 9))], vec![(3, 7), (7, 9)], "the backup lies within a segment"),
@@ -186,7 +188,7 @@ fn replay_follows_the_longest_gapless_segment_path() {
         (vec![segment((5, 7)), segment((8, 9))], vec![(5, 7)], "a segment is missing"),
         (vec![segment((5, 7)), forked], vec![(5, 7)], "same seqno on a diverged branch"),
         (
-            vec![BinlogSegment { after: CommitId { seqno: 5, time: time(1) }, ..segment((5, 7)) }],
+            vec![BinlogSegment { after: BinlogCommitId { seqno: 5, time: time(1) }, ..segment((5, 7)) }],
             vec![],
             "diverged at the backup position",
         ),
@@ -387,8 +389,8 @@ fn verifier_needs_space_and_archiver_needs_quorum() {
 
 #[test]
 fn due_tasks_follow_schedule_and_chain_state() {
-    use protocol::backup::status::BackupTask::Take;
-    use protocol::backup::status::BackupTask::Verify;
+    use protocol::backup::member_status::BackupTask::Take;
+    use protocol::backup::member_status::BackupTask::Verify;
     let never = DueTaskInputs {
         now: time(9),
         last_backup_slot: None,

@@ -10,11 +10,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use host::prepare::ensure_disk_mounted;
 use host::random::random_uuid;
+use host::startup_setup::ensure_disk_mounted;
 
 use super::{ObjectStorage, ObjectUpload};
-use crate::stall_watchdog::{ensure_disk_reserve, run_with_stall_timeout};
+use crate::io_guards_and_hashing::{ensure_disk_reserve, run_with_stall_timeout};
 
 #[derive(Debug, Clone)]
 pub struct DirectoryStorage {

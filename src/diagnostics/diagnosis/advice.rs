@@ -8,7 +8,7 @@ use protocol::format::{capitalize_sentence, format_names};
 use protocol::operator_instruction::OperatorInstruction;
 use protocol::rules::bootstrap::plan::BootstrapWaitReason;
 use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, MemberBlockerOrLoss};
-use protocol::rules::force_advice::ForceAdvice;
+use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
 use protocol::shell_commands::{ABANDON_DATA_COMMAND, REJOIN_COMMAND, ShellCommand};
@@ -28,7 +28,7 @@ pub struct OperatorAdvice {
     /// Manual steps for the operator, in the order to try them.
     pub steps: Vec<OperatorStep>,
     /// Forced bootstrap that the operator can choose if the steps do not help. May lose commits.
-    pub last_resort: Option<ForceAdvice>,
+    pub last_resort: Option<ForcedBootstrapAdvice>,
     pub prohibition: ProhibitedAction,
 }
 
@@ -230,7 +230,7 @@ pub enum OperatorStep {
     /// Wait for an operation in progress, then run the diagnosis again.
     DiagnoseAgain,
     /// Wait for an event that usually resolves the problem. The following steps apply only if it does not.
-    WaitFor(AwaitedEvent),
+    WaitFor(AwaitedRecoveryEvent),
     /// Rename `gvwstate.dat` and kill `mariadbd` on members whose stale saved view blocks PC recovery of the others.
     StopStaleMembers(Vec<String>),
     /// Start the `mariadb` monit job on these members.
@@ -316,11 +316,13 @@ impl fmt::Display for OperatorStep {
                 write!(f, "{}: {}", format_names(members), member_advice(*code))
             }
             OperatorStep::DiagnoseAgain => f.write_str("wait, then check again"),
-            OperatorStep::WaitFor(AwaitedEvent::Bootstrap) => f.write_str("wait a minute, then check again"),
-            OperatorStep::WaitFor(AwaitedEvent::ComponentMerge) => {
+            OperatorStep::WaitFor(AwaitedRecoveryEvent::Bootstrap) => f.write_str("wait a minute, then check again"),
+            OperatorStep::WaitFor(AwaitedRecoveryEvent::ComponentMerge) => {
                 f.write_str("wait a minute: Galera often merges the members automatically")
             }
-            OperatorStep::WaitFor(AwaitedEvent::StartupAbort) => f.write_str("wait two minutes, then check again"),
+            OperatorStep::WaitFor(AwaitedRecoveryEvent::StartupAbort) => {
+                f.write_str("wait two minutes, then check again")
+            }
             OperatorStep::StopStaleMembers(members) => write!(
                 f,
                 "on {} only, rename gvwstate.dat and kill mariadbd: the others can then become primary",
@@ -367,7 +369,7 @@ impl fmt::Display for OperatorStep {
 
 /// Event that usually resolves an outage without operator action.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum AwaitedEvent {
+pub enum AwaitedRecoveryEvent {
     /// The automatic bootstrap completes.
     Bootstrap,
     /// Galera merges running non-primary members into a primary component.

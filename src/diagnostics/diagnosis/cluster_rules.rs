@@ -9,15 +9,15 @@ use protocol::types::observation::{Observation, PollResult, PortProbe, Superviso
 
 use super::advice::{self, AutomaticAction, OperatorAdvice};
 use super::cluster_finding::{ClusterFinding, NoAgentReachableCause, WriteStallCause};
-use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
-use super::context::{
-    self, ClusterSnapshot, ServerState, accepts_clients, datadir_fault, server_state, server_uptime_secs,
+use super::cluster_snapshot::{
+    self, ClusterSnapshot, ServerState, accepts_clients, datadir_full_or_write_fault, server_state, server_uptime_secs,
 };
+use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use super::evidence::{ClusterEvidence, MemberConfigMismatch};
 use super::{MemberDiagnosis, no_primary_rules};
 
 /// Result of a cluster diagnosis rule that matched.
-pub(super) struct RuleMatch {
+pub(super) struct ClusterRuleMatch {
     pub(super) finding: ClusterFinding,
     /// Advice specific to this situation; `None` selects the standard advice for the code.
     pub(super) advice: Option<OperatorAdvice>,
@@ -26,17 +26,17 @@ pub(super) struct RuleMatch {
     pub(super) confidence: Option<DiagnosisConfidence>,
 }
 
-impl RuleMatch {
-    pub(super) fn new(finding: ClusterFinding, evidence: Vec<ClusterEvidence>) -> RuleMatch {
-        RuleMatch { finding, advice: None, evidence, confidence: None }
+impl ClusterRuleMatch {
+    pub(super) fn new(finding: ClusterFinding, evidence: Vec<ClusterEvidence>) -> ClusterRuleMatch {
+        ClusterRuleMatch { finding, advice: None, evidence, confidence: None }
     }
 
-    pub(super) fn with_advice(self, advice: OperatorAdvice) -> RuleMatch {
-        RuleMatch { advice: Some(advice), ..self }
+    pub(super) fn with_advice(self, advice: OperatorAdvice) -> ClusterRuleMatch {
+        ClusterRuleMatch { advice: Some(advice), ..self }
     }
 }
 
-type ClusterRule = fn(&ClusterSnapshot) -> Option<RuleMatch>;
+type ClusterRule = fn(&ClusterSnapshot) -> Option<ClusterRuleMatch>;
 
 /// Cluster diagnosis rules in evaluation order. Rules that work with partial information come before those that need
 /// every member to be reachable.
@@ -71,7 +71,7 @@ const RULES: [ClusterRule; 26] = [
     no_primary_rules::check_members_stopping,
 ];
 
-pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> RuleMatch {
+pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> ClusterRuleMatch {
     RULES.iter().find_map(|rule| rule(snapshot)).unwrap_or_else(|| {
         let members =
             snapshot.member_diagnoses.iter().map(|m| ClusterEvidence::UnhealthyMember(Box::new(m.clone()))).collect();
@@ -79,15 +79,15 @@ pub(super) fn first_matching_rule(snapshot: &ClusterSnapshot) -> RuleMatch {
         let OperatorAdvice { automatic_action, blocked_by, .. } =
             no_primary_rules::advice_from_bootstrap_plan(snapshot);
         let advice = OperatorAdvice { automatic_action, blocked_by, ..advice::default_advice(ClusterCode::Unknown) };
-        RuleMatch {
+        ClusterRuleMatch {
             confidence: Some(DiagnosisConfidence::Unknown),
-            ..RuleMatch::new(ClusterFinding::Unknown, members).with_advice(advice)
+            ..ClusterRuleMatch::new(ClusterFinding::Unknown, members).with_advice(advice)
         }
     })
 }
 
 /// Matches if no agent is reachable. Checked first, because the fault may be on the observer's side.
-fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.observations.is_empty().then_some(())?;
     let zones: BTreeSet<&str> = snapshot.cluster.members.iter().filter_map(|m| m.az.as_deref()).collect();
     let likely_cause = if snapshot
@@ -109,7 +109,7 @@ fn check_no_agent_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     // Every VM refused the connection and no Galera port is open, so the jobs are known to be stopped.
     let stopped = listening.is_empty() && likely_cause == NoAgentReachableCause::AgentsNotRunning;
     let finding = ClusterFinding::NoAgentReachable { member_count: snapshot.expected_member_count(), likely_cause };
-    let matched = RuleMatch::new(finding, [snapshot.unreachable_evidence(), listening].concat());
+    let matched = ClusterRuleMatch::new(finding, [snapshot.unreachable_evidence(), listening].concat());
     Some(if stopped { matched.with_advice(advice::start_jobs_advice()) } else { matched })
 }
 
@@ -129,7 +129,7 @@ pub(super) fn find_config_mismatches(snapshot: &ClusterSnapshot) -> Vec<MemberCo
         .collect()
 }
 
-fn check_config_mismatch(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_config_mismatch(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let wrong_instances = snapshot.unreachable.iter().filter(|v| matches!(v.poll_result, PollResult::WrongInstance(_)));
     let wrong_instances = wrong_instances
         .filter_map(|v| Some(ClusterEvidence::UnreachableMember(v.member.name.clone(), v.unreachable_reason()?)));
@@ -139,40 +139,42 @@ fn check_config_mismatch(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         .chain(wrong_instances)
         .collect();
     (snapshot.has_no_primary() && !evidence.is_empty())
-        .then(|| RuleMatch::new(ClusterFinding::MembershipConfigMismatch, evidence))
+        .then(|| ClusterRuleMatch::new(ClusterFinding::MembershipConfigMismatch, evidence))
 }
 
 /// Matches if there are primary components with disjoint membership. An equal state UUID does not rule out a split
 /// brain.
-fn check_split_brain(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_split_brain(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let PrimaryComponents::Split(sides) = &snapshot.primaries else { return None };
     let names = sides.iter().map(|side| side.members.clone()).collect();
     let evidence = sides.iter().map(|side| ClusterEvidence::PrimaryComponent(Box::new(side.clone()))).collect();
-    Some(RuleMatch::new(ClusterFinding::SplitBrain(names), evidence))
+    Some(ClusterRuleMatch::new(ClusterFinding::SplitBrain(names), evidence))
 }
 
-fn check_nil_state_uuid(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_nil_state_uuid(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.primary_component()?;
     let nil = snapshot.primary_members().all(|(_, w)| w.cluster_state_uuid.is_none());
-    nil.then(|| RuleMatch::new(ClusterFinding::NilStateUuid, snapshot.position_evidence()))
+    nil.then(|| ClusterRuleMatch::new(ClusterFinding::NilStateUuid, snapshot.position_evidence()))
 }
 
-fn check_healthy(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_healthy(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let primary = snapshot.primary_component()?;
     let member_count = snapshot.expected_member_count();
     let counted = usize::try_from(primary.data_member_count).is_ok_and(|size| size == member_count);
     let healthy = snapshot.unhealthy_members().next().is_none();
     (counted && healthy && primary.synced_members.len() == member_count).then(|| {
-        let to_match = |evidence| RuleMatch::new(ClusterFinding::Healthy { member_count }, evidence);
+        let to_match = |evidence| ClusterRuleMatch::new(ClusterFinding::Healthy { member_count }, evidence);
         match snapshot.view_mismatch_evidence() {
             mismatches if mismatches.is_empty() => to_match(snapshot.position_evidence()),
             // The members were polled across a view change, so they may never have been healthy at the same time.
-            mismatches => RuleMatch { confidence: Some(DiagnosisConfidence::Unconfirmed), ..to_match(mismatches) },
+            mismatches => {
+                ClusterRuleMatch { confidence: Some(DiagnosisConfidence::Unconfirmed), ..to_match(mismatches) }
+            }
         }
     })
 }
 
-fn check_bootstrap_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_bootstrap_in_progress(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     /// Time allowed for a bootstrap, longer than a normal InnoDB recovery. After that it is diagnosed like any other
     /// start.
     const MAX_BOOTSTRAP_SECS: u64 = 600;
@@ -192,12 +194,15 @@ fn check_bootstrap_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> 
     };
     let bootstrapper = snapshot.observations.iter().find(is_bootstrapping)?;
     let finding = ClusterFinding::BootstrapInProgress(bootstrapper.member.name.clone());
-    Some(RuleMatch::new(finding, vec![ClusterEvidence::StartedWithNewCluster(bootstrapper.position_status.clone())]))
+    Some(ClusterRuleMatch::new(
+        finding,
+        vec![ClusterEvidence::StartedWithNewCluster(bootstrapper.position_status.clone())],
+    ))
 }
 
 /// Matches if a member is fenced, or if no member is primary and some are still within their time for position
 /// recovery, PC recovery or startup.
-fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let fenced = snapshot.observations.iter().filter_map(|o| Some((o, o.supervisor.status()?.fence.as_ref()?)));
     let longest = fenced.clone().map(|(_, fence)| fence.ttl_secs).max();
     if let Some(longest) = longest {
@@ -207,7 +212,8 @@ fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         let defaults = advice::default_advice(ClusterCode::RecoveryInProgress);
         let advice = OperatorAdvice { automatic_action: AutomaticAction::FencesExpire(longest), ..defaults };
         return Some(
-            RuleMatch::new(ClusterFinding::RecoveryInProgressFenced { by_cf_client }, fences).with_advice(advice),
+            ClusterRuleMatch::new(ClusterFinding::RecoveryInProgressFenced { by_cf_client }, fences)
+                .with_advice(advice),
         );
     }
     snapshot.has_no_primary().then_some(())?;
@@ -227,7 +233,7 @@ fn check_recovery_in_progress(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         let details = snapshot.observations.iter().filter(|o| is_starting(o)).filter_map(|o| {
             Some(ClusterEvidence::SupervisorDetail(o.member.name.clone(), o.supervisor.status()?.detail.clone()))
         });
-        RuleMatch::new(ClusterFinding::RecoveryInProgressStarting(starting), details.collect())
+        ClusterRuleMatch::new(ClusterFinding::RecoveryInProgressStarting(starting), details.collect())
     })
 }
 
@@ -235,12 +241,15 @@ fn unhealthy_evidence(snapshot: &ClusterSnapshot) -> Vec<ClusterEvidence> {
     snapshot.unhealthy_members().map(|m| ClusterEvidence::UnhealthyMember(Box::new(m.clone()))).collect()
 }
 
-fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let primary = snapshot.primary_component()?;
     let all_reachable = usize::try_from(primary.data_member_count).is_ok_and(|size| size <= primary.members.len());
     let none_usable = !snapshot.primary_members().any(|(_, wsrep)| accepts_clients(wsrep));
     (all_reachable && none_usable).then(|| {
-        RuleMatch::new(ClusterFinding::PrimaryNoUsableMember(primary.members.clone()), unhealthy_evidence(snapshot))
+        ClusterRuleMatch::new(
+            ClusterFinding::PrimaryNoUsableMember(primary.members.clone()),
+            unhealthy_evidence(snapshot),
+        )
     })
 }
 
@@ -248,10 +257,10 @@ fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
 ///
 /// One poll cannot distinguish a brief flow control pause from a lasting one, so that case is reported as unconfirmed.
 /// An unwritable disk, or writes blocked on all members, is certain.
-fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.primary_component()?;
     let is_in_primary = |o: &Observation| matches!(server_state(o), ServerState::Primary | ServerState::NoWsrepStatus);
-    let full = snapshot.member_names_where(|o| is_in_primary(o) && datadir_fault(o).is_some());
+    let full = snapshot.member_names_where(|o| is_in_primary(o) && datadir_full_or_write_fault(o).is_some());
     let paused = snapshot.primary_members().any(|(_, w)| w.flow_control_active);
     let mut throttling = snapshot.member_names_with_code(|code| code == MemberCode::CausingFlowControl);
     let hung = snapshot.member_names_with_code(|code| code == MemberCode::SqlHung);
@@ -272,12 +281,12 @@ fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         (_, true, ..) => (WriteStallCause::Unknown, false),
         _ => return None,
     };
-    let matched = RuleMatch::new(ClusterFinding::PrimaryWritesStalled(cause), unhealthy_evidence(snapshot));
-    Some(RuleMatch { confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
+    let matched = ClusterRuleMatch::new(ClusterFinding::PrimaryWritesStalled(cause), unhealthy_evidence(snapshot));
+    Some(ClusterRuleMatch { confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
 }
 
 /// Matches if the primary component is complete and healthy, and only some agents are unreachable.
-fn check_agents_unreachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_agents_unreachable(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let primary = snapshot.primary_component()?;
     let member_count = snapshot.expected_member_count();
     let complete = usize::try_from(primary.data_member_count).is_ok_and(|size| size == member_count);
@@ -285,14 +294,18 @@ fn check_agents_unreachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
     let healthy = snapshot.unhealthy_members().all(|m| unreachable.contains(&m.name));
     let counted = snapshot.unreachable.iter().all(|v| snapshot.is_in_primary_component(v));
     (complete && healthy && counted && !unreachable.is_empty()).then(|| {
-        RuleMatch::new(ClusterFinding::AgentsUnreachable { member_count, unreachable }, snapshot.unreachable_evidence())
+        ClusterRuleMatch::new(
+            ClusterFinding::AgentsUnreachable { member_count, unreachable },
+            snapshot.unreachable_evidence(),
+        )
     })
 }
 
-fn check_degraded_to_one(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_degraded_to_one(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let primary =
         snapshot.primary_component().filter(|p| p.data_member_count == 1 && snapshot.expected_member_count() > 1)?;
-    let matched = RuleMatch::new(ClusterFinding::DegradedToOne(primary.members.clone()), unhealthy_evidence(snapshot));
+    let matched =
+        ClusterRuleMatch::new(ClusterFinding::DegradedToOne(primary.members.clone()), unhealthy_evidence(snapshot));
     Some(matched.with_advice(advice_for_unhealthy_members(snapshot, ClusterCode::DegradedToOne)))
 }
 
@@ -319,7 +332,7 @@ fn advice_for_unhealthy_members(snapshot: &ClusterSnapshot, code: ClusterCode) -
     }
 }
 
-fn check_degraded(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+fn check_degraded(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let finding = ClusterFinding::Degraded {
         primary_size: snapshot.primary_component()?.data_member_count,
         member_count: snapshot.expected_member_count(),
@@ -330,7 +343,7 @@ fn check_degraded(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
         .into_iter()
         .chain(snapshot.broken_links().into_iter().map(ClusterEvidence::LinkDown));
     Some(
-        RuleMatch::new(finding, evidence.collect())
+        ClusterRuleMatch::new(finding, evidence.collect())
             .with_advice(advice_for_unhealthy_members(snapshot, ClusterCode::Degraded)),
     )
 }
@@ -340,5 +353,6 @@ pub(super) fn all_reachable_with_server_state(
     snapshot: &ClusterSnapshot,
     predicate: impl Fn(ServerState) -> bool,
 ) -> bool {
-    snapshot.is_every_member_reachable() && snapshot.observations.iter().all(|o| predicate(context::server_state(o)))
+    snapshot.is_every_member_reachable()
+        && snapshot.observations.iter().all(|o| predicate(cluster_snapshot::server_state(o)))
 }

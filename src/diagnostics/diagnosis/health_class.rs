@@ -3,8 +3,8 @@
 use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
 use serde::{Deserialize, Serialize};
 
+use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::ClusterCode;
-use super::context::ClusterSnapshot;
 
 /// Severity of a cluster diagnosis, and whether recovery needs an operator's decision.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,16 +1,16 @@
 //! Effect of maintenance mode on a diagnosis: it changes the advice and adds warnings, but never changes the code.
 
 use protocol::maintenance::{
-    ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed, check_start_allowed,
-    copy_peers_with_maintenance_off, unfinished_operations,
+    ActionInitiator, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
+    check_maintenance_allows_start, copy_peers_with_maintenance_off, unfinished_operations,
 };
-use protocol::rules::force_advice::ForceAdvice;
+use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope};
 use protocol::types::observation::Observation;
 
 use super::advice::{AutomaticAction, AutomationBlocker, OperatorAdvice, OperatorStep};
+use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
-use super::context::ClusterSnapshot;
 use super::warning::ClusterWarning;
 use super::{diagnose, is_member_healthy};
 
@@ -26,8 +26,13 @@ pub(super) fn adjust_advice_for_maintenance(
     advice: OperatorAdvice,
 ) -> OperatorAdvice {
     let maintenance = cluster_maintenance(snapshot);
-    let is_blocked =
-        check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance).is_err();
+    let is_blocked = check_maintenance_allows_action(
+        MaintenanceGatedAction::Bootstrap,
+        ActionInitiator::Automatic,
+        "",
+        &maintenance,
+    )
+    .is_err();
     if !is_blocked || code == ClusterCode::Healthy {
         return advice;
     }
@@ -39,7 +44,7 @@ pub(super) fn adjust_advice_for_maintenance(
         advice.steps,
     ]
     .concat();
-    let last_resort = advice.last_resort.map(ForceAdvice::with_during_maintenance_flag);
+    let last_resort = advice.last_resort.map(ForcedBootstrapAdvice::with_during_maintenance_flag);
     OperatorAdvice {
         automatic_action: AutomaticAction::Nothing,
         blocked_by: Some(AutomationBlocker::Maintenance),
@@ -60,7 +65,7 @@ fn override_steps(snapshot: &ClusterSnapshot, maintenance: &ClusterMaintenance) 
     let is_join_refused =
         |o: &Observation| snapshot.member_diagnoses.iter().any(|m| m.name == o.member.name && is_refusal(m.code));
     let blocked = snapshot.member_names_where(|o| {
-        o.process.is_none() && !is_join_refused(o) && check_start_allowed(o, maintenance).is_err()
+        o.process.is_none() && !is_join_refused(o) && check_maintenance_allows_start(o, maintenance).is_err()
     });
     if blocked.is_empty() { Vec::new() } else { vec![OperatorStep::OverrideMaintenance(blocked)] }
 }

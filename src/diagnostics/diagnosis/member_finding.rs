@@ -4,7 +4,7 @@ use std::fmt;
 
 use protocol::format::format_names;
 use protocol::rules::join::{JoinRefused, join_refusal_message};
-use protocol::supervisor::status::ServerActivity;
+use protocol::supervisor::activity_text::ServerActivity;
 use protocol::types::fence::Fence;
 use protocol::types::observation::{SstProgress, StartMode, TransferStall, WriteStall};
 use protocol::types::position_status::PositionStatus;

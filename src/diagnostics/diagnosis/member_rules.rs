@@ -7,18 +7,18 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use protocol::rules::join::{JoinRefused, check_join};
 use protocol::types::datadir::FileState;
 use protocol::types::observation::{
-    Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPoll, TransferStall,
+    Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult, TransferStall,
 };
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 
-use super::codes::MemberCode;
-use super::context::{
-    ClusterSnapshot, ServerState, datadir_fault, gcomm_uuid, latest_error_log_line, non_primary_component_size,
-    server_state, slow_disk_write_ms, tmp_or_log_dir_fault,
+use super::cluster_snapshot::{
+    ClusterSnapshot, ServerState, datadir_full_or_write_fault, gcomm_uuid, latest_error_log_line,
+    non_primary_component_size, server_state, slow_disk_write_ms, tmp_or_log_dir_fault,
 };
+use super::codes::MemberCode;
 use super::evidence::MemberEvidence;
 use super::member_finding::{EvictedMemberNextStep, MemberFinding, SupervisorPresence};
-use super::{MemberDiagnosis, duration};
+use super::{MemberDiagnosis, condition_age};
 
 /// Count in `wsrep_evs_delayed` at which a member is considered flapping rather than briefly delayed.
 const FLAPPING_DELAY_COUNT: u32 = 5;
@@ -40,8 +40,8 @@ pub(super) fn diagnose_member(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> 
     };
     let age_secs = peer
         .observation()
-        .filter(|_| duration::is_onset_time_recorded(code))
-        .and_then(duration::member_condition_age_secs);
+        .filter(|_| condition_age::is_onset_time_recorded(code))
+        .and_then(condition_age::member_condition_age_secs);
     MemberDiagnosis { name: peer.member.name.clone(), code, finding, relayed_by, age_secs, evidence }
 }
 
@@ -95,7 +95,7 @@ fn classify_unreachable(snapshot: &ClusterSnapshot, peer: &PeerStatus) -> Member
 
 fn classify_reachable(snapshot: &ClusterSnapshot, observation: &Observation) -> MemberFinding {
     let supervisor = observation.supervisor.status();
-    if let Some(fault) = datadir_fault(observation).or_else(|| tmp_or_log_dir_fault(observation)) {
+    if let Some(fault) = datadir_full_or_write_fault(observation).or_else(|| tmp_or_log_dir_fault(observation)) {
         return MemberFinding::DiskFull(fault);
     }
     if supervisor.is_some_and(|s| s.phase == SupervisorPhase::Stopping) {
@@ -333,7 +333,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
     if matches!(
         observation.position_status,
         PositionStatus::Unknown { reason: UnknownPositionReason::Inconsistent, .. }
-    ) && !observation.is_datadir_uninspected()
+    ) && !observation.needs_supervisor_to_inspect_datadir()
     {
         return MemberFinding::Inconsistent {
             succeeded_alone: observation.has_write_that_failed_on_peers(),
@@ -362,7 +362,7 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
     }
     match &observation.position_status {
         PositionStatus::Unknown { reason: UnknownPositionReason::NotRecoveredYet, .. } => {}
-        PositionStatus::Unknown { .. } if observation.is_datadir_uninspected() => {}
+        PositionStatus::Unknown { .. } if observation.needs_supervisor_to_inspect_datadir() => {}
         PositionStatus::Unknown {
             reason: UnknownPositionReason::SstInterrupted | UnknownPositionReason::DatadirEmptied,
             ..
@@ -379,8 +379,8 @@ fn classify_down(snapshot: &ClusterSnapshot, observation: &Observation) -> Membe
     }
     check_stale(snapshot, observation).unwrap_or_else(|| {
         MemberFinding::MemberDown(match &observation.supervisor {
-            SupervisorPoll::Present(supervisor) => SupervisorPresence::Supervised(supervisor.detail.clone()),
-            SupervisorPoll::Absent { reason } => SupervisorPresence::Unsupervised(reason.clone()),
+            SupervisorPollResult::Present(supervisor) => SupervisorPresence::Supervised(supervisor.detail.clone()),
+            SupervisorPollResult::Absent { reason } => SupervisorPresence::Unsupervised(reason.clone()),
         })
     })
 }
@@ -392,7 +392,8 @@ pub(super) fn is_position_recovery_pending(observation: &Observation) -> bool {
         observation.position_status,
         PositionStatus::Unknown { reason: UnknownPositionReason::NotRecoveredYet, .. }
     );
-    observation.is_datadir_uninspected() || (not_recovered && observation.member_state.read_error.is_none())
+    observation.needs_supervisor_to_inspect_datadir()
+        || (not_recovered && observation.member_state.read_error.is_none())
 }
 
 /// Reports a stopped member that is too far behind for IST or, without a primary component, behind another member.

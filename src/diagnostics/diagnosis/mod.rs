@@ -9,21 +9,20 @@
 //! |---|---|
 //! | `codes` | Diagnosis and warning codes |
 //! | `cluster_finding`, `member_finding`, `warning`, `evidence` | Findings and their messages |
-//! | `context` | Facts derived from all observations |
+//! | `cluster_snapshot` | Facts derived from all observations |
 //! | `member_rules`, `cluster_rules`, `no_primary_rules` | Rules that choose the findings |
 //! | `warning_rules`, `risk_rules` | Rules that raise warnings |
 //! | `health_class` | Severity and exit code |
 //! | [`advice`], `maintenance` | Operator advice, and how maintenance mode changes it |
-//! | `duration`, `confirm` | Age of a state, and confirmation by a second poll |
+//! | `condition_age`, `second_poll` | Age of a state, and confirmation by a second poll |
 //! | `json` | JSON form of a diagnosis |
 
 pub mod advice;
 mod cluster_finding;
 mod cluster_rules;
+mod cluster_snapshot;
 mod codes;
-mod confirm;
-mod context;
-mod duration;
+mod condition_age;
 mod evidence;
 mod health_class;
 mod json;
@@ -32,6 +31,7 @@ mod member_finding;
 mod member_rules;
 mod no_primary_rules;
 mod risk_rules;
+mod second_poll;
 #[cfg(test)]
 mod tests;
 mod warning;
@@ -40,18 +40,18 @@ mod warning_rules;
 use std::fmt;
 
 use protocol::format::group_by_key;
-use protocol::text::wrap_indented;
-use protocol::types::member::{ClusterTopology, join_names};
+use protocol::terminal_text::wrap_indented;
+use protocol::types::cluster_topology::{ClusterTopology, join_names};
 use protocol::types::observation::PeerStatus;
 
 pub use self::advice::OperatorAdvice;
 pub use self::cluster_finding::{ClusterFinding, ClusterShutdownKind, NoAgentReachableCause, WriteStallCause};
+use self::cluster_snapshot::ClusterSnapshot;
 pub use self::codes::{ClusterCode, DiagnosisConfidence, MemberCode, WarningCode};
-pub use self::confirm::{confirm_diagnosis, with_sustained_flow_control_marked};
-use self::context::ClusterSnapshot;
 pub use self::evidence::{BrokenPeerLink, ClusterEvidence, MemberConfigMismatch, MemberEvidence};
 pub use self::health_class::HealthClass;
 pub use self::member_finding::{DiskFault, EvictedMemberNextStep, MemberFinding, SupervisorPresence};
+pub use self::second_poll::{confirm_diagnosis, with_sustained_flow_control_marked};
 pub use self::warning::{AbsentArbitrator, ClusterWarning};
 
 /// Complete diagnosis of a cluster: its state, the evidence, operator advice, warnings and each member's state.
@@ -178,14 +178,14 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
         code,
         class: health_class::classify_health(code, &snapshot),
         finding: matched.finding,
-        age_secs: duration::cluster_condition_age_secs(&snapshot, code),
+        age_secs: condition_age::cluster_condition_age_secs(&snapshot, code),
         advice: maintenance::adjust_advice_for_maintenance(
             &snapshot,
             code,
             matched.advice.unwrap_or_else(|| advice::default_advice(code)),
         ),
         evidence: matched.evidence,
-        needs_second_poll: duration::needs_second_poll(&snapshot, code, &snapshot.member_diagnoses),
+        needs_second_poll: condition_age::needs_second_poll(&snapshot, code, &snapshot.member_diagnoses),
         confidence: matched.confidence.unwrap_or_else(|| snapshot.confidence()),
         warnings: warning_rules::collect_warnings(&snapshot, code),
         members: snapshot.member_diagnoses,

@@ -7,7 +7,7 @@ use galera::gvwstate::SavedView;
 use galera::position::ComparablePositions;
 use protocol::backup::restore_rules::find_interrupted_restore;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
-use protocol::rules::bootstrap::{self, BootstrapEvidence, BootstrapRefused, FenceCheck, find_proof};
+use protocol::rules::bootstrap::{self, BootstrapEvidence, BootstrapRefused, FenceCheck, find_automatic_proof};
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::startup::operator_required_reason;
 use protocol::types::auto_recovery::AutoRecovery;
@@ -15,12 +15,12 @@ use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use protocol::types::position_status::{PositionSource, PositionStatus};
 
 use super::advice::{
-    self, AutomaticAction, AutomationBlocker, AwaitedEvent, OperatorAdvice, OperatorStep, ProhibitedAction,
+    self, AutomaticAction, AutomationBlocker, AwaitedRecoveryEvent, OperatorAdvice, OperatorStep, ProhibitedAction,
 };
 use super::cluster_finding::{ClusterFinding, ClusterShutdownKind};
-use super::cluster_rules::{RuleMatch, all_reachable_with_server_state};
+use super::cluster_rules::{ClusterRuleMatch, all_reachable_with_server_state};
+use super::cluster_snapshot::{ClusterSnapshot, ServerState, non_primary_component_size, server_state};
 use super::codes::ClusterCode;
-use super::context::{ClusterSnapshot, ServerState, non_primary_component_size, server_state};
 use super::evidence::ClusterEvidence;
 use super::member_rules::{has_stale_saved_view, is_position_recovery_pending};
 
@@ -43,7 +43,10 @@ pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> Operator
             let auto = candidate.and_then(|o| o.member.auto_recovery).unwrap_or(AutoRecovery::Provable);
             match operator_required_reason(auto, snapshot.peers, &proof) {
                 None => OperatorAdvice {
-                    steps: vec![OperatorStep::WaitFor(AwaitedEvent::Bootstrap), OperatorStep::RunBootstrapErrand(None)],
+                    steps: vec![
+                        OperatorStep::WaitFor(AwaitedRecoveryEvent::Bootstrap),
+                        OperatorStep::RunBootstrapErrand(None),
+                    ],
                     automatic_action: AutomaticAction::Bootstrap(proof),
                     ..defaults
                 },
@@ -74,7 +77,7 @@ fn refusal_advice(snapshot: &ClusterSnapshot, defaults: OperatorAdvice, refusal:
 }
 
 /// Combines the standard advice for the matched code with the outcome of the bootstrap plan.
-fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: RuleMatch) -> RuleMatch {
+fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: ClusterRuleMatch) -> ClusterRuleMatch {
     let defaults = advice::default_advice(matched.finding.code());
     matched.with_advice(match plan_bootstrap(snapshot.cluster, snapshot.peers) {
         BootstrapPlan::Wait(progress) => {
@@ -89,14 +92,17 @@ fn with_recovery_advice(snapshot: &ClusterSnapshot, matched: RuleMatch) -> RuleM
 }
 
 /// Matches if the designated member has a first-deploy proof, or if all members are empty and none is designated.
-pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.has_no_primary().then_some(())?;
     let designated = snapshot.peers.iter().find(|v| v.member.bootstrap);
     let with_designated = designated.and_then(|peer| {
         let proof =
             bootstrap::prove_first_deploy(&peer.member, peer.observation()?, &other_peers(snapshot, &peer.member.name))
                 .ok()?;
-        Some(RuleMatch::new(ClusterFinding::FirstDeploy(Some(proof.member().to_owned())), snapshot.position_evidence()))
+        Some(ClusterRuleMatch::new(
+            ClusterFinding::FirstDeploy(Some(proof.member().to_owned())),
+            snapshot.position_evidence(),
+        ))
     });
     let without_designated = || {
         let empty = snapshot.is_every_member_reachable()
@@ -108,7 +114,7 @@ pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<RuleMatch
                 automatic_action: AutomaticAction::Nothing,
                 ..defaults
             };
-            RuleMatch::new(ClusterFinding::FirstDeploy(None), snapshot.position_evidence()).with_advice(advice)
+            ClusterRuleMatch::new(ClusterFinding::FirstDeploy(None), snapshot.position_evidence()).with_advice(advice)
         })
     };
     with_designated.or_else(without_designated)
@@ -116,7 +122,7 @@ pub(super) fn check_first_deploy(snapshot: &ClusterSnapshot) -> Option<RuleMatch
 
 /// Matches if running members lack quorum while at least half of the newest saved primary view is unreachable. Stopped
 /// members do not trigger this rule, because their information may be outdated.
-pub(super) fn check_minority_only(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_minority_only(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     snapshot.has_no_primary().then_some(())?;
     let expected = snapshot.expected_member_count();
     // A component that contains every member is no minority, even if some agents are unreachable.
@@ -133,7 +139,10 @@ pub(super) fn check_minority_only(snapshot: &ClusterSnapshot) -> Option<RuleMatc
             let evidence = [snapshot.unreachable_evidence(), snapshot.position_evidence(), links].concat();
             with_recovery_advice(
                 snapshot,
-                RuleMatch::new(ClusterFinding::MinorityOnly { non_primary, missing_count, last_view_size }, evidence),
+                ClusterRuleMatch::new(
+                    ClusterFinding::MinorityOnly { non_primary, missing_count, last_view_size },
+                    evidence,
+                ),
             )
         },
     )
@@ -156,7 +165,7 @@ fn count_missing_from_last_view(snapshot: &ClusterSnapshot) -> (usize, usize) {
 }
 
 /// Matches if no reachable member is primary and some member is unreachable, and so could be primary or ahead.
-pub(super) fn check_no_primary_reachable(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_no_primary_reachable(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (snapshot.has_no_primary() && !snapshot.is_every_member_reachable()).then(|| {
         let sees_all = |o: &&&Observation| {
             non_primary_component_size(o)
@@ -170,21 +179,23 @@ pub(super) fn check_no_primary_reachable(snapshot: &ClusterSnapshot) -> Option<R
         };
         with_recovery_advice(
             snapshot,
-            RuleMatch::new(finding, [snapshot.unreachable_evidence(), snapshot.position_evidence()].concat()),
+            ClusterRuleMatch::new(finding, [snapshot.unreachable_evidence(), snapshot.position_evidence()].concat()),
         )
     })
 }
 
 /// Matches if the members' seqnos are not comparable, because their state UUIDs differ or their histories forked.
-pub(super) fn check_divergent_histories(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_divergent_histories(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (snapshot.has_no_primary() && snapshot.is_every_member_reachable()).then_some(())?;
     let positions =
         snapshot.observations.iter().filter_map(|o| Some((o.member.name.as_str(), o.position_status.position()?)));
     let uuids_differ = matches!(ComparablePositions::try_from_entries(positions), Err(Some(_)));
-    let forked = match find_proof(&BootstrapEvidence::new(snapshot.cluster, snapshot.peers, FenceCheck::AssumeFenced)) {
-        Err(BootstrapRefused::Diverged(divergence)) => Some(divergence),
-        _ => None,
-    };
+    let forked =
+        match find_automatic_proof(&BootstrapEvidence::new(snapshot.cluster, snapshot.peers, FenceCheck::AssumeFenced))
+        {
+            Err(BootstrapRefused::Diverged(divergence)) => Some(divergence),
+            _ => None,
+        };
     let last = snapshot.member_names_where(|o| is_safe_at_highest_seqno(snapshot, o));
     let finding = match forked {
         _ if uuids_differ => ClusterFinding::DivergentHistoriesStateUuids,
@@ -192,7 +203,7 @@ pub(super) fn check_divergent_histories(snapshot: &ClusterSnapshot) -> Option<Ru
         None if last.len() > 1 => ClusterFinding::DivergentHistoriesSafeToBootstrap(last),
         None => return None,
     };
-    let matched = RuleMatch::new(finding, snapshot.position_evidence());
+    let matched = ClusterRuleMatch::new(finding, snapshot.position_evidence());
     Some(match find_interrupted_restore(&snapshot.observations) {
         Some(restore) => {
             let steps = vec![OperatorStep::FinishRestore(restore.clone()), OperatorStep::UndoRestore(restore)];
@@ -211,7 +222,7 @@ fn is_safe_at_highest_seqno(snapshot: &ClusterSnapshot, observation: &Observatio
 }
 
 /// Matches if all members are running without quorum and are split into several components.
-pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let alive = snapshot.has_no_primary()
         && all_reachable_with_server_state(snapshot, |l| {
             matches!(l, ServerState::NonPrimary | ServerState::StuckAtStartup)
@@ -230,11 +241,11 @@ pub(super) fn check_all_partitioned(snapshot: &ClusterSnapshot) -> Option<RuleMa
             member_count: snapshot.expected_member_count(),
             has_links_down: !links.is_empty(),
         };
-        RuleMatch::new(finding, counted.chain(links.into_iter().map(ClusterEvidence::LinkDown)).collect())
+        ClusterRuleMatch::new(finding, counted.chain(links.into_iter().map(ClusterEvidence::LinkDown)).collect())
     })
 }
 
-pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (snapshot.has_no_primary() && snapshot.is_every_member_reachable()).then_some(())?;
     let unknown = snapshot.member_names_where(|o| {
         matches!(o.position_status, PositionStatus::Unknown { .. }) && !is_position_recovery_pending(o)
@@ -244,7 +255,7 @@ pub(super) fn check_no_recoverable_position(snapshot: &ClusterSnapshot) -> Optio
     (!unknown.is_empty() && !proven).then(|| {
         with_recovery_advice(
             snapshot,
-            RuleMatch::new(ClusterFinding::NoRecoverablePosition(unknown), snapshot.position_evidence()),
+            ClusterRuleMatch::new(ClusterFinding::NoRecoverablePosition(unknown), snapshot.position_evidence()),
         )
     })
 }
@@ -260,24 +271,24 @@ fn clean_and_crashed_flags(snapshot: &ClusterSnapshot) -> Option<(bool, bool)> {
     Some((with_data().any(|o| clean(&o)), with_data().any(|o| !clean(&o))))
 }
 
-fn all_down_match(snapshot: &ClusterSnapshot, shutdown_kind: ClusterShutdownKind) -> RuleMatch {
-    RuleMatch::new(
+fn all_down_match(snapshot: &ClusterSnapshot, shutdown_kind: ClusterShutdownKind) -> ClusterRuleMatch {
+    ClusterRuleMatch::new(
         ClusterFinding::AllDown { member_count: snapshot.expected_member_count(), shutdown_kind },
         snapshot.position_evidence(),
     )
     .with_advice(advice_from_bootstrap_plan(snapshot))
 }
 
-pub(super) fn check_all_down_clean(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_all_down_clean(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (clean_and_crashed_flags(snapshot)? == (true, false)).then(|| all_down_match(snapshot, ClusterShutdownKind::Clean))
 }
 
-pub(super) fn check_all_down_crashed(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_all_down_crashed(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (clean_and_crashed_flags(snapshot)? == (false, true))
         .then(|| all_down_match(snapshot, ClusterShutdownKind::Crashed))
 }
 
-pub(super) fn check_all_down_mixed(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_all_down_mixed(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let (clean, crashed) = clean_and_crashed_flags(snapshot)?;
     Some(all_down_match(
         snapshot,
@@ -285,20 +296,23 @@ pub(super) fn check_all_down_mixed(snapshot: &ClusterSnapshot) -> Option<RuleMat
     ))
 }
 
-pub(super) fn check_all_non_primary_connected(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_all_non_primary_connected(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::NonPrimary)).then(
         || {
-            let matched = RuleMatch::new(
+            let matched = ClusterRuleMatch::new(
                 ClusterFinding::AllNonPrimaryConnected { member_count: snapshot.expected_member_count() },
                 snapshot.position_evidence(),
             );
-            matched.with_advice(prepend_wait_step(AwaitedEvent::ComponentMerge, advice_from_bootstrap_plan(snapshot)))
+            matched.with_advice(prepend_wait_step(
+                AwaitedRecoveryEvent::ComponentMerge,
+                advice_from_bootstrap_plan(snapshot),
+            ))
         },
     )
 }
 
 /// Makes waiting for `awaited` the first step of `base`, replacing any other wait step.
-fn prepend_wait_step(awaited: AwaitedEvent, base: OperatorAdvice) -> OperatorAdvice {
+fn prepend_wait_step(awaited: AwaitedRecoveryEvent, base: OperatorAdvice) -> OperatorAdvice {
     let rest =
         base.steps.into_iter().filter(|step| !matches!(step, OperatorStep::WaitFor(_) | OperatorStep::DiagnoseAgain));
     OperatorAdvice { steps: std::iter::once(OperatorStep::WaitFor(awaited)).chain(rest).collect(), ..base }
@@ -306,11 +320,11 @@ fn prepend_wait_step(awaited: AwaitedEvent, base: OperatorAdvice) -> OperatorAdv
 
 /// Matches if every `mariadbd` is stuck at startup. Galera never leaves this state; one recorded outage lasted two
 /// days.
-pub(super) fn check_all_stuck_at_startup(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_all_stuck_at_startup(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, |l| l == ServerState::StuckAtStartup)).then(
         || {
             let finding = ClusterFinding::AllStuckAtStartup { member_count: snapshot.expected_member_count() };
-            RuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
+            ClusterRuleMatch::new(finding, stuck_startup_evidence(snapshot)).with_advice(stuck_startup_advice(snapshot))
         },
     )
 }
@@ -337,7 +351,7 @@ fn stuck_startup_advice(snapshot: &ClusterSnapshot) -> OperatorAdvice {
     match (supervised, members_blocking_pc_recovery(snapshot)) {
         (true, _) => {
             let automatic_action = AutomaticAction::AbortStartupThen(Box::new(base.automatic_action.clone()));
-            prepend_wait_step(AwaitedEvent::StartupAbort, OperatorAdvice { automatic_action, ..base })
+            prepend_wait_step(AwaitedRecoveryEvent::StartupAbort, OperatorAdvice { automatic_action, ..base })
         }
         (false, Some(stale)) => {
             OperatorAdvice { steps: [vec![OperatorStep::StopStaleMembers(stale)], base.steps].concat(), ..base }
@@ -363,18 +377,18 @@ fn members_blocking_pc_recovery(snapshot: &ClusterSnapshot) -> Option<Vec<String
     (waiting && exactly && !names.is_empty()).then_some(names)
 }
 
-pub(super) fn check_survivor_non_primary(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_survivor_non_primary(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let expected = snapshot.has_no_primary()
         && all_reachable_with_server_state(snapshot, |l| matches!(l, ServerState::NonPrimary | ServerState::Down));
     let survivors = snapshot.member_names_where(|o| server_state(o) == ServerState::NonPrimary);
     (expected && !survivors.is_empty()).then(|| {
         let down = snapshot.member_names_where(|o| server_state(o) == ServerState::Down);
-        RuleMatch::new(ClusterFinding::SurvivorNonPrimary { survivors, down }, snapshot.position_evidence())
+        ClusterRuleMatch::new(ClusterFinding::SurvivorNonPrimary { survivors, down }, snapshot.position_evidence())
             .with_advice(advice_from_bootstrap_plan(snapshot))
     })
 }
 
-pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let known = |l| {
         matches!(
             l,
@@ -388,20 +402,20 @@ pub(super) fn check_non_primary_mixed(snapshot: &ClusterSnapshot) -> Option<Rule
     let stuck = snapshot
         .member_names_where(|o| matches!(server_state(o), ServerState::StuckAtStartup | ServerState::Disconnected));
     (snapshot.has_no_primary() && all_reachable_with_server_state(snapshot, known) && !stuck.is_empty()).then(|| {
-        RuleMatch::new(ClusterFinding::NonPrimaryMixed(stuck), stuck_startup_evidence(snapshot))
+        ClusterRuleMatch::new(ClusterFinding::NonPrimaryMixed(stuck), stuck_startup_evidence(snapshot))
             .with_advice(stuck_startup_advice(snapshot))
     })
 }
 
 /// Matches while `mariadbd` is being stopped on some member. Its position, and so the member to bootstrap, is known
 /// only after it has exited.
-pub(super) fn check_members_stopping(snapshot: &ClusterSnapshot) -> Option<RuleMatch> {
+pub(super) fn check_members_stopping(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> {
     let is_stopping = |o: &Observation| o.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Stopping);
     let stopping = snapshot.member_names_where(is_stopping);
     (snapshot.has_no_primary() && snapshot.is_every_member_reachable() && !stopping.is_empty()).then(|| {
         with_recovery_advice(
             snapshot,
-            RuleMatch::new(ClusterFinding::RecoveryInProgressStopping(stopping), snapshot.position_evidence()),
+            ClusterRuleMatch::new(ClusterFinding::RecoveryInProgressStopping(stopping), snapshot.position_evidence()),
         )
     })
 }

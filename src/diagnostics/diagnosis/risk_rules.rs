@@ -1,9 +1,9 @@
 //! Warnings about conditions that are harmless now but would make the next failure worse.
 
 use protocol::types::observation::Observation;
-use protocol::types::schema::{TableCountWithExamples, UnsupportedTables};
+use protocol::types::schema_summary::{TableCountWithExamples, UnsupportedTables};
 
-use super::context::{ClusterSnapshot, tmp_or_log_dir_fault};
+use super::cluster_snapshot::{ClusterSnapshot, tmp_or_log_dir_fault};
 use super::warning::ClusterWarning;
 use super::warning_rules::LOW_DISK_BYTES;
 

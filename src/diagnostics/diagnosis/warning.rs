@@ -2,12 +2,12 @@
 
 use std::fmt;
 
-use protocol::backup::status::{BackupTaskFailure, BinlogArchiveState};
+use protocol::backup::member_status::{BackupTaskFailure, BinlogArchiveState};
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
-use protocol::types::process::CrashStats;
-use protocol::types::schema::TableCountWithExamples;
+use protocol::types::process_and_crashes::CrashStats;
+use protocol::types::schema_summary::TableCountWithExamples;
 
 use super::codes::WarningCode;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};

@@ -6,16 +6,18 @@ use std::time::Duration;
 use galera::log_markers::LogMarkerKind;
 use galera::position::ComparablePositions;
 use galera::timestamp::Timestamp;
-use protocol::backup::protection::ClusterBackupStatus;
+use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::rules::schema_comparison;
-use protocol::types::arbitrator::ArbitratorPoll;
+use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::datadir::{ABANDONED_PREFIX, FileState, QUARANTINE_PREFIX};
 use protocol::types::epoch::merge_epoch_histories;
 use protocol::types::observation::{Observation, PeerStatus};
 
 use super::cluster_rules::find_config_mismatches;
+use super::cluster_snapshot::{
+    ClusterSnapshot, datadir_full_or_write_fault, latest_error_log_line, slow_disk_write_ms,
+};
 use super::codes::{ClusterCode, MemberCode};
-use super::context::{ClusterSnapshot, datadir_fault, latest_error_log_line, slow_disk_write_ms};
 use super::warning::{AbsentArbitrator, ClusterWarning};
 use super::{maintenance, risk_rules};
 
@@ -77,11 +79,11 @@ fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let mut warn_about = |names: Vec<String>, warning: fn(Vec<String>) -> ClusterWarning| {
         warnings.extend((!names.is_empty()).then(|| warning(names)));
     };
-    let full = snapshot.member_names_where(|o| datadir_fault(o).is_some());
+    let full = snapshot.member_names_where(|o| datadir_full_or_write_fault(o).is_some());
     warn_about(if full.len() > 1 { full } else { Vec::new() }, ClusterWarning::SeveralDisksFull);
     warn_about(
         snapshot.member_names_where(|o| {
-            datadir_fault(o).is_none() && o.host.free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
+            datadir_full_or_write_fault(o).is_none() && o.host.free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
         }),
         ClusterWarning::DiskNearlyFull,
     );
@@ -89,7 +91,7 @@ fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
         snapshot.member_names_where(|o| o.process.is_some() && o.supervisor.status().is_none()),
         ClusterWarning::SupervisorNotRunning,
     );
-    let slow = snapshot.observations.iter().filter(|o| datadir_fault(o).is_none());
+    let slow = snapshot.observations.iter().filter(|o| datadir_full_or_write_fault(o).is_none());
     let slow: Vec<(String, u64)> = slow.filter_map(|o| Some((o.member.name.clone(), slow_disk_write_ms(o)?))).collect();
     warnings.extend((!slow.is_empty()).then_some(ClusterWarning::SlowDisk(slow)));
     let expiring = |o: &&Observation| {
@@ -174,7 +176,7 @@ fn may_have_applied_ddl(observation: &Observation, line: &str) -> bool {
 /// Returns the reason why an arbitrator is not voting, or `None` if any member reports that it is.
 fn check_arbitrator_absent(snapshot: &ClusterSnapshot, name: &str) -> Option<AbsentArbitrator> {
     let statuses = || snapshot.observations.iter().flat_map(|o| o.arbitrators.iter().filter(|w| w.name == name));
-    if statuses().any(ArbitratorPoll::is_voting) {
+    if statuses().any(ArbitratorPollResult::is_voting) {
         return None;
     }
     let absence = |is_reachable: bool, reason: &str| AbsentArbitrator {

@@ -4,7 +4,7 @@ use std::fmt;
 
 use galera::position::Position;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
-use protocol::types::member::ClusterTopology;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::{Observation, PeerStatus};
 
 /// Largest cluster that gets a forecast. Every agent computes one every ten seconds, and the number of two-VM failures

@@ -13,7 +13,7 @@ use protocol::types::observation::{Observation, PeerStatus};
 
 use super::baseline::ForecastBaseline;
 use super::scenario::{FailureKind, FailureScenario};
-use super::simulate;
+use super::simulated_observations;
 
 /// One failure scenario and its predicted impact.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -72,7 +72,9 @@ impl fmt::Display for RecoveryObstacle {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             RecoveryObstacle::NoMemberRunning => f.write_str("No member is running."),
-            RecoveryObstacle::NoSupervisor => f.write_str("galera-start is not running on a member."),
+            RecoveryObstacle::NoSupervisor => {
+                f.write_str("The supervisor (galera-start) is not running on a member, so recovery is not automatic.")
+            }
             RecoveryObstacle::Maintenance => f.write_str("Maintenance is on. Nothing starts automatically."),
             RecoveryObstacle::ErrandRequired => f.write_str("An operator must run `bosh run-errand bootstrap`."),
             RecoveryObstacle::BootstrapRefused(
@@ -166,7 +168,7 @@ impl AutoRecoveryMethod {
 
 pub(super) fn forecast_scenario(baseline: &ForecastBaseline, failure: FailureScenario) -> ScenarioForecast {
     let commit_loss = commit_loss_risk(baseline, &failure);
-    let after = simulate::simulate_peers_after_failure(baseline, &failure, &baseline.instance_names());
+    let after = simulated_observations::simulate_peers_after_failure(baseline, &failure, &baseline.instance_names());
     if let Some(side) = failure.partitions.iter().find(|side| baseline.keeps_quorum(side)) {
         let disconnected =
             |o: &&Observation| baseline.voters.contains(&o.member.name) && !side.contains(&o.member.name);
@@ -183,19 +185,18 @@ pub(super) fn forecast_scenario(baseline: &ForecastBaseline, failure: FailureSce
             commit_loss,
         };
     }
-    let during_failure = most_informative_impact(
-        failure
-            .partitions
-            .iter()
-            .map(|side| simulate_impact(baseline, &simulate::simulate_peers_after_failure(baseline, &failure, side))),
-    );
+    let during_failure = most_informative_impact(failure.partitions.iter().map(|side| {
+        simulate_impact(baseline, &simulated_observations::simulate_peers_after_failure(baseline, &failure, side))
+    }));
     let after_repair = match &during_failure {
         FailureImpact::RecoversAutomatically(_) => during_failure.clone(),
         _ if failure.powered_off.is_empty() => FailureImpact::RecoversAutomatically(AutoRecoveryMethod::ComponentMerge),
         // Forecast an automatic recovery only if it also works when the survivors are one commit behind.
         _ => {
-            match simulate_impact(baseline, &simulate::with_failed_voters_one_commit_ahead(&failure, baseline, &after))
-            {
+            match simulate_impact(
+                baseline,
+                &simulated_observations::with_failed_voters_one_commit_ahead(&failure, baseline, &after),
+            ) {
                 stays_down @ FailureImpact::StaysDown(_) => stays_down,
                 _ => simulate_impact(baseline, &after),
             }

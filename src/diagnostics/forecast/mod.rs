@@ -8,9 +8,9 @@
 //! |---|---|
 //! | `baseline` | Current voters and position |
 //! | `scenario` | Failures to simulate |
-//! | `simulate` | Observations that the agents would report after a failure |
+//! | `simulated_observations` | Observations that the agents would report after a failure |
 //! | `impact` | Effect on availability and commits |
-//! | `transfers` | IST window and SST duration |
+//! | `transfer_estimates` | IST window and SST duration |
 //! | `rolling_restart` | BOSH's restart order, and drains that would refuse |
 //! | `recommendations` | Changes that would improve the forecast |
 //! | [`render`] | Text and JSON output |
@@ -21,12 +21,12 @@ mod recommendations;
 pub mod render;
 mod rolling_restart;
 mod scenario;
-mod simulate;
+mod simulated_observations;
 #[cfg(test)]
 mod tests;
-mod transfers;
+mod transfer_estimates;
 
-use protocol::types::member::ClusterTopology;
+use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::PeerStatus;
 
 use self::baseline::ForecastBaseline;
@@ -38,7 +38,7 @@ pub use self::impact::{
 pub use self::recommendations::Recommendation;
 pub use self::rolling_restart::RollingRestartForecast;
 pub use self::scenario::{FailureKind, FailureScenario};
-pub use self::transfers::{SST_BYTES_PER_SEC, StateTransferMeasurements};
+pub use self::transfer_estimates::{SST_BYTES_PER_SEC, StateTransferMeasurements};
 
 /// Predicted response of the cluster to each failure scenario, with transfer estimates and recommendations.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -69,7 +69,7 @@ pub fn forecast_failures(
     peers: &[PeerStatus],
 ) -> Result<FailureForecast, ForecastUnavailable> {
     let baseline = ForecastBaseline::from_peers(cluster, peers)?;
-    let cases: Vec<ScenarioForecast> = scenario::all_scenarios(&baseline)
+    let cases: Vec<ScenarioForecast> = scenario::all_failure_scenarios(&baseline)
         .into_iter()
         .map(|failure| impact::forecast_scenario(&baseline, failure))
         .collect();

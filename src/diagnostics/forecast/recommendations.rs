@@ -5,12 +5,12 @@ use std::fmt;
 
 use protocol::format::format_approx_duration;
 use protocol::types::auto_recovery::AutoRecovery;
-use protocol::types::capacity::TARGET_IST_WINDOW;
+use protocol::types::forecast_measurements::TARGET_IST_WINDOW;
 
 use super::baseline::ForecastBaseline;
 use super::impact::{FailureSeverity, RecoveryObstacle, ScenarioForecast};
 use super::scenario::FailureKind;
-use super::transfers::StateTransferMeasurements;
+use super::transfer_estimates::StateTransferMeasurements;
 
 /// A change that an operator can make to improve the cluster's tolerance of failures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

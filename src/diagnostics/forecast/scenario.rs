@@ -49,7 +49,7 @@ pub struct FailureScenario {
 }
 
 /// Returns every failure scenario for this cluster, grouped by kind.
-pub(super) fn all_scenarios(baseline: &ForecastBaseline) -> Vec<FailureScenario> {
+pub(super) fn all_failure_scenarios(baseline: &ForecastBaseline) -> Vec<FailureScenario> {
     let all = baseline.instance_names();
     let all_except =
         |excluded: &[String]| -> Vec<String> { all.iter().filter(|name| !excluded.contains(name)).cloned().collect() };

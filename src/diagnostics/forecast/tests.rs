@@ -7,11 +7,11 @@ use galera::timestamp::Timestamp;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use protocol::fixtures::*;
 use protocol::rules::bootstrap::{BootstrapRefused, MemberBlockerOrLoss};
-use protocol::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
+use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
 use protocol::types::auto_recovery::AutoRecovery;
-use protocol::types::capacity::WriteRate;
+use protocol::types::cluster_topology::Arbitrator;
+use protocol::types::forecast_measurements::WriteRate;
 use protocol::types::journal_stats::SstMeasurement;
-use protocol::types::member::Arbitrator;
 use protocol::types::observation::{Observation, SupervisorPhase};
 
 use super::impact::{AutoRecoveryMethod, CommitLossRisk, FailureImpact, RecoveryObstacle, RejoinMethod};
@@ -56,7 +56,7 @@ fn members_and_arbitrator(members: u32, zone: &str) -> TestTopology {
     let (name, id) = ("arbitrator/0".to_owned(), String::new);
     let component = Some(GarbdComponent { is_primary: true, voter_count: members + 1 });
     let report = ArbitratorStatus { name: name.clone(), id: id(), component, group_name: None, detail: id() };
-    let status = ArbitratorPoll { name: name.clone(), status: Some(report), unreachable_reason: None };
+    let status = ArbitratorPollResult { name: name.clone(), status: Some(report), unreachable_reason: None };
     let mut topology = topology_in_zones(&Vec::from_iter(1..=members), members);
     let voters = Vec::from_iter((0..members).chain([7]));
     for n in 0..members {
@@ -561,7 +561,7 @@ fn forecast_is_unavailable_without_known_baseline() {
 
 #[test]
 fn counts_voters_and_az_partitions() {
-    let unreachable = ArbitratorPoll { name: "arbitrator/0".into(), status: None, unreachable_reason: None };
+    let unreachable = ArbitratorPollResult { name: "arbitrator/0".into(), status: None, unreachable_reason: None };
     let two = topology_in_zones(&[1, 2], 2).map_members(|o| o.with(|o| o.arbitrators = vec![unreachable.clone()]));
     let rows = [
         (two_members_and_arbitrator("z3"), 3, 3, "one voter per AZ"),
@@ -570,7 +570,7 @@ fn counts_voters_and_az_partitions() {
     ];
     check_all_rows(rows, |(TestTopology(cluster, peers), votes, cuts, description)| {
         let baseline = ForecastBaseline::from_peers(&cluster, &peers).unwrap();
-        let count = scenario::all_scenarios(&baseline)
+        let count = scenario::all_failure_scenarios(&baseline)
             .iter()
             .filter(|scenario| scenario.kind == FailureKind::AzPartition)
             .count();

@@ -12,8 +12,8 @@ use protocol::rules::startup::{
     NonPrimaryDecision, PrimaryInNewGroup, StartDecision, decide_start, decide_without_primary,
 };
 use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting};
-use protocol::types::member::{ClusterTopology, Member};
 use protocol::types::observation::{Observation, PeerStatus};
 
 use crate::diagnosis::{

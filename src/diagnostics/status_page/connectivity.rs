@@ -8,7 +8,7 @@ const MAX_MATRIX_MEMBERS: usize = 7;
 
 /// Result of one member's TCP probes of another member's agent port and Galera port.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-pub struct PeerLink {
+pub struct PeerLinkProbeResult {
     pub from: String,
     pub to: String,
     pub agent_port: PortProbe,
@@ -16,8 +16,8 @@ pub struct PeerLink {
 }
 
 /// Returns the port probe results reported by all reachable members.
-pub fn collect_peer_links(peers: &[PeerStatus]) -> Vec<PeerLink> {
-    let to_link = |from: &str, p: &PeerPortProbes| PeerLink {
+pub fn collect_peer_links(peers: &[PeerStatus]) -> Vec<PeerLinkProbeResult> {
+    let to_link = |from: &str, p: &PeerPortProbes| PeerLinkProbeResult {
         from: from.to_owned(),
         to: p.name.clone(),
         agent_port: p.agent,
@@ -35,7 +35,7 @@ pub fn collect_peer_links(peers: &[PeerStatus]) -> Vec<PeerLink> {
 /// Renders the connectivity between members as a one-line summary, a matrix, or a list of failed links.
 pub(super) fn render_peer_links(peers: &[PeerStatus]) -> Vec<String> {
     let links = collect_peer_links(peers);
-    let is_open = |r: &&PeerLink| r.agent_port == PortProbe::Open && r.galera_port == PortProbe::Open;
+    let is_open = |r: &&PeerLinkProbeResult| r.agent_port == PortProbe::Open && r.galera_port == PortProbe::Open;
     if links.is_empty() {
         Vec::new()
     } else if links.iter().all(|r| is_open(&r)) {
@@ -57,7 +57,7 @@ fn describe_relayed_member(peer: &PeerStatus) -> Option<String> {
     Some(format!("this VM -> {name}: not reachable; status relayed by {relay}"))
 }
 
-pub(super) fn describe_link(link: &PeerLink) -> String {
+pub(super) fn describe_link(link: &PeerLinkProbeResult) -> String {
     let label = |probe| match probe {
         PortProbe::Open => "open",
         PortProbe::Refused => "refused",
@@ -68,7 +68,7 @@ pub(super) fn describe_link(link: &PeerLink) -> String {
 
 /// Renders a matrix with a row per probing member and a column per target. Each cell shows the agent port, then the
 /// Galera port. Columns are headed by the instance index, because full names are too wide.
-fn render_link_matrix(peers: &[PeerStatus], links: &[PeerLink]) -> Vec<String> {
+fn render_link_matrix(peers: &[PeerStatus], links: &[PeerLinkProbeResult]) -> Vec<String> {
     let width = peers.iter().map(|v| v.member.name.chars().count()).max().unwrap_or_default().max(4);
     let cell = |text: &str| format!("  {text:<7.7}");
     let short = |name: &str| name.rsplit('/').next().map_or(name.to_owned(), |n| format!("->{n}"));

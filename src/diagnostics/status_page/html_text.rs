@@ -4,7 +4,7 @@ use galera::timestamp::Timestamp;
 use protocol::types::journal_stats::ParsedJournalLine;
 use protocol::types::observation::{PeerStatus, PortProbe, SupervisorPhase};
 
-use super::{StatusPage, connectivity, tables};
+use super::{StatusPage, connectivity, member_tables};
 use crate::timeline::journal_text::describe_journal_event;
 
 pub const STATE_HEADING: &str = "State";
@@ -26,8 +26,8 @@ pub fn poll_origin_and_time_caption(page: &StatusPage) -> String {
 pub fn member_detail_rows(peer: &PeerStatus) -> Vec<(&'static str, String)> {
     let mut rows = Vec::from_iter(peer.member.az.clone().map(|zone| ("AZ", zone)));
     let Some(observation) = peer.observation() else { return rows };
-    rows.extend(observation.wsrep.as_ref().map(|_| ("Galera", tables::galera_state_cell(observation))));
-    rows.push(("Position", tables::position_cells(&observation.position_status).0));
+    rows.extend(observation.wsrep.as_ref().map(|_| ("Galera", member_tables::galera_state_cell(observation))));
+    rows.push(("Position", member_tables::position_cells(&observation.position_status).0));
     let (reachable, broken): (Vec<_>, Vec<_>) = connectivity::collect_peer_links(std::slice::from_ref(peer))
         .into_iter()
         .partition(|link| link.agent_port == PortProbe::Open && link.galera_port == PortProbe::Open);

@@ -4,7 +4,7 @@ use protocol::types::observation::{Observation, PeerStatus, PortProbe};
 use serde::Serialize;
 
 use super::StatusPage;
-use super::connectivity::{self, PeerLink};
+use super::connectivity::{self, PeerLinkProbeResult};
 use super::most_advanced::{self, MostAdvancedPosition};
 use crate::diagnosis::Diagnosis;
 
@@ -13,7 +13,7 @@ const SCHEMA_VERSION: u32 = 1;
 
 /// The JSON document printed by `galera-ctl diagnose --json`.
 #[derive(Debug, Serialize)]
-pub struct StatusDocument<'a> {
+pub struct DiagnoseJsonDocument<'a> {
     schema: u32,
     at: String,
     observer: &'a str,
@@ -21,7 +21,7 @@ pub struct StatusDocument<'a> {
     exit_code: u8,
     diagnosis: &'a Diagnosis,
     most_advanced: Vec<MostAdvancedPosition>,
-    connectivity: Vec<PeerLink>,
+    connectivity: Vec<PeerLinkProbeResult>,
     members: Vec<MemberStatusJson<'a>>,
 }
 
@@ -38,9 +38,9 @@ struct MemberStatusJson<'a> {
     observation: Option<&'a Observation>,
 }
 
-impl<'a> StatusDocument<'a> {
-    pub fn from_page(page: &StatusPage<'a>) -> StatusDocument<'a> {
-        StatusDocument {
+impl<'a> DiagnoseJsonDocument<'a> {
+    pub fn from_page(page: &StatusPage<'a>) -> DiagnoseJsonDocument<'a> {
+        DiagnoseJsonDocument {
             schema: SCHEMA_VERSION,
             at: humantime::format_rfc3339_millis(page.observed_at).to_string(),
             observer: page.observer,

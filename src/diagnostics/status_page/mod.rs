@@ -1,16 +1,16 @@
 //! Renders a full diagnosis for an on-call operator: what is wrong, what to do, since when, and which member has the
 //! newest data, followed by the supporting facts.
 //!
-//! `tables`, `connectivity` and `most_advanced` render individual sections. [`summary`] is the short form for
+//! `member_tables`, `connectivity` and `most_advanced` render individual sections. [`summary`] is the short form for
 //! `galera-ctl status`; [`json`] and [`html_text`] serve the other output formats.
 
 mod color;
 mod connectivity;
 pub mod html_text;
 pub mod json;
+mod member_tables;
 mod most_advanced;
 pub mod summary;
-mod tables;
 #[cfg(test)]
 mod tests;
 
@@ -18,13 +18,13 @@ use std::fmt::Write as _;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use protocol::format::{capitalize_sentence, group_by_key};
-use protocol::text::wrap_indented;
-use protocol::types::arbitrator::ArbitratorPoll;
-use protocol::types::member::join_names;
+use protocol::terminal_text::wrap_indented;
+use protocol::types::arbitrator::ArbitratorPollResult;
+use protocol::types::cluster_topology::join_names;
 use protocol::types::observation::PeerStatus;
 
 pub use self::color::ColorMode;
-pub use self::json::StatusDocument;
+pub use self::json::DiagnoseJsonDocument;
 use crate::backup_summary;
 use crate::diagnosis::{
     ClusterCode, ClusterEvidence, Diagnosis, DiagnosisConfidence, MemberCode, MemberDiagnosis, MemberEvidence,
@@ -62,9 +62,9 @@ impl StatusPage<'_> {
             &wrap_sentences(most_advanced::render_most_advanced(self.peers, &self.diverged_members())),
         );
         section("Backups", &wrap_sentences(backup_summary::render_backup_section(self.peers, diagnosis.code)));
-        section("Members", &indent_lines(tables::render_process_and_galera_table(self.peers)));
+        section("Members", &indent_lines(member_tables::render_process_and_galera_table(self.peers)));
         section("Arbitrators", &wrap_sentences(self.arbitrator_lines()));
-        section("Disks", &indent_lines(tables::render_state_files_and_disk_table(self.peers)));
+        section("Disks", &indent_lines(member_tables::render_state_files_and_disk_table(self.peers)));
         section(
             "Connectivity",
             &[
@@ -143,7 +143,7 @@ impl StatusPage<'_> {
                 format!(
                     "{}: for {} at least",
                     humantime::format_rfc3339_seconds(when),
-                    tables::format_duration_long(seconds)
+                    member_tables::format_duration_long(seconds)
                 )
             }
         }])
@@ -151,7 +151,7 @@ impl StatusPage<'_> {
 
     /// Returns one line per arbitrator. If members' reports differ, one that shows the arbitrator voting is preferred.
     fn arbitrator_lines(&self) -> Vec<String> {
-        let mut reports: Vec<&ArbitratorPoll> = self
+        let mut reports: Vec<&ArbitratorPollResult> = self
             .peers
             .iter()
             .filter_map(PeerStatus::observation)
@@ -159,7 +159,7 @@ impl StatusPage<'_> {
             .collect();
         reports.sort_by_key(|report| (&report.name, !report.is_voting(), report.status.is_none()));
         reports.dedup_by_key(|report| &report.name);
-        let describe = |report: &ArbitratorPoll| match (&report.status, &report.unreachable_reason) {
+        let describe = |report: &ArbitratorPollResult| match (&report.status, &report.unreachable_reason) {
             (Some(status), _) => match status.component.filter(|_| report.is_voting()) {
                 Some(component) => format!("{} votes in a primary component of {}", report.name, component.voter_count),
                 None => format!("{} does not vote: {}", report.name, status.detail),
@@ -189,7 +189,7 @@ impl StatusPage<'_> {
         for (members, (code, message, details)) in group_by_key(unhealthy, describe) {
             let since = members.iter().map(|m| m.age_secs).min().flatten();
             let since =
-                since.map_or(String::new(), |s| format!(" (for {} at least)", tables::format_duration_short(s)));
+                since.map_or(String::new(), |s| format!(" (for {} at least)", member_tables::format_duration_short(s)));
             let names = join_names(members.iter().map(|m| m.name.as_str()));
             lines.push(wrap_indented("  ", &format!("{names}: {code}: {message}{since}")));
             lines.extend(details);

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use galera::position::Position;
 use galera::uuid::Uuid;
-use protocol::types::member::join_names;
+use protocol::types::cluster_topology::join_names;
 use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::position_status::{PositionSource, PositionStatus};
 use serde::Serialize;

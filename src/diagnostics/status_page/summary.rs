@@ -1,7 +1,7 @@
 //! The short, 80-column form of a diagnosis that `galera-ctl status` prints.
 
 use protocol::member_table;
-use protocol::text::{TERMINAL_WIDTH, wrap_indented};
+use protocol::terminal_text::{TERMINAL_WIDTH, wrap_indented};
 use protocol::types::observation::PeerStatus;
 
 use crate::backup_summary;

@@ -6,11 +6,11 @@ use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use protocol::arbitrary;
 use protocol::fixtures::*;
-use protocol::types::member::ClusterTopology;
-use protocol::types::observation::{Observation, PollResult, PortProbe, SqlProbe, SupervisorPoll};
+use protocol::types::cluster_topology::ClusterTopology;
+use protocol::types::observation::{Observation, PollResult, PortProbe, SqlProbe, SupervisorPollResult};
 use serde_json::Value;
 
-use super::json::StatusDocument;
+use super::json::DiagnoseJsonDocument;
 use super::*;
 use crate::diagnosis::{WarningCode, confirm_diagnosis, diagnose};
 
@@ -137,7 +137,7 @@ proptest::proptest! {
 fn duration_reaching_before_1970_is_rendered() {
     let old = |n| {
         down_member(n, 9).with(|observation| match &mut observation.supervisor {
-            SupervisorPoll::Present(s) => s.phase_elapsed_secs = u64::from(u32::MAX),
+            SupervisorPollResult::Present(s) => s.phase_elapsed_secs = u64::from(u32::MAX),
             _ => unreachable!("the fixture has a supervisor"),
         })
     };
@@ -390,7 +390,7 @@ fn json_document_matches_its_schema() {
             diagnosis: &diagnosis,
             peers: &peers,
         };
-        let mut document = serde_json::to_value(StatusDocument::from_page(&page)).unwrap();
+        let mut document = serde_json::to_value(DiagnoseJsonDocument::from_page(&page)).unwrap();
         assert_eq!(find_schema_violation(&schema, &document, &schema, "$"), None, "{name}");
         document["diagnosis"]["code"] = "NoSuchCode".into();
         assert!(

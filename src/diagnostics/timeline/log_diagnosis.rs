@@ -4,19 +4,19 @@
 use std::collections::BTreeMap;
 
 use galera::log_events::{ErrorLogEntry, ErrorLogEvent};
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use galera::wsrep::WsrepStatus;
 use protocol::state::MemberState;
-use protocol::types::capacity::Capacity;
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::datadir::{DatadirState, FileState};
+use protocol::types::forecast_measurements::ForecastMeasurements;
 use protocol::types::journal_stats::JournalStats;
-use protocol::types::maintenance::LocalMaintenance;
-use protocol::types::member::{ClusterTopology, Member};
+use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{
-    HostStatus, ListeningPorts, MemberIdentity, Observation, PeerStatus, PollResult, SqlProbe, SupervisorPoll,
+    HostStatus, ListeningPorts, MemberIdentity, Observation, PeerStatus, PollResult, SqlProbe, SupervisorPollResult,
 };
 use protocol::types::position_status::{PositionSource, PositionStatus, UnknownPositionReason};
-use protocol::types::process::{CrashStats, ServerProcess};
+use protocol::types::process_and_crashes::{CrashStats, ServerProcess};
 
 use super::ParsedErrorLog;
 use super::member_names::MemberNameIndex;
@@ -133,11 +133,11 @@ fn observation_from_log(
             mariadb_series: None,
         },
         observed_at: log.events.last().map(|e| e.timestamp.to_rfc3339()).unwrap_or_default(),
-        supervisor: SupervisorPoll::Absent { reason: "only its error log is available".to_owned() },
+        supervisor: SupervisorPollResult::Absent { reason: "only its error log is available".to_owned() },
         process_uptime_secs: None,
         process,
         crashes: CrashStats::default(),
-        log_findings: scan_last_run(&log.source.text),
+        log_findings: log_markers_of_last_run(&log.source.text),
         listening_ports: ListeningPorts { galera: end.is_running, sql: end.is_sql_open, ..ListeningPorts::default() },
         sql: if end.is_sql_open {
             SqlProbe::Open { latency_ms: 0 }
@@ -159,12 +159,12 @@ fn observation_from_log(
             gcache_state_uuid: None,
         },
         host: HostStatus::default(),
-        capacity: Capacity::default(),
+        capacity: ForecastMeasurements::default(),
         journal_stats: JournalStats::default(),
         peer_ports: Vec::new(),
         arbitrators: Vec::new(),
         member_state: MemberState::default(),
-        maintenance: LocalMaintenance::default(),
+        maintenance: LocalMaintenanceRecords::default(),
         being_deleted: false,
         out_of_rotation: false,
         applied_all_delivered: false,

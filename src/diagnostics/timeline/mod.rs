@@ -6,18 +6,18 @@
 //! |---|---|
 //! | [`journal`], [`journal_text`] | Parsing and describing journal events |
 //! | `member_names` | Member names for Galera node UUIDs and addresses |
-//! | `intervals` | Each member's state over time |
+//! | `state_intervals` | Each member's state over time |
 //! | `log_diagnosis` | Diagnosis from the end of the logs |
 //! | `text`, [`html`], `svg`, [`captions`], `assets` | Rendering |
 
 mod assets;
 pub mod captions;
 pub mod html;
-mod intervals;
 pub mod journal;
 pub mod journal_text;
 mod log_diagnosis;
 mod member_names;
+mod state_intervals;
 mod svg;
 #[cfg(test)]
 mod tests;
@@ -26,12 +26,12 @@ mod text;
 use galera::log_events::{ErrorLogEntry, ErrorLogEvent, parse_error_log};
 use galera::log_node_ids::LoggedNodeIds;
 use galera::timestamp::Timestamp;
-use galera::untrusted_log_text::sanitize_log;
-use protocol::types::member::ClusterTopology;
+use galera::untrusted_log_text::copy_with_client_text_masked;
+use protocol::types::cluster_topology::ClusterTopology;
 
 use self::captions::describe_view;
-use self::intervals::StateInterval;
 use self::member_names::MemberNameIndex;
+use self::state_intervals::StateInterval;
 use crate::diagnosis::Diagnosis;
 
 /// Contents of one error log or journal file, and the member that wrote it.
@@ -145,7 +145,7 @@ impl Timeline {
             .iter()
             .filter(|s| s.kind == LogSourceKind::ErrorLog)
             .map(|source| {
-                let (events, identities) = parse_error_log(&sanitize_log(&source.text));
+                let (events, identities) = parse_error_log(&copy_with_client_text_masked(&source.text));
                 ParsedErrorLog { source, events, identities }
             })
             .collect();
@@ -171,8 +171,8 @@ impl Timeline {
         // The sort is stable, so a member's events within one second keep their log order.
         events.sort_by_key(|e| e.at);
         merge_duplicate_transfers(&mut events);
-        intervals::insert_inferred_crashes(&mut events, lanes.len());
-        let intervals = intervals::build_intervals(&events, lanes.len(), display_end_time(&events, context.to));
+        state_intervals::insert_inferred_crashes(&mut events, lanes.len());
+        let intervals = state_intervals::build_intervals(&events, lanes.len(), display_end_time(&events, context.to));
         let diagnosed_from_agents = context.diagnosis.is_some();
         let diagnosis =
             context.diagnosis.or_else(|| log_diagnosis::diagnose_from_logs(&logs, &names, context.cluster.as_ref()));

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use galera::timestamp::{Timestamp, format_duration_ms};
 
 use super::html::escape_html;
-use super::intervals::MariadbdIntervalState;
+use super::state_intervals::MariadbdIntervalState;
 use super::{Timeline, TimelineEvent, TimelineEventKind};
 
 const WIDTH: f64 = 1160.0;

@@ -1,6 +1,6 @@
 //! Tests of the timeline, using a recorded outage, synthetic logs and hostile log content.
 
-use super::intervals::MariadbdIntervalState;
+use super::state_intervals::MariadbdIntervalState;
 use super::*;
 use crate::diagnosis::{ClusterCode, DiagnosisConfidence, MemberCode};
 

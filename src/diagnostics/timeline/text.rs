@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use protocol::text::{sanitize_for_terminal, wrap_after_prefix, wrap_indented};
+use protocol::terminal_text::{sanitize_for_terminal, wrap_after_prefix, wrap_indented};
 
 use super::captions::NO_EVENTS;
 use super::{Timeline, TimelineEventKind};

@@ -6,9 +6,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, anyhow, bail};
 use futures_util::future::join_all;
-use protocol::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
-use protocol::types::maintenance::LocalMaintenance;
-use protocol::types::member::{Arbitrator, Member};
+use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
+use protocol::types::cluster_topology::{Arbitrator, Member};
+use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::{Observation, PeerStatus, PollResult, PortProbe, verify_identity};
 use reqwest::redirect::Policy;
 use reqwest::{Certificate, Identity, RequestBuilder, Response, StatusCode};
@@ -23,7 +23,7 @@ use crate::ports::probe_port_async;
 
 impl AgentClient {
     /// Fetches each member's maintenance records concurrently. The results are in the order of `members`.
-    pub fn fetch_maintenance_records(&self, members: &[&Member]) -> Vec<Result<LocalMaintenance>> {
+    pub fn fetch_maintenance_records(&self, members: &[&Member]) -> Vec<Result<LocalMaintenanceRecords>> {
         self.get_from_all(members, routes::MAINTENANCE)
     }
 }
@@ -210,18 +210,18 @@ impl AgentClient {
         })?
     }
 
-    pub fn poll_arbitrators(&self, arbitrators: &[Arbitrator]) -> Vec<ArbitratorPoll> {
+    pub fn poll_arbitrators(&self, arbitrators: &[Arbitrator]) -> Vec<ArbitratorPollResult> {
         block_on(join_all(arbitrators.iter().map(|arbitrator| self.poll_arbitrator(arbitrator)))).unwrap_or_default()
     }
 
-    async fn poll_arbitrator(&self, arbitrator: &Arbitrator) -> ArbitratorPoll {
+    async fn poll_arbitrator(&self, arbitrator: &Arbitrator) -> ArbitratorPollResult {
         let result = self.get_json::<ArbitratorStatus>(&arbitrator.as_member(), ARBITRATOR, self.timeout).await;
         let (status, unreachable_reason) = match result {
             Ok(status) if status.id == arbitrator.id => (Some(status), None),
             Ok(other) => (None, Some(format!("instance {} answered at {}", other.id, arbitrator.address))),
             Err(e) => (None, Some(format!("{}:{}: {}", arbitrator.address, self.agents.port, describe_root_cause(&e)))),
         };
-        ArbitratorPoll { name: arbitrator.name.clone(), status, unreachable_reason }
+        ArbitratorPollResult { name: arbitrator.name.clone(), status, unreachable_reason }
     }
 
     /// Posts a JSON body to a member's agent. A refusal is returned as an error with the agent's message.

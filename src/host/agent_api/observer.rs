@@ -5,29 +5,29 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use galera::global_status::GlobalStatus;
-use galera::log_markers::{LogMarker, scan_last_run, tables_with_missing_tablespace};
+use galera::log_markers::{LogMarker, log_markers_of_last_run, tables_with_missing_tablespace};
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepStatus;
-use protocol::types::arbitrator::ArbitratorPoll;
-use protocol::types::member::Member;
+use protocol::types::arbitrator::ArbitratorPollResult;
+use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{CertificateExpiry, HostStatus, ListeningPorts, Observation, SqlProbe, WriteStall};
-use protocol::types::process::CrashStats;
+use protocol::types::process_and_crashes::CrashStats;
 
 use super::client::AgentClient;
 use super::port_probe::PeerPortProber;
 use crate::config::{ConfigError, MemberConfig};
-use crate::datadir::DataDir;
+use crate::datadir_and_galera_files::DataDir;
 use crate::disk_probe::DiskWriteProbe;
 use crate::journal::Journal;
 use crate::journal_monitor::JournalMonitor;
 use crate::mariadbd::{error_log_size_bytes, read_error_log_from};
 use crate::observe::{free_disk_bytes, observe_files_and_processes, try_poll_supervisor};
 use crate::schema_monitor::SchemaChecksumMonitor;
-use crate::sql::SqlProber;
+use crate::sql::SqlProberWithFallbackConnection;
 use crate::supervisor_poller::SupervisorPoller;
 use crate::write_rate_and_size_monitor::WriteRateAndSizeMonitor;
 use crate::write_stalls::{WriteStallContext, WriteStallDetector};
-use crate::{backup_status, clock, memory_pressure, ports};
+use crate::{backup_status_file, clock, oom_and_swap, ports};
 
 /// Galera's default port for incremental state transfers.
 const IST_PORT: u16 = 4568;
@@ -55,7 +55,7 @@ struct WriteStallCache {
 pub struct MemberObserver {
     config: MemberConfig,
     me: Member,
-    sql: SqlProber,
+    sql: SqlProberWithFallbackConnection,
     port_prober: Arc<PeerPortProber>,
     supervisor_poller: Arc<SupervisorPoller>,
     store_probe: Arc<DiskWriteProbe>,
@@ -80,7 +80,7 @@ impl MemberObserver {
         Ok(MemberObserver {
             config,
             me,
-            sql: SqlProber::default(),
+            sql: SqlProberWithFallbackConnection::default(),
             port_prober,
             supervisor_poller: Arc::default(),
             store_probe: Arc::new(DiskWriteProbe::with_fsync()),
@@ -100,7 +100,7 @@ impl MemberObserver {
     pub fn observe(&self) -> Observation {
         let started_at = Instant::now();
         std::thread::scope(|scope| {
-            let peers = scope.spawn(|| self.port_prober.latest_results());
+            let peers = scope.spawn(|| self.port_prober.latest_results_and_refresh());
             let arbitrators = scope.spawn(|| self.poll_arbitrators());
             let server = &self.config.mariadb;
             let sql_probe = scope.spawn(|| self.sql.probe_server(&server.socket, &server.admin_user));
@@ -168,7 +168,10 @@ impl MemberObserver {
             let text = read_error_log_from(&self.config, length.saturating_sub(MAX_SCAN_BYTES));
             *cached = (
                 length,
-                ErrorLogScan { findings: scan_last_run(&text), missing_tables: tables_with_missing_tablespace(&text) },
+                ErrorLogScan {
+                    findings: log_markers_of_last_run(&text),
+                    missing_tables: tables_with_missing_tablespace(&text),
+                },
             );
         }
         cached.1.clone()
@@ -215,7 +218,7 @@ impl MemberObserver {
         CrashStats { total: counted.1, ..stats }
     }
 
-    fn poll_arbitrators(&self) -> Vec<ArbitratorPoll> {
+    fn poll_arbitrators(&self) -> Vec<ArbitratorPollResult> {
         let expected = &self.config.cluster.arbitrators;
         if expected.is_empty() {
             return Vec::new();
@@ -240,9 +243,9 @@ impl MemberObserver {
             tmpdir_write_error: tmp.error,
             tmpdir_write_error_secs: tmp.failing_secs,
             logdir_write_error: log.error,
-            backup_status: backup_status::read_backup_status(&self.config.paths.run_dir),
+            backup_status: backup_status_file::read_backup_status(&self.config.paths.run_dir),
             ephemeral_free_bytes: ephemeral.into_iter().flatten().filter_map(free_disk_bytes).min(),
-            swapped_bytes: observation.process.as_ref().and_then(|process| memory_pressure::swapped_bytes(process.pid)),
+            swapped_bytes: observation.process.as_ref().and_then(|process| oom_and_swap::swapped_bytes(process.pid)),
             clock_unix_secs: Some(clock::unix_time_secs()),
             next_expiring_certificate: CertificateExpiry::earliest(
                 &self.config.certificate_expiries,
@@ -255,7 +258,7 @@ impl MemberObserver {
     }
 
     /// Returns the last `SHOW GLOBAL STATUS` sample. Observations omit it because other members do not need it.
-    pub fn global_status(&self) -> Arc<GlobalStatus> {
+    pub fn last_global_status_sample(&self) -> Arc<GlobalStatus> {
         self.capacity_monitor.lock().map(|monitor| monitor.last_global_status()).unwrap_or_default()
     }
 

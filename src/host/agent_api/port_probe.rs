@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerPortProbes;
 
 use crate::ports::probe_port;
@@ -36,7 +36,7 @@ impl PeerPortProber {
 
     /// Returns the results of the last probe round, and starts another round if one is due. Blocks only for the first
     /// round.
-    pub fn latest_results(self: &Arc<PeerPortProber>) -> Vec<PeerPortProbes> {
+    pub fn latest_results_and_refresh(self: &Arc<PeerPortProber>) -> Vec<PeerPortProbes> {
         {
             let Ok(mut state) = self.state.lock() else { return Vec::new() };
             if let Some((at, results)) = state.last.clone() {
@@ -92,10 +92,10 @@ mod tests {
         let peer = Member { address: "127.0.0.1".into(), ..member(1) };
         let prober = PeerPortProber::new(vec![peer], open, open);
         assert_eq!(
-            prober.latest_results().first().map(|p| (p.agent, p.galera)),
+            prober.latest_results_and_refresh().first().map(|p| (p.agent, p.galera)),
             Some((PortProbe::Open, PortProbe::Open))
         );
         prober.state.lock().expect("the state lock").running = true;
-        assert_eq!(prober.latest_results().len(), 1, "a hanging round must not block the caller");
+        assert_eq!(prober.latest_results_and_refresh().len(), 1, "a hanging round must not block the caller");
     }
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use protocol::rules::switchover::{ProxyStatus, all_proxies_drained};
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 
 use super::client::AgentClient;
 use super::routes::{self, CloseIdleSessionsBody, DrainClientsBody};

@@ -9,11 +9,11 @@ use std::time::Duration;
 use axum::routing::get;
 use axum::{Json, Router};
 use protocol::fixtures::{down_member, member};
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 use protocol::types::observation::{PeerStatus, PollResult};
 
+use super::accept_loop_and_limits::serve_connections;
 use super::client::AgentClient;
-use super::connection_limits::serve_connections;
 use super::routes;
 use super::tls::TlsOrPlaintextAcceptor;
 use crate::config::{AgentClientConfig, AgentClientTls, ListenTls};

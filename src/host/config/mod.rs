@@ -1,7 +1,7 @@
 //! Loads and validates the YAML configuration files. Unknown keys are rejected, errors name the key's path, and
-//! defaults come from the BOSH job specs. [`standalone`] covers `galera-ctl.yml`.
+//! defaults come from the BOSH job specs. [`galera_ctl_yml`] covers `galera-ctl.yml`.
 
-pub mod standalone;
+pub mod galera_ctl_yml;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,7 +11,7 @@ use std::time::Duration;
 use galera::release_series::ReleaseSeries;
 use nix::unistd::Uid;
 use protocol::types::auto_recovery::AutoRecovery;
-use protocol::types::member::{ClusterTopology, Member};
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};
 
@@ -242,7 +242,7 @@ pub struct MariaDbConfig {
     pub initial_bytes: u64,
     /// InnoDB buffer pool size as a share of the VM's memory; `None` uses the size in `my.cnf`.
     #[serde(default)]
-    pub buffer_pool: Option<BufferPoolShare>,
+    pub buffer_pool: Option<BufferPoolPercentAndMinimum>,
     pub socket: PathBuf,
     pub error_log: PathBuf,
     pub port: u16,
@@ -258,7 +258,7 @@ pub struct MariaDbConfig {
 /// InnoDB buffer pool size as a percentage of the VM's memory, with a lower limit.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct BufferPoolShare {
+pub struct BufferPoolPercentAndMinimum {
     pub percent: u8,
     pub min_bytes: u64,
 }

@@ -10,21 +10,21 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use host::agent_api::client::AgentClient;
 use host::agent_api::proxy_drain;
-use host::bosh_next_state::BoshNextState;
+use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::daemon::Daemon;
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::log;
 use host::mariadbd::wait_for_exit;
 use host::processes::{ProcessHandle, find_mariadbd};
 use nix::sys::signal::Signal;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::rules::leave::{LeaveAllowed, LeaveRefused};
 use protocol::rules::switchover::has_failover_target;
 
 use super::leave_gate::LeaveGate;
-use super::output::leave_refusal_message;
+use super::leave_refusal::leave_refusal_message;
 
 /// Name of drain's own log file in the log directory. Needed because BOSH does not show a drain script's output.
 const DRAIN_LOG_FILE: &str = "drain.log";
@@ -62,7 +62,7 @@ enum DrainOutcome {
 /// Runs the leave check and stops the member if it passes. `pre-stop` runs the same check, but the cluster may have
 /// changed since, and older BOSH agents do not run `pre-stop`.
 fn check_and_leave(config: &MemberConfig) -> Result<DrainOutcome> {
-    let mut gate = LeaveGate::new(config, BoshNextState::load_saved(&config.paths).leave_intent());
+    let mut gate = LeaveGate::new(config, BoshDeleteIntent::load_saved(&config.paths).leave_intent());
     let outcome = match gate.wait_until_allowed(|message| write_drain_log(config, message))? {
         Ok(LeaveAllowed::PeersServing(_) | LeaveAllowed::Maintenance) if can_switch_over(config) => {
             switch_over_and_leave(config, &mut gate)
@@ -70,7 +70,7 @@ fn check_and_leave(config: &MemberConfig) -> Result<DrainOutcome> {
         decision => leave_if_allowed(config, decision),
     };
     // Remove the saved state only now: until this member has stopped, its peers use it to see that it is being deleted.
-    BoshNextState::remove_saved(&config.paths);
+    BoshDeleteIntent::remove_saved(&config.paths);
     outcome
 }
 
@@ -105,7 +105,7 @@ fn switch_over_and_leave(config: &MemberConfig, gate: &mut LeaveGate) -> Result<
             )?),
         );
         // Check again: another member may have failed during the seconds that the switchover took.
-        Ok(gate.check_once()?.ok().map(|allowed| leave_if_allowed(config, Ok(allowed))))
+        Ok(gate.check_may_leave_now()?.ok().map(|allowed| leave_if_allowed(config, Ok(allowed))))
     });
     match switchover {
         Ok(Some(outcome)) => return outcome,

@@ -25,7 +25,7 @@ impl<'a> LeaveGate<'a> {
     }
 
     /// Polls all members once, and returns whether this member may leave now.
-    pub(super) fn check_once(&mut self) -> Result<Result<LeaveAllowed, LeaveRefused>> {
+    pub(super) fn check_may_leave_now(&mut self) -> Result<Result<LeaveAllowed, LeaveRefused>> {
         let own = observe::observe_local_member(self.config)?;
         let others = AgentClient::poll_peers(self.config, false);
         self.progress.on_poll(others.iter().filter_map(PeerStatus::observation));
@@ -40,7 +40,7 @@ impl<'a> LeaveGate<'a> {
     pub fn wait_until_allowed(&mut self, mut report: impl FnMut(&str)) -> Result<Result<LeaveAllowed, LeaveRefused>> {
         let (timeouts, mut blocked_since, mut last_reported) = (&self.config.timeouts, None::<Instant>, None);
         loop {
-            let refusal = match self.check_once()? {
+            let refusal = match self.check_may_leave_now()? {
                 Ok(allowed) => return Ok(Ok(allowed)),
                 Err(refusal) => refusal,
             };

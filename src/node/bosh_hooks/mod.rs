@@ -5,11 +5,11 @@
 //! - [`drain`]: stops the member.
 //! - [`post_stop`]: verifies that no process is left.
 //! - [`post_start`]: waits until the member serves clients.
-//! - [`output`]: the refusal message of `pre-stop` and drain.
+//! - [`leave_refusal`]: the refusal message of `pre-stop` and drain.
 
 pub mod drain;
 pub mod leave_gate;
-pub mod output;
+pub mod leave_refusal;
 pub mod post_start;
 pub mod post_stop;
 
@@ -64,22 +64,22 @@ impl ClusterJoinProgressTracker {
 }
 
 /// Prints what a hook is waiting for: each new message immediately, and an unchanged one at intervals.
-pub struct WaitLogger {
+pub struct ThrottledWaitLogger {
     last_message: String,
     logged_at: Instant,
 }
 
 const LOG_REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 
-impl Default for WaitLogger {
-    fn default() -> WaitLogger {
-        WaitLogger::new()
+impl Default for ThrottledWaitLogger {
+    fn default() -> ThrottledWaitLogger {
+        ThrottledWaitLogger::new()
     }
 }
 
-impl WaitLogger {
-    pub fn new() -> WaitLogger {
-        WaitLogger { last_message: String::new(), logged_at: Instant::now() }
+impl ThrottledWaitLogger {
+    pub fn new() -> ThrottledWaitLogger {
+        ThrottledWaitLogger { last_message: String::new(), logged_at: Instant::now() }
     }
 
     pub fn log_throttled(&mut self, instance: &str, message: impl Display) {

@@ -6,16 +6,16 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::{log, observe, print_line};
-use protocol::exit::ProgramExit;
-use protocol::rules::post_start::{PostStartDecision, check_post_start, progress_marker};
+use protocol::exit_codes::ProgramExit;
+use protocol::rules::post_start::{PostStartDecision, check_post_start, startup_progress_marker};
 use protocol::types::observation::PeerStatus;
 
-use super::{ClusterJoinProgressTracker, POLL_INTERVAL, WaitLogger};
+use super::{ClusterJoinProgressTracker, POLL_INTERVAL, ThrottledWaitLogger};
 
 /// Waits until this member serves clients. Succeeds early if it is waiting for members that BOSH has not started yet.
 /// Fails if the start is impossible, stalls, or exceeds `timeouts.post_start`.
 pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
-    let (started_at, mut logger) = (Instant::now(), WaitLogger::new());
+    let (started_at, mut logger) = (Instant::now(), ThrottledWaitLogger::new());
     // Count the peers' progress too: this member may be waiting for a peer's long InnoDB recovery, or for an SST to
     // another joiner.
     let (mut last_marker, mut changed_at, mut cluster_progress) =
@@ -24,7 +24,7 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
         let own = observe::observe_local_member(config)?;
         let others = AgentClient::poll_peers(config, false);
         cluster_progress.on_poll(others.iter().filter_map(PeerStatus::observation).chain([&own]));
-        let marker = Some(progress_marker(&own, cluster_progress.last_progress_at()));
+        let marker = Some(startup_progress_marker(&own, cluster_progress.last_progress_at()));
         if last_marker != marker {
             (last_marker, changed_at) = (marker, Instant::now());
         }

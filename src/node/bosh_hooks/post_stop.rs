@@ -7,16 +7,16 @@ use anyhow::{Result, bail};
 use host::config::MemberConfig;
 use host::daemon::Daemon;
 use host::processes::find_mariadbd;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 
-use super::{POLL_INTERVAL, WaitLogger};
+use super::{POLL_INTERVAL, ThrottledWaitLogger};
 
 /// Time allowed for the supervisor and `mariadbd` to finish exiting.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until neither the supervisor nor `mariadbd` is running, and fails if one still is after the timeout.
 pub fn run_post_stop(config: &MemberConfig) -> Result<ProgramExit> {
-    let (started_at, mut logger) = (Instant::now(), WaitLogger::new());
+    let (started_at, mut logger) = (Instant::now(), ThrottledWaitLogger::new());
     let daemon = Daemon::new("galera-start", &config.paths.run_dir, &config.paths.log_dir);
     loop {
         let supervisor = daemon.find_running_process().map(|p| format!("galera-start (process {})", p.pid));

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail};
 use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
-use host::agent_api::commands::send_member_command;
+use host::agent_api::coordinator_commands::send_member_command;
 use host::agent_api::routes::{self, ReplicationCheckBody, ReplicationCheckResponse};
 use host::log;
 use host::random::random_uuid;
@@ -16,7 +16,7 @@ use protocol::coordinator::{
 use protocol::member_table;
 use protocol::rules::bootstrap::BootstrapMethod;
 use protocol::supervisor::transitions::EpochStamp;
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 
 use super::fence::FenceClient;
 use super::output::{describe_member_activity, waiting_for_members_message};

@@ -5,8 +5,8 @@ use galera::uuid::Uuid;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, FenceBody, FencedOperationOutcomeBody, UnfenceBody};
 use protocol::coordinator::{CommandResult, CoordinatorIdentity, FENCE_LEASE};
+use protocol::types::cluster_topology::Member;
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
-use protocol::types::member::Member;
 use protocol::types::observation::{PeerStatus, SupervisorStatus};
 
 use super::BootstrapExitReport;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use protocol::coordinator::CoordinatorIdentity;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
 use super::fence::{fencing_coordinator, supervisor_status};

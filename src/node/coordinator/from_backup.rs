@@ -15,22 +15,23 @@ use std::time::{Duration, Instant};
 use super::IncidentRecorder;
 use anyhow::{Context, Result, anyhow, bail, ensure};
 use galera::position::Position;
-use host::agent_api::commands::send_member_command;
+use host::agent_api::coordinator_commands::send_member_command;
 use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::random::random_uuid;
 use host::{log, print_line};
 use protocol::backup::restore_rules::{
-    RestoreConsent, check_restore, check_stop_consent, cluster_state_uuid, current_state_uuid_candidates,
-    forced_bootstrap_for_restore, observation_if_supervisor_responds, plan_restore_epoch, primary_member_names,
+    RestoreConsent, check_consent_to_stop_serving_members, check_restore, cluster_state_uuid,
+    current_state_uuid_candidates, forced_bootstrap_for_restore, observation_if_supervisor_responds,
+    plan_restore_epoch, primary_member_names,
 };
 use protocol::coordinator::{CommandResult, MemberCommand};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::format::{self, format_names};
 use protocol::shell_commands::REJOIN_COMMAND;
-use protocol::text::wrap_indented;
+use protocol::terminal_text::wrap_indented;
+use protocol::types::cluster_topology::Member;
 use protocol::types::epoch::Epoch;
-use protocol::types::member::Member;
 use protocol::types::observation::peer_status::total_position_recovery_progress;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
@@ -151,7 +152,7 @@ impl CoordinatorRuntime {
         loop {
             fencer.renew_fences(members)?;
             let peers = self.client.poll_members(members);
-            check_stop_consent(&peers, consent).map_err(|reason| anyhow!("{reason}"))?;
+            check_consent_to_stop_serving_members(&peers, consent).map_err(|reason| anyhow!("{reason}"))?;
             // Stop the rest one at a time, in reverse order, because the proxies write to the first member.
             let running = peers.iter().filter(|peer| !peer.observation().is_some_and(is_stopped));
             let Some(next) = running.max_by_key(|peer| peer.member.name == me) else { return Ok(peers) };

@@ -6,18 +6,18 @@
 //! The other runs follow it and exit with its result. If the coordinator dies, its fences expire and the first follower
 //! to notice takes over.
 //!
-//! - `executor` runs one attempt, and `outcome` cleans up after it.
+//! - `executor` runs one attempt, and `finish_attempt` cleans up after it.
 //! - `fence` manages the fences, and `follower` waits for another coordinator.
-//! - `incident` saves the incident report and runs the operator's hooks.
+//! - `incident_report_and_hooks` saves the incident report and runs the operator's hooks.
 //! - [`from_backup`] bootstraps from a restored backup.
 //! - `progress` and [`output`] produce what the operator sees.
 
 mod executor;
 mod fence;
+mod finish_attempt;
 mod follower;
 pub mod from_backup;
-mod incident;
-mod outcome;
+mod incident_report_and_hooks;
 pub mod output;
 mod progress;
 
@@ -31,8 +31,10 @@ use host::config::{BootstrapConfig, BootstrapTimeouts, MemberConfig, OperatorHoo
 use host::journal::Journal;
 use host::operator_hooks::OperatorHookKind;
 use protocol::coordinator::{CoordinatorIdentity, FENCE_LEASE, JoinTracker, is_synced, is_synced_or_donor};
-use protocol::exit::ProgramExit;
-use protocol::maintenance::{ActionInitiator, ClusterMaintenance, GatedAction, check_action_allowed};
+use protocol::exit_codes::ProgramExit;
+use protocol::maintenance::{
+    ActionInitiator, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
+};
 use protocol::member_table;
 use protocol::rules::bootstrap::plan::{BootstrapPlan, expected_joiners, plan_bootstrap};
 use protocol::rules::bootstrap::{
@@ -41,14 +43,14 @@ use protocol::rules::bootstrap::{
 };
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
-use protocol::types::member::{ClusterTopology, Member};
+use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::observation::peer_status::total_position_recovery_progress;
 use protocol::types::observation::{PeerStatus, PollResult};
 
 pub use self::executor::check_write_replicates;
 use self::follower::FollowOutcome;
-pub use self::incident::{IncidentRecorder, IncidentReportRequest};
-use self::incident::{IncidentReportDestination, PendingIncidentReport};
+use self::incident_report_and_hooks::{IncidentDirAndRecorder, PendingIncidentReport};
+pub use self::incident_report_and_hooks::{IncidentRecorder, IncidentReportRequest};
 use self::output::describe_member_activity;
 use self::progress::ProgressReporter;
 
@@ -64,7 +66,7 @@ pub struct CoordinatorRuntime {
     /// Whether the operator passed `--during-maintenance` to bootstrap despite maintenance mode.
     during_maintenance: bool,
     /// Destination of the incident report that is saved before a bootstrap. `None` disables the report.
-    incident_sink: Option<IncidentReportDestination>,
+    incident_sink: Option<IncidentDirAndRecorder>,
     pending_report: Option<PendingIncidentReport>,
     hooks: Option<OperatorHooksConfig>,
     /// Most recent status of each member that was polled while this run was the coordinator.
@@ -118,7 +120,7 @@ pub fn run_bootstrap_errand(
         during_maintenance,
         incident_sink: config
             .incidents
-            .map(|dir| IncidentReportDestination { dir: choose_incidents_dir(dir, &config.log_dir), recorder }),
+            .map(|dir| IncidentDirAndRecorder { dir: choose_incidents_dir(dir, &config.log_dir), recorder }),
         pending_report: None,
         hooks: config.hooks,
         latest_peers: Vec::new(),
@@ -222,7 +224,7 @@ impl CoordinatorRuntime {
     fn recording_incidents(config: &MemberConfig, recorder: &'static dyn IncidentRecorder) -> CoordinatorRuntime {
         let dir = config.paths.state_dir.join("incidents");
         CoordinatorRuntime {
-            incident_sink: Some(IncidentReportDestination { dir, recorder }),
+            incident_sink: Some(IncidentDirAndRecorder { dir, recorder }),
             ..CoordinatorRuntime::for_member(config)
         }
     }
@@ -390,7 +392,9 @@ impl CoordinatorRuntime {
     /// and passed `--during-maintenance`.
     fn maintenance_refusal(&self, peers: &[PeerStatus]) -> Option<BootstrapExitReport> {
         let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
-        let reason = check_action_allowed(GatedAction::Bootstrap, self.initiator(), "", &maintenance).err()?;
+        let reason =
+            check_maintenance_allows_action(MaintenanceGatedAction::Bootstrap, self.initiator(), "", &maintenance)
+                .err()?;
         if matches!(plan_bootstrap(&self.cluster, peers), BootstrapPlan::Healthy(_)) {
             return None;
         }
@@ -416,8 +420,12 @@ impl CoordinatorRuntime {
     /// fence follows.
     fn grant_maintenance_overrides(&self, peers: &[PeerStatus], to_fence: &[Member]) -> Result<()> {
         let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
-        let Err(reason) = check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
-        else {
+        let Err(reason) = check_maintenance_allows_action(
+            MaintenanceGatedAction::Bootstrap,
+            ActionInitiator::Automatic,
+            "",
+            &maintenance,
+        ) else {
             return Ok(());
         };
         let body = MaintenanceOverrideBody {

@@ -7,7 +7,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use host::{log, print_line};
-use protocol::text::wrap_indented;
+use protocol::terminal_text::wrap_indented;
 
 /// Number of steps in the bootstrap's progress display.
 pub(super) const STEP_COUNT: usize = 7;

@@ -7,9 +7,9 @@ use std::time::Instant;
 use anyhow::Result;
 use host::log;
 use host::operator_hooks::{self, OperatorHookKind};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::rules::bootstrap::BootstrapProof;
-use protocol::types::member::Member;
+use protocol::types::cluster_topology::Member;
 use serde_json::json;
 
 use super::{SupervisorEvent, SupervisorRuntime};

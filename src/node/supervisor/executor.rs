@@ -7,17 +7,17 @@ use galera::wsrep::WsrepStatus;
 use host::processes::find_mariadbd;
 use host::random::random_uuid;
 use host::{log, mariadbd};
-use protocol::rules::donors::DonorSelection;
+use protocol::rules::donor_selection::DonorSelection;
 use protocol::state::MemberState;
+use protocol::supervisor::activity_text::SupervisorActivity;
 use protocol::supervisor::running::RunningEvent;
-use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::transitions::{
     Effect, EpochStamp, PcRecoveryBaseline, ServerProbeResult, ServerStartInputs, StartOptions, TransitionLogEvent,
     Transitions,
 };
+use protocol::types::cluster_topology::join_names;
 use protocol::types::datadir::DatadirState;
 use protocol::types::fence::Fence;
-use protocol::types::member::join_names;
 use serde_json::json;
 
 use super::child::ChildHandle;
@@ -83,13 +83,13 @@ impl SupervisorRuntime {
             Effect::ClearGrastateSeqno => self.datadir.clear_grastate_seqno(self.store.dir()),
             Effect::ResetStateUuid => self.datadir.delete_grastate_and_gcache(self.store.dir()),
             Effect::SetSafeToBootstrap => self.datadir.set_safe_to_bootstrap(),
-            Effect::MoveGvwstate => self.datadir.move_gvwstate_aside(self.store.dir()),
+            Effect::MoveGvwstate => self.datadir.back_up_and_disable_gvwstate(self.store.dir()),
             Effect::WriteJointView(view) => self.datadir.write_gvwstate_text(&view.render()),
             Effect::WritePcRecoveryView { view, use_new_uuids } => {
                 self.datadir.write_pc_recovery_view(&view, use_new_uuids)
             }
             Effect::QuarantineDatadir => {
-                self.start_quarantine();
+                self.start_datadir_quarantine();
                 Ok(())
             }
             Effect::AbandonDatadir(options) => self.abandon_datadir(&options),

@@ -18,11 +18,11 @@ use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::files::{remove_durably, write_atomically};
-use host::sql::SqlProber;
+use host::sql::SqlProberWithFallbackConnection;
 use host::{log, mariadbd};
 use protocol::rules::leave::should_isolate_before_stop;
 use protocol::types::observation::SqlProbe;
-use protocol::types::process::ProcessId;
+use protocol::types::process_and_crashes::ProcessId;
 
 /// Time allowed for the isolation to take effect. Galera suspects a silent member after 5 s and evicts it after 15 s.
 const ISOLATION_TIMEOUT: Duration = Duration::from_secs(20);
@@ -65,9 +65,9 @@ impl PreStopProbeFlags {
 }
 
 /// The last wsrep probe before `mariadbd` is stopped, including the isolation from joiners if that is needed.
-pub(super) struct PreStopProbe {
+pub(super) struct PreStopProbeAndIsolation {
     pub(super) config: Arc<MemberConfig>,
-    pub(super) sql_prober: Arc<SqlProber>,
+    pub(super) sql_prober: Arc<SqlProberWithFallbackConnection>,
     pub(super) process: ProcessId,
     /// Byte offset in the error log at which this `mariadbd` run starts.
     pub(super) log_offset: u64,
@@ -77,7 +77,7 @@ pub(super) struct PreStopProbe {
     pub(super) progress: Arc<PreStopProbeFlags>,
 }
 
-impl PreStopProbe {
+impl PreStopProbeAndIsolation {
     /// Probes `mariadbd`, isolates it if only joiners would remain in its component, and returns the last probe result.
     pub(super) fn run(&self) -> (SqlProbe, Option<WsrepStatus>) {
         // Consult the error log too, so that the isolation is not skipped just because SQL is slow to answer.

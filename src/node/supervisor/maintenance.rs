@@ -9,11 +9,12 @@ use host::clock::unix_time_secs;
 use host::control_socket::ControlReply;
 use host::files::{remove_durably, write_atomically};
 use host::log;
-use protocol::maintenance::gate::{MAX_OVERRIDE_DURATION, MaintenanceGate};
+use protocol::maintenance::override_and_cooldown::{MAX_OVERRIDE_DURATION, MaintenanceOverrideAndCooldown};
 use protocol::maintenance::{
-    ActionInitiator, ActiveMaintenance, ClusterMaintenance, GatedAction, check_action_allowed,
+    ActionInitiator, ActiveMaintenanceReason, ClusterMaintenance, MaintenanceGatedAction,
+    check_maintenance_allows_action,
 };
-use protocol::types::maintenance::LocalMaintenance;
+use protocol::types::maintenance::LocalMaintenanceRecords;
 use protocol::types::observation::PeerStatus;
 use serde_json::json;
 
@@ -33,8 +34,8 @@ pub fn write_bosh_start_marker(run_dir: &Path) -> Result<()> {
 
 /// Creates the maintenance gate for a new supervisor. Consumes the marker left by `pre-start`, if any, and grants a
 /// maintenance override for it.
-pub(super) fn initial_maintenance_gate(run_dir: &Path) -> MaintenanceGate {
-    let (marker, mut gate) = (bosh_start_marker_path(run_dir), MaintenanceGate::default());
+pub(super) fn maintenance_gate_from_start_marker(run_dir: &Path) -> MaintenanceOverrideAndCooldown {
+    let (marker, mut gate) = (bosh_start_marker_path(run_dir), MaintenanceOverrideAndCooldown::default());
     // Ignore a marker that cannot be removed: it would be valid for more than one start.
     if marker.exists() && remove_durably(&marker).is_ok() {
         gate.grant_override("BOSH start", Instant::now() + MAX_OVERRIDE_DURATION);
@@ -43,7 +44,7 @@ pub(super) fn initial_maintenance_gate(run_dir: &Path) -> MaintenanceGate {
 }
 
 impl SupervisorRuntime {
-    fn local_maintenance(&self) -> LocalMaintenance {
+    fn local_maintenance(&self) -> LocalMaintenanceRecords {
         self.store.load_maintenance(unix_time_secs(), &self.config.cluster)
     }
 
@@ -58,14 +59,14 @@ impl SupervisorRuntime {
 
     /// Returns the active maintenance that makes the supervisor refuse a coordinator's commands, or `None` if there is
     /// none or an override applies.
-    pub(super) fn maintenance_blocking_requests(&self) -> Option<ActiveMaintenance> {
+    pub(super) fn maintenance_blocking_requests(&self) -> Option<ActiveMaintenanceReason> {
         let initiator = if self.maintenance_gate.status(Instant::now()).override_owner.is_some() {
             ActionInitiator::Operator
         } else {
             ActionInitiator::Automatic
         };
-        check_action_allowed(
-            GatedAction::AcceptCommand,
+        check_maintenance_allows_action(
+            MaintenanceGatedAction::AcceptCommand,
             initiator,
             &self.local_member.name,
             &ClusterMaintenance::from_member(&self.local_member.name, &self.local_maintenance()),
@@ -106,7 +107,8 @@ mod tests {
     #[test]
     fn bosh_start_marker_is_valid_for_one_start() {
         let dir = tempfile::tempdir().unwrap();
-        let has_override = || initial_maintenance_gate(dir.path()).status(Instant::now()).override_owner.is_some();
+        let has_override =
+            || maintenance_gate_from_start_marker(dir.path()).status(Instant::now()).override_owner.is_some();
         assert!(!has_override(), "started by monit");
         write_bosh_start_marker(dir.path()).unwrap();
         assert_eq!([has_override(), has_override()], [true, false], "started by BOSH, then by monit");

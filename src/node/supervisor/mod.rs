@@ -25,23 +25,23 @@
 //!
 //! - Lifecycle: `stopped`, `running`, `post_sync` and `shutdown` drive the phases, `child` watches the process, and
 //!   `executor` applies the effects of the pure transitions.
-//! - Probes: `startup_probe`, `donor_probe`, `isolate_before_stop`.
-//! - Control socket: `request` queues requests, and `rpc` handles them.
-//! - Data directory: `quarantine`, `replace_data`, `sst_fsync`.
+//! - Probes: `startup_probe`, `abort_stalled_donation`, `isolate_before_stop`.
+//! - Control socket: `request_handoff` queues requests, and `control_request_handlers` handles them.
+//! - Data directory: `quarantine_before_sst`, `abandon_or_restore_data`, `sst_fsync`.
 //! - Other duties: `auto_bootstrap`, `maintenance`, `cert_reload`.
 
+mod abandon_or_restore_data;
+mod abort_stalled_donation;
 mod auto_bootstrap;
 mod cert_reload;
 mod child;
-mod donor_probe;
+mod control_request_handlers;
 mod executor;
 mod isolate_before_stop;
 mod maintenance;
 mod post_sync;
-mod quarantine;
-mod replace_data;
-mod request;
-mod rpc;
+mod quarantine_before_sst;
+mod request_handoff;
 mod running;
 mod shutdown;
 mod sst_fsync;
@@ -60,35 +60,35 @@ use galera::wsrep::WsrepStatus;
 use host::clock::{self, BootInstant};
 use host::config::MemberConfig;
 use host::control_socket::{self, ControlReply, ControlRequest};
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::journal::Journal;
 use host::mariadbd::CancellableJobProgress;
 use host::processes::find_mariadbd;
 use host::state_store::StateStore;
 use host::{log, observe, signals};
-use protocol::exit::ProgramExit;
-use protocol::maintenance::gate::MaintenanceGate;
+use protocol::exit_codes::ProgramExit;
+use protocol::maintenance::override_and_cooldown::MaintenanceOverrideAndCooldown;
 use protocol::rules::position::DatadirInspection;
 use protocol::state::{DatadirFingerprint, MemberState};
+use protocol::supervisor::activity_text::SupervisorActivity;
 use protocol::supervisor::running::RunningEvent;
 use protocol::supervisor::running::shutdown_watchdog::ShutdownWatchdog;
-use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::stopped::bootstrap_retry::AutoBootstrapAttempts;
 use protocol::supervisor::stopped::{StoppedEvent, StoppedState};
 use protocol::supervisor::transitions::stop::{RemainingComponent, StopReason};
+use protocol::types::cluster_topology::Member;
 use protocol::types::datadir::FileState;
 use protocol::types::fence::{ActiveFence, Fence};
-use protocol::types::member::Member;
 use protocol::types::observation::{
-    Observation, PeerStatus, PositionRegression, SqlProbe, StartMode, SupervisedServer, SupervisorPhase,
-    SupervisorPoll, SupervisorStatus,
+    Observation, PeerStatus, PositionRegression, SqlProbe, StartMode, SupervisedServerStatus, SupervisorPhase,
+    SupervisorPollResult, SupervisorStatus,
 };
 use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
 
 use self::child::{ChildExit, ChildHandle};
 pub use self::maintenance::write_bosh_start_marker;
 use self::post_sync::PrimaryOriginFindings;
-use self::request::QueuedRequest;
+use self::request_handoff::QueuedRequest;
 use self::running::RunningServer;
 use self::sst_fsync::SstFsyncTracker;
 use crate::coordinator::{BootstrapExitReport, IncidentRecorder};
@@ -190,7 +190,7 @@ pub struct SupervisorRuntime {
     poll_with_causal_read: bool,
     sst_fsync: SstFsyncTracker,
     auto_bootstrap_attempts: AutoBootstrapAttempts,
-    maintenance_gate: MaintenanceGate,
+    maintenance_gate: MaintenanceOverrideAndCooldown,
     progress: Arc<CancellableJobProgress>,
     events: Sender<SupervisorEvent>,
 }
@@ -218,7 +218,7 @@ impl SupervisorRuntime {
         let fence = store.load_active_fence(&BootInstant::now()).unwrap_or_else(|e| {
             // Fail safe: treat an unreadable fence file as an active fence, for a limited time.
             log::error("fence.unreadable", &[("reason", &format!("{e:#}"))]);
-            Some(rpc::fence_for_unreadable_file())
+            Some(control_request_handlers::fence_for_unreadable_file())
         });
         let member_state = store.load_member_state();
         let previous_member_state =
@@ -246,7 +246,7 @@ impl SupervisorRuntime {
             member_state,
             previous_member_state,
             auto_bootstrap_attempts: AutoBootstrapAttempts::default(),
-            maintenance_gate: maintenance::initial_maintenance_gate(&config.paths.run_dir),
+            maintenance_gate: maintenance::maintenance_gate_from_start_marker(&config.paths.run_dir),
             progress: Arc::default(),
             config: Arc::new(config),
             store,
@@ -257,7 +257,7 @@ impl SupervisorRuntime {
     fn serve_control_socket(&self) -> Result<()> {
         let events = self.events.clone();
         control_socket::spawn_server(&self.config.paths.run_dir, move |request| {
-            let (queued, waiter) = request::request_channel(request);
+            let (queued, waiter) = request_handoff::request_channel(request);
             // If the event loop has exited, the request is dropped and the waiter reports the shutdown.
             let _ = events.send(SupervisorEvent::Request(queued));
             waiter.wait_for_reply(REPLY_TIMEOUT)
@@ -289,7 +289,7 @@ impl SupervisorRuntime {
     /// Returns the next deadline of the event loop: the current stage's next timer, or the fence's expiry if earlier.
     fn next_wakeup(&self) -> Instant {
         let stage_wakeup = match &self.stage {
-            SupervisorStage::Waiting { .. } => self.stopped_state.next_wakeup(self.stopped_context()),
+            SupervisorStage::Waiting { .. } => self.stopped_state.next_wakeup(self.stopped_state_machine_context()),
             SupervisorStage::Running(running) if running.pending_stop.is_none() => running.state.next_wakeup(),
             _ => Instant::now() + TICK_INTERVAL,
         };
@@ -390,7 +390,7 @@ impl SupervisorRuntime {
                 };
                 (answer, already_stopped.then_some(ProgramExit::Done))
             }
-            request => (self.handle_request(request), None),
+            request => (self.handle_control_request(request), None),
         };
         // The client may have disconnected in the meantime.
         let _ = reply.send(answer);
@@ -481,19 +481,19 @@ impl SupervisorRuntime {
                 _ => None,
             },
             child: child.map(|(child, mode)| {
-                let base = SupervisedServer::new(child.pid(), mode, child.age().as_secs());
+                let base = SupervisedServerStatus::new(child.pid(), mode, child.age().as_secs());
                 let SupervisorStage::Running(running) = &self.stage else {
-                    return SupervisedServer { startup_progress: self.startup_progress_count(), ..base };
+                    return SupervisedServerStatus { startup_progress: self.startup_progress_count(), ..base };
                 };
                 let now = Instant::now();
-                SupervisedServer {
+                SupervisedServerStatus {
                     startup_progress: self.startup_progress_count(),
                     donor_stall: running
                         .state
                         .donor_watchdog
-                        .transfer_stall(self.server_timeouts().donor_stall_timeout(), now),
+                        .transfer_stall(self.startup_timeouts().donor_stall_timeout(), now),
                     donor_sst_bytes: running.donated_sst_bytes.get().copied(),
-                    joiner_stall: running.state.startup_watchdog.transfer_stall(self.server_timeouts(), now),
+                    joiner_stall: running.state.startup_watchdog.transfer_stall(self.startup_timeouts(), now),
                     sst_progress: running.state.startup_watchdog.sst_progress(now),
                     ..base
                 }
@@ -530,7 +530,7 @@ impl SupervisorRuntime {
         let observation = observe::observe_files_and_processes(
             &self.config,
             &self.local_member,
-            SupervisorPoll::Present(Box::new(self.status())),
+            SupervisorPollResult::Present(Box::new(self.status())),
             sql,
         );
         // Include the crash history as the agent does, so that all members choose from the same facts.
@@ -540,7 +540,7 @@ impl SupervisorRuntime {
     fn set_position_status(&mut self, position_status: PositionStatus) {
         log::set_position(position_status.position().as_ref().map(|p| p as &dyn std::fmt::Display));
         self.handle_stopped_event(StoppedEvent::PositionRecoveryFinished {
-            should_retry: position_status.is_recovery_retryable(),
+            should_retry: position_status.is_position_recovery_retryable(),
         });
         self.position_status = position_status;
     }

@@ -10,12 +10,12 @@ use galera::position::Position;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::config::{self, MemberConfig, SeedConfig};
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::processes::find_mariadbd;
-use host::seed::{self, AppliedSeedDigest};
-use host::{mariadbd, sql, upgrade};
+use host::seed_and_heartbeat::{self, AppliedSeedDigest};
+use host::{mariadbd, sql, version_checks_and_upgrade};
 use protocol::rules::primary_origin::{PrimaryOrigin, bosh_identities_in_own_component, determine_primary_origin};
-use protocol::state::{ApplyCheckpoint, MemberId, SyncedSnapshot};
+use protocol::state::{AppliedBeforeViewCheckpoint, MemberNameAndInstanceId, SyncedMemberSnapshot};
 use protocol::supervisor::running::RunningEvent;
 use protocol::supervisor::running::post_sync::PostSyncResult;
 use protocol::supervisor::transitions::synced::ManualBootstrapEvidence;
@@ -32,10 +32,10 @@ pub(super) struct PrimaryOriginFindings {
     view: Option<ViewId>,
     origin: PrimaryOrigin,
     /// Current members of the primary component.
-    members: Vec<MemberId>,
+    members: Vec<MemberNameAndInstanceId>,
     /// A Galera view and this member's position, recorded once the member had applied every transaction ordered before
     /// that view. `None` if the supervisor could not confirm that those transactions were applied.
-    apply_checkpoint: Option<ApplyCheckpoint>,
+    apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
 }
 
 impl SupervisorRuntime {
@@ -93,7 +93,7 @@ impl SupervisorRuntime {
         // position is unknown while a DDL statement is running.
         let complete = findings.apply_checkpoint.is_some()
             && usize::try_from(wsrep.data_member_count()).is_ok_and(|size| findings.members.len() >= size);
-        let snapshot = SyncedSnapshot {
+        let snapshot = SyncedMemberSnapshot {
             position,
             sst_boot_id: self.boot_id_if_sst_logged(log_offset),
             apply_checkpoint: findings.apply_checkpoint,
@@ -125,7 +125,10 @@ impl SupervisorRuntime {
             return;
         };
         self.spawn_server_task(move |config, _| {
-            post_sync_event(PostSyncResult::Upgraded, upgrade::upgrade_system_tables(config, &progress_count))
+            post_sync_event(
+                PostSyncResult::Upgraded,
+                version_checks_and_upgrade::upgrade_system_tables(config, &progress_count),
+            )
         });
     }
 
@@ -163,11 +166,11 @@ impl SupervisorRuntime {
 /// Galera writes the file as soon as the membership changes, while SQL may still report an earlier view. A causal read
 /// returns only once everything delivered has been applied. The position must be read after it, because an earlier
 /// position does not prove that the member has caught up.
-fn take_apply_checkpoint(config: &MemberConfig, datadir: &DataDir) -> Option<ApplyCheckpoint> {
+fn take_apply_checkpoint(config: &MemberConfig, datadir: &DataDir) -> Option<AppliedBeforeViewCheckpoint> {
     let view: SavedView = datadir.inspect().saved_view.content().cloned()?;
     sql::wait_until_applied(&config.mariadb.socket, &config.mariadb.admin_user).ok()?;
     let position = sql::probe_server(&config.mariadb.socket, &config.mariadb.admin_user).1?.position()?;
-    Some(ApplyCheckpoint { view: view.id(), position })
+    Some(AppliedBeforeViewCheckpoint { view: view.id(), position })
 }
 
 fn post_sync_event<T>(variant: fn(Result<T, String>) -> PostSyncResult, result: Result<T>) -> SupervisorEvent {
@@ -179,7 +182,8 @@ fn seed_databases(config: &MemberConfig) -> Result<Vec<String>> {
     let mut connection = sql::connect_for_long_statements(&config.mariadb.socket, &config.mariadb.admin_user)
         .context("could not connect to mariadbd for seeding")?;
     let known = AppliedSeedDigest::load(&config.paths.state_dir, &config.paths.seed_file)?;
-    let changed = seed::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
+    let changed =
+        seed_and_heartbeat::seed_databases_and_users(&mut connection, &wanted, known.is_current_config_applied())?;
     known.mark_applied()?;
     Ok(changed)
 }

@@ -8,13 +8,13 @@ use std::time::Instant;
 use anyhow::Result;
 use galera::wsrep::WsrepStatus;
 use host::config::MemberConfig;
-use host::sql::{self, SqlProber};
+use host::sql::{self, SqlProberWithFallbackConnection};
 use host::{log, mariadbd};
-use protocol::maintenance::{GatedAction, maintenance_block_reason};
+use protocol::maintenance::{MaintenanceGatedAction, maintenance_block_reason};
 use protocol::rules::startup::{NonPrimaryDecision, decide_without_primary};
+use protocol::supervisor::activity_text::SupervisorActivity;
 use protocol::supervisor::running::startup_watchdog::StartupTimeouts;
 use protocol::supervisor::running::{RunningCommand, RunningContext, RunningEvent, RunningLogEvent, RunningState};
-use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::stopped::StoppedEvent;
 use protocol::supervisor::transitions::PcRecoveryBaseline;
 use protocol::supervisor::transitions::stop::StopReason;
@@ -33,7 +33,7 @@ pub(super) struct RunningServer {
     pub(super) child: ChildHandle,
     /// Byte offset in the error log at which this `mariadbd` run starts.
     pub(super) log_offset: u64,
-    pub(super) sql_prober: Arc<SqlProber>,
+    pub(super) sql_prober: Arc<SqlProberWithFallbackConnection>,
     /// Whether the last SQL probe found no listener on the server's Unix socket.
     pub(super) socket_closed: bool,
     /// Position and fingerprint of the data before a start with PC recovery. Cleared once the server requests a state
@@ -92,7 +92,7 @@ impl SupervisorRuntime {
         }
     }
 
-    pub(super) fn server_timeouts(&self) -> StartupTimeouts {
+    pub(super) fn startup_timeouts(&self) -> StartupTimeouts {
         StartupTimeouts { pc_recovery: self.config.timeouts.pc_recovery, stall: self.config.timeouts.join_stall }
     }
 
@@ -100,7 +100,7 @@ impl SupervisorRuntime {
         RunningContext {
             member_state: &self.member_state,
             operation_id: self.fence.as_ref().map(|active| active.fence.operation_id),
-            timeouts: self.server_timeouts(),
+            timeouts: self.startup_timeouts(),
         }
     }
 
@@ -156,7 +156,7 @@ impl SupervisorRuntime {
     /// never applied to a later run.
     pub(super) fn spawn_server_task(
         &self,
-        task: impl FnOnce(&MemberConfig, &SqlProber) -> SupervisorEvent + Send + 'static,
+        task: impl FnOnce(&MemberConfig, &SqlProberWithFallbackConnection) -> SupervisorEvent + Send + 'static,
     ) {
         let Some(running) = self.running_server() else { return };
         let (config, events) = (Arc::clone(&self.config), self.events.clone());
@@ -187,15 +187,15 @@ impl SupervisorRuntime {
             self.update_maintenance_gate(&[]);
         }
         // Return this error only at the end: a failed disk write must not prevent aborting a stuck server.
-        let sampled = self.sample_startup_progress();
+        let sampled = self.sample_startup_and_persist_transfer();
         self.abort_donation_if_stalled();
         let log = || mariadbd::read_error_log_from(&self.config, log_offset);
         let abort_reason = self
             .running_server()
             .and_then(|running| running.state.abort_reason(log, &self.run_context(), Instant::now()));
-        let blocked = abort_reason
-            .as_ref()
-            .and_then(|_| maintenance_block_reason(GatedAction::AbortStart, &self.observe_stopped_self(), &[]));
+        let blocked = abort_reason.as_ref().and_then(|_| {
+            maintenance_block_reason(MaintenanceGatedAction::AbortStart, &self.observe_stopped_self(), &[])
+        });
         match (abort_reason, blocked) {
             (Some(reason), None) => self.begin_server_stop(StopReason::Aborted(reason), self.config.timeouts.stop)?,
             (reason, blocked) => self.set_abort_blocked(
@@ -269,7 +269,7 @@ impl SupervisorRuntime {
         }
         let log = mariadbd::read_error_log_from(&self.config, running.log_offset);
         match running.state.abort_reason_from_peers(&own, statuses, &log, self.fence.is_some()) {
-            Some(reason) if maintenance_block_reason(GatedAction::AbortStart, &own, statuses).is_none() => {
+            Some(reason) if maintenance_block_reason(MaintenanceGatedAction::AbortStart, &own, statuses).is_none() => {
                 self.begin_server_stop(StopReason::Aborted(reason), self.config.timeouts.stop)
             }
             _ => Ok(()),

@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use galera::log_markers::{LogMarkerKind, scan_last_run};
+use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, PeerDepartedBody};
 use host::{log, mariadbd, processes};
 use nix::sys::signal::Signal;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::state::CleanShutdown;
 use protocol::supervisor::stopped::StoppedEvent;
 use protocol::supervisor::transitions::stop::{
@@ -21,7 +21,7 @@ use serde_json::json;
 
 use super::child::ChildExit;
 use super::executor::log_persist_failure;
-use super::isolate_before_stop::{PreStopProbe, PreStopProbeFlags};
+use super::isolate_before_stop::{PreStopProbeAndIsolation, PreStopProbeFlags};
 use super::{StoppingServer, SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 const CLIENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -183,7 +183,7 @@ impl SupervisorRuntime {
             let process = running.child.process().process_id();
             let (config, sql_prober) = (Arc::clone(&self.config), Arc::clone(&running.sql_prober));
             let previous = running.state.last_wsrep().cloned();
-            let final_probe = PreStopProbe {
+            let final_probe = PreStopProbeAndIsolation {
                 config,
                 sql_prober,
                 process,
@@ -217,7 +217,7 @@ impl SupervisorRuntime {
             return Ok(());
         }
         running.state.sql_was_open |= opened;
-        self.send_stop_signal(fresh_wsrep)
+        self.persist_state_and_send_stop_signal(fresh_wsrep)
     }
 
     /// Sends the stop signal without waiting any longer if the final probe is overdue.
@@ -226,7 +226,7 @@ impl SupervisorRuntime {
             SupervisorStage::Running(running)
                 if running.pending_stop.as_ref().is_some_and(StopAwaitingProbe::is_final_probe_overdue) =>
             {
-                self.send_stop_signal(None)
+                self.persist_state_and_send_stop_signal(None)
             }
             _ => Ok(()),
         }
@@ -234,7 +234,7 @@ impl SupervisorRuntime {
 
     /// Persists the pre-shutdown state and signals `mariadbd`. `fresh_wsrep` is `None` if the final probe got no wsrep
     /// status or timed out.
-    pub(super) fn send_stop_signal(&mut self, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
+    pub(super) fn persist_state_and_send_stop_signal(&mut self, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
         let never_primary = self.is_awaiting_joint_view();
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
@@ -336,7 +336,7 @@ impl SupervisorRuntime {
                 self.kill_orphaned_transfers();
                 // Galera zeroes grastate.dat if the member was ahead of the cluster, just as an interrupted SST does.
                 // Record the difference for the next start.
-                let log = scan_last_run(&mariadbd::read_error_log_from(&self.config, running.log_offset));
+                let log = log_markers_of_last_run(&mariadbd::read_error_log_from(&self.config, running.log_offset));
                 let rejected_as_ahead = log.iter().any(|line| line.kind == LogMarkerKind::ReversingHistory);
                 let sst_boot_id = self.boot_id_if_sst_logged(running.log_offset);
                 let exit = ServerExit {

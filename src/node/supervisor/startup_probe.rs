@@ -11,7 +11,7 @@ use galera::wsrep::WsrepLocalState;
 use host::clock::boot_uuid;
 use host::{mariadbd, ports, processes};
 use protocol::supervisor::running::startup_watchdog::StartupSample;
-use protocol::supervisor::transitions::JoinSample;
+use protocol::supervisor::transitions::JoinProgressSample;
 use protocol::types::observation::StartMode;
 
 use super::executor::log_persist_failure;
@@ -20,7 +20,7 @@ use super::{SupervisorRuntime, SupervisorStage};
 impl SupervisorRuntime {
     /// Feeds the startup watchdog with a sample of the error log, disk I/O and SST progress, and persists any state
     /// transfer that the sample reveals.
-    pub(super) fn sample_startup_progress(&mut self) -> anyhow::Result<()> {
+    pub(super) fn sample_startup_and_persist_transfer(&mut self) -> anyhow::Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else { return Ok(()) };
         let server = &mut running.state;
         if !server.is_starting() && !server.has_local_state(WsrepLocalState::Joined) {
@@ -70,7 +70,7 @@ impl SupervisorRuntime {
         {
             mariadbd::sync_error_log(&self.config).unwrap_or_else(log_persist_failure);
         }
-        let join_sample = JoinSample {
+        let join_sample = JoinProgressSample {
             transfer_after_pc_recovery,
             boot_id: boot_uuid(),
             sst_boot_id,

@@ -9,19 +9,19 @@ use galera::log_markers::is_state_transfer_required;
 use host::agent_api::client::AgentClient;
 use host::clock::boot_uuid;
 use host::processes::{ProcessHandle, find_mariadbd, kill_orphaned_sst_processes};
-use host::{log, mariadbd, offline_position, prepare};
+use host::{log, mariadbd, offline_position, startup_setup};
 use protocol::maintenance::BlockedByMaintenance;
-use protocol::rules::force_advice::{ForceAdvice, advise_forced_bootstrap};
+use protocol::rules::force_advice::{ForcedBootstrapAdvice, advise_forced_bootstrap};
 use protocol::rules::join::JoinRefused;
 use protocol::rules::position::{DatadirInspection, detect_position_regression};
 use protocol::rules::startup::{StartDecision, WaitReason, decide_start};
+use protocol::supervisor::activity_text::SupervisorActivity;
 use protocol::supervisor::running::POLL_INTERVAL;
-use protocol::supervisor::status::SupervisorActivity;
 use protocol::supervisor::stopped::{StoppedCommand, StoppedContext, StoppedEvent};
 use protocol::supervisor::transitions::ServerStartInputs;
 use protocol::types::observation::{Observation, PeerStatus, PositionRegression, StartMode};
 use protocol::types::position_status::{PositionStatus, UnknownPositionDetail, UnknownPositionReason};
-use protocol::types::process::ServerProcess;
+use protocol::types::process_and_crashes::ServerProcess;
 use serde_json::json;
 
 use super::child::ChildHandle;
@@ -86,7 +86,7 @@ impl SupervisorRuntime {
         self.set_stage(SupervisorStage::PreparingDatadir);
         let (config, events, progress) = (Arc::clone(&self.config), self.events.clone(), Arc::clone(&self.progress));
         std::thread::spawn(move || {
-            let created = prepare::initialize_datadir_if_empty(&config, &progress).map(|created| {
+            let created = startup_setup::initialize_datadir_if_empty(&config, &progress).map(|created| {
                 if created {
                     log::info("datadir.initialized", &[("path", &config.mariadb.data_dir.display())]);
                 }
@@ -142,12 +142,12 @@ impl SupervisorRuntime {
         self.handle_stopped_event(StoppedEvent::WaitStarted);
     }
 
-    pub(super) fn stopped_context(&self) -> StoppedContext {
+    pub(super) fn stopped_state_machine_context(&self) -> StoppedContext {
         StoppedContext { fenced: self.is_start_fenced(), has_pending_epoch: self.member_state.pending_epoch.is_some() }
     }
 
     pub(super) fn handle_stopped_event(&mut self, event: StoppedEvent) -> Option<StoppedCommand> {
-        self.stopped_state.on_event(event, self.stopped_context(), Instant::now())
+        self.stopped_state.on_event(event, self.stopped_state_machine_context(), Instant::now())
     }
 
     /// Runs the poll or retry that is due, if any, while `mariadbd` is stopped.
@@ -234,7 +234,8 @@ impl SupervisorRuntime {
         let advice = advise_forced_bootstrap(&self.config.cluster, &statuses, refusal);
         let in_maintenance =
             matches!(wait, WaitReason::Maintenance { blocked_by: BlockedByMaintenance::Active(_), .. });
-        let advice = if in_maintenance { advice.map(ForceAdvice::with_during_maintenance_flag) } else { advice };
+        let advice =
+            if in_maintenance { advice.map(ForcedBootstrapAdvice::with_during_maintenance_flag) } else { advice };
         format!("{wait}{}", advice.map_or(String::new(), |advice| format!(". {advice}")))
     }
 

@@ -6,11 +6,11 @@
 
 use std::collections::BTreeMap;
 
-use galera::binlog::{BinlogTransaction, CommitId, Gtid, LOCAL_GTID_DOMAIN_ID};
+use galera::binlog::{BinlogCommitId, BinlogTransaction, Gtid, LOCAL_GTID_DOMAIN_ID};
 use galera::timestamp::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::manifest::StoredBackup;
+use super::manifest_and_retention::StoredBackup;
 
 /// The position of a full backup within a chain of archived binlogs.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +18,7 @@ pub struct BackupChainPosition {
     /// Name of the binlog chain, which is the name of the backup that started it.
     pub chain: String,
     /// Last commit in the backup for which the binlog records a seqno.
-    pub last_commit: CommitId,
+    pub last_commit: BinlogCommitId,
     /// Number of transactions without a seqno (such as DDL) that the backup contains after `last_commit`.
     pub transactions_after_commit: u64,
     /// GTID of the last transaction in the backup.
@@ -32,20 +32,24 @@ pub struct BackupChainPosition {
 pub struct BinlogSegment {
     pub chain: String,
     /// The commit that precedes the segment's first transaction.
-    pub after: CommitId,
+    pub after: BinlogCommitId,
     /// The last commit in the segment.
-    pub last: CommitId,
+    pub last: BinlogCommitId,
     pub encrypted: bool,
 }
 
 /// Returns the last commit of the oldest backup in `chain`. No restore needs binlogs from before that commit.
-fn oldest_needed_commit(chain: &str, backups: &[StoredBackup]) -> Option<CommitId> {
+fn oldest_needed_commit(chain: &str, backups: &[StoredBackup]) -> Option<BinlogCommitId> {
     let points = backups.iter().filter_map(|stored| stored.manifest.chain_position.as_ref());
     points.filter(|point| point.chain == chain).map(|point| point.last_commit).min()
 }
 
 /// Returns the commit after which archiving of `chain` continues; `None` if the chain has no segment and no backup.
-pub fn last_commit_in_chain(chain: &str, backups: &[StoredBackup], segments: &[BinlogSegment]) -> Option<CommitId> {
+pub fn last_commit_in_chain(
+    chain: &str,
+    backups: &[StoredBackup],
+    segments: &[BinlogSegment],
+) -> Option<BinlogCommitId> {
     segments
         .iter()
         .filter(|segment| segment.chain == chain)
@@ -63,7 +67,7 @@ pub fn segments_to_replay<'a>(from: &BackupChainPosition, segments: &'a [BinlogS
         .collect();
     // Sorting by start commit ensures that a malformed segment, which ends before it starts, is never extended.
     later.sort_by_key(|segment| segment.after);
-    let mut reached: BTreeMap<CommitId, &BinlogSegment> = BTreeMap::new();
+    let mut reached: BTreeMap<BinlogCommitId, &BinlogSegment> = BTreeMap::new();
     for segment in later {
         let spans = segment.after.seqno < from.last_commit.seqno || segment.after == from.last_commit;
         if spans || reached.contains_key(&segment.after) {
@@ -84,7 +88,7 @@ pub fn is_segment_expired(backups: &[StoredBackup], segment: &BinlogSegment) -> 
 
 /// The reason why archiving cannot continue a binlog chain from a member's local binlog.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum ChainBreak {
+pub enum BinlogChainBreak {
     /// The local binlog lacks or repeats a transaction, or is unreadable. Another member's binlog may still be usable.
     Gap,
     /// The member made a schema change that was not replicated (for example with RSU). Only a new backup captures it.
@@ -103,9 +107,9 @@ impl BinlogContinuityChecker {
     ///
     /// A GTID may be skipped within a binlog file, because a failed DDL statement consumes one. A skip between files is
     /// a gap: the server may have been down and received the missing transactions by SST.
-    pub fn check_next(&mut self, next: &BinlogTransaction, first_of_file: bool) -> Option<ChainBreak> {
+    pub fn check_next(&mut self, next: &BinlogTransaction, first_of_file: bool) -> Option<BinlogChainBreak> {
         if next.gtid.domain_id == LOCAL_GTID_DOMAIN_ID {
-            return Some(ChainBreak::LocalSchemaChange);
+            return Some(BinlogChainBreak::LocalSchemaChange);
         }
         let numbered = self.last_gtid.is_none_or(|before| {
             let step =
@@ -114,6 +118,6 @@ impl BinlogContinuityChecker {
         });
         let ordered = next.seqno.is_none() || next.seqno > self.last_seqno;
         (self.last_gtid, self.last_seqno) = (Some(next.gtid), next.seqno.or(self.last_seqno));
-        (!numbered || !ordered).then_some(ChainBreak::Gap)
+        (!numbered || !ordered).then_some(BinlogChainBreak::Gap)
     }
 }

@@ -7,15 +7,18 @@ use std::fmt::{self, Display};
 use galera::position::Position;
 use galera::uuid::Uuid;
 
-use super::manifest::BackupManifest;
+use super::manifest_and_retention::BackupManifest;
 use crate::format::{format_bytes, format_names};
-use crate::maintenance::{ActionInitiator, ActiveMaintenance, ClusterMaintenance, GatedAction, check_action_allowed};
-use crate::rules::bootstrap::{
-    ForcedBootstrap, commits_outside_epoch_history, find_members_missing_from_config, find_unresolved_intents,
-    is_running_without_wsrep_status,
+use crate::maintenance::{
+    ActionInitiator, ActiveMaintenanceReason, ClusterMaintenance, MaintenanceGatedAction,
+    check_maintenance_allows_action,
 };
+use crate::rules::bootstrap::{
+    ForcedBootstrap, commits_outside_epoch_history, find_members_missing_from_config, is_running_without_wsrep_status,
+    members_with_unresolved_bootstrap_intent,
+};
+use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::epoch::{Epoch, EpochHistory, ExtraCommits, merge_epoch_histories};
-use crate::types::member::{ClusterTopology, Member};
 use crate::types::observation::{Observation, PeerStatus};
 
 /// The operator's confirmations for a cluster restore.
@@ -35,7 +38,7 @@ pub struct RestoreConsent {
 pub enum RestoreRefused {
     /// The restore was requested for a different state UUID. Holds the cluster's current one.
     StateUuidChanged(Uuid),
-    Maintenance(Box<ActiveMaintenance>),
+    Maintenance(Box<ActiveMaintenanceReason>),
     /// The named member may be running `mariadbd`, and its supervisor cannot be reached to stop it.
     MemberMayBeRunning(String),
     /// The supervisor or agent of the listed members does not respond.
@@ -133,7 +136,10 @@ pub fn possibly_serving_members(peers: &[PeerStatus]) -> Vec<String> {
 
 /// Fails if any member may be serving clients and the operator has not allowed stopping the cluster. Callers repeat
 /// this check, because a cluster that was down can recover at any time.
-pub fn check_stop_consent(peers: &[PeerStatus], consent: &RestoreConsent) -> Result<(), RestoreRefused> {
+pub fn check_consent_to_stop_serving_members(
+    peers: &[PeerStatus],
+    consent: &RestoreConsent,
+) -> Result<(), RestoreRefused> {
     let serving = possibly_serving_members(peers);
     if consent.stop_cluster || serving.is_empty() { Ok(()) } else { Err(RestoreRefused::ClusterServing(serving)) }
 }
@@ -169,7 +175,7 @@ pub fn check_restore(
         return Err(RestoreRefused::StateUuidChanged(cluster_state_uuid(peers)));
     }
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
-    check_action_allowed(GatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
+    check_maintenance_allows_action(MaintenanceGatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
         .map_err(|reason| RestoreRefused::Maintenance(Box::new(reason)))?;
     let may_be_running = |peer: &PeerStatus| {
         peer.sign_of_life().is_some() || peer.observation().is_some_and(|observation| observation.process.is_some())
@@ -190,7 +196,7 @@ pub fn check_restore(
     if !removed.is_empty() {
         return Err(RestoreRefused::MembersRemoved(removed));
     }
-    check_stop_consent(peers, consent)?;
+    check_consent_to_stop_serving_members(peers, consent)?;
     let lacking_space = peers
         .iter()
         .filter_map(observation_if_supervisor_responds)
@@ -268,7 +274,7 @@ fn find_removed_members<'a>(members: impl Iterator<Item = &'a Member>, observati
     let members: Vec<(&str, &str)> = members.map(|m| (&*m.name, &*m.id)).collect();
     let candidates = find_members_missing_from_config(observations, &members)
         .into_iter()
-        .chain(find_unresolved_intents(observations))
+        .chain(members_with_unresolved_bootstrap_intent(observations))
         .map(|(name, _)| name);
     let removed: BTreeSet<String> =
         candidates.filter(|name| members.iter().all(|(member, _)| member != name)).collect();

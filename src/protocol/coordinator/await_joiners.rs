@@ -10,7 +10,7 @@ use galera::wsrep::WsrepLocalState;
 
 use super::{RESEND_INTERVAL, find_peer};
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
-use crate::types::member::ClusterTopology;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus};
 
 /// Number of `mariadbd` starts after which a joiner's activity no longer counts as progress, so that a restart loop

@@ -25,9 +25,9 @@
 //! - If the chosen member is lost before it has donated, members that are behind cannot continue from their older
 //!   state: Galera finds no node with complete state and forms no primary component.
 //!
-//! If the view does not form, the coordinator falls back to a single bootstrap (`abort_joint.rs`). A promotion needs no
-//! synthetic view: the participants first gather in the running member's non-primary component, and `pc.bootstrap`
-//! promotes them all. See also [`crate::rules::joint_bootstrap`].
+//! If the view does not form, the coordinator falls back to a single bootstrap (`abort_joint_bootstrap.rs`). A
+//! promotion needs no synthetic view: the participants first gather in the running member's non-primary component, and
+//! `pc.bootstrap` promotes them all. See also [`crate::rules::joint_bootstrap`].
 
 use std::time::Duration;
 
@@ -36,12 +36,12 @@ use galera::uuid::Uuid;
 use super::{MemberCommand, MemberQueue, find_peer};
 use crate::rules::bootstrap::{BootstrapMethod, BootstrapProof};
 use crate::rules::startup::can_join_joint_bootstrap;
-use crate::state::{BootstrapIntent, MemberId};
+use crate::state::{BootstrapIntent, MemberNameAndInstanceId};
 use crate::supervisor::transitions::EpochStamp;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::epoch::Epoch;
 use crate::types::fence::BootstrapRequest;
-use crate::types::joint_view::{JointBootstrap, JointViewMember};
-use crate::types::member::ClusterTopology;
+use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
@@ -112,7 +112,10 @@ impl BootstrapSequence {
         let (epoch, history) = request.build_epoch(&member_config.name, &request.epochs, &cluster.name);
         let mut intent = BootstrapIntent {
             epoch_id: request.epoch_id,
-            bootstrap_member: MemberId { name: member_config.name.clone(), instance_id: member_config.id.clone() },
+            bootstrap_member: MemberNameAndInstanceId {
+                name: member_config.name.clone(),
+                instance_id: member_config.id.clone(),
+            },
             promoted_gcomm_uuid: wsrep
                 .filter(|_| proof.method() == BootstrapMethod::Promote)
                 .and_then(|w| w.gcomm_uuid),
@@ -280,7 +283,7 @@ mod tests {
     use super::*;
     use crate::coordinator::tests::{epoch_stamp, fenced_peer};
     use crate::fixtures::{cluster_of_size, down_member, reachable, unreachable_peer};
-    use crate::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_proof};
+    use crate::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_proof};
 
     // A reply to the command does not prove that the intent is on disk.
     #[test]
@@ -289,7 +292,8 @@ mod tests {
         let peers: Vec<PeerStatus> =
             [8, 9, 8].into_iter().zip(0..).map(|(at, n)| fenced_peer(operation_id, down_member(n, at))).collect();
         let proof =
-            find_proof(&BootstrapEvidence::new(&cluster, &peers, FenceCheck::RequireFencedBy(operation_id))).unwrap();
+            find_automatic_proof(&BootstrapEvidence::new(&cluster, &peers, FenceCheck::RequireFencedBy(operation_id)))
+                .unwrap();
         let sequence =
             BootstrapSequence::from_proof(&proof, &[0, 1, 2], &peers, &cluster, epoch_stamp(), None).unwrap();
         let BootstrapAction::Send(0, MemberCommand::RecordIntent(intent)) = sequence.next_action() else {

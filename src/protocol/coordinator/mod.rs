@@ -45,11 +45,11 @@
 //!   it: it aborts the joint bootstrap, or finishes with [`CoordinatorOutcome::Retry`].
 //! - **Every wait is bounded**, by a fixed timeout or by a timeout since the last progress.
 //!
-//! The joint bootstrap is explained in `bootstrap.rs`, and the safety of its fallback in `abort_joint.rs`.
+//! The joint bootstrap is explained in `bootstrap.rs`, and the safety of its fallback in `abort_joint_bootstrap.rs`.
 
-mod abort_joint;
+mod abort_joint_bootstrap;
 mod await_joiners;
-mod await_primary;
+mod await_primary_and_verify;
 mod bootstrap;
 mod stop_members;
 #[cfg(test)]
@@ -59,12 +59,12 @@ use std::time::Duration;
 
 use galera::uuid::Uuid;
 
-use self::abort_joint::{JointAbortPollResult, JointAbortTracker};
+use self::abort_joint_bootstrap::{JointAbortPollResult, JointBootstrapAbortTracker};
 pub use self::await_joiners::{
     BootstrapRetryReason, JoinFailure, JoinStall, JoinTracker, JointBootstrapFailure, StartupProgressTracker,
     is_synced, is_synced_or_donor,
 };
-pub use self::await_primary::NewCluster;
+pub use self::await_primary_and_verify::BootstrappedCluster;
 pub use self::bootstrap::{BootstrapAction, BootstrapSequence};
 use self::stop_members::MemberStopTracker;
 use crate::rules::bootstrap::{
@@ -74,8 +74,8 @@ use crate::rules::joint_bootstrap::all_arbitrators_stopped;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::state::BootstrapIntent;
 use crate::supervisor::transitions::EpochStamp;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::fence::BootstrapRequest;
-use crate::types::member::ClusterTopology;
 use crate::types::observation::PeerStatus;
 use crate::types::position_status::PositionStatus;
 
@@ -197,7 +197,7 @@ pub enum CoordinatorOutcome {
     Failed(BootstrapFailure),
     /// The attempt was interrupted or its result is unknown. The caller should poll again and start a new attempt.
     Retry(BootstrapRetryReason),
-    Bootstrapped(Box<NewCluster>),
+    Bootstrapped(Box<BootstrappedCluster>),
 }
 
 /// The reason why a coordinated bootstrap failed.
@@ -232,22 +232,22 @@ enum CoordinatorStep {
     },
     StopMembers(MemberStopTracker),
     Decide,
-    Bootstrap(Box<BootstrapSequence>, Box<NewCluster>),
+    Bootstrap(Box<BootstrapSequence>, Box<BootstrappedCluster>),
     AwaitPrimary {
         progress: Vec<StartupProgressTracker>,
         since: Duration,
-        new_cluster: Box<NewCluster>,
+        new_cluster: Box<BootstrappedCluster>,
     },
-    AbortJoint(JointAbortTracker),
+    AbortJoint(JointBootstrapAbortTracker),
     /// A joint bootstrap was aborted. The chosen member is bootstrapped alone, under the earlier proof.
     BootstrapAlone(Box<BootstrapProof>),
-    AwaitJoiners(JoinTracker, Box<NewCluster>),
+    AwaitJoiners(JoinTracker, Box<BootstrappedCluster>),
     Verify {
         since: Duration,
         unsynced: Vec<usize>,
-        new_cluster: Box<NewCluster>,
+        new_cluster: Box<BootstrappedCluster>,
     },
-    CheckWrite(Vec<usize>, Box<NewCluster>),
+    CheckWrite(Vec<usize>, Box<BootstrappedCluster>),
     Finished(CoordinatorOutcome),
 }
 
@@ -316,7 +316,7 @@ impl Coordinator {
         let bootstrap_member = cluster.members.iter().position(|m| m.name == proof.member())?;
         let sequence =
             Box::new(BootstrapSequence::from_proof(&proof, &[bootstrap_member], peers, cluster, stamp, None)?);
-        let new_cluster = Box::new(NewCluster::with_single_member(proof, bootstrap_member));
+        let new_cluster = Box::new(BootstrappedCluster::with_single_member(proof, bootstrap_member));
         Some(Coordinator {
             step: CoordinatorStep::Bootstrap(sequence, new_cluster),
             ..Coordinator::new(operation_id, None, &[])
@@ -450,7 +450,7 @@ impl Coordinator {
                 CoordinatorStep::AwaitPrimary { new_cluster, progress, since }
                     if !new_cluster.joint_gcomm_uuids.is_empty() =>
                 {
-                    CoordinatorStep::AbortJoint(JointAbortTracker::new(
+                    CoordinatorStep::AbortJoint(JointBootstrapAbortTracker::new(
                         new_cluster,
                         JointBootstrapFailure::CommandFailed(reason),
                         context.now,
@@ -531,7 +531,7 @@ impl Coordinator {
             }
             CoordinatorStep::Bootstrap(sequence, new_cluster) if sequence.joint_members_may_be_running() => {
                 let progress = new_cluster.initial_progress(context.now);
-                CoordinatorStep::AbortJoint(JointAbortTracker::new(
+                CoordinatorStep::AbortJoint(JointBootstrapAbortTracker::new(
                     new_cluster,
                     JointBootstrapFailure::CommandFailed(reason),
                     context.now,
@@ -701,7 +701,7 @@ impl Coordinator {
         sequence: &BootstrapSequence,
         peers: &[PeerStatus],
         context: &CoordinatorContext,
-    ) -> NewCluster {
+    ) -> BootstrappedCluster {
         let (bootstrap_member, joint_members) = (sequence.bootstrap_member(), sequence.joint_members());
         let others = (0..context.cluster.members.len())
             .filter(|member| *member != bootstrap_member && !joint_members.contains(member));
@@ -724,12 +724,12 @@ impl Coordinator {
         }
         let join_batches = [with_data].into_iter().filter(|group| !group.is_empty()).chain(empty);
         let (joint_members, join_batches) = (joint_members.to_vec(), join_batches.rev().collect());
-        NewCluster {
+        BootstrappedCluster {
             join_failures,
             joint_members,
             joint_gcomm_uuids: sequence.joint_gcomm_uuids(),
             join_batches,
-            ..NewCluster::with_single_member(proof, bootstrap_member)
+            ..BootstrappedCluster::with_single_member(proof, bootstrap_member)
         }
     }
 

@@ -96,12 +96,13 @@ impl MemberStopTracker {
 }
 
 fn members_not_stopped(fenced: &[usize], peers: &[PeerStatus], context: &CoordinatorContext) -> Vec<usize> {
-    let is_pending = |member: &&usize| !is_stopped_and_fenced(find_peer(context.cluster, peers, **member));
+    let is_pending =
+        |member: &&usize| !is_fenced_and_stopped_after_position_recovery(find_peer(context.cluster, peers, **member));
     fenced.iter().filter(is_pending).copied().collect()
 }
 
 /// Returns whether the member is reachable, fenced and stopped, and has finished position recovery.
-pub(super) fn is_stopped_and_fenced(peer: Option<&PeerStatus>) -> bool {
+pub(super) fn is_fenced_and_stopped_after_position_recovery(peer: Option<&PeerStatus>) -> bool {
     peer.and_then(PeerStatus::observation)
         .is_some_and(|o| o.process.is_none() && supervisor_phase(o) == Some(SupervisorPhase::Fenced))
 }

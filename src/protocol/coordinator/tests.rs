@@ -8,7 +8,7 @@ use galera::table_test::check_all_rows;
 use super::*;
 use crate::fixtures::{cluster_of_size, down_member, primary_member, reachable, running, unreachable_peer};
 use crate::types::datadir::FileState;
-use crate::types::observation::{Observation, StartMode, SupervisedServer, SupervisorPoll};
+use crate::types::observation::{Observation, StartMode, SupervisedServerStatus, SupervisorPollResult};
 
 pub fn context_at(cluster: &ClusterTopology, second: u64) -> CoordinatorContext<'_> {
     let seconds = Duration::from_secs;
@@ -231,10 +231,10 @@ fn joint_bootstrap_waits_for_a_member_that_makes_progress() {
         let CommandResult::Polled(mut peers) = poll_all_starting(FileState::Absent) else { panic!() };
         let busy = running(2, 9).with(|o| {
             o.set_fence_operation_id(OPERATION_ID);
-            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
-                supervisor.child = Some(SupervisedServer {
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
+                supervisor.child = Some(SupervisedServerStatus {
                     startup_progress,
-                    ..SupervisedServer::new(7, StartMode::PcRecovery, startup_progress)
+                    ..SupervisedServerStatus::new(7, StartMode::PcRecovery, startup_progress)
                 });
             }
         });
@@ -342,7 +342,7 @@ fn joiner_is_awaited_when_its_response_was_lost() {
     let commanded_to_join = || {
         reachable(down_member(0, 9).fenced().with(|o| {
             o.set_fence_operation_id(OPERATION_ID);
-            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
                 supervisor.fence.as_mut().unwrap().start_allowed = true;
             }
         }))

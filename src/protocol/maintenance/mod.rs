@@ -11,28 +11,29 @@
 //! | Only on the operator's request | Starting a named member, sending it commands, bootstrapping a named member |
 //! | Never automatic | Starting or restarting `mariadbd`, recovery, bootstrap, promotion, aborting a start |
 //!
-//! [`gate`] holds a supervisor's override and cooldown. `in_progress` lists the operations that maintenance interrupts.
+//! [`override_and_cooldown`] holds a supervisor's override and cooldown. `unfinished_operations` lists the operations
+//! that maintenance interrupts.
 
-pub mod gate;
-mod in_progress;
+pub mod override_and_cooldown;
 #[cfg(test)]
 pub mod tests;
+mod unfinished_operations;
 
 use std::fmt;
 use std::sync::Arc;
 
-pub use self::in_progress::{OperationInProgress, operations_in_progress, unfinished_operations};
+pub use self::unfinished_operations::{OperationInProgress, operations_in_progress, unfinished_operations};
 use crate::types::maintenance::{
-    LocalMaintenance, MaintenanceExceptionStatus, MaintenanceRecord, MaintenanceRecords, MaintenanceScope,
+    LocalMaintenanceRecords, MaintenanceRecord, MaintenanceRecords, MaintenanceScope, OverrideAndCooldownStatus,
 };
-use crate::types::observation::{Observation, PeerStatus, PollResult, SupervisorPoll};
+use crate::types::observation::{Observation, PeerStatus, PollResult, SupervisorPollResult};
 
 /// Number of peer polls after maintenance mode ends before automatic actions resume.
 pub const COOLDOWN_POLLS: u8 = 3;
 
 /// An action that maintenance mode can block.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum GatedAction {
+pub enum MaintenanceGatedAction {
     /// Start `mariadbd`, for a join, a PC recovery or the first deploy.
     Start,
     /// Stop a `mariadbd` whose startup cannot succeed, in order to choose a start mode again.
@@ -54,7 +55,7 @@ pub enum ActionInitiator {
 
 /// The reason why maintenance mode is in effect.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ActiveMaintenance {
+pub enum ActiveMaintenanceReason {
     On(MaintenanceRecord),
     /// A member's maintenance records are unreadable, which counts as maintenance mode being on.
     Unreadable {
@@ -63,11 +64,11 @@ pub enum ActiveMaintenance {
     },
 }
 
-impl fmt::Display for ActiveMaintenance {
+impl fmt::Display for ActiveMaintenanceReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            ActiveMaintenance::On(record) => record.fmt(f),
-            ActiveMaintenance::Unreadable { member, reason } => write!(
+            ActiveMaintenanceReason::On(record) => record.fmt(f),
+            ActiveMaintenanceReason::Unreadable { member, reason } => write!(
                 f,
                 "the maintenance state of {member} cannot be read ({reason}), so maintenance counts as on; `{}` \
                  resets it",
@@ -80,7 +81,7 @@ impl fmt::Display for ActiveMaintenance {
 /// The reason why maintenance mode blocks an automatic action.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum BlockedByMaintenance {
-    Active(ActiveMaintenance),
+    Active(ActiveMaintenanceReason),
     /// Maintenance mode has just ended, and this many polls remain before automatic actions resume.
     Cooldown(u8),
 }
@@ -118,13 +119,13 @@ impl ClusterMaintenance {
     }
 
     /// Builds the maintenance state from a single member's records, without consulting its peers.
-    pub fn from_member(name: &str, local: &LocalMaintenance) -> ClusterMaintenance {
+    pub fn from_member(name: &str, local: &LocalMaintenanceRecords) -> ClusterMaintenance {
         let mut maintenance = ClusterMaintenance::default();
         maintenance.merge_member(name, local);
         maintenance
     }
 
-    pub fn merge_member(&mut self, name: &str, local: &LocalMaintenance) {
+    pub fn merge_member(&mut self, name: &str, local: &LocalMaintenanceRecords) {
         self.records = std::mem::take(&mut self.records).merged_with(&local.records);
         self.read_errors.extend(local.read_error.iter().map(|reason| (name.to_owned(), reason.clone())));
         self.reachable.push(name.to_owned());
@@ -151,47 +152,53 @@ impl ClusterMaintenance {
     }
 
     /// Returns the reason why `member` is in maintenance mode, or `None` if it is not.
-    pub fn active_for_member(&self, member: &str) -> Option<ActiveMaintenance> {
+    pub fn active_for_member(&self, member: &str) -> Option<ActiveMaintenanceReason> {
         let active = |scope: &MaintenanceScope| {
-            self.records.for_scope(scope).filter(|record| record.is_on()).cloned().map(ActiveMaintenance::On)
+            self.records.for_scope(scope).filter(|record| record.is_on()).cloned().map(ActiveMaintenanceReason::On)
         };
         active(&MaintenanceScope::Cluster).or_else(|| active(&MaintenanceScope::Member(member.to_owned()))).or_else(
             || {
                 let (member, reason) = self.read_errors.first()?.clone();
-                Some(ActiveMaintenance::Unreadable { member, reason })
+                Some(ActiveMaintenanceReason::Unreadable { member, reason })
             },
         )
     }
 
-    fn active_for_any_member(&self) -> Option<ActiveMaintenance> {
+    fn active_for_any_member(&self) -> Option<ActiveMaintenanceReason> {
         self.reachable.iter().find_map(|name| self.active_for_member(name))
     }
 }
 
 /// Checks whether maintenance mode allows `action` on `member`. Operator actions are always allowed. An automatic
 /// bootstrap is blocked if any reachable member is in maintenance mode, because it would fence that member.
-pub fn check_action_allowed(
-    action: GatedAction,
+pub fn check_maintenance_allows_action(
+    action: MaintenanceGatedAction,
     initiator: ActionInitiator,
     member: &str,
     maintenance: &ClusterMaintenance,
-) -> Result<(), ActiveMaintenance> {
+) -> Result<(), ActiveMaintenanceReason> {
     let active = match (action, initiator) {
         (_, ActionInitiator::Operator) => None,
-        (GatedAction::Start | GatedAction::AbortStart | GatedAction::AcceptCommand, ActionInitiator::Automatic) => {
-            maintenance.active_for_member(member)
-        }
-        (GatedAction::Bootstrap, ActionInitiator::Automatic) => maintenance.active_for_any_member(),
+        (
+            MaintenanceGatedAction::Start | MaintenanceGatedAction::AbortStart | MaintenanceGatedAction::AcceptCommand,
+            ActionInitiator::Automatic,
+        ) => maintenance.active_for_member(member),
+        (MaintenanceGatedAction::Bootstrap, ActionInitiator::Automatic) => maintenance.active_for_any_member(),
     };
     active.map_or(Ok(()), Err)
 }
 
 /// Checks whether maintenance mode allows the observed member to start, taking its override into account.
-pub fn check_start_allowed(
+pub fn check_maintenance_allows_start(
     observation: &Observation,
     maintenance: &ClusterMaintenance,
-) -> Result<(), ActiveMaintenance> {
-    check_action_allowed(GatedAction::Start, initiator_for(observation), &observation.member.name, maintenance)
+) -> Result<(), ActiveMaintenanceReason> {
+    check_maintenance_allows_action(
+        MaintenanceGatedAction::Start,
+        initiator_for(observation),
+        &observation.member.name,
+        maintenance,
+    )
 }
 
 /// Returns `Operator` if the member has a maintenance override. An override covers only that member, so it must not be
@@ -201,21 +208,22 @@ fn initiator_for(observation: &Observation) -> ActionInitiator {
     if has_override { ActionInitiator::Operator } else { ActionInitiator::Automatic }
 }
 
-fn gate_status(observation: &Observation) -> Option<&MaintenanceExceptionStatus> {
+fn gate_status(observation: &Observation) -> Option<&OverrideAndCooldownStatus> {
     observation.supervisor.status().map(|s| &s.maintenance_gate)
 }
 
 /// Returns the reason why maintenance mode or its cooldown blocks `action` on the local member `own`, if it does.
 pub fn maintenance_block_reason(
-    action: GatedAction,
+    action: MaintenanceGatedAction,
     own: &Observation,
     others: &[PeerStatus],
 ) -> Option<BlockedByMaintenance> {
     let maintenance = ClusterMaintenance::from_observations(
         std::iter::once(own).chain(others.iter().filter_map(PeerStatus::observation)),
     );
-    let initiator = if action == GatedAction::Bootstrap { ActionInitiator::Automatic } else { initiator_for(own) };
-    match (check_action_allowed(action, initiator, &own.member.name, &maintenance), gate_status(own)) {
+    let initiator =
+        if action == MaintenanceGatedAction::Bootstrap { ActionInitiator::Automatic } else { initiator_for(own) };
+    match (check_maintenance_allows_action(action, initiator, &own.member.name, &maintenance), gate_status(own)) {
         (Err(reason), _) => Some(BlockedByMaintenance::Active(reason)),
         (Ok(()), Some(gate)) if initiator == ActionInitiator::Automatic && gate.cooldown_polls_left > 0 => {
             Some(BlockedByMaintenance::Cooldown(gate.cooldown_polls_left))
@@ -236,10 +244,13 @@ pub fn copy_peers_with_maintenance_off(peers: &[PeerStatus]) -> Vec<PeerStatus> 
 
 fn with_records(observation: &Observation, records: MaintenanceRecords) -> Observation {
     let mut observation = observation.clone();
-    observation.maintenance =
-        LocalMaintenance { records, read_error: None, read_at_unix_secs: observation.maintenance.read_at_unix_secs };
-    if let SupervisorPoll::Present(supervisor) = &mut observation.supervisor {
-        supervisor.maintenance_gate = MaintenanceExceptionStatus::default();
+    observation.maintenance = LocalMaintenanceRecords {
+        records,
+        read_error: None,
+        read_at_unix_secs: observation.maintenance.read_at_unix_secs,
+    };
+    if let SupervisorPollResult::Present(supervisor) = &mut observation.supervisor {
+        supervisor.maintenance_gate = OverrideAndCooldownStatus::default();
     }
     observation
 }

@@ -3,20 +3,20 @@
 use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
-use super::in_progress::operations_in_progress;
+use super::unfinished_operations::operations_in_progress;
 use super::*;
 use crate::fixtures::*;
 use crate::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
 use crate::state::PendingJoin;
 use crate::types::auto_recovery::AutoRecovery;
-use crate::types::observation::{StartMode, SupervisedServer, SupervisorPhase};
+use crate::types::observation::{StartMode, SupervisedServerStatus, SupervisorPhase};
 
 // Covers: H1, H2, H11, H18, Q21
 #[test]
 fn maintenance_blocks_automatic_actions_but_not_the_operator() {
     use super::ActionInitiator::Automatic;
     use super::ActionInitiator::Operator;
-    use super::GatedAction::*;
+    use super::MaintenanceGatedAction::*;
     let off = || vec![down_member(0, 9), down_member(1, 9)];
     let cluster_wide = || vec![down_member(0, 9).in_maintenance(), down_member(1, 9)];
     let for_member = |n| {
@@ -56,16 +56,17 @@ fn maintenance_blocks_automatic_actions_but_not_the_operator() {
     check_all_rows(rows, |(observations, action, initiator, allowed, case)| {
         let maintenance = ClusterMaintenance::from_observations(observations.iter());
         assert_eq!(
-            check_action_allowed(action, initiator, "mysql/0", &maintenance).is_ok(),
+            check_maintenance_allows_action(action, initiator, "mysql/0", &maintenance).is_ok(),
             allowed,
             "{case}: {action:?} {initiator:?}"
         );
     });
     let sticky =
         ClusterMaintenance::from_observations([&down_member(0, 9), &with_maintenance_read_error(down_member(1, 9))]);
-    let message = check_action_allowed(GatedAction::Start, ActionInitiator::Automatic, "mysql/0", &sticky)
-        .unwrap_err()
-        .to_string();
+    let message =
+        check_maintenance_allows_action(MaintenanceGatedAction::Start, ActionInitiator::Automatic, "mysql/0", &sticky)
+            .unwrap_err()
+            .to_string();
     assert!(message.contains("maintenance state of mysql/1 cannot be read (torn)"), "{message}");
 }
 
@@ -107,13 +108,13 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
             "the member was down when maintenance was turned off",
         ),
         (
-            down_member(0, 9).in_maintenance().with_maintenance_gate(Some("bosh"), 0),
+            down_member(0, 9).in_maintenance().with_maintenance_override_and_cooldown(Some("bosh"), 0),
             vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "join mysql/1",
             "the member has an override",
         ),
         (
-            down_member(0, 9).with_maintenance_gate(None, 2),
+            down_member(0, 9).with_maintenance_override_and_cooldown(None, 2),
             vec![reachable(primary_member(1, 9, &[1])), unreachable_peer(2)],
             "automatic recovery resumes after 2 more checks; otherwise: join",
             "M10: maintenance has just ended",
@@ -143,7 +144,7 @@ fn members_do_not_start_automatically_and_report_the_deferred_action() {
             "power loss, most advanced member",
         ),
         (
-            known(1, 9).in_maintenance().with_maintenance_gate(Some("bosh"), 0),
+            known(1, 9).in_maintenance().with_maintenance_override_and_cooldown(Some("bosh"), 0),
             vec![reachable(known(0, 8)), reachable(known(2, 8))],
             "otherwise: mysql/1 would bootstrap",
             "an override allows a start but not a bootstrap",
@@ -209,8 +210,8 @@ fn non_primary_member_is_not_promoted_during_maintenance() {
 fn operations_in_progress_are_listed() {
     let started = |start_mode| {
         running(1, 9).with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
-                s.child = Some(SupervisedServer::new(9, start_mode, 1));
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
+                s.child = Some(SupervisedServerStatus::new(9, start_mode, 1));
             }
         })
     };
@@ -247,7 +248,15 @@ fn operations_in_progress_are_listed() {
 #[test]
 fn local_record_applies_when_no_peer_is_polled() {
     let maintenance = ClusterMaintenance::from_member("mysql/0", &down_member(0, 9).in_maintenance().maintenance);
-    assert!(check_action_allowed(GatedAction::Start, ActionInitiator::Automatic, "mysql/0", &maintenance).is_err());
+    assert!(
+        check_maintenance_allows_action(
+            MaintenanceGatedAction::Start,
+            ActionInitiator::Automatic,
+            "mysql/0",
+            &maintenance
+        )
+        .is_err()
+    );
 }
 
 // Covers: H4

@@ -13,7 +13,7 @@ use galera::garbd_log::GarbdComponent;
 
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
 use crate::format::format_names;
-use crate::types::member::ClusterTopology;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::PeerStatus;
 
 /// Time that `garbd` may stay outside the primary component before it is restarted. Galera merges a reachable node
@@ -327,8 +327,8 @@ mod tests {
     use super::*;
     use crate::fixtures::*;
     use crate::rules::bootstrap::plan::{BootstrapPlan, plan_bootstrap};
-    use crate::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, find_proof};
-    use crate::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
+    use crate::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, find_automatic_proof};
+    use crate::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
     use crate::types::observation::Observation;
 
     fn garbd_state(is_primary: bool, voter_count: u32, component_age_secs: u64) -> GarbdState {
@@ -532,7 +532,7 @@ mod tests {
     // Covers: G7, G10
     #[test]
     fn voting_arbitrator_blocks_bootstrap_only_if_members_are_unreachable() {
-        let poll = |is_primary, voter_count| ArbitratorPoll {
+        let poll = |is_primary, voter_count| ArbitratorPollResult {
             name: "arbitrator/0".into(),
             status: Some(ArbitratorStatus {
                 name: "arbitrator/0".into(),
@@ -543,11 +543,11 @@ mod tests {
             }),
             unreachable_reason: None,
         };
-        let with_poll = |n, arbitrator_poll: ArbitratorPoll| {
+        let with_poll = |n, arbitrator_poll: ArbitratorPollResult| {
             reachable(down_member_in_cluster(2, n, 9).with(|o| o.arbitrators.push(arbitrator_poll)))
         };
         let actual = |peers: &[PeerStatus]| {
-            find_proof(&BootstrapEvidence::new(&cluster_of_size(2), peers, FenceCheck::AssumeFenced))
+            find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(2), peers, FenceCheck::AssumeFenced))
                 .map(|proof| proof.member().to_owned())
         };
         assert!(

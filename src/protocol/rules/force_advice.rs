@@ -8,13 +8,13 @@ use super::bootstrap::{
 use crate::format::{capitalize_sentence, group_by_key};
 use crate::operator_instruction::OperatorInstruction;
 use crate::shell_commands::ShellCommand;
+use crate::types::cluster_topology::{ClusterTopology, join_names};
 use crate::types::epoch::ExcludedMember;
-use crate::types::member::{ClusterTopology, join_names};
 use crate::types::observation::{Observation, PeerStatus};
 
 /// Advice to the operator on forcing a bootstrap.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum ForceAdvice {
+pub enum ForcedBootstrapAdvice {
     /// No command is suggested until every running supervisor has waited this many seconds, because the other members
     /// may be about to start.
     Deferred(u64),
@@ -32,24 +32,24 @@ pub enum ForceAdvice {
     },
 }
 
-impl ForceAdvice {
+impl ForcedBootstrapAdvice {
     /// Returns this advice with `--during-maintenance` added to its command.
-    pub fn with_during_maintenance_flag(self) -> ForceAdvice {
+    pub fn with_during_maintenance_flag(self) -> ForcedBootstrapAdvice {
         match self {
-            ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, .. } => {
-                ForceAdvice::Force { force, excluded, notes, is_arbitrary_choice, in_maintenance: true }
+            ForcedBootstrapAdvice::Force { force, excluded, notes, is_arbitrary_choice, .. } => {
+                ForcedBootstrapAdvice::Force { force, excluded, notes, is_arbitrary_choice, in_maintenance: true }
             }
-            deferred @ ForceAdvice::Deferred(_) => deferred,
+            deferred @ ForcedBootstrapAdvice::Deferred(_) => deferred,
         }
     }
 }
 
-impl ForceAdvice {
+impl ForcedBootstrapAdvice {
     /// Returns the forced bootstrap command, or `None` while the advice is deferred.
     pub fn shell_command(&self) -> Option<ShellCommand> {
         match self {
-            ForceAdvice::Deferred(_) => None,
-            ForceAdvice::Force { force, in_maintenance, .. } => {
+            ForcedBootstrapAdvice::Deferred(_) => None,
+            ForcedBootstrapAdvice::Force { force, in_maintenance, .. } => {
                 let override_flag = if *in_maintenance { " --during-maintenance" } else { "" };
                 Some(ShellCommand {
                     member: None,
@@ -60,7 +60,7 @@ impl ForceAdvice {
     }
 }
 
-impl ForceAdvice {
+impl ForcedBootstrapAdvice {
     /// Formats the advice for the operator. If `needs_choice` is set, the suggested member is presented as an example
     /// only.
     pub fn to_instruction(&self, needs_choice: bool) -> OperatorInstruction {
@@ -69,11 +69,11 @@ impl ForceAdvice {
 
     fn describe(&self, needs_choice: bool) -> String {
         match self {
-            ForceAdvice::Deferred(seconds) => format!(
+            ForcedBootstrapAdvice::Deferred(seconds) => format!(
                 "not yet: members may still be starting. A forced bootstrap is suggested once all running members \
                  have waited {seconds} s"
             ),
-            ForceAdvice::Force { force, excluded, notes, .. } => {
+            ForcedBootstrapAdvice::Force { force, excluded, notes, .. } => {
                 let node = &force.node;
                 let condition = match (needs_choice, force.accept_missing.is_empty()) {
                     (true, _) => format!("{node} is only an example: name the member that you chose. Then "),
@@ -95,10 +95,12 @@ impl ForceAdvice {
     }
 }
 
-impl fmt::Display for ForceAdvice {
+impl fmt::Display for ForcedBootstrapAdvice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(
-            &self.to_instruction(matches!(self, ForceAdvice::Force { is_arbitrary_choice: true, .. })).render_inline(),
+            &self
+                .to_instruction(matches!(self, ForcedBootstrapAdvice::Force { is_arbitrary_choice: true, .. }))
+                .render_inline(),
         )
     }
 }
@@ -125,7 +127,7 @@ pub fn advise_forced_bootstrap(
     cluster: &ClusterTopology,
     peers: &[PeerStatus],
     refusal: &BootstrapRefused,
-) -> Option<ForceAdvice> {
+) -> Option<ForcedBootstrapAdvice> {
     let cannot_force = matches!(
         refusal,
         BootstrapRefused::SplitBrain(_)
@@ -142,10 +144,10 @@ pub fn advise_forced_bootstrap(
     let evidence = BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced);
     let force = suggest_forced_bootstrap(&evidence)?;
     if is_within_startup_grace(peers, refusal) {
-        return Some(ForceAdvice::Deferred(STARTUP_GRACE_SECS));
+        return Some(ForcedBootstrapAdvice::Deferred(STARTUP_GRACE_SECS));
     }
     let proof = prove_forced(&evidence, &force).ok()?;
-    Some(ForceAdvice::Force {
+    Some(ForcedBootstrapAdvice::Force {
         force,
         excluded: proof.excluded_members().to_vec(),
         notes: proof.notes().to_vec(),
@@ -167,7 +169,7 @@ mod tests {
     use crate::fixtures::*;
     use crate::rules::startup::{StartDecision, decide_start};
     use crate::types::auto_recovery::AutoRecovery;
-    use crate::types::observation::{PortProbe, SupervisorPoll};
+    use crate::types::observation::{PortProbe, SupervisorPollResult};
     use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
     /// Returns the wait message of `mysql/1`, followed by the advice on forcing a bootstrap.
@@ -187,7 +189,7 @@ mod tests {
     fn force_is_not_advised_while_bosh_is_starting_members() {
         let waiting_for = |seconds| {
             down_member(1, 9).with(|o| {
-                if let SupervisorPoll::Present(s) = &mut o.supervisor {
+                if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                     s.phase_elapsed_secs = seconds;
                 }
             })
@@ -245,7 +247,7 @@ mod tests {
         check_all_rows(rows, |(peers, expected, case)| {
             let refusal = BootstrapRefused::NoSupervisor(vec!["mysql/2".into()]);
             let actual = advise_forced_bootstrap(&cluster_of_size(2), &peers, &refusal);
-            assert_eq!(matches!(actual, Some(ForceAdvice::Force { .. })), expected, "{case}");
+            assert_eq!(matches!(actual, Some(ForcedBootstrapAdvice::Force { .. })), expected, "{case}");
         });
     }
 

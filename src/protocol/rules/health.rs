@@ -7,7 +7,7 @@ use std::fmt;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
 use super::stall_damping::DAMPING_PERIOD;
-use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPoll, WriteStall};
+use crate::types::observation::{Observation, SqlProbe, SupervisorPhase, SupervisorPollResult, WriteStall};
 
 /// The result of a health check.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -342,11 +342,11 @@ fn state_without_wsrep(observation: &Observation) -> HealthState {
         (Some(_), SqlProbe::Closed { .. }) if observation.listening_ports.galera => HealthState::WaitingForPrimary,
         (Some(_), SqlProbe::Closed { .. }) => HealthState::Starting,
         (None, _) => match &observation.supervisor {
-            SupervisorPoll::Present(supervisor) if supervisor.phase == SupervisorPhase::Fenced => {
+            SupervisorPollResult::Present(supervisor) if supervisor.phase == SupervisorPhase::Fenced => {
                 HealthState::Fenced(supervisor.detail.clone())
             }
-            SupervisorPoll::Present(supervisor) => HealthState::ServerStopped(supervisor.detail.clone()),
-            SupervisorPoll::Absent { reason } => HealthState::SupervisorDown(reason.clone()),
+            SupervisorPollResult::Present(supervisor) => HealthState::ServerStopped(supervisor.detail.clone()),
+            SupervisorPollResult::Absent { reason } => HealthState::SupervisorDown(reason.clone()),
         },
     }
 }
@@ -355,9 +355,9 @@ fn state_without_wsrep(observation: &Observation) -> HealthState {
 pub fn monit_status(observation: &Observation) -> &'static str {
     match (&observation.supervisor, &observation.process, &observation.wsrep) {
         (_, _, Some(_)) => "running",
-        (SupervisorPoll::Absent { .. }, None, _) => "stopped",
-        (SupervisorPoll::Absent { .. }, Some(_), _) => "failing",
-        (SupervisorPoll::Present(supervisor), _, _) => match supervisor.phase {
+        (SupervisorPollResult::Absent { .. }, None, _) => "stopped",
+        (SupervisorPollResult::Absent { .. }, Some(_), _) => "failing",
+        (SupervisorPollResult::Present(supervisor), _, _) => match supervisor.phase {
             SupervisorPhase::Fenced => "stopped",
             SupervisorPhase::Stopping => "pending",
             SupervisorPhase::Preparing

@@ -4,7 +4,7 @@
 //!
 //! A join never destroys a commit that the cluster lacks. A member joins with its data directory in place only if the
 //! cluster is known to have all of that data. If that is likely but unproven, the data directory is quarantined first.
-//! Otherwise the join is refused, and the data stays until an operator abandons it ([`check_abandon`]).
+//! Otherwise the join is refused, and the data stays until an operator abandons it ([`check_abandon_data`]).
 //!
 //! # Why Galera's own check is not enough
 //!
@@ -267,9 +267,12 @@ impl fmt::Display for AbandonDataRefused {
 
 /// Checks whether an operator may abandon this member's data in favor of an SST, and returns what would be lost.
 /// Requires exactly one primary component, with a member that can donate.
-pub fn check_abandon(own: &Observation, components: &PrimaryComponents) -> Result<AbandonDataLoss, AbandonDataRefused> {
+pub fn check_abandon_data(
+    own: &Observation,
+    components: &PrimaryComponents,
+) -> Result<AbandonDataLoss, AbandonDataRefused> {
     // A member whose position was never recovered might be able to join without losing anything.
-    if own.is_datadir_uninspected() {
+    if own.needs_supervisor_to_inspect_datadir() {
         return Err(AbandonDataRefused::DatadirUninspected(own.member.name.clone()));
     }
     let primary = match components {
@@ -701,13 +704,13 @@ mod tests {
         ];
         check_all_rows(rows, |(status, components, expected, case)| {
             let own = down_member(1, 30).with(|o| (o.position_status, o.member_state) = (status, first.clone()));
-            let actual = check_abandon(&own, &components);
+            let actual = check_abandon_data(&own, &components);
             let text = actual.map_or_else(|refusal| refusal.to_string(), |loss| loss.to_string());
             assert!(text.contains(expected), "{case}: {text}");
         });
         let uninspected =
             down_member(1, 30).with_unknown_position(UnknownPositionReason::NotRecoveredYet).without_supervisor();
-        let actual = check_abandon(&uninspected, &PrimaryComponents::One(primary_component(100)));
+        let actual = check_abandon_data(&uninspected, &PrimaryComponents::One(primary_component(100)));
         assert!(
             actual.is_err_and(|refusal| matches!(refusal, AbandonDataRefused::DatadirUninspected(_))),
             "the position was never recovered"

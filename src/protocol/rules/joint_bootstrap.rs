@@ -14,7 +14,7 @@
 //! Promoting a running member with `pc.bootstrap` needs no synthetic view, because the others wait inside its
 //! component.
 
-use crate::types::member::ClusterTopology;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::PeerStatus;
 
 /// Returns true if every arbitrator reports that its `garbd` is stopped.
@@ -35,9 +35,9 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
-    use crate::types::joint_view::{JointBootstrap, JointViewMember};
-    use crate::types::member::Arbitrator;
+    use crate::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
+    use crate::types::cluster_topology::Arbitrator;
+    use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 
     #[test]
     fn each_member_gets_the_same_view_with_its_own_uuid() {
@@ -63,7 +63,7 @@ mod tests {
             (status("arbitrator/1", None), false, "a different arbitrator answers"),
         ];
         check_all_rows(rows, |(answer, expected, case)| {
-            let poll = ArbitratorPoll { name: "arbitrator/0".into(), status: answer, unreachable_reason: None };
+            let poll = ArbitratorPollResult { name: "arbitrator/0".into(), status: answer, unreachable_reason: None };
             let peers = [reachable(down_member(0, 9).with(|o| o.arbitrators.push(poll))), unreachable_peer(1)];
             assert_eq!(all_arbitrators_stopped(&cluster, &peers), expected, "{case}");
         });

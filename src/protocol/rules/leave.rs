@@ -333,7 +333,7 @@ fn only_joiners_remain(others: &[PeerStatus]) -> bool {
             None => o.process.is_some(),
         },
     };
-    others.iter().any(may_be_joining) && !others.iter().any(is_primary_with_data)
+    others.iter().any(may_be_joining) && !others.iter().any(is_primary_with_complete_data)
 }
 
 /// Returns true if the poll shows whether the peer is serving: it reports wsrep status, is stopped, or has SQL closed.
@@ -344,7 +344,7 @@ fn is_serving_state_known(peer: &PeerStatus) -> bool {
 }
 
 /// Returns true if the peer is reachable, is in a primary component and has complete data (is not a joiner).
-pub fn is_primary_with_data(peer: &PeerStatus) -> bool {
+pub fn is_primary_with_complete_data(peer: &PeerStatus) -> bool {
     peer.observation()
         .and_then(|o| o.wsrep.as_ref())
         .is_some_and(|w| w.is_primary() && w.local_state.has_complete_state())
@@ -438,7 +438,7 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::state::MemberId;
+    use crate::state::MemberNameAndInstanceId;
     use crate::types::observation::PortProbe;
     use crate::types::position_status::UnknownPositionReason;
 
@@ -493,7 +493,7 @@ mod tests {
             own().with(|o| o.member_state.gracefully_departed_members = names.iter().map(|n| (*n).to_owned()).collect())
         };
         let with_last_members = |all: &[u32]| {
-            let known = |n: &u32| MemberId { name: format!("mysql/{n}"), instance_id: member(*n).id };
+            let known = |n: &u32| MemberNameAndInstanceId { name: format!("mysql/{n}"), instance_id: member(*n).id };
             own().with(|o| o.member_state.last_known_members = all.iter().map(known).collect())
         };
         let in_state = |n, status, state| reachable(primary_member(n, 9, &[0, 1, 2]).with_wsrep_state(status, state));
@@ -879,7 +879,7 @@ mod tests {
 
     #[test]
     fn new_instance_counts_once_its_server_appears() {
-        let own_id = MemberId { name: member(0).name, instance_id: member(0).id };
+        let own_id = MemberNameAndInstanceId { name: member(0).name, instance_id: member(0).id };
         let own = primary_member(0, 9, &[0]).with(|o| o.member_state.last_known_members = [own_id].into());
         let listens = PeerStatus { galera_port: Some(PortProbe::Open), ..unreachable_peer(1) };
         let rows = [

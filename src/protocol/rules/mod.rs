@@ -14,18 +14,18 @@
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`startup`]: the start decision, which combines the join, PC recovery and bootstrap rules.
 //! - [`joint_bootstrap`], [`force_advice`], [`primary_origin`]: joint, forced and manual bootstraps.
-//! - [`donors`]: which members can donate a state transfer.
+//! - [`donor_selection`]: which members can donate a state transfer.
 //! - [`arbitrator`]: when `garbd` starts and stops.
 //!
 //! Rules for client traffic: [`health`], [`stall_damping`], [`switchover`], [`lock_holder_kill`].
 //!
-//! Checks around planned work: [`post_start`], [`rolling_precheck`], [`upgrade_check`].
+//! Checks around planned work: [`post_start`], [`rolling_work_precheck`], [`upgrade_check`].
 //!
 //! Monitoring: [`sst_oom_detector`], [`schema_comparison`].
 
 pub mod arbitrator;
 pub mod bootstrap;
-pub mod donors;
+pub mod donor_selection;
 pub mod force_advice;
 pub mod health;
 pub mod join;
@@ -37,7 +37,7 @@ pub mod position;
 pub mod post_start;
 pub mod primary_component;
 pub mod primary_origin;
-pub mod rolling_precheck;
+pub mod rolling_work_precheck;
 pub mod schema_comparison;
 pub mod sst_oom_detector;
 pub mod stall_damping;

@@ -27,11 +27,11 @@ use galera::gvwstate::SavedView;
 use galera::position::{ComparablePositions, Position};
 
 use super::bootstrap::{
-    MemberBlockerOrLoss, commits_outside_epoch_history, find_members_missing_from_config, find_unresolved_intents,
-    is_in_latest_epoch,
+    MemberBlockerOrLoss, commits_outside_epoch_history, find_members_missing_from_config, is_in_latest_epoch,
+    members_with_unresolved_bootstrap_intent,
 };
 use crate::format::format_names;
-use crate::maintenance::{ActiveMaintenance, ClusterMaintenance, check_start_allowed};
+use crate::maintenance::{ActiveMaintenanceReason, ClusterMaintenance, check_maintenance_allows_start};
 use crate::types::epoch::{EpochHistory, ExtraCommits, ForkedHistory, merge_epoch_histories};
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
@@ -81,7 +81,7 @@ pub enum PcRecoveryBlocked {
     NoSupervisor(String),
     /// The named member crashed on this many consecutive starts, while some other member of the view did not.
     CrashLoop(String, u32),
-    InMaintenance(String, ActiveMaintenance),
+    InMaintenance(String, ActiveMaintenanceReason),
     PositionUnknown(String, PositionStatus),
     /// A member's supervisor is not ready to start `mariadbd`. Holds the member's name and its status message.
     NotReady(String, String),
@@ -188,7 +188,7 @@ pub fn check_pc_recovery(own: &Observation, others: &[PeerStatus]) -> PcRecovery
     if let Some((name, reason)) = others.iter().find_map(|v| Some((&v.member.name, v.sign_of_life()?))) {
         return PcRecoveryDecision::Blocked(PcRecoveryBlocked::MayBeAlive(name.clone(), reason));
     }
-    if let Some((name, reason)) = find_unresolved_intents(&observations).pop() {
+    if let Some((name, reason)) = members_with_unresolved_bootstrap_intent(&observations).pop() {
         return PcRecoveryDecision::Blocked(PcRecoveryBlocked::MayHaveBootstrapped(name, reason));
     }
     if own.member_state.stems_from_unrecorded_bootstrap(view) {
@@ -306,7 +306,7 @@ fn member_blocker(view_member: &Observation, maintenance: &ClusterMaintenance) -
         return Some(PcRecoveryBlocked::NoSupervisor(name()));
     };
     if view_member.process.is_none()
-        && let Err(reason) = check_start_allowed(view_member, maintenance)
+        && let Err(reason) = check_maintenance_allows_start(view_member, maintenance)
     {
         return Some(PcRecoveryBlocked::InMaintenance(name(), reason));
     }
@@ -402,7 +402,7 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::arbitrator::ArbitratorPoll;
+    use crate::types::arbitrator::ArbitratorPollResult;
     use crate::types::datadir::FileState;
     use crate::types::position_status::UnknownPositionReason;
 
@@ -437,7 +437,8 @@ mod tests {
                 .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Initialized)
                 .with_saved_view(saved_view(2, 6, &[0, 1, 2]))
         };
-        let arbitrator = || ArbitratorPoll { name: "arbitrator/0".into(), status: None, unreachable_reason: None };
+        let arbitrator =
+            || ArbitratorPollResult { name: "arbitrator/0".into(), status: None, unreachable_reason: None };
         let inconsistent = || {
             primary_member(2, 8, &[2]).with_wsrep_state(WsrepClusterStatus::Disconnected, WsrepLocalState::Inconsistent)
         };

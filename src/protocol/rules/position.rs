@@ -43,13 +43,13 @@ use galera::log_markers::{LogMarker, LogMarkerKind, last_started_pid};
 use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
-use galera::wsrep_recover::RecoveredPosition;
+use galera::wsrep_recover_and_gcache::RecoveredPosition;
 
 use crate::state::{DatadirFingerprint, MemberState, PendingJoin};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::observation::PositionRegression;
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
-use crate::types::process::ServerProcess;
+use crate::types::process_and_crashes::ServerProcess;
 
 /// The result of inspecting the data directory while `mariadbd` is stopped.
 #[derive(Debug)]
@@ -491,12 +491,12 @@ pub fn determine_position_status(
 
 #[cfg(test)]
 mod tests {
-    use galera::log_markers::scan_last_run;
+    use galera::log_markers::log_markers_of_last_run;
     use galera::table_test::check_all_rows;
 
     use super::*;
     use crate::state::MemberStateFields;
-    use crate::types::process::ProcessId;
+    use crate::types::process_and_crashes::ProcessId;
 
     mod evidence;
 
@@ -835,7 +835,7 @@ mod tests {
     // Covers: A1
     #[test]
     fn ist_in_log_of_earlier_run_is_ignored() {
-        let log = scan_last_run(
+        let log = log_markers_of_last_run(
             "2026-01-01 0:00:00 0 [Note] Starting MariaDB 10.11.6-MariaDB source revision x as process 77\n\
              WSREP_SST: [INFO] 'xtrabackup_ist' received from donor: Running IST\n",
         );
@@ -850,7 +850,7 @@ mod tests {
     // Covers: T2
     #[test]
     fn bootstrap_in_log_is_recorded_only_once() {
-        let log = scan_last_run(
+        let log = log_markers_of_last_run(
             "2026-01-01 0:00:00 0 [Note] Starting MariaDB 10.11.6-MariaDB source revision x as process 77\n\
              2026-01-01 0:00:01 0 [Note] WSREP: (f, tcp://0.0.0.0:4567) start_prim is enabled, turn off pc_recovery\n",
         );

@@ -74,7 +74,7 @@ impl fmt::Display for NotReadyReason {
 
 /// Returns an opaque value that changes whenever startup makes progress. `last_progress` is the time at which any
 /// member last made progress.
-pub fn progress_marker(own: &Observation, last_progress: Duration) -> impl PartialEq + use<> {
+pub fn startup_progress_marker(own: &Observation, last_progress: Duration) -> impl PartialEq + use<> {
     let supervisor = own.supervisor.status();
     (
         supervisor.map(|s| (s.phase, s.pending_post_sync.is_none(), s.child.as_ref().map(|c| c.pid))),
@@ -83,8 +83,8 @@ pub fn progress_marker(own: &Observation, last_progress: Duration) -> impl Parti
     )
 }
 
-/// Decides whether `post-start` passes, fails or keeps waiting. `idle` is the time since [`progress_marker`] last
-/// changed, and `stall_timeout` is the limit for it.
+/// Decides whether `post-start` passes, fails or keeps waiting. `idle` is the time since [`startup_progress_marker`]
+/// last changed, and `stall_timeout` is the limit for it.
 pub fn check_post_start(
     own: &Observation,
     others: &[PeerStatus],
@@ -164,7 +164,7 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::observation::SupervisorPoll;
+    use crate::types::observation::SupervisorPollResult;
 
     const STALL_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -173,13 +173,13 @@ mod tests {
     fn post_start_passes_when_synced_or_on_cold_start() {
         let waiting_for = |seconds| {
             down_member(0, 9).with(|o| {
-                if let SupervisorPoll::Present(s) = &mut o.supervisor {
+                if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                     s.phase_elapsed_secs = seconds
                 }
             })
         };
         let refusing = down_member(0, 9).with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                 s.join_refusal = Some("AheadOfCluster".into());
             }
         });
@@ -188,7 +188,7 @@ mod tests {
             o.crashes.last_exit = Some("exit status 1".into());
         });
         let post_sync_pending = primary_member(0, 9, &[0, 1, 2]).with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                 s.pending_post_sync = Some("seed user x".into());
             }
         });

@@ -162,7 +162,7 @@ pub fn find_primary_components<'a>(observations: impl IntoIterator<Item = &'a Ob
 }
 
 /// Returns true if all the given members report overlapping views, whether primary or not.
-pub fn all_in_one_component(observations: &[&Observation]) -> bool {
+pub fn all_report_overlapping_views(observations: &[&Observation]) -> bool {
     observations.iter().all(|o| o.wsrep.is_some()) && group_by_component(observations.iter().copied()).len() == 1
 }
 

@@ -9,7 +9,7 @@ use std::fmt;
 use super::primary_component::{
     PrimaryComponent, PrimaryComponents, count_members_and_arbitrators, find_primary_components,
 };
-use crate::state::MemberId;
+use crate::state::MemberNameAndInstanceId;
 use crate::types::epoch::{EpochHistory, merge_epoch_histories};
 use crate::types::observation::Observation;
 
@@ -153,13 +153,15 @@ fn manual_bootstrap_sign(own: &Observation) -> ManualBootstrapSign {
 
 /// Returns the reachable members that are, or just were, in the component of `own_name`. Errs on the side of inclusion,
 /// because a former member must not be mistaken for one that never joined.
-pub fn bosh_identities_in_own_component(own_name: &str, observations: &[&Observation]) -> Vec<MemberId> {
+pub fn bosh_identities_in_own_component(own_name: &str, observations: &[&Observation]) -> Vec<MemberNameAndInstanceId> {
     let listed = own_component(own_name, observations).map(|p| p.members).unwrap_or_default();
     let same_view = members_in_same_view(own_name, observations).map(|(_, others)| others).unwrap_or_default();
     let is_in_component =
         |o: &&&Observation| listed.contains(&o.member.name) || same_view.iter().any(|s| s.member == o.member);
     let in_component = observations.iter().filter(is_in_component);
-    in_component.map(|o| MemberId { name: o.member.name.clone(), instance_id: o.member.id.clone() }).collect()
+    in_component
+        .map(|o| MemberNameAndInstanceId { name: o.member.name.clone(), instance_id: o.member.id.clone() })
+        .collect()
 }
 
 #[cfg(test)]
@@ -169,7 +171,7 @@ mod tests {
     use super::*;
     use crate::fixtures::*;
     use crate::types::datadir::FileState;
-    use crate::types::process::ProcessId;
+    use crate::types::process_and_crashes::ProcessId;
 
     fn label(origin: &PrimaryOrigin) -> String {
         match origin {

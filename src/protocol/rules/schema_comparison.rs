@@ -25,7 +25,7 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::schema::SchemaSummary;
+    use crate::types::schema_summary::SchemaSummary;
 
     // Covers: T13
     #[test]

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use galera::log_markers::LogMarkerKind;
 
 use crate::types::observation::{Observation, StartMode};
-use crate::types::process::{ProcessId, ServerProcess};
+use crate::types::process_and_crashes::{ProcessId, ServerProcess};
 
 /// Maximum delay between a kernel OOM kill and the exit of `mariadbd` for the two to be linked. The kernel counts the
 /// kill immediately, but a large process takes seconds to exit.

@@ -15,13 +15,13 @@ const MAX_PEER_POLL_AGE: Duration = Duration::from_secs(30);
 
 /// Hysteresis for diverting clients from a stalled member. All times are offsets from the same starting instant.
 #[derive(Debug, Default)]
-pub struct StallDamper {
+pub struct WriteStallDamper {
     stalled_since: Option<Duration>,
     unhealthy_until: Option<Duration>,
     healthy_until: Duration,
 }
 
-impl StallDamper {
+impl WriteStallDamper {
     /// Updates the damper and returns true if clients should be kept away from this member. `peer_serving_at` is the
     /// start time of the last peer poll, or `None` if that poll found no serving peer.
     pub fn should_divert_clients(&mut self, now: Duration, stalled: bool, peer_serving_at: Option<Duration>) -> bool {
@@ -83,7 +83,7 @@ mod tests {
             (after_diverting(&[(45, true, Some(15), false)]), "the peer poll is too old"),
         ];
         table_test::check_all_rows(rows, |(steps, case)| {
-            let (mut damper, at) = (StallDamper::default(), Duration::from_secs);
+            let (mut damper, at) = (WriteStallDamper::default(), Duration::from_secs);
             for (now, stalled, recent_peer_poll, diverted) in steps {
                 assert_eq!(
                     damper.should_divert_clients(at(now), stalled, recent_peer_poll.map(at)),
@@ -98,7 +98,7 @@ mod tests {
         #[test]
         fn damper_never_flaps(steps in prop::collection::vec((1..20u64, any::<bool>(), 0..9u8), 0..200)) {
             let (mut damper, mut now, mut was_diverted, mut changed) =
-                (StallDamper::default(), Duration::ZERO, false, None);
+                (WriteStallDamper::default(), Duration::ZERO, false, None);
             for (seconds, stalled, others) in steps {
                 now += Duration::from_secs(seconds);
                 let diverted = damper.should_divert_clients(now, stalled, (others > 0).then_some(now));

@@ -40,19 +40,19 @@ use galera::release_series::ReleaseSeries;
 
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
-use super::donors::series_required_by_donors;
+use super::donor_selection::series_required_by_donors;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
 use crate::format::format_names;
 use crate::maintenance::{
-    BlockedByMaintenance, GatedAction, copy_peers_with_maintenance_off, copy_with_maintenance_off,
+    BlockedByMaintenance, MaintenanceGatedAction, copy_peers_with_maintenance_off, copy_with_maintenance_off,
     maintenance_block_reason,
 };
 use crate::state::BootstrapIntent;
 use crate::types::auto_recovery::AutoRecovery;
+use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::epoch::EpochHistory;
-use crate::types::member::{ClusterTopology, Member};
 use crate::types::observation::{Observation, PeerStatus};
 use crate::types::position_status::PositionStatus;
 
@@ -314,7 +314,7 @@ pub fn decide_start(
     own: &Observation,
     others: &[PeerStatus],
 ) -> StartDecision {
-    match maintenance_block_reason(GatedAction::Start, own, others) {
+    match maintenance_block_reason(MaintenanceGatedAction::Start, own, others) {
         None => decide_start_ignoring_maintenance(cluster, auto_recovery, me, own, others),
         Some(blocked_by) => match decide_start_ignoring_maintenance(
             cluster,
@@ -466,9 +466,9 @@ pub fn decide_without_primary(
 ) -> NonPrimaryDecision {
     let decision = decide_without_primary_ignoring_maintenance(cluster, auto_recovery, me, own, others);
     let action = if matches!(decision, NonPrimaryDecision::Restart(_)) {
-        GatedAction::AbortStart
+        MaintenanceGatedAction::AbortStart
     } else {
-        GatedAction::Bootstrap
+        MaintenanceGatedAction::Bootstrap
     };
     let Some(blocked_by) = maintenance_block_reason(action, own, others) else { return decision };
     let deferred = decide_without_primary_ignoring_maintenance(

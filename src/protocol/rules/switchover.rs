@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::health::{HealthPolicy, HealthState, evaluate_health, is_healthy_and_unimpaired};
 use super::primary_component::{PrimaryComponents, find_primary_components};
-use crate::types::member::Member;
+use crate::types::cluster_topology::Member;
 use crate::types::observation::{Observation, PeerStatus};
 
 /// Health policy for planned work, which can wait for a member that is Synced and writable.

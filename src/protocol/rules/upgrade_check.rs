@@ -8,10 +8,10 @@ use std::fmt;
 use galera::release_series::ReleaseSeries;
 use galera::removed_options::{RemovedOptionEffect, find_removed_options};
 
-use super::donors::series_required_by_donors;
+use super::donor_selection::series_required_by_donors;
 use crate::types::datadir::FileState;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
-use crate::types::schema::TableCountWithExamples;
+use crate::types::schema_summary::TableCountWithExamples;
 
 /// Authentication plugins in the `mariadb-11-8` package. The empty name is for roles, which have no plugin.
 const SUPPORTED_AUTH_PLUGINS: [&str; 7] =

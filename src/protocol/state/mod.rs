@@ -41,8 +41,8 @@ use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 use crate::types::epoch::{Epoch, EpochHistory};
-use crate::types::joint_view::JointBootstrap;
-use crate::types::process::{ProcessId, ServerProcess};
+use crate::types::joint_bootstrap_plan::JointBootstrap;
+use crate::types::process_and_crashes::{ProcessId, ServerProcess};
 
 /// The persisted fields of a [`MemberState`]. Abandoning or quarantining the data resets all of them except
 /// `epoch_history`, `bootstrap_intents` and `last_known_members`.
@@ -115,7 +115,7 @@ pub struct MemberStateFields {
     /// The last primary view for which this member had applied all earlier write sets, and its position at that point.
     /// Set at Synced. Shows that the member has every commit of the members that left before that view.
     #[serde(default)]
-    pub apply_checkpoint: Option<ApplyCheckpoint>,
+    pub apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
     /// Whether the member left `last_primary_view` gracefully, in which case the others may have kept quorum and
     /// committed more. Set before a stop unless the member is known to be non-primary. Cleared by the next primary
     /// view.
@@ -141,7 +141,7 @@ pub struct MemberStateFields {
     /// ones that are still in the deployment. Distinguishes a new, empty instance from one that lost its disk or was
     /// removed.
     #[serde(default)]
-    pub last_known_members: Vec<MemberId>,
+    pub last_known_members: Vec<MemberNameAndInstanceId>,
     /// Number of `last_known_members` that were outside the component when this member was last Synced.
     #[serde(default)]
     pub absent_member_count: usize,
@@ -205,7 +205,7 @@ impl Deref for MemberState {
 /// Identifies a member by name and by BOSH instance ID. The ID tells a replacement instance from its predecessor with
 /// the same name.
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct MemberId {
+pub struct MemberNameAndInstanceId {
     pub name: String,
     pub instance_id: String,
 }
@@ -218,7 +218,7 @@ pub struct MemberId {
 #[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct BootstrapIntent {
     pub epoch_id: Uuid,
-    pub bootstrap_member: MemberId,
+    pub bootstrap_member: MemberNameAndInstanceId,
     /// The `wsrep_gcomm_uuid` of the member to bootstrap, if it is running and will be promoted in place along with its
     /// component.
     #[serde(default)]
@@ -254,7 +254,7 @@ impl BootstrapIntent {
 
 /// A record that a member had applied every write set ordered before a primary view.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct ApplyCheckpoint {
+pub struct AppliedBeforeViewCheckpoint {
     pub view: ViewId,
     /// The member's position once those write sets were applied.
     pub position: Position,
@@ -318,7 +318,7 @@ pub struct CleanShutdown {
 
 /// The facts that the supervisor collects from a Synced member for [`MemberState::record_synced`].
 #[derive(Debug, Clone)]
-pub struct SyncedSnapshot {
+pub struct SyncedMemberSnapshot {
     pub position: Position,
     /// Boot ID of the VM when an SST wrote the data directory; `None` if the error log shows no SST.
     pub sst_boot_id: Option<Uuid>,
@@ -327,9 +327,9 @@ pub struct SyncedSnapshot {
     pub gcomm_uuid: Option<Uuid>,
     pub pid: Option<i32>,
     /// Set if a causal read confirmed that all write sets before a view are applied.
-    pub apply_checkpoint: Option<ApplyCheckpoint>,
+    pub apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
     /// The members of the current primary component.
-    pub members: Vec<MemberId>,
+    pub members: Vec<MemberNameAndInstanceId>,
     /// BOSH instance IDs of all members in the deployment.
     pub expected_instance_ids: Vec<String>,
     pub datadir_identity: Option<DatadirIdentity>,

@@ -4,7 +4,7 @@ use galera::table_test::check_all_rows;
 
 use super::*;
 use crate::fixtures::{self, OPERATION_ID, epoch_history, gcomm_uuid, member, position_at, running, state_with_epochs};
-use crate::types::joint_view::JointViewMember;
+use crate::types::joint_bootstrap_plan::JointViewMember;
 
 #[test]
 fn any_persisted_state_means_member_has_been_in_cluster() {
@@ -92,13 +92,13 @@ fn apply_checkpoint_is_recorded_only_for_the_queried_view() {
     for (current, caught_up) in [(queried, true), (next, false)] {
         let mut state =
             MemberState::from(MemberStateFields { unrecorded_member_left: true, ..MemberStateFields::default() });
-        let snapshot = SyncedSnapshot {
+        let snapshot = SyncedMemberSnapshot {
             position: position_at(9),
             sst_boot_id: None,
             view: Some(current.clone()),
             gcomm_uuid: None,
             pid: None,
-            apply_checkpoint: Some(ApplyCheckpoint { view: queried.id(), position: position_at(7) }),
+            apply_checkpoint: Some(AppliedBeforeViewCheckpoint { view: queried.id(), position: position_at(7) }),
             members: Vec::new(),
             expected_instance_ids: Vec::new(),
             datadir_identity: None,
@@ -167,8 +167,8 @@ fn set_pending_join(state: &mut MemberState) {
     state.pending_join = Some(PendingJoin::default());
 }
 
-fn member_ids(members: &[u32]) -> Vec<MemberId> {
-    members.iter().map(|n| MemberId { name: member(*n).name, instance_id: member(*n).id }).collect()
+fn member_ids(members: &[u32]) -> Vec<MemberNameAndInstanceId> {
+    members.iter().map(|n| MemberNameAndInstanceId { name: member(*n).name, instance_id: member(*n).id }).collect()
 }
 
 /// An intent for `mysql/1` to bootstrap epoch 2 jointly with `mysql/0`.
@@ -209,7 +209,7 @@ fn sync_with_members(state: &mut MemberState, reachable: &[u32], in_view: &[u32]
     let (view, members) = (Some(saved_view(7, in_view)), member_ids(reachable));
     let expected_instance_ids = expected.iter().map(|n| member(*n).id).collect();
     let (sst_boot_id, gcomm_uuid, pid, apply_checkpoint, datadir_identity) = Default::default();
-    let snapshot = SyncedSnapshot {
+    let snapshot = SyncedMemberSnapshot {
         position: position_at(9),
         sst_boot_id,
         view,

@@ -6,12 +6,12 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use super::{
-    BootstrapIntent, CleanShutdown, DatadirFingerprint, MemberId, MemberState, MemberStateFields, PendingJoin,
-    SyncedSnapshot,
+    BootstrapIntent, CleanShutdown, DatadirFingerprint, MemberNameAndInstanceId, MemberState, MemberStateFields,
+    PendingJoin, SyncedMemberSnapshot,
 };
 use crate::types::epoch::{Epoch, EpochHistory};
-use crate::types::joint_view::JointBootstrap;
-use crate::types::process::ProcessId;
+use crate::types::joint_bootstrap_plan::JointBootstrap;
+use crate::types::process_and_crashes::ProcessId;
 
 impl MemberState {
     /// Returns the placeholder for a state file that could not be read.
@@ -297,9 +297,9 @@ impl MemberState {
 
     /// Records that the member is Synced in a primary component with the given epoch history. Clears the pending join,
     /// pending epoch, bootstrap intents and divergence flags, and refreshes the view and member list.
-    pub fn record_synced(&mut self, epoch_history: EpochHistory, snapshot: SyncedSnapshot) {
+    pub fn record_synced(&mut self, epoch_history: EpochHistory, snapshot: SyncedMemberSnapshot) {
         self.record_sst_if_logged(snapshot.sst_boot_id);
-        let SyncedSnapshot {
+        let SyncedMemberSnapshot {
             sst_boot_id: _,
             position,
             view,
@@ -335,7 +335,7 @@ impl MemberState {
         let absent = std::mem::take(&mut fields.last_known_members)
             .into_iter()
             .filter(|known| expected_instance_ids.contains(&known.instance_id));
-        let absent: Vec<MemberId> =
+        let absent: Vec<MemberNameAndInstanceId> =
             absent.filter(|known| members.iter().all(|m| m.instance_id != known.instance_id)).collect();
         fields.absent_member_count = absent.len();
         fields.last_known_members = members.into_iter().chain(absent).collect();

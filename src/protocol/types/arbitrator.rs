@@ -19,13 +19,13 @@ pub struct ArbitratorStatus {
 
 /// The result of polling an arbitrator's agent: its status, or the reason why it is unreachable.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArbitratorPoll {
+pub struct ArbitratorPollResult {
     pub name: String,
     pub status: Option<ArbitratorStatus>,
     pub unreachable_reason: Option<String>,
 }
 
-impl ArbitratorPoll {
+impl ArbitratorPollResult {
     /// Returns whether the arbitrator reports that it is voting in a primary component with data members.
     pub fn is_voting(&self) -> bool {
         self.status.as_ref().and_then(|s| s.component).is_some_and(GarbdComponent::is_voting)

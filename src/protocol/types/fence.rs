@@ -19,7 +19,7 @@ use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
 use super::epoch::{EpochHistory, ExcludedMember};
-use super::joint_view::JointBootstrap;
+use super::joint_bootstrap_plan::JointBootstrap;
 
 /// The longest lifetime that can be requested for a fence.
 pub const MAX_FENCE_SECS: u64 = 3600;

@@ -246,7 +246,7 @@ impl MaintenanceRecords {
 
 /// The maintenance records read from a member's disk. A missing file means that maintenance mode was never turned on.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LocalMaintenance {
+pub struct LocalMaintenanceRecords {
     pub records: MaintenanceRecords,
     /// Set if the records cannot be read. Maintenance mode is then treated as on.
     pub read_error: Option<String>,
@@ -255,7 +255,7 @@ pub struct LocalMaintenance {
 
 /// The supervisor's local exceptions to maintenance mode: an override, or the cooldown after it ends.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MaintenanceExceptionStatus {
+pub struct OverrideAndCooldownStatus {
     /// The owner of a one-time maintenance override that allows this member to start.
     pub override_owner: Option<String>,
     /// Number of peer polls that the supervisor still waits, after maintenance mode has ended, before it acts

@@ -1,21 +1,21 @@
 //! Data types shared by the rules, the supervisor, the coordinator and the agent API.
 //!
-//! - Protocol concepts: [`epoch`], [`fence`], [`joint_view`], [`maintenance`].
-//! - Configuration: [`member`], [`auto_recovery`].
-//! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process`], [`schema`],
-//!   [`capacity`], [`journal_stats`] and [`arbitrator`].
+//! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`].
+//! - Configuration: [`cluster_topology`], [`auto_recovery`].
+//! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process_and_crashes`],
+//!   [`schema_summary`], [`forecast_measurements`], [`journal_stats`] and [`arbitrator`].
 
 pub mod arbitrator;
 pub mod auto_recovery;
-pub mod capacity;
+pub mod cluster_topology;
 pub mod datadir;
 pub mod epoch;
 pub mod fence;
-pub mod joint_view;
+pub mod forecast_measurements;
+pub mod joint_bootstrap_plan;
 pub mod journal_stats;
 pub mod maintenance;
-pub mod member;
 pub mod observation;
 pub mod position_status;
-pub mod process;
-pub mod schema;
+pub mod process_and_crashes;
+pub mod schema_summary;

@@ -212,7 +212,7 @@ impl PositionStatus {
     }
 
     /// Returns whether position recovery failed for a reason that may be temporary, and should be retried.
-    pub fn is_recovery_retryable(&self) -> bool {
+    pub fn is_position_recovery_retryable(&self) -> bool {
         matches!(
             self,
             PositionStatus::Unknown { reason: UnknownPositionReason::RecoveryFailed, .. }

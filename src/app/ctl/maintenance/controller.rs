@@ -10,20 +10,21 @@ use host::agent_api::routes::{self, AcceptedResponse, MaintenanceOverrideBody, M
 use host::clock::unix_time_secs;
 use host::config::MemberConfig;
 use host::print_line;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::maintenance::{
-    ActionInitiator, COOLDOWN_POLLS, ClusterMaintenance, GatedAction, check_action_allowed, operations_in_progress,
+    ActionInitiator, COOLDOWN_POLLS, ClusterMaintenance, MaintenanceGatedAction, check_maintenance_allows_action,
+    operations_in_progress,
 };
 use protocol::member_table;
-use protocol::text::wrap_indented;
+use protocol::terminal_text::wrap_indented;
+use protocol::types::cluster_topology::{Member, join_names};
 use protocol::types::fence::MAX_FENCE_SECS;
 use protocol::types::maintenance::{
     MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting, UnfinishedOperation,
 };
-use protocol::types::member::{Member, join_names};
 use protocol::types::observation::PeerStatus;
 
-use super::output::lists::{self, MemberAcknowledgement};
+use super::output::member_lists::{self, MemberAcknowledgement};
 use super::output::{self, MaintenanceChangeRefused};
 use super::{print_refusal, print_usage_error};
 
@@ -77,7 +78,7 @@ impl<'a> MaintenanceController<'a> {
 
     pub(super) fn print_status(&self) -> ProgramExit {
         let peers = self.poll_members();
-        print_line!("{}", lists::render_maintenance_status(&self.config.cluster, &peers));
+        print_line!("{}", member_lists::render_maintenance_status(&self.config.cluster, &peers));
         ProgramExit::Done
     }
 
@@ -101,7 +102,7 @@ impl<'a> MaintenanceController<'a> {
         // Updating a maintenance that is already on interrupts no operation.
         let in_flight = if current.is_some() { Vec::new() } else { operations_in_progress(&peers, &request.scope) };
         if !in_flight.is_empty() && !request.force {
-            print_line!("Operations in progress:\n{}", lists::render_unfinished_operations(&in_flight));
+            print_line!("Operations in progress:\n{}", member_lists::render_unfinished_operations(&in_flight));
             return Ok(print_refusal(&MaintenanceChangeRefused::OperationInProgress));
         }
         let revision = maintenance.records().next_revision(&request.scope);
@@ -112,11 +113,11 @@ impl<'a> MaintenanceController<'a> {
             &maintenance.records().clone().with_record(record.clone()),
             request.replace,
         )?;
-        print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
+        print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), member_lists::render_acknowledgements(&acks));
         if !in_flight.is_empty() {
             print_line!(
                 "Finish these operations manually; status lists them until the member is healthy:\n{}",
-                lists::render_unfinished_operations(&in_flight)
+                member_lists::render_unfinished_operations(&in_flight)
             );
         }
         Ok(exit_code_for_acks(&acks))
@@ -140,7 +141,7 @@ impl<'a> MaintenanceController<'a> {
             print_line!(
                 "{}\n{}",
                 wrap_indented("", &output::maintenance_already_off_message(&scope, current, other)),
-                lists::render_acknowledgements(&acks)
+                member_lists::render_acknowledgements(&acks)
             );
             return Ok(exit_code_for_acks(&acks));
         }
@@ -149,7 +150,7 @@ impl<'a> MaintenanceController<'a> {
         print_line!(
             "{}\n{diagnosis}\n{}",
             member_table::render_member_table(&peers),
-            lists::render_deferred_actions(&planned)
+            member_lists::render_deferred_actions(&planned)
         );
         if let (Err(reason), false) = (check_maintenance_exit(&scope, &diagnosis, &planned), force) {
             return Ok(print_refusal(&MaintenanceChangeRefused::NotReady(&reason)));
@@ -173,7 +174,7 @@ impl<'a> MaintenanceController<'a> {
             &maintenance.records().clone().with_record(record.clone()),
             discard_unreadable,
         )?;
-        print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), lists::render_acknowledgements(&acks));
+        print_line!("{}\n{}", wrap_indented("", &format!("{record}.")), member_lists::render_acknowledgements(&acks));
         print_line!("Automatic recovery resumes after {COOLDOWN_POLLS} more checks on each member.");
         Ok(exit_code_for_acks(&acks))
     }
@@ -193,8 +194,8 @@ impl<'a> MaintenanceController<'a> {
         }
         // Do not grant an unnecessary override: it could be consumed during the next maintenance.
         if peers.iter().all(|v| v.observation().is_some())
-            && check_action_allowed(
-                GatedAction::Start,
+            && check_maintenance_allows_action(
+                MaintenanceGatedAction::Start,
                 ActionInitiator::Automatic,
                 name,
                 &ClusterMaintenance::from_observations(observations),

@@ -17,7 +17,7 @@ use host::cli::{self, print_error};
 use host::clock::unix_time_secs;
 use host::config::{self, Config, MemberConfig};
 use host::print_line;
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
 use serde::Deserialize;

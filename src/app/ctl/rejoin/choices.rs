@@ -4,7 +4,7 @@ use std::fmt;
 use std::path::Path;
 
 use protocol::shell_commands::REJOIN_COMMAND;
-use protocol::types::member::ClusterTopology;
+use protocol::types::cluster_topology::ClusterTopology;
 
 /// Displays the operator's options for a member that refuses to join, each with its commands.
 pub struct RejoinChoices<'a> {
@@ -18,7 +18,7 @@ pub struct RejoinChoices<'a> {
     pub inconsistent: bool,
     /// Whether this member lost the vote over a write set that succeeded here and failed on the other members.
     pub applied_failed_writeset: bool,
-    pub salvage: SalvageInstructions<'a>,
+    pub salvage: QuarantineDumpInstructions<'a>,
 }
 
 impl fmt::Display for RejoinChoices<'_> {
@@ -70,23 +70,23 @@ impl fmt::Display for RejoinChoices<'_> {
 /// - The server starts as that user. Started as root, it would open a file in the data directory, following symlinks,
 ///   before dropping privileges.
 /// - `umask 077` protects the dump, which contains password hashes.
-pub struct SalvageInstructions<'a> {
+pub struct QuarantineDumpInstructions<'a> {
     pub mariadbd_path: &'a Path,
     /// Unix user that `mariadbd` runs as.
     pub user: &'a str,
     pub quarantine_dir: &'a str,
 }
 
-impl SalvageInstructions<'_> {
+impl QuarantineDumpInstructions<'_> {
     /// Renders the dump commands with a heading, for a member that has already rejoined.
     pub fn render_with_heading(&self) -> String {
         format!("To dump the quarantined data without Galera, run as root:\n{self}")
     }
 }
 
-impl fmt::Display for SalvageInstructions<'_> {
+impl fmt::Display for QuarantineDumpInstructions<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let SalvageInstructions { mariadbd_path, user, quarantine_dir } = self;
+        let QuarantineDumpInstructions { mariadbd_path, user, quarantine_dir } = self;
         writeln!(f, "     umask 077; d=$(mktemp -d); chown {user} $d")?;
         writeln!(f, "     setpriv --reuid={user} --regid={user} --init-groups \\")?;
         writeln!(f, "       {} --no-defaults --skip-networking \\", mariadbd_path.display())?;

@@ -2,7 +2,7 @@
 //! operator's explicit decision, abandons the data so that the member rejoins by SST.
 
 mod choices;
-pub mod output;
+pub mod refusals;
 
 use std::fmt::Display;
 use std::path::PathBuf;
@@ -15,22 +15,22 @@ use galera::log_markers::LogMarker;
 use host::agent_api::client::AgentClient;
 use host::config::{self, Config, MemberConfig};
 use host::control_socket::{ControlReply, ControlRequest, send_request};
-use host::datadir::DataDir;
+use host::datadir_and_galera_files::DataDir;
 use host::mariadbd::last_run_log_markers;
 use host::observe::{self, free_disk_bytes};
-use host::{backup_status, print_line};
-use protocol::exit::ProgramExit;
+use host::{backup_status_file, print_line};
+use protocol::exit_codes::ProgramExit;
 use protocol::format;
-use protocol::rules::join::{AbandonDataLoss, check_abandon, check_join};
+use protocol::rules::join::{AbandonDataLoss, check_abandon_data, check_join};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::shell_commands::ABANDON_DATA_COMMAND;
-use protocol::text::wrap_indented;
+use protocol::terminal_text::wrap_indented;
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
 use serde::Deserialize;
 
-use self::choices::{RejoinChoices, SalvageInstructions};
-use self::output::RejoinRefused;
+use self::choices::{QuarantineDumpInstructions, RejoinChoices};
+use self::refusals::RejoinRefused;
 
 /// Interval between abandon requests while the supervisor is still stopping `mariadbd`.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
@@ -42,7 +42,8 @@ pub struct RejoinArgs {
     /// If POSITION is given, refuse unless the member is at that position
     #[arg(long, value_name = "POSITION", num_args = 0..=1, require_equals = true, default_missing_value = "")]
     abandon_data: Option<String>,
-    /// Delete the data instead of quarantining it, if the disk has no room for two copies
+    /// With --abandon-data, permanently delete this member's data directory instead of keeping it under another name.
+    /// Use this if the disk has no room for both the old data and the copy that the SST brings
     #[arg(long, requires = "abandon_data")]
     delete: bool,
     /// The rejoin errand's decision.yml, which names the instance and position to abandon; ignored with --abandon-data
@@ -114,7 +115,7 @@ impl RejoinArgs {
         }
         let others = AgentClient::poll_peers(config, false);
         let primaries = find_primary_components(others.iter().filter_map(|v| v.observation()));
-        let loss = match check_abandon(&observation, &primaries) {
+        let loss = match check_abandon_data(&observation, &primaries) {
             Ok(loss) => loss,
             // The errand runs on every instance, so this is not a failure unless the decision names this one.
             Err(reason) if from_errand && action == RejoinAction::ShowChoices => {
@@ -143,7 +144,7 @@ impl RejoinArgs {
         // The backup repository may be on this VM's disk. Only the agent's observation includes the backup status, so
         // add it here.
         let host = HostStatus {
-            backup_status: backup_status::read_backup_status(&config.paths.run_dir),
+            backup_status: backup_status_file::read_backup_status(&config.paths.run_dir),
             ..HostStatus::default()
         };
         let local =
@@ -238,8 +239,8 @@ fn print_choices(config: &MemberConfig, from_errand: bool, data_id: &str, observ
     );
 }
 
-fn salvage_instructions<'a>(config: &'a MemberConfig, quarantine_dir: &'a str) -> SalvageInstructions<'a> {
-    SalvageInstructions { mariadbd_path: &config.mariadb.program, user: &config.mariadb.user, quarantine_dir }
+fn salvage_instructions<'a>(config: &'a MemberConfig, quarantine_dir: &'a str) -> QuarantineDumpInstructions<'a> {
+    QuarantineDumpInstructions { mariadbd_path: &config.mariadb.program, user: &config.mariadb.user, quarantine_dir }
 }
 
 fn abandon_data(config: &MemberConfig, observation: &Observation, quarantine: bool) -> Result<ProgramExit> {

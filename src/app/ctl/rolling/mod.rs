@@ -18,13 +18,13 @@ use host::print_line;
 use host::random::random_uuid;
 use protocol::coordinator::{FENCE_LEASE, StartupProgressTracker};
 use protocol::rules::health::HealthState;
-use protocol::rules::rolling_precheck::{RollingWorkRefused, check_rolling_work};
+use protocol::rules::rolling_work_precheck::{RollingWorkRefused, check_rolling_work};
 use protocol::rules::switchover::SwitchoverRefused;
-use protocol::text::wrap_indented;
-use protocol::types::member::Member;
+use protocol::terminal_text::wrap_indented;
+use protocol::types::cluster_topology::Member;
 use protocol::types::observation::PeerStatus;
 
-use super::switchover::{DrainGraceArgs, poll_members};
+use super::switchover_and_rotation::{DrainGraceArgs, poll_members};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -5,17 +5,17 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use clap::Args;
 use host::agent_api::client::AgentClient;
-use host::agent_api::{commands, proxy_drain};
+use host::agent_api::{coordinator_commands, proxy_drain};
 use host::config::MemberConfig;
 use host::print_line;
 use protocol::coordinator::{FENCE_LEASE, MemberCommand};
-use protocol::exit::ProgramExit;
+use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::switchover::agreed_writer_index;
 use protocol::types::observation::PeerStatus;
 
 use super::{POLL_INTERVAL, RollingMemberOperation};
-use crate::ctl::switchover::{DrainGraceArgs, poll_members, print_refusal};
+use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};
 
 /// Options of `galera-ctl restart`.
 #[derive(Debug, Clone, Copy, Args)]
@@ -73,7 +73,12 @@ fn restart_aborted_message(member: &str, remaining: &[String]) -> String {
 fn stop_member(operation: &RollingMemberOperation) -> Result<()> {
     let (started_at, name) = (Instant::now(), &operation.member.name);
     print_line!("Stopping {name}.");
-    commands::send_member_command(&operation.client, operation.operation_id, operation.member, &MemberCommand::Stop)?;
+    coordinator_commands::send_member_command(
+        &operation.client,
+        operation.operation_id,
+        operation.member,
+        &MemberCommand::Stop,
+    )?;
     while !operation
         .client
         .poll_members(&[operation.member])

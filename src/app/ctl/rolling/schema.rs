@@ -8,13 +8,13 @@ use clap::Subcommand;
 use host::agent_api::proxy_drain::wait_for_proxy_statuses;
 use host::cli::print_error;
 use host::config::MemberConfig;
-use host::{client_drain, print_line, sql};
-use protocol::exit::ProgramExit;
+use host::{print_line, rotation_and_idle_sessions, sql};
+use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
-use protocol::rules::rolling_precheck::{check_clients_can_drain, is_rsu_safe};
+use protocol::rules::rolling_work_precheck::{check_clients_can_drain, is_rsu_safe};
 
 use super::RollingMemberOperation;
-use crate::ctl::switchover::{DrainGraceArgs, poll_members, print_refusal};
+use crate::ctl::switchover_and_rotation::{DrainGraceArgs, poll_members, print_refusal};
 
 /// Maximum wait for the table's metadata lock. Kept short because RSU pauses Galera: a transaction that commits
 /// meanwhile waits for the statement while still holding the table.
@@ -64,7 +64,7 @@ impl SchemaSubcommand {
         if let Err(blocker) = operation.check_preconditions(&poll_members(config)) {
             return Ok(print_refusal(&blocker));
         }
-        let out_of_service = client_drain::is_out_of_rotation(&config.paths.state_dir);
+        let out_of_service = rotation_and_idle_sessions::is_out_of_rotation(&config.paths.state_dir);
         if let Err(blocker) =
             check_clients_can_drain(&local.name, out_of_service, &wait_for_proxy_statuses(&operation.client, local)?)
         {

@@ -1,12 +1,12 @@
 //! Tests with more than one state UUID, as found after a restore or after the loss of all disks.
 
 use diagnostics::diagnosis::advice::OperatorStep;
-use protocol::backup::protection::ClusterBackupStatus;
+use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::restore_rules::{
     current_state_uuid_candidates, find_interrupted_restore, forced_bootstrap_for_restore,
 };
 use protocol::rules::bootstrap::{
-    BootstrapEvidence, BootstrapRefused, FenceCheck, ForceRefused, MemberBlockerOrLoss, prove_forced,
+    BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrapRefused, MemberBlockerOrLoss, prove_forced,
 };
 use protocol::rules::position::LastRunEvidence;
 use protocol::state::MemberState;
@@ -202,7 +202,9 @@ fn restore_excludes_only_members_the_operator_named() {
         },
     );
     let cannot_fence = || {
-        Some(BootstrapRefused::CannotForce(Box::new(ForceRefused::RestoreMembersNotFenceable(vec!["mysql/1".into()]))))
+        Some(BootstrapRefused::CannotForce(Box::new(ForcedBootstrapRefused::RestoreMembersNotFenceable(vec![
+            "mysql/1".into(),
+        ]))))
     };
     let further =
         stopped_cleanly_at(Position::new(foreign_position().state_uuid(), foreign_position().seqno() + 1).unwrap());

@@ -1,14 +1,14 @@
 //! Tests of diagnosis confidence, warnings and JSON serialization.
 
 use galera::grastate::Grastate;
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use galera::timestamp::Timestamp;
 use protocol::state::MemberStateFields;
 use protocol::types::datadir::FileState;
 use protocol::types::epoch::{Epoch, EpochHistory};
-use protocol::types::observation::{CertificateExpiry, PositionRegression, SupervisorPoll};
+use protocol::types::observation::{CertificateExpiry, PositionRegression, SupervisorPollResult};
 use protocol::types::position_status::{PositionSource, PositionStatus};
-use protocol::types::schema::SchemaSummary;
+use protocol::types::schema_summary::SchemaSummary;
 
 use super::*;
 
@@ -94,7 +94,7 @@ fn each_condition_raises_its_warning() {
             "2026-11-21 {at} 43 [Warning] WSREP: Ignoring error 'Temporary file write failure' on query. Default \
              database: ''. Query: 'ALTER TABLE shop.t ADD INDEX ib (b)', Error_code: 1878"
         );
-        primary_of_three(n).with(|o| o.log_findings = scan_last_run(&line))
+        primary_of_three(n).with(|o| o.log_findings = log_markers_of_last_run(&line))
     };
     let since = |clock: &str, o: Observation| {
         let started_at = Timestamp::parse(&format!("2026-11-21 {clock}")).unwrap();
@@ -104,7 +104,7 @@ fn each_condition_raises_its_warning() {
         })
     };
     let regressed = primary_of_three(1).with(|o| {
-        if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+        if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
             supervisor.position_regression =
                 Some(PositionRegression { previous: position_at(64), current: position_at(9) });
         }
@@ -227,7 +227,7 @@ fn each_condition_raises_its_warning() {
             with(
                 0,
                 reachable(
-                    primary_of_three(0).with(|o| o.supervisor = SupervisorPoll::Absent { reason: String::new() }),
+                    primary_of_three(0).with(|o| o.supervisor = SupervisorPollResult::Absent { reason: String::new() }),
                 ),
             ),
             Some(WarningCode::SupervisorNotRunning),
@@ -414,7 +414,7 @@ fn inconsistent_member_that_alone_succeeded_is_distinguished() {
         );
         primary_of_three(2)
             .with_wsrep_state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Inconsistent)
-            .with(|o| o.log_findings = scan_last_run(&line))
+            .with(|o| o.log_findings = log_markers_of_last_run(&line))
     };
     for (vote_result, succeeded_alone) in [("0 (success)", true), ("fe9060369ebaa011", false)] {
         let diagnosis = diagnose(&cluster_of_size(3), &two_primaries_and(reachable(vote(vote_result))));

@@ -1,15 +1,15 @@
 //! Tests that similar situations produce the right, distinct findings.
 
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
+use protocol::types::cluster_topology::Member;
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
-use protocol::types::member::Member;
-use protocol::types::observation::{PeerPortProbes, StartMode, SupervisedServer, SupervisorPoll};
+use protocol::types::observation::{PeerPortProbes, StartMode, SupervisedServerStatus, SupervisorPollResult};
 
 use super::*;
 use crate::diagnosis::advice::AutomaticAction;
 use crate::diagnosis::cluster_finding::{NoAgentReachableCause, WriteStallCause};
-use crate::diagnosis::confirm::confirm_diagnosis;
 use crate::diagnosis::member_finding::DiskFault;
+use crate::diagnosis::second_poll::confirm_diagnosis;
 
 pub(super) fn member_names(indexes: &[u32]) -> Vec<String> {
     indexes.iter().map(|n| member(*n).name).collect()
@@ -76,8 +76,8 @@ fn only_progressing_recovery_is_reported_as_in_progress() {
     };
     let started = |mode| {
         two_down_and(running(2, 9).with(|o| {
-            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
-                supervisor.child = Some(SupervisedServer::new(9, mode, 1));
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
+                supervisor.child = Some(SupervisedServerStatus::new(9, mode, 1));
             }
         }))
     };
@@ -268,7 +268,9 @@ fn startup_failure_causes_are_distinguished() {
     use crate::diagnosis::member_finding::MemberFinding::UnknownPositionRecoveryFailing;
     const FAILED: &str = "WSREP: Handshake failed: certificate verify failed";
     let handshake_failed = |group| {
-        two_down_and(member_waiting_for_primary(2, 9, group).with(|o| o.log_findings.extend(scan_last_run(FAILED))))
+        two_down_and(
+            member_waiting_for_primary(2, 9, group).with(|o| o.log_findings.extend(log_markers_of_last_run(FAILED))),
+        )
     };
     let recovering = |times| {
         running(2, 9).with_position_recovery_failures(times).with(|o| o.process.as_mut().unwrap().is_offline_run = true)
@@ -310,12 +312,13 @@ fn joiner_that_finds_no_component_is_reported_as_failing() {
     const STARTED: &str = "[Note] Starting MariaDB 10.11.19 as process 7";
     const REFUSED: &str = "[Warning] WSREP: read_handler(): tlsv1 alert unknown ca";
     const JOINED: &str = "[Note] WSREP: New COMPONENT: primary = yes, bootstrap = no, my_idx = 0, memb_num = 3";
-    let with_log = |member: Observation, crashes, log: &[&str]| {
-        two_primaries_and(reachable(
-            member.with(|o| (o.crashes.consecutive, o.log_findings) = (crashes, scan_last_run(&log.join("\n")))),
-        ))
-        .to_vec()
-    };
+    let with_log =
+        |member: Observation, crashes, log: &[&str]| {
+            two_primaries_and(reachable(member.with(|o| {
+                (o.crashes.consecutive, o.log_findings) = (crashes, log_markers_of_last_run(&log.join("\n")))
+            })))
+            .to_vec()
+        };
     let starts = || running(2, 9).with(|o| o.process_uptime_secs = Some(5));
     assert_third_member_findings([
         (with_log(starts(), 0, &[STARTED, REFUSED]), TlsFailure(REFUSED.into()), "its certificate is rejected"),

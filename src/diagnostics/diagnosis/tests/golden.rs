@@ -7,9 +7,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use protocol::supervisor::status::ServerActivity;
+use protocol::supervisor::activity_text::ServerActivity;
 use protocol::types::datadir::FileState;
-use protocol::types::observation::{StartMode, SupervisorPoll};
+use protocol::types::observation::{StartMode, SupervisorPollResult};
 use protocol::types::position_status::PositionStatus;
 
 use super::*;
@@ -38,7 +38,7 @@ pub(super) fn with_realistic_details(peers: &[PeerStatus]) -> Vec<PeerStatus> {
             o.position_status =
                 PositionStatus::unknown(UnknownPositionReason::NoPosition, "its server reports no state UUID");
         }
-        let SupervisorPoll::Present(supervisor) = &mut o.supervisor else { continue };
+        let SupervisorPollResult::Present(supervisor) = &mut o.supervisor else { continue };
         if open && supervisor.phase == SupervisorPhase::Starting {
             (supervisor.phase, supervisor.view_age_secs) = (SupervisorPhase::Serving, Some(60));
         }

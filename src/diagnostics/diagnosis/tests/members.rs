@@ -1,17 +1,23 @@
 //! Table tests of the member diagnosis codes.
 
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use protocol::types::datadir::FileState;
-use protocol::types::observation::{StartMode, SupervisedServer, SupervisorPoll, TransferStall, WriteStall};
+use protocol::types::observation::{
+    StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall, WriteStall,
+};
 use protocol::types::position_status::{PositionSource, PositionStatus};
-use protocol::types::process::CrashStats;
+use protocol::types::process_and_crashes::CrashStats;
 
 use super::*;
 use crate::diagnosis::codes::MemberCode::*;
 
 /// Returns a modifier that gives an observation an error log with a normal startup followed by `line`.
 fn with_log_line(line: &'static str) -> impl Fn(Observation) -> Observation {
-    move |o| o.with(|o| o.log_findings = scan_last_run(&format!("[Note] Starting MariaDB 1 as process 9\n{line}\n")))
+    move |o| {
+        o.with(|o| {
+            o.log_findings = log_markers_of_last_run(&format!("[Note] Starting MariaDB 1 as process 9\n{line}\n"))
+        })
+    }
 }
 
 /// Returns two primary members and an unreachable third, with the given results of the two members' probes of it.
@@ -117,9 +123,9 @@ fn member_codes_when_running() {
     let receiving = || running(2, 9).with(|o| o.process.as_mut().unwrap().has_sst_script = true);
     let stalled_for = |stalled_secs| {
         let joiner_stall = Some(TransferStall { stalled_secs, timeout_secs: 120, is_sst: Some(true) });
-        let child = SupervisedServer { joiner_stall, ..SupervisedServer::new(9, StartMode::Join, 90) };
+        let child = SupervisedServerStatus { joiner_stall, ..SupervisedServerStatus::new(9, StartMode::Join, 90) };
         receiving().with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                 s.child = Some(child.clone());
             }
         })
@@ -128,8 +134,8 @@ fn member_codes_when_running() {
         let sst_progress =
             Some(SstProgress { received_bytes: 14 << 30, total_bytes: Some(40 << 30), elapsed_secs: 600 });
         stalled_for(1).with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
-                s.child = s.child.take().map(|child| SupervisedServer { sst_progress, ..child });
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
+                s.child = s.child.take().map(|child| SupervisedServerStatus { sst_progress, ..child });
             }
         })
     };
@@ -137,9 +143,9 @@ fn member_codes_when_running() {
     let donor = state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
     let donor_stalled_for = |stalled_secs| {
         let donor_stall = Some(TransferStall { stalled_secs, timeout_secs: 120, is_sst: None });
-        let child = SupervisedServer { donor_stall, ..SupervisedServer::new(9, StartMode::Join, 90) };
+        let child = SupervisedServerStatus { donor_stall, ..SupervisedServerStatus::new(9, StartMode::Join, 90) };
         donor.clone().with(|o| {
-            if let SupervisorPoll::Present(s) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(s) = &mut o.supervisor {
                 s.child = Some(child.clone());
             }
         })
@@ -259,7 +265,7 @@ fn member_codes_when_running() {
         ),
         (
             member_waiting_for_primary(2, 9, 3)
-                .with(|o| o.log_findings = scan_last_run("New COMPONENT: primary = yes")),
+                .with(|o| o.log_findings = log_markers_of_last_run("New COMPONENT: primary = yes")),
             Joining,
             "InnoDB recovery in a primary component",
         ),

@@ -1,11 +1,11 @@
 //! Diagnoses a real two-day outage from its error log and `netstat` output, using the agent's parsers. Only one
 //! member's output was kept, so its two peers are assumed to be identical.
 
-use galera::log_markers::{LogMarkerKind, scan_last_run};
+use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
 use protocol::fixtures::*;
 use protocol::rules::position::determine_position_status;
-use protocol::types::observation::{ListeningPorts, Observation, SupervisorPoll};
-use protocol::types::process::ServerProcess;
+use protocol::types::observation::{ListeningPorts, Observation, SupervisorPollResult};
+use protocol::types::process_and_crashes::ServerProcess;
 
 use super::diagnosed_code;
 use crate::diagnosis::advice::OperatorStep;
@@ -32,12 +32,12 @@ fn stuck_member(n: u32) -> Observation {
     let position = COMMAND_LINE.split_once("--wsrep_start_position=").unwrap().1.parse().unwrap();
     let process = ServerProcess { start_position: Some(position), ..running(n, 0).process.unwrap() };
     down_member(n, 0).with(|o| {
-        o.supervisor = SupervisorPoll::Absent { reason: "there is none".into() };
+        o.supervisor = SupervisorPollResult::Absent { reason: "there is none".into() };
         o.position_status = determine_position_status(Some(&process), None, &o.disk, &o.member_state, None, None);
         o.process = Some(process);
         o.process_uptime_secs = Some(2 * 24 * 3600);
         o.listening_ports = listening_ports();
-        o.log_findings = scan_last_run(LOG);
+        o.log_findings = log_markers_of_last_run(LOG);
     })
 }
 
@@ -73,7 +73,7 @@ fn recorded_outage_is_diagnosed_as_all_stuck_at_startup() {
 // Covers: K13
 #[test]
 fn recorded_log_shows_server_restart() {
-    let started = scan_last_run(LOG).into_iter().find(|e| e.kind == LogMarkerKind::ServerStarted).unwrap();
+    let started = log_markers_of_last_run(LOG).into_iter().find(|e| e.kind == LogMarkerKind::ServerStarted).unwrap();
     assert!(
         started.last_line.starts_with("2017-10-21 21:57:32") && started.last_line.contains("process 1890"),
         "{started:?}"
@@ -94,8 +94,8 @@ fn single_reachable_member_gives_uncertain_diagnosis() {
         "{diagnosis}"
     );
     assert_eq!(diagnosis.members[0].code, MemberCode::StuckAtStartup);
-    let at_first =
-        stuck_member(0).with(|o| o.log_findings = scan_last_run(LOG.split_inclusive("memb_num = 1\n").next().unwrap()));
+    let at_first = stuck_member(0)
+        .with(|o| o.log_findings = log_markers_of_last_run(LOG.split_inclusive("memb_num = 1\n").next().unwrap()));
     assert_eq!(
         diagnosed_code(&cluster_of_size(3), &[reachable(at_first), unreachable_peer(1), unreachable_peer(2)]),
         ClusterCode::MinorityOnly

@@ -1,8 +1,8 @@
 //! Tests of the risk warnings, with a case on each side of every threshold.
 
-use protocol::types::capacity::WriteRate;
-use protocol::types::member::Arbitrator;
-use protocol::types::schema::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
+use protocol::types::cluster_topology::Arbitrator;
+use protocol::types::forecast_measurements::WriteRate;
+use protocol::types::schema_summary::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! Tests that compare the exact list of warnings, because false warnings teach operators to ignore all of them.
 
 use galera::garbd_log::GarbdComponent;
-use protocol::types::arbitrator::{ArbitratorPoll, ArbitratorStatus};
-use protocol::types::member::Arbitrator;
+use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
+use protocol::types::cluster_topology::Arbitrator;
 use protocol::types::observation::CertificateExpiry;
 
 use super::findings::{diagnose_peers, in_one_zone, member_names};
@@ -64,7 +64,7 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
     let name = || "arbitrator/0".to_owned();
     let arbitrators = vec![Arbitrator { name: name(), id: "a".into(), az: None, address: "10.0.0.9".into() }];
     let cluster = ClusterTopology { arbitrators, ..cluster_of_size(2) };
-    let reporting = |component| ArbitratorPoll {
+    let reporting = |component| ArbitratorPollResult {
         name: name(),
         status: Some(ArbitratorStatus {
             name: name(),
@@ -75,7 +75,7 @@ fn arbitrator_counts_as_a_vote_and_its_absence_is_reported() {
         }),
         unreachable_reason: None,
     };
-    let unreachable = || ArbitratorPoll { name: name(), status: None, unreachable_reason: Some("reason".into()) };
+    let unreachable = || ArbitratorPollResult { name: name(), status: None, unreachable_reason: Some("reason".into()) };
     let with_arbitrator = |o: Observation, status| o.with(|o| o.arbitrators = vec![status]);
     let counts = |o: Observation| {
         o.with_wsrep(|w| {

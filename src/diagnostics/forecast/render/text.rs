@@ -1,13 +1,13 @@
 //! Renders a forecast on one screen. Failures of the same kind with the same outcome share a table row.
 
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
-use protocol::text::{wrap_after_prefix, wrap_indented};
+use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 
 use crate::forecast::FailureForecast;
 use crate::forecast::impact::{FailureImpact, RejoinMethod, ScenarioForecast};
 use crate::forecast::rolling_restart::RollingRestartForecast;
 use crate::forecast::scenario::FailureKind;
-use crate::forecast::transfers::{SST_BYTES_PER_SEC, StateTransferMeasurements};
+use crate::forecast::transfer_estimates::{SST_BYTES_PER_SEC, StateTransferMeasurements};
 
 /// Maximum height of the forecast page: a 40-row terminal minus the prompt.
 const MAX_ROWS: usize = 39;

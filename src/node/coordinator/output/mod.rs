@@ -1,15 +1,15 @@
 //! Progress and result messages of a bootstrap that are long or are used in more than one place.
 
-mod members;
+mod outcome_messages;
 
 use std::fmt;
 
-pub use self::members::{MemberMessageFormatter, describe_member_activity};
+pub use self::outcome_messages::{MemberMessageFormatter, describe_member_activity};
 use protocol::coordinator::CoordinatorIdentity;
 use protocol::format::format_names;
 use protocol::maintenance::ClusterMaintenance;
 use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefused, ForcedBootstrap};
-use protocol::rules::force_advice::ForceAdvice;
+use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::types::observation::PeerStatus;
 
 pub(super) fn waiting_for_members_message(activities: impl Iterator<Item = String>) -> String {
@@ -56,7 +56,11 @@ pub(super) fn primary_exists_message(primary: &[String], not_synced: &[&PeerStat
 
 /// Formats the refusal to bootstrap without a proof. `jobs_stopped` adds a hint for a VM whose agent refuses
 /// connections.
-pub(super) fn no_proof_message(refusal: &BootstrapRefused, advice: Option<&ForceAdvice>, jobs_stopped: bool) -> String {
+pub(super) fn no_proof_message(
+    refusal: &BootstrapRefused,
+    advice: Option<&ForcedBootstrapAdvice>,
+    jobs_stopped: bool,
+) -> String {
     let advice = advice.map_or(String::new(), |advice| format!(" {advice}."));
     let start = if jobs_stopped { " If only a VM's jobs are stopped, start them: `bosh start`." } else { "" };
     format!("Refused: {refusal}. Nothing was changed.{start}{advice}")

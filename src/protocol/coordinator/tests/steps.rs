@@ -88,8 +88,8 @@ fn proof_for(observations: [Observation; 3]) -> BootstrapProof {
     .unwrap()
 }
 
-fn cluster_from_first_member() -> NewCluster {
-    NewCluster::with_single_member(proof_for([0, 1, 2].map(stopped_and_fenced)), 0)
+fn cluster_from_first_member() -> BootstrappedCluster {
+    BootstrappedCluster::with_single_member(proof_for([0, 1, 2].map(stopped_and_fenced)), 0)
 }
 
 fn force_without_third() -> Option<ForcedBootstrap> {
@@ -130,7 +130,7 @@ fn excluded_member_only_needs_to_be_down() {
 fn stop_is_awaited_while_it_makes_progress() {
     let recovering = |recovery_progress| {
         stopped_and_fenced(0).with_phase(SupervisorPhase::RecoveringPosition).with(|o| {
-            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
                 supervisor.position_recovery_progress = recovery_progress;
             }
         })
@@ -257,12 +257,12 @@ fn single_bootstrap_needs_the_missing_joint_members_to_lack_quorum() {
         (vec![1, 2], vec![stopped_and_fenced(0), running(1, 9)], 21, "pending", "a reachable member is still stopping"),
     ];
     check_all_rows(rows, |(joint_members, observations, second, expected, case)| {
-        let new_cluster = Box::new(NewCluster {
+        let new_cluster = Box::new(BootstrappedCluster {
             joint_members,
             joint_gcomm_uuids: GCOMM_UUIDS.to_vec(),
             ..cluster_from_first_member()
         });
-        let abort = JointAbortTracker::new(
+        let abort = JointBootstrapAbortTracker::new(
             new_cluster,
             JointBootstrapFailure::BootstrapMemberStopped,
             Duration::ZERO,
@@ -368,8 +368,10 @@ fn verification_passes_once_all_expected_members_joined() {
         (61, other_state_uuid, synced_member(2), "Failed(StateUuidMismatch)", vec![], "Synced with another state UUID"),
     ];
     check_all_rows(rows, |(time, second, third, expected, unsynced, case)| {
-        let new_cluster =
-            Box::new(NewCluster { join_failures: vec![(2, JoinFailure::Unreachable)], ..cluster_from_first_member() });
+        let new_cluster = Box::new(BootstrappedCluster {
+            join_failures: vec![(2, JoinFailure::Unreachable)],
+            ..cluster_from_first_member()
+        });
         let mut harness = CoordinatorHarness::at_step(CoordinatorStep::Verify {
             since: Duration::ZERO,
             unsynced: Vec::new(),

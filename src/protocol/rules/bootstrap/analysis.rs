@@ -5,9 +5,11 @@ use galera::gvwstate::SavedView;
 use galera::position::{ComparablePositions, Position};
 use galera::uuid::Uuid;
 
-use super::evidence::{BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, merge_epoch_histories};
-use super::reasons::{HistoryDivergence, MemberBlockerOrLoss};
+use super::evidence_and_preconditions::{
+    BootstrapEvidence, commits_outside_epoch_history, is_in_latest_epoch, merge_epoch_histories,
+};
 use super::refusal::BootstrapRefused;
+use super::refusal_and_proof_details::{HistoryDivergence, MemberBlockerOrLoss};
 use crate::types::epoch::{EpochHistory, ExtraCommits};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
@@ -25,7 +27,7 @@ pub(super) struct BootstrapAnalysis<'a> {
     /// The merged epoch history of all reachable members.
     pub(super) epoch_history: EpochHistory,
     /// The last primary view; `None` unless all of its members are reachable.
-    pub(super) last_view: Option<FullyReachableView<'a>>,
+    pub(super) last_view: Option<ReachableLastPrimaryView<'a>>,
 }
 
 /// A reachable member that has data, with its position.
@@ -38,12 +40,12 @@ pub(super) struct BootstrapCandidate<'a> {
 }
 
 /// A primary view whose members are all reachable and have not been in any later primary view.
-pub(super) struct FullyReachableView<'a> {
+pub(super) struct ReachableLastPrimaryView<'a> {
     view: &'a SavedView,
     pub(super) members: Vec<&'a Observation>,
 }
 
-impl FullyReachableView<'_> {
+impl ReachableLastPrimaryView<'_> {
     /// Returns whether a member of this view has applied all commits from before the view. If so, members outside the
     /// view cannot have additional commits.
     pub(super) fn covers_all_commits(&self) -> bool {
@@ -85,7 +87,7 @@ impl<'a> BootstrapAnalysis<'a> {
             candidates,
             unknown_positions,
             emptied: evidence.reachable.iter().filter(|o| may_have_lost_data(evidence, o)).copied().collect(),
-            unreachable: evidence.unreachable_or_unconfigured_members(),
+            unreachable: evidence.unreachable_or_removed_members(),
             last_view: find_complete_view(evidence, &epoch_history),
             epoch_history,
             evidence,
@@ -98,7 +100,7 @@ impl<'a> BootstrapAnalysis<'a> {
     /// not know of a later forced bootstrap. An emptied member counts if its epoch history survived.
     pub(super) fn last_view_covers_all_commits(&self) -> bool {
         self.evidence.majority_has_epoch_history()
-            && self.last_view.as_ref().is_some_and(FullyReachableView::covers_all_commits)
+            && self.last_view.as_ref().is_some_and(ReachableLastPrimaryView::covers_all_commits)
     }
 
     /// Refuses if a reachable member has data but neither a position nor an upper bound.
@@ -215,12 +217,12 @@ fn is_datadir_replaced(observation: &Observation) -> bool {
 fn find_complete_view<'a>(
     evidence: &BootstrapEvidence<'a>,
     epoch_history: &EpochHistory,
-) -> Option<FullyReachableView<'a>> {
+) -> Option<ReachableLastPrimaryView<'a>> {
     evidence.reachable.iter().filter_map(|o| o.last_primary_view()).find_map(|view| {
         let members: Option<Vec<&Observation>> =
             view.members.iter().map(|uuid| find_view_member(evidence, *uuid, view)).collect();
         let members = members.filter(|all| all.iter().all(|o| is_in_latest_epoch(o, epoch_history)))?;
-        Some(FullyReachableView { view, members })
+        Some(ReachableLastPrimaryView { view, members })
     })
 }
 

@@ -2,9 +2,9 @@
 //! exists.
 
 use super::analysis::{BootstrapAnalysis, BootstrapCandidate};
-use super::candidate::prove_best_candidate;
-use super::reasons::{HistoryDivergence, ProofNote};
+use super::choose_member_and_method::prove_most_advanced_candidate;
 use super::refusal::BootstrapRefused;
+use super::refusal_and_proof_details::{HistoryDivergence, ProofNote};
 use super::{BootstrapProof, ProofRule};
 use crate::types::position_status::{PositionSource, PositionStatus};
 
@@ -28,7 +28,7 @@ pub(super) fn prove_every_member_seen(analysis: &BootstrapAnalysis) -> Result<Bo
         ));
     }
     let notes = analysis.emptied.iter().map(|o| ProofNote::EmptyAndNotInLastView(o.member.name.clone()));
-    prove_best_candidate(analysis, ProofRule::EveryMemberSeen, |_| true, notes.collect())
+    prove_most_advanced_candidate(analysis, ProofRule::EveryMemberSeen, |_| true, notes.collect())
 }
 
 /// Refuses if several members claim to have left the primary component last, or if a member of the same epoch is ahead

@@ -10,16 +10,16 @@ use std::fmt;
 use galera::position::Position;
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::{choose_method, choose_method_if_all_stopped};
-use super::evidence::{
-    BootstrapEvidence, FenceCheck, commits_outside_epoch_history, fencing_blocker, find_unresolved_intents,
-    is_fenced_by, is_running_without_wsrep_status, merge_epoch_histories,
+use super::choose_member_and_method::{choose_promote_or_bootstrap, require_all_stopped_for_bootstrap};
+use super::evidence_and_preconditions::{
+    BootstrapEvidence, FenceCheck, commits_outside_epoch_history, fencing_blocker, is_fenced_by,
+    is_running_without_wsrep_status, members_with_unresolved_bootstrap_intent, merge_epoch_histories,
 };
-use super::reasons::{ForceRefused, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 use super::refusal::BootstrapRefused;
-use super::{BootstrapMethod, BootstrapProof, ProofRule, find_proof};
+use super::refusal_and_proof_details::{ForcedBootstrapRefused, MemberBlockerOrLoss, NoPositionHint, ProofNote};
+use super::{BootstrapMethod, BootstrapProof, ProofRule, find_automatic_proof};
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::epoch::{EpochHistory, ExcludedMember, ExtraCommits};
-use crate::types::member::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus, PollResult};
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
@@ -53,21 +53,21 @@ impl fmt::Display for ForcedBootstrap {
 
 impl ForcedBootstrap {
     /// Returns an error if `node` or an `accept_alive` name is not a configured member, or if `node` is also excluded.
-    pub fn find_member_name_error(&self, cluster: &ClusterTopology) -> Option<ForceRefused> {
+    pub fn find_member_name_error(&self, cluster: &ClusterTopology) -> Option<ForcedBootstrapRefused> {
         let mut named = [&self.node].into_iter().chain(&self.accept_alive);
         if let Some(unknown_name) = named.find(|name| cluster.member(name).is_none()) {
             return Some(unknown_member_error(unknown_name, cluster));
         }
-        self.accepts_loss_of(&self.node).then(|| ForceRefused::ChosenMemberExcluded(self.node.clone()))
+        self.accepts_loss_of(&self.node).then(|| ForcedBootstrapRefused::ChosenMemberExcluded(self.node.clone()))
     }
 
     /// Returns an error if an `accept_missing` name is unknown. A former member that may still have commits is a valid
     /// name.
-    fn find_unknown_accepted_member(&self, evidence: &BootstrapEvidence) -> Option<ForceRefused> {
+    fn find_unknown_accepted_member(&self, evidence: &BootstrapEvidence) -> Option<ForcedBootstrapRefused> {
         let gone: Vec<(String, MemberBlockerOrLoss)> = evidence
             .members_missing_from_config()
             .into_iter()
-            .chain(find_unresolved_intents(&evidence.reachable))
+            .chain(members_with_unresolved_bootstrap_intent(&evidence.reachable))
             .collect();
         let known = |name: &String| evidence.cluster.member(name).is_some() || gone.iter().any(|(n, _)| n == name);
         let unknown_name = self.accept_missing.iter().find(|name| !known(name))?;
@@ -75,12 +75,12 @@ impl ForcedBootstrap {
     }
 
     /// Returns an error listing the members that a backup restore replaces but that cannot be fenced, if any.
-    pub fn find_unfenceable_restore_members(&self, reachable: &[&Observation]) -> Option<ForceRefused> {
+    pub fn find_unfenceable_restore_members(&self, reachable: &[&Observation]) -> Option<ForcedBootstrapRefused> {
         let can_be_fenced =
             |name: &String| reachable.iter().any(|o| o.member.name == *name && fencing_blocker(o).is_none());
         let unfenceable: Vec<String> =
             self.replaced_by_restore.iter().filter(|name| !can_be_fenced(name)).cloned().collect();
-        (!unfenceable.is_empty()).then_some(ForceRefused::RestoreMembersNotFenceable(unfenceable))
+        (!unfenceable.is_empty()).then_some(ForcedBootstrapRefused::RestoreMembersNotFenceable(unfenceable))
     }
 
     /// Returns whether the coordinator should ignore `peer`: the operator excluded it, and it cannot be fenced or
@@ -109,7 +109,7 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
     }
     evidence.check_no_primary_or_cluster_name_mismatch()?;
     // Prefer an automatic proof if it chooses the same member.
-    if let Ok(proof) = find_proof(evidence)
+    if let Ok(proof) = find_automatic_proof(evidence)
         && proof.member() == force.node
     {
         return Ok(proof);
@@ -134,13 +134,13 @@ pub fn prove_forced(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Re
     let peers = peers_not_skipped(evidence, force);
     let remaining = BootstrapEvidence::new(evidence.cluster, &peers, evidence.fence_check);
     if let FenceCheck::RequireFencedBy(operation_id) = remaining.fence_check {
-        remaining.check_all_fenced_by(operation_id)?;
+        remaining.check_all_fenced_and_not_serving(operation_id)?;
     }
-    let method = match choose_method(&remaining, node) {
+    let method = match choose_promote_or_bootstrap(&remaining, node) {
         // A promoted server would keep its group name, and the excluded members could merge into its component.
-        Ok(BootstrapMethod::Promote) if !losses.is_empty() => choose_method_if_all_stopped(&remaining)?,
+        Ok(BootstrapMethod::Promote) if !losses.is_empty() => require_all_stopped_for_bootstrap(&remaining)?,
         // Non-primary members in separate components are stopped as well, instead of promoted.
-        Err(BootstrapRefused::Partitioned(_)) => choose_method_if_all_stopped(&remaining)?,
+        Err(BootstrapRefused::Partitioned(_)) => require_all_stopped_for_bootstrap(&remaining)?,
         method => method?,
     };
     // The members that can be fenced record the bootstrap intent before the bootstrap.
@@ -187,8 +187,11 @@ fn forced_proof_notes(node: &Observation, majority_notified: bool) -> Vec<ProofN
     few.into_iter().chain(torn.then_some(ProofNote::DataMayBeTorn)).collect()
 }
 
-fn unknown_member_error(unknown_name: &str, cluster: &ClusterTopology) -> ForceRefused {
-    ForceRefused::UnknownMember(unknown_name.to_owned(), cluster.members.iter().map(|m| m.name.clone()).collect())
+fn unknown_member_error(unknown_name: &str, cluster: &ClusterTopology) -> ForcedBootstrapRefused {
+    ForcedBootstrapRefused::UnknownMember(
+        unknown_name.to_owned(),
+        cluster.members.iter().map(|m| m.name.clone()).collect(),
+    )
 }
 
 fn peers_not_skipped(evidence: &BootstrapEvidence, force: &ForcedBootstrap) -> Vec<PeerStatus> {
@@ -240,15 +243,15 @@ fn validate_chosen_member<'a>(
     let refuse = |reason| Err(BootstrapRefused::CannotForce(Box::new(reason)));
     let node = &force.node;
     let Some(observation) = evidence.reachable.iter().find(|o| o.member.name == *node).copied() else {
-        return refuse(ForceRefused::Unreachable(node.clone()));
+        return refuse(ForcedBootstrapRefused::Unreachable(node.clone()));
     };
     // An unreadable member state does not block the chosen member: the operator vouches for its data.
     if let Some(reason) = fencing_blocker(observation).filter(|_| observation.member_state.read_error.is_none()) {
-        return refuse(ForceRefused::ChosenMemberNotReady(node.clone(), reason));
+        return refuse(ForcedBootstrapRefused::ChosenMemberNotReady(node.clone(), reason));
     }
     match (observation.position_status.upper_bound(), force.new_state_uuid) {
         (Some(_), false) => Ok(observation),
-        (Some(position), true) => refuse(ForceRefused::HasPosition(node.clone(), position)),
+        (Some(position), true) => refuse(ForcedBootstrapRefused::HasPosition(node.clone(), position)),
         (None, true)
             if has_usable_datadir(observation)
                 || !evidence.reachable.iter().any(|o| has_usable_datadir(o)) && !observation.disk.has_data() =>
@@ -261,7 +264,11 @@ fn validate_chosen_member<'a>(
                 (false, true) => NoPositionHint::IncompleteSst,
                 (false, false) => NoPositionHint::OthersHaveData,
             };
-            refuse(ForceRefused::NoPosition { node: node.clone(), position: observation.position_status.clone(), hint })
+            refuse(ForcedBootstrapRefused::NoPosition {
+                node: node.clone(),
+                position: observation.position_status.clone(),
+                hint,
+            })
         }
     }
 }
@@ -320,7 +327,7 @@ fn potential_losses(
     });
     let mut losses: Vec<(String, MemberBlockerOrLoss)> = losses.chain(evidence.members_missing_from_config()).collect();
     // Add members that may have bootstrapped and have since been removed or lost their state.
-    for (name, reason) in find_unresolved_intents(&evidence.reachable) {
+    for (name, reason) in members_with_unresolved_bootstrap_intent(&evidence.reachable) {
         if name != force.node && losses.iter().all(|(known, _)| *known != name) {
             losses.push((name, reason));
         }

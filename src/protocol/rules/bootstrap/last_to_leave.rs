@@ -4,9 +4,9 @@
 //! component afterwards without a bootstrap.
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::prove_best_candidate;
-use super::reasons::{HistoryDivergence, ProofNote};
+use super::choose_member_and_method::prove_most_advanced_candidate;
 use super::refusal::BootstrapRefused;
+use super::refusal_and_proof_details::{HistoryDivergence, ProofNote};
 use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
 use crate::types::position_status::{PositionSource, PositionStatus};
@@ -44,5 +44,5 @@ pub(super) fn prove_last_to_leave(analysis: &BootstrapAnalysis) -> Result<Bootst
     }
     analysis.check_all_positions_known()?;
     let notes = analysis.unreachable.iter().map(|(name, _)| ProofNote::UnreachableAndLeftEarlier(name.clone()));
-    prove_best_candidate(analysis, ProofRule::LastToLeave, left_last, notes.collect())
+    prove_most_advanced_candidate(analysis, ProofRule::LastToLeave, left_last, notes.collect())
 }

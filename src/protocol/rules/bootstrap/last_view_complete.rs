@@ -5,9 +5,9 @@
 //! view or left gracefully, that view was the last. Members outside it cannot have committed since.
 
 use super::analysis::BootstrapAnalysis;
-use super::candidate::prove_best_candidate;
-use super::reasons::{MemberBlockerOrLoss, ProofNote};
+use super::choose_member_and_method::prove_most_advanced_candidate;
 use super::refusal::BootstrapRefused;
+use super::refusal_and_proof_details::{MemberBlockerOrLoss, ProofNote};
 use super::{BootstrapProof, ProofRule};
 use crate::types::observation::Observation;
 
@@ -27,5 +27,5 @@ pub(super) fn prove_last_view_complete(analysis: &BootstrapAnalysis) -> Result<B
     analysis.check_all_positions_known()?;
     let is_in_view = |o: &Observation| view.members.iter().any(|m| m.member.name == o.member.name);
     let notes = analysis.unreachable.iter().map(|(name, _)| ProofNote::UnreachableAndNotInLastView(name.clone()));
-    prove_best_candidate(analysis, ProofRule::LastViewComplete, is_in_view, notes.collect())
+    prove_most_advanced_candidate(analysis, ProofRule::LastViewComplete, is_in_view, notes.collect())
 }

@@ -43,24 +43,25 @@
 //!
 //! # Other modules
 //!
-//! - `evidence`: the input of the rules, and their common preconditions.
-//! - `analysis`, `candidate`: facts derived from the evidence, and the choice among the most advanced members.
-//! - `refusal`, `reasons`: the explanations shown when there is no proof.
+//! - `evidence_and_preconditions`: the input of the rules, and their common preconditions.
+//! - `analysis`, `choose_member_and_method`: facts derived from the evidence, and the choice among the most advanced
+//!   members.
+//! - `refusal`, `refusal_and_proof_details`: the explanations shown when there is no proof.
 //! - `force_expiry`: limits a forced bootstrap to a single use.
 //! - [`plan`]: chooses between waiting, PC recovery and a bootstrap.
 
 mod analysis;
-mod candidate;
+mod choose_member_and_method;
 mod every_member_seen;
-mod evidence;
+mod evidence_and_preconditions;
 mod first_deploy;
 mod force_expiry;
 mod forced;
 mod last_to_leave;
 mod last_view_complete;
 pub mod plan;
-mod reasons;
 mod refusal;
+mod refusal_and_proof_details;
 #[cfg(test)]
 mod tests;
 
@@ -70,15 +71,17 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use self::analysis::BootstrapAnalysis;
-pub use self::evidence::{
-    BootstrapEvidence, FenceCheck, commits_outside_epoch_history, find_members_missing_from_config,
-    find_unresolved_intents, is_in_latest_epoch, is_running_without_wsrep_status,
+pub use self::evidence_and_preconditions::{
+    BootstrapEvidence, FenceCheck, commits_outside_epoch_history, find_members_missing_from_config, is_in_latest_epoch,
+    is_running_without_wsrep_status, members_with_unresolved_bootstrap_intent,
 };
 pub use self::first_deploy::prove_first_deploy;
 pub use self::force_expiry::ForcedBootstrapExpiry;
 pub use self::forced::{ForcedBootstrap, prove_forced, suggest_forced_bootstrap};
-pub use self::reasons::{ForceRefused, HistoryDivergence, MemberBlockerOrLoss, NoPositionHint, ProofNote};
 pub use self::refusal::BootstrapRefused;
+pub use self::refusal_and_proof_details::{
+    ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss, NoPositionHint, ProofNote,
+};
 use crate::types::epoch::{
     Epoch, EpochHistory, ExcludedMember, ForkedHistory, format_excluded, isolated_group_name, merge_epoch_histories,
 };
@@ -225,17 +228,17 @@ pub fn check_bootstrap(
     evidence: &BootstrapEvidence,
     force: Option<&ForcedBootstrap>,
 ) -> Result<BootstrapProof, BootstrapRefused> {
-    force.map_or_else(|| find_proof(evidence), |force| prove_forced(evidence, force))
+    force.map_or_else(|| find_automatic_proof(evidence), |force| prove_forced(evidence, force))
 }
 
 /// Returns the first automatic bootstrap proof that holds: `EveryMemberSeen`, `LastToLeave` or `LastViewComplete`.
 ///
 /// If none holds, returns the refusal of `EveryMemberSeen`, which is the easiest to understand, unless
 /// `LastViewComplete` failed with the more specific [`BootstrapRefused::NotCaughtUp`].
-pub fn find_proof(evidence: &BootstrapEvidence) -> Result<BootstrapProof, BootstrapRefused> {
+pub fn find_automatic_proof(evidence: &BootstrapEvidence) -> Result<BootstrapProof, BootstrapRefused> {
     evidence.check_no_primary_or_cluster_name_mismatch()?;
     evidence.check_unreachable_members_are_down()?;
-    evidence.check_members_ready()?;
+    evidence.check_members_supervised_fenced_and_readable()?;
     evidence.check_no_unresolved_intents()?;
     let analysis = BootstrapAnalysis::from_evidence(evidence)?;
     let refusal = match every_member_seen::prove_every_member_seen(&analysis) {

@@ -5,14 +5,14 @@
 
 use std::fmt;
 
-use super::evidence::{BootstrapEvidence, FenceCheck};
+use super::evidence_and_preconditions::{BootstrapEvidence, FenceCheck};
 use super::refusal::BootstrapRefused;
-use super::{BootstrapProof, find_proof};
+use super::{BootstrapProof, find_automatic_proof};
 use crate::format::format_names;
-use crate::maintenance::{ClusterMaintenance, check_start_allowed};
+use crate::maintenance::{ClusterMaintenance, check_maintenance_allows_start};
 use crate::rules::pc_recovery::members_ready_for_pc_recovery;
 use crate::rules::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
-use crate::types::member::ClusterTopology;
+use crate::types::cluster_topology::ClusterTopology;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
@@ -47,7 +47,7 @@ pub enum BootstrapWaitReason {
     ForkedHistory(Vec<String>),
     /// The listed members are re-forming their last primary view with PC recovery.
     PcRecovery(Vec<String>),
-    MembersBusy(Vec<BusyMember>),
+    MembersBusy(Vec<BusyMemberActivity>),
 }
 
 impl fmt::Display for BootstrapWaitReason {
@@ -61,7 +61,7 @@ impl fmt::Display for BootstrapWaitReason {
                 write!(f, "{} are in PC recovery", format_names(members))
             }
             BootstrapWaitReason::MembersBusy(all) => {
-                let all: Vec<String> = all.iter().map(BusyMember::to_string).collect();
+                let all: Vec<String> = all.iter().map(BusyMemberActivity::to_string).collect();
                 f.write_str(&all.join("; "))
             }
         }
@@ -70,7 +70,7 @@ impl fmt::Display for BootstrapWaitReason {
 
 /// A member (first field) whose current activity is time-limited and postpones the bootstrap decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum BusyMember {
+pub enum BusyMemberActivity {
     /// Position recovery failed on the member and is about to be retried.
     RetryingPositionRecovery(String, PositionStatus),
     /// The member's supervisor is busy with the activity described in the second field.
@@ -81,17 +81,17 @@ pub enum BusyMember {
     RecentlyLostQuorum(String),
 }
 
-impl fmt::Display for BusyMember {
+impl fmt::Display for BusyMemberActivity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            BusyMember::RetryingPositionRecovery(name, position) => {
+            BusyMemberActivity::RetryingPositionRecovery(name, position) => {
                 write!(f, "position recovery failed on {name} and will be retried: {position}")
             }
-            BusyMember::SupervisorBusy(name, operation) => write!(f, "{name}: {operation}"),
-            BusyMember::Unresponsive(name) => {
+            BusyMemberActivity::SupervisorBusy(name, operation) => write!(f, "{name}: {operation}"),
+            BusyMemberActivity::Unresponsive(name) => {
                 write!(f, "mariadbd on {name} was serving but does not respond to SQL: it may be primary")
             }
-            BusyMember::RecentlyLostQuorum(name) => {
+            BusyMemberActivity::RecentlyLostQuorum(name) => {
                 write!(
                     f,
                     "{name} lost its quorum less than {STABLE_VIEW_SECS} s ago, and Galera may merge automatically"
@@ -133,11 +133,11 @@ pub fn plan_bootstrap(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Bootst
         return BootstrapPlan::Wait(BootstrapWaitReason::PcRecovery(members));
     }
     let is_sole_survivor = observations().filter(|o| o.is_non_primary()).count() == 1;
-    let busy: Vec<BusyMember> = observations().filter_map(|o| busy_reason(o, is_sole_survivor)).collect();
+    let busy: Vec<BusyMemberActivity> = observations().filter_map(|o| busy_reason(o, is_sole_survivor)).collect();
     if !busy.is_empty() {
         return BootstrapPlan::Wait(BootstrapWaitReason::MembersBusy(busy));
     }
-    match find_proof(&BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced)) {
+    match find_automatic_proof(&BootstrapEvidence::new(cluster, peers, FenceCheck::AssumeFenced)) {
         Ok(proof) => BootstrapPlan::Bootstrap(proof),
         Err(refusal) => BootstrapPlan::Refuse(refusal),
     }
@@ -156,23 +156,23 @@ fn is_pc_recovery_stuck(peers: &[PeerStatus], members: &[String]) -> bool {
     })
 }
 
-fn busy_reason(observation: &Observation, is_sole_survivor: bool) -> Option<BusyMember> {
+fn busy_reason(observation: &Observation, is_sole_survivor: bool) -> Option<BusyMemberActivity> {
     let supervisor = observation.supervisor.status()?;
     let name = || observation.member.name.clone();
     if observation.retries_position_recovery_soon() {
-        return Some(BusyMember::RetryingPositionRecovery(name(), observation.position_status.clone()));
+        return Some(BusyMemberActivity::RetryingPositionRecovery(name(), observation.position_status.clone()));
     }
     match supervisor.phase {
         SupervisorPhase::RecoveringPosition if observation.is_position_recovery_stuck() => None,
         SupervisorPhase::Preparing
         | SupervisorPhase::RecoveringPosition
         | SupervisorPhase::Starting
-        | SupervisorPhase::Stopping => Some(BusyMember::SupervisorBusy(name(), supervisor.detail.clone())),
-        SupervisorPhase::Serving if observation.wsrep.is_none() => Some(BusyMember::Unresponsive(name())),
+        | SupervisorPhase::Stopping => Some(BusyMemberActivity::SupervisorBusy(name(), supervisor.detail.clone())),
+        SupervisorPhase::Serving if observation.wsrep.is_none() => Some(BusyMemberActivity::Unresponsive(name())),
         SupervisorPhase::Serving
             if !is_sole_survivor && supervisor.view_age_secs.is_none_or(|s| s < STABLE_VIEW_SECS) =>
         {
-            Some(BusyMember::RecentlyLostQuorum(name()))
+            Some(BusyMemberActivity::RecentlyLostQuorum(name()))
         }
         SupervisorPhase::Serving | SupervisorPhase::Waiting | SupervisorPhase::Fenced => None,
     }
@@ -188,7 +188,8 @@ pub fn expected_joiners(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Vec<
     let joining = |name: &String| {
         let observation = peers.iter().find(|v| v.member.name == *name)?.observation()?;
         let supervisor = observation.supervisor.status()?;
-        let may_run = observation.process.is_some() || check_start_allowed(observation, &maintenance).is_ok();
+        let may_run =
+            observation.process.is_some() || check_maintenance_allows_start(observation, &maintenance).is_ok();
         (supervisor.fence.is_none() && supervisor.join_refusal.is_none() && may_run).then_some(())
     };
     unsynced.into_iter().filter(|name| joining(name).is_some()).collect()

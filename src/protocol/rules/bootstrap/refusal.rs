@@ -4,7 +4,7 @@ use std::fmt;
 
 use galera::position::Position;
 
-use super::reasons::{ForceRefused, HistoryDivergence, MemberBlockerOrLoss};
+use super::refusal_and_proof_details::{ForcedBootstrapRefused, HistoryDivergence, MemberBlockerOrLoss};
 use crate::format::format_names;
 
 /// The reason why no bootstrap proof holds. The strings in the variants are member names.
@@ -53,7 +53,7 @@ pub enum BootstrapRefused {
     NotCaughtUp(Vec<(String, MemberBlockerOrLoss)>),
     /// The listed members have a different cluster name, because of a deploy in progress or stale configuration.
     ClusterNameMismatch(Vec<String>),
-    CannotForce(Box<ForceRefused>),
+    CannotForce(Box<ForcedBootstrapRefused>),
     /// A forced bootstrap could lose commits on these members, and the operator has not accepted that.
     LossNotAccepted(Vec<(String, MemberBlockerOrLoss)>),
 }

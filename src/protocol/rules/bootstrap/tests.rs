@@ -5,15 +5,15 @@ mod named_members;
 use galera::table_test::check_all_rows;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 
-use super::evidence::FenceCheck;
+use super::evidence_and_preconditions::FenceCheck;
 use super::first_deploy::prove_first_deploy;
 use super::forced::suggest_forced_bootstrap;
 use super::*;
 use crate::fixtures::*;
-use crate::state::{MemberId, MemberState, MemberStateFields};
+use crate::state::{MemberNameAndInstanceId, MemberState, MemberStateFields};
 use crate::types::datadir::FileState;
 use crate::types::observation::{
-    Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPoll,
+    Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult,
 };
 use crate::types::position_status::{PositionStatus, UnknownPositionReason};
 
@@ -28,11 +28,11 @@ fn summarize(result: &Result<BootstrapProof, BootstrapRefused>) -> String {
 }
 
 fn prove_fenced(peers: &[PeerStatus]) -> Result<BootstrapProof, BootstrapRefused> {
-    find_proof(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::RequireFencedBy(OPERATION_ID)))
+    find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::RequireFencedBy(OPERATION_ID)))
 }
 
 fn prove_unfenced(peers: &[PeerStatus]) -> Result<BootstrapProof, BootstrapRefused> {
-    find_proof(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::AssumeFenced))
+    find_automatic_proof(&BootstrapEvidence::new(&cluster_of_size(3), peers, FenceCheck::AssumeFenced))
 }
 
 fn replace_peer(mut peers: Vec<PeerStatus>, n: usize, view: PeerStatus) -> Vec<PeerStatus> {
@@ -67,8 +67,11 @@ fn galera_port_open(n: u32) -> PeerStatus {
 }
 
 /// Returns the given member names with the instance IDs that the fixtures use.
-fn member_ids(names: &[&str]) -> Vec<MemberId> {
-    names.iter().map(|name| MemberId { name: (*name).into(), instance_id: name.replace("mysql/", "id-") }).collect()
+fn member_ids(names: &[&str]) -> Vec<MemberNameAndInstanceId> {
+    names
+        .iter()
+        .map(|name| MemberNameAndInstanceId { name: (*name).into(), instance_id: name.replace("mysql/", "id-") })
+        .collect()
 }
 
 fn down_with_upper_bound(n: u32, seqno: u64) -> Observation {
@@ -568,8 +571,11 @@ fn emptied_members_cannot_rule_out_a_forced_bootstrap() {
         (two(&[3, 4]), "MayHaveLostData", "the three empty members may have formed a cluster since"),
     ];
     check_all_rows(rows, |(peers, expected, case)| {
-        let found =
-            find_proof(&BootstrapEvidence::new(&cluster_of_size(5), &peers, FenceCheck::RequireFencedBy(OPERATION_ID)));
+        let found = find_automatic_proof(&BootstrapEvidence::new(
+            &cluster_of_size(5),
+            &peers,
+            FenceCheck::RequireFencedBy(OPERATION_ID),
+        ));
         assert_eq!(summarize(&found), expected, "{case}");
     });
 }
@@ -1369,7 +1375,7 @@ fn exactly_half_is_not_a_majority() {
     check_all_rows(rows, |(other, expected, case)| {
         let two = [reachable(down_member_in_cluster(2, 0, 9).safe_to_bootstrap()), other];
         assert_eq!(
-            summarize(&find_proof(&BootstrapEvidence::new(&pair, &two, FenceCheck::AssumeFenced))),
+            summarize(&find_automatic_proof(&BootstrapEvidence::new(&pair, &two, FenceCheck::AssumeFenced))),
             expected,
             "{case}"
         );
@@ -1381,14 +1387,14 @@ fn exactly_half_is_not_a_majority() {
         refusing_peer(1),
     ];
     assert_eq!(
-        summarize(&find_proof(&BootstrapEvidence::new(&pair, &scaling_out, FenceCheck::AssumeFenced))),
+        summarize(&find_automatic_proof(&BootstrapEvidence::new(&pair, &scaling_out, FenceCheck::AssumeFenced))),
         "LastToLeave mysql/0",
         "a single-node cluster scales out"
     );
     let single = cluster_of_size(1);
     let one = [reachable(down_member_in_cluster(1, 0, 9).with_saved_view(FileState::Absent))];
     assert_eq!(
-        summarize(&find_proof(&BootstrapEvidence::new(&single, &one, FenceCheck::AssumeFenced))),
+        summarize(&find_automatic_proof(&BootstrapEvidence::new(&single, &one, FenceCheck::AssumeFenced))),
         "EveryMemberSeen mysql/0"
     );
 }
@@ -1398,7 +1404,7 @@ fn exactly_half_is_not_a_majority() {
 fn member_with_missing_table_loses_a_position_tie() {
     let with_missing_table = |o: Observation| {
         o.with(|o| {
-            if let SupervisorPoll::Present(supervisor) = &mut o.supervisor {
+            if let SupervisorPollResult::Present(supervisor) = &mut o.supervisor {
                 supervisor.tables_without_files = vec!["ledger/entries".into()];
             }
         })
@@ -1451,7 +1457,11 @@ fn last_view_proves_nothing_about_members_outside_it() {
             unreachable_peer(4),
         ];
         assert_eq!(
-            summarize(&find_proof(&BootstrapEvidence::new(&cluster_of_size(5), &peers, FenceCheck::AssumeFenced))),
+            summarize(&find_automatic_proof(&BootstrapEvidence::new(
+                &cluster_of_size(5),
+                &peers,
+                FenceCheck::AssumeFenced
+            ))),
             expected,
             "{case}"
         );

@@ -6,11 +6,11 @@ use std::time::{Duration, Instant};
 
 use super::startup_watchdog::StartupTimeouts;
 use crate::types::observation::TransferStall;
-use crate::types::process::ProcessId;
+use crate::types::process_and_crashes::ProcessId;
 
 /// One measurement of an outgoing state transfer on the donor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct DonorSample {
+pub struct OutgoingTransferSample {
     /// The running SST script processes. They identify the transfer.
     pub sst_scripts: Vec<ProcessId>,
     /// Bytes written by each process that sends the data. The scripts and mariabackup are left out, because they do I/O
@@ -21,14 +21,14 @@ pub struct DonorSample {
 /// Tracks the time since an outgoing state transfer last sent data.
 #[derive(Debug, Clone, Default)]
 pub struct DonorWatchdog {
-    last_sample: DonorSample,
+    last_sample: OutgoingTransferSample,
     last_progress_at: Option<Instant>,
 }
 
 impl DonorWatchdog {
     /// Records a sample (`None` if no transfer is running). Returns `true` if there is a transfer now and there was
     /// none at the previous sample.
-    pub fn record_sample(&mut self, sample: Option<DonorSample>, now: Instant) -> bool {
+    pub fn record_sample(&mut self, sample: Option<OutgoingTransferSample>, now: Instant) -> bool {
         let Some(sample) = sample else {
             *self = DonorWatchdog::default();
             return false;
@@ -76,7 +76,7 @@ mod tests {
         let sample_for = |script: i32, pairs: &[(i32, u64)]| {
             let process_id = |pid| ProcessId { pid, start_ticks: 1 };
             let sent_bytes = pairs.iter().map(|(pid, bytes)| (process_id(*pid), *bytes)).collect();
-            Some(DonorSample { sst_scripts: vec![process_id(script)], sent_bytes })
+            Some(OutgoingTransferSample { sst_scripts: vec![process_id(script)], sent_bytes })
         };
         let sent = |pairs: &[(i32, u64)]| sample_for(1, pairs);
         let timeout =

@@ -4,7 +4,7 @@
 //! | Module | Purpose |
 //! |---|---|
 //! | [`startup_watchdog`] | Tracks the progress of startup and of an incoming state transfer |
-//! | [`abort`] | Decides that the process will never serve and must be restarted |
+//! | [`restart_decision`] | Decides that the process will never serve and must be restarted |
 //! | [`post_sync`] | Runs the steps that follow Synced |
 //! | [`donor_watchdog`] | Detects a stalled outgoing state transfer |
 //! | [`shutdown_watchdog`] | Decides when SIGKILL follows SIGTERM |
@@ -13,10 +13,10 @@
 //! This module only decides when things happen. Changes to the disk are defined in [`super::transitions`] and are safe
 //! at any time, so the model checker needs no clock.
 
-pub mod abort;
 pub mod donor_watchdog;
 pub mod poll_timer;
 pub mod post_sync;
+pub mod restart_decision;
 pub mod shutdown_watchdog;
 pub mod startup_watchdog;
 #[cfg(test)]
@@ -28,12 +28,12 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
-use self::abort::DISCONNECTED_TIMEOUT;
 use self::donor_watchdog::DonorWatchdog;
-use self::poll_timer::PollTimer;
+use self::poll_timer::RecurringTaskTimer;
 use self::post_sync::{PostSyncResult, PostSyncTracker};
+use self::restart_decision::DISCONNECTED_TIMEOUT;
 use self::startup_watchdog::{StartupTimeouts, StartupWatchdog};
-use super::status::ServerActivity;
+use super::activity_text::ServerActivity;
 use crate::state::MemberState;
 use crate::types::observation::StartMode;
 
@@ -128,7 +128,7 @@ pub struct RunningContext<'a> {
 struct PendingPromotion {
     /// The promotion ends when this operation no longer fences the member.
     operation_id: Uuid,
-    retry_timer: PollTimer,
+    retry_timer: RecurringTaskTimer,
     last_error: Option<String>,
 }
 
@@ -153,8 +153,8 @@ pub struct RunningState {
     /// Number of consecutive peer polls that showed that PC recovery cannot complete.
     blocked_pc_recovery_polls: u32,
     promotion: Option<PendingPromotion>,
-    sql_probe_timer: PollTimer,
-    peer_poll_timer: PollTimer,
+    sql_probe_timer: RecurringTaskTimer,
+    peer_poll_timer: RecurringTaskTimer,
     next_progress_check: Instant,
 }
 
@@ -174,8 +174,8 @@ impl RunningState {
             disconnected_since: None,
             blocked_pc_recovery_polls: 0,
             promotion: None,
-            sql_probe_timer: PollTimer::starting_at(now),
-            peer_poll_timer: PollTimer::starting_at(now),
+            sql_probe_timer: RecurringTaskTimer::starting_at(now),
+            peer_poll_timer: RecurringTaskTimer::starting_at(now),
             next_progress_check: now + POLL_INTERVAL,
         }
     }
@@ -192,8 +192,11 @@ impl RunningState {
                 Vec::new()
             }
             RunningEvent::PromotionRequested(operation_id) => {
-                self.promotion =
-                    Some(PendingPromotion { operation_id, retry_timer: PollTimer::starting_at(now), last_error: None });
+                self.promotion = Some(PendingPromotion {
+                    operation_id,
+                    retry_timer: RecurringTaskTimer::starting_at(now),
+                    last_error: None,
+                });
                 Vec::new()
             }
             RunningEvent::PcBootstrapReturned(answer) => {
@@ -213,7 +216,7 @@ impl RunningState {
         let peer_poll = self.needs_peer_poll().then_some(&self.peer_poll_timer);
         let promotion_retry = self.promotion.as_ref().map(|promotion| &promotion.retry_timer);
         let timers = [Some(&self.sql_probe_timer), peer_poll, promotion_retry].into_iter().flatten();
-        timers.map(PollTimer::due_at).fold(self.next_progress_check, Instant::min)
+        timers.map(RecurringTaskTimer::due_at).fold(self.next_progress_check, Instant::min)
     }
 
     fn on_tick(&mut self, context: &RunningContext, now: Instant) -> Vec<RunningCommand> {

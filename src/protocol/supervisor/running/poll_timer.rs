@@ -8,15 +8,15 @@ const LOST_TASK_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Schedules a recurring background task, with at most one run in progress.
 #[derive(Debug, Clone, Copy)]
-pub struct PollTimer {
+pub struct RecurringTaskTimer {
     next_start: Instant,
     running_since: Option<Instant>,
 }
 
-impl PollTimer {
+impl RecurringTaskTimer {
     /// Creates an idle timer that is first due at `next_start`.
-    pub fn starting_at(next_start: Instant) -> PollTimer {
-        PollTimer { next_start, running_since: None }
+    pub fn starting_at(next_start: Instant) -> RecurringTaskTimer {
+        RecurringTaskTimer { next_start, running_since: None }
     }
 
     /// Returns the earliest time at which the next run may start.
@@ -29,7 +29,7 @@ impl PollTimer {
     pub fn start_if_due(&mut self, now: Instant, interval: Duration) -> bool {
         let due = now >= self.due_at();
         if due {
-            *self = PollTimer { next_start: now + interval, running_since: Some(now) };
+            *self = RecurringTaskTimer { next_start: now + interval, running_since: Some(now) };
         }
         due
     }
@@ -50,7 +50,7 @@ mod tests {
     fn task_that_never_finishes_is_restarted() {
         let (start, interval) = (Instant::now(), Duration::from_secs(5));
         let at = |second| start + Duration::from_secs(second);
-        let mut timer = PollTimer::starting_at(at(1));
+        let mut timer = RecurringTaskTimer::starting_at(at(1));
         assert_eq!(
             [0, 1, 9, 90, 91].map(|second| timer.start_if_due(at(second), interval)),
             [false, true, false, false, true]

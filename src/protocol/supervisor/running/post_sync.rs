@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use galera::position::Position;
 use galera::wsrep::{WsrepClusterStatus, WsrepStatus};
 
-use super::poll_timer::PollTimer;
+use super::poll_timer::RecurringTaskTimer;
 use super::{RunningCommand, RunningLogEvent};
 use crate::state::MemberState;
-use crate::supervisor::status::PendingPostSyncStep;
+use crate::supervisor::activity_text::PendingPostSyncStep;
 
 /// Interval for resolving the epoch history again in an unchanged view, in case a peer's agent was down.
 const ORIGIN_RECHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -60,7 +60,7 @@ pub struct PostSyncTracker {
     pub last_non_primary_position: Option<Position>,
     /// The `wsrep_cluster_conf_id` of the last recorded view, and the time at which to check it again.
     recorded_view: Option<(Option<u64>, Instant)>,
-    origin_timer: PollTimer,
+    origin_timer: RecurringTaskTimer,
     /// The last error, and the time of the next retry.
     last_failure: Option<(String, Instant)>,
     step: PostSyncStep,
@@ -70,7 +70,7 @@ pub struct PostSyncTracker {
 
 impl PostSyncTracker {
     pub(super) fn new(now: Instant) -> PostSyncTracker {
-        let (origin_timer, step) = (PollTimer::starting_at(now), PostSyncStep::NotStarted);
+        let (origin_timer, step) = (RecurringTaskTimer::starting_at(now), PostSyncStep::NotStarted);
         PostSyncTracker {
             last_non_primary_position: None,
             recorded_view: None,

@@ -23,7 +23,7 @@ const NO_DONOR_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The reason why the supervisor stops a `mariadbd` that cannot reach Synced, before deciding again how to start it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum AbortReason {
+pub enum StartupAbortReason {
     /// The state transfer has received no data for this long.
     TransferStalled(Duration),
     /// The error log has shown a non-primary component for this long.
@@ -46,32 +46,36 @@ pub enum AbortReason {
     ClusterMovedOn(PrimaryInNewGroup),
 }
 
-impl fmt::Display for AbortReason {
+impl fmt::Display for StartupAbortReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            AbortReason::TransferStalled(elapsed) => {
+            StartupAbortReason::TransferStalled(elapsed) => {
                 write!(f, "the state transfer has received no data for {} s", elapsed.as_secs())
             }
-            AbortReason::NonPrimaryTimeout(elapsed) => {
+            StartupAbortReason::NonPrimaryTimeout(elapsed) => {
                 write!(f, "the error log has shown no primary component for {} s", elapsed.as_secs())
             }
-            AbortReason::NoPrimaryToJoin => f.write_str("the primary component that this member was joining is gone"),
-            AbortReason::NoDonor => f.write_str("this member needs a state transfer, and no donor is left"),
-            AbortReason::StartupStalled(elapsed) => {
+            StartupAbortReason::NoPrimaryToJoin => {
+                f.write_str("the primary component that this member was joining is gone")
+            }
+            StartupAbortReason::NoDonor => f.write_str("this member needs a state transfer, and no donor is left"),
+            StartupAbortReason::StartupStalled(elapsed) => {
                 write!(f, "mariadbd startup has made no progress for {} s", elapsed.as_secs())
             }
-            AbortReason::IsolatedForShutdown => {
+            StartupAbortReason::IsolatedForShutdown => {
                 f.write_str("a previous galera-start isolated mariadbd for a shutdown and did not finish stopping it")
             }
-            AbortReason::Disconnected => f.write_str("mariadbd is running but disconnected from its Galera group"),
-            AbortReason::FatalLogLine(line) => f.write_str(line),
-            AbortReason::PcRecoveryBlocked(reason) => reason.fmt(f),
-            AbortReason::ClusterMovedOn(others) => others.fmt(f),
+            StartupAbortReason::Disconnected => {
+                f.write_str("mariadbd is running but disconnected from its Galera group")
+            }
+            StartupAbortReason::FatalLogLine(line) => f.write_str(line),
+            StartupAbortReason::PcRecoveryBlocked(reason) => reason.fmt(f),
+            StartupAbortReason::ClusterMovedOn(others) => others.fmt(f),
         }
     }
 }
 
-impl AbortReason {
+impl StartupAbortReason {
     /// Formats this abort reason for a `mariadbd` that is left running because of maintenance mode.
     pub fn describe_blocked_by_maintenance(&self, blocked: &BlockedByMaintenance) -> String {
         format!("{self}; {blocked}, so mariadbd is left running")
@@ -260,10 +264,10 @@ impl StartupWatchdog {
     }
 
     /// Returns a reason to abort the start if it has stalled, or if the component or donor that it needs is gone.
-    pub fn abort_reason(&self, mode: StartMode, timeouts: StartupTimeouts, now: Instant) -> Option<AbortReason> {
+    pub fn abort_reason(&self, mode: StartMode, timeouts: StartupTimeouts, now: Instant) -> Option<StartupAbortReason> {
         let elapsed = |at: Instant| now.saturating_duration_since(at);
         if let Some(stall) = self.last_received_at.map(elapsed).filter(|stall| *stall > timeouts.stall) {
-            return Some(AbortReason::TransferStalled(stall));
+            return Some(StartupAbortReason::TransferStalled(stall));
         }
         // A temporary loss of quorum is no reason to restart while a transfer is running.
         let receiving = self.last_received_at.is_some();
@@ -271,7 +275,7 @@ impl StartupWatchdog {
             && elapsed(self.primary_changed_at) > timeouts.pc_recovery
             && !receiving
         {
-            return Some(AbortReason::NonPrimaryTimeout(elapsed(self.primary_changed_at)));
+            return Some(StartupAbortReason::NonPrimaryTimeout(elapsed(self.primary_changed_at)));
         }
         // An adopted server with an open client port may be serving, however slowly. Only its log can cause an abort.
         if mode == StartMode::Adopted && !self.last_sample.sql_reports_joining && !self.last_sample.client_port_closed {
@@ -288,16 +292,16 @@ impl StartupWatchdog {
             && self.last_sample.logged_primary != Some(true)
             && without_primary.is_some_and(|a| a > limit)
         {
-            return Some(AbortReason::NoPrimaryToJoin);
+            return Some(StartupAbortReason::NoPrimaryToJoin);
         }
         if mode == StartMode::Join
             && self.last_sample.waiting_for_donor
             && without_primary.is_some_and(|a| a > NO_DONOR_TIMEOUT)
         {
-            return Some(AbortReason::NoDonor);
+            return Some(StartupAbortReason::NoDonor);
         }
         let idle = elapsed(self.last_progress_at);
-        (idle > timeouts.stall && !receiving).then_some(AbortReason::StartupStalled(idle))
+        (idle > timeouts.stall && !receiving).then_some(StartupAbortReason::StartupStalled(idle))
     }
 
     /// Returns the idle time and timeout of the incoming state transfer, or `None` if there is no transfer.

@@ -6,18 +6,20 @@ use galera::table_test::check_all_rows;
 use super::RunningCommand::*;
 use super::RunningEvent::{EpochCommitted, PcBootstrapReturned, PeersPolled, PromotionRequested, SqlProbed, Tick};
 use super::shutdown_watchdog::KillReason;
-use super::startup_watchdog::{AbortReason, JoinTargetStatus, StartupSample, TransferPhase};
+use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupSample, TransferPhase};
 use super::*;
 use crate::fixtures::{
     OPERATION_ID, down_member, epoch_history, instant_at_secs, non_primary_member, position_at, primary_member,
     reachable, running, saved_view, state_with_epochs, unreachable_peer,
 };
 use crate::state::PendingJoin;
-use crate::supervisor::status::PendingPostSyncStep;
+use crate::supervisor::activity_text::PendingPostSyncStep;
 use crate::supervisor::transitions::stop::StopReason;
 use crate::types::datadir::FileState;
 use crate::types::observation::StartMode::{Adopted, Bootstrap, Join, JointBootstrap, PcRecovery};
-use crate::types::observation::{Observation, SstProgress, SupervisedServer, SupervisorPoll, TransferStall};
+use crate::types::observation::{
+    Observation, SstProgress, SupervisedServerStatus, SupervisorPollResult, TransferStall,
+};
 
 const TIMEOUTS: StartupTimeouts =
     StartupTimeouts { pc_recovery: Duration::from_secs(60), stall: Duration::from_secs(600) };
@@ -470,10 +472,10 @@ fn joiner_learns_why_its_donor_is_busy() {
     };
     let donating = |uptime_secs| {
         donor().with(|observation| {
-            let SupervisorPoll::Present(status) = &mut observation.supervisor else { return };
+            let SupervisorPollResult::Present(status) = &mut observation.supervisor else { return };
             let (donor_stall, donor_sst_bytes) =
                 (Some(TransferStall { stalled_secs: uptime_secs, timeout_secs: 600, is_sst: None }), Some(99));
-            status.child = Some(SupervisedServer {
+            status.child = Some(SupervisedServerStatus {
                 pid: 9,
                 start_mode: Join,
                 uptime_secs,
@@ -547,7 +549,7 @@ fn pc_recovery_is_aborted_after_three_consecutive_blocked_polls() {
 
 #[test]
 fn only_a_server_that_may_have_served_gets_full_shutdown_timeout() {
-    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(AbortReason::NoPrimaryToJoin));
+    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(StartupAbortReason::NoPrimaryToJoin));
     let rows = [
         (state_after(Join, &[joining_probe()]), &leave, 10, (100, false), "counted from the stop request"),
         (state_after(Join, &[synced_probe()]), &leave, 99, (104, false), "at least the short timeout"),

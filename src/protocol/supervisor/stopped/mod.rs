@@ -13,8 +13,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use self::backoff::{position_recovery_backoff, restart_backoff};
-use super::running::poll_timer::PollTimer;
-use super::running::startup_watchdog::AbortReason;
+use super::running::poll_timer::RecurringTaskTimer;
+use super::running::startup_watchdog::StartupAbortReason;
 use super::running::{FAST_POLL_INTERVAL, POLL_INTERVAL};
 use crate::rules::startup::StartDecision;
 
@@ -38,7 +38,7 @@ pub enum StoppedEvent {
     LocalFailure,
     /// A poll of the peers' agents finished or timed out.
     PeersPolled,
-    StartAborted(AbortReason),
+    StartAborted(StartupAbortReason),
     /// The member reached Synced, which resets the count of aborted starts.
     Synced,
 }
@@ -68,7 +68,7 @@ pub struct RestartBackoff {
     /// Number of consecutive starts that did not reach Synced.
     pub failed_starts: u32,
     /// The reason why the last start was aborted; `None` if `mariadbd` crashed.
-    pub abort_reason: Option<AbortReason>,
+    pub abort_reason: Option<StartupAbortReason>,
     started_at: Instant,
 }
 
@@ -97,7 +97,7 @@ impl RestartBackoff {
 #[derive(Debug, Clone)]
 pub struct StoppedState {
     waiting_since: Instant,
-    peer_poll_timer: PollTimer,
+    peer_poll_timer: RecurringTaskTimer,
     /// Number of consecutive failed position recoveries.
     position_recovery_failures: u32,
     /// Number of consecutive aborted starts.
@@ -112,7 +112,7 @@ impl StoppedState {
         let backoff = RestartBackoff { failed_starts: crashes, abort_reason: None, started_at: now };
         StoppedState {
             waiting_since: now,
-            peer_poll_timer: PollTimer::starting_at(now),
+            peer_poll_timer: RecurringTaskTimer::starting_at(now),
             position_recovery_failures: 0,
             aborted_starts: 0,
             backoff,
@@ -133,11 +133,11 @@ impl StoppedState {
                     if should_retry { self.position_recovery_failures.saturating_add(1) } else { 0 }
             }
             StoppedEvent::WaitStarted => {
-                (self.waiting_since, self.peer_poll_timer) = (now, PollTimer::starting_at(now))
+                (self.waiting_since, self.peer_poll_timer) = (now, RecurringTaskTimer::starting_at(now))
             }
             StoppedEvent::LocalFailure => {
                 (self.waiting_since, self.peer_poll_timer) =
-                    (now, PollTimer::starting_at(now + LOCAL_FAILURE_RETRY_DELAY))
+                    (now, RecurringTaskTimer::starting_at(now + LOCAL_FAILURE_RETRY_DELAY))
             }
             StoppedEvent::PeersPolled => self.peer_poll_timer.finish(),
             StoppedEvent::StartAborted(reason) => {

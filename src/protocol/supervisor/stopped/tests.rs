@@ -13,7 +13,7 @@ const UNFENCED: StoppedContext = StoppedContext { fenced: false, has_pending_epo
 const FENCED: StoppedContext = StoppedContext { fenced: true, ..UNFENCED };
 const EPOCH_PENDING: StoppedContext = StoppedContext { fenced: true, has_pending_epoch: true };
 const POSITION_RECOVERY_FAILED: StoppedEvent = PositionRecoveryFinished { should_retry: true };
-const START_ABORTED: StoppedEvent = StartAborted(AbortReason::NoPrimaryToJoin);
+const START_ABORTED: StoppedEvent = StartAborted(StartupAbortReason::NoPrimaryToJoin);
 
 /// Returns the state of a supervisor that received `events` at second 1.
 fn state_after(crashes: u32, events: Vec<StoppedEvent>) -> StoppedState {

@@ -4,7 +4,7 @@
 //! | Event | Module |
 //! |---|---|
 //! | The supervisor decides how to start, or what to do without quorum | [`start`] |
-//! | The fence's owner sends a start, stop or bootstrap intent request | [`requests`] |
+//! | The fence's owner sends a start, stop or bootstrap intent request | [`fence_owner_requests`] |
 //! | An operator abandons the data or restores a backup | [`replace_data`] |
 //! | The member reaches Synced | [`synced`] |
 //! | `mariadbd` is about to be stopped, or has exited | [`stop`] |
@@ -30,8 +30,8 @@
 //! This module has no clock. [`super::running`] and [`super::stopped`] decide when to probe, retry or abort. A
 //! transition is safe at any time, and the model checker tries it at every point.
 
+pub mod fence_owner_requests;
 pub mod replace_data;
-pub mod requests;
 pub mod start;
 pub mod stop;
 pub mod synced;
@@ -48,7 +48,7 @@ use self::replace_data::AbandonOptions;
 use self::stop::StopReason;
 use self::synced::{UnprovenEpochOrigin, estimate_bootstrap_seqno};
 use crate::rules::bootstrap::BootstrapProof;
-use crate::rules::donors::DonorSelection;
+use crate::rules::donor_selection::DonorSelection;
 use crate::rules::join::JoinAllowed;
 use crate::rules::position::{DataSuspicion, DatadirInspection};
 use crate::state::{BootstrapIntent, DatadirFingerprint, MemberState};
@@ -192,7 +192,7 @@ pub struct PcRecoveryBaseline {
 
 /// The results of one check on a `mariadbd` that is still starting or joining.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct JoinSample<'a> {
+pub struct JoinProgressSample<'a> {
     /// Set if PC recovery found the other members ahead and this member requested a state transfer. From then on the
     /// start is treated as a normal join.
     pub transfer_after_pc_recovery: Option<PcRecoveryBaseline>,
@@ -221,7 +221,7 @@ pub struct Transitions<'a> {
 impl Transitions<'_> {
     /// Records the progress of a join (SST or IST started, view entered) in the member state. The error log has the
     /// same facts, but is lost when BOSH recreates the VM.
-    pub fn on_join_sample(&self, sample: &JoinSample) -> Vec<Effect> {
+    pub fn on_join_sample(&self, sample: &JoinProgressSample) -> Vec<Effect> {
         self.update_state(|state| {
             if let Some(PcRecoveryBaseline { start_position, datadir_fingerprint: fingerprint }) =
                 sample.transfer_after_pc_recovery

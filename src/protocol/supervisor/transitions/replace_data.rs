@@ -7,7 +7,7 @@
 use galera::position::Position;
 use galera::uuid::Uuid;
 
-use super::requests::RequestError;
+use super::fence_owner_requests::RequestError;
 use super::stop::StopReason;
 use super::{Effect, EffectBuilder, Transitions};
 use crate::state::MemberState;

@@ -5,11 +5,11 @@ use galera::position::Position;
 use super::stop::StopReason;
 use super::{Effect, ServerStartInputs, StartOptions, TransitionLogEvent, Transitions};
 use crate::rules::bootstrap::BootstrapProof;
-use crate::rules::donors::{DonorSelection, select_donors};
+use crate::rules::donor_selection::{DonorSelection, select_donors};
 use crate::rules::join::{JoinAllowed, JoinRefused};
 use crate::rules::startup::{NonPrimaryDecision, StartDecision};
 use crate::state::{BootstrapIntent, MemberState};
-use crate::supervisor::running::startup_watchdog::AbortReason;
+use crate::supervisor::running::startup_watchdog::StartupAbortReason;
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{PeerStatus, StartMode};
 
@@ -55,7 +55,7 @@ impl Transitions<'_> {
         match decision {
             NonPrimaryDecision::Bootstrap(proof) => coordinate_bootstrap(proof, peers),
             NonPrimaryDecision::Restart(peers) => {
-                vec![Effect::StopServer(StopReason::Aborted(AbortReason::ClusterMovedOn(peers.clone())))]
+                vec![Effect::StopServer(StopReason::Aborted(StartupAbortReason::ClusterMovedOn(peers.clone())))]
             }
             NonPrimaryDecision::Wait(_) => Vec::new(),
         }

@@ -8,7 +8,7 @@ use galera::wsrep::WsrepClusterStatus;
 
 use super::{Effect, ServerProbeResult, ServerStartInputs, Transitions};
 use crate::state::CleanShutdown;
-use crate::supervisor::running::startup_watchdog::AbortReason;
+use crate::supervisor::running::startup_watchdog::StartupAbortReason;
 use crate::types::fence::Fence;
 use crate::types::observation::StartMode;
 
@@ -24,7 +24,7 @@ pub enum StopReason {
     /// An operator abandons the member's data.
     DataAbandoned,
     /// The process cannot reach Synced. The supervisor stops it and decides again how to start, without the saved view.
-    Aborted(AbortReason),
+    Aborted(StartupAbortReason),
 }
 
 impl fmt::Display for StopReason {

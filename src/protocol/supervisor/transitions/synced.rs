@@ -8,7 +8,7 @@ use galera::position::Position;
 
 use super::{Effect, EffectBuilder, EpochStamp, TransitionLogEvent, Transitions};
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
-use crate::state::{MemberState, SyncedSnapshot};
+use crate::state::{MemberState, SyncedMemberSnapshot};
 use crate::types::epoch::{Epoch, EpochHistory, ForkedHistory, merge_epoch_histories};
 
 /// Evidence for the position at which a manually bootstrapped component started.
@@ -82,7 +82,7 @@ impl Transitions<'_> {
         origin: &PrimaryOrigin,
         evidence: &ManualBootstrapEvidence,
         cluster_size: u32,
-        snapshot: SyncedSnapshot,
+        snapshot: SyncedMemberSnapshot,
         stamp: EpochStamp,
     ) -> Result<Vec<Effect>, EpochHistoryUnresolved> {
         let mut builder = self.effect_builder();

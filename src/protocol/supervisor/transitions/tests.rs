@@ -3,23 +3,23 @@
 
 use galera::table_test::check_all_rows;
 
+use super::fence_owner_requests::{RequestContext, RequestError};
 use super::replace_data::InstallBackupParams;
-use super::requests::{RequestContext, RequestError};
 use super::stop::{PreShutdownSnapshot, RemainingComponent, ServerExit};
 use super::synced::{EpochHistoryUnresolved, ManualBootstrapEvidence};
 use super::*;
 use crate::fixtures;
 use crate::fixtures::*;
-use crate::maintenance::ActiveMaintenance;
+use crate::maintenance::ActiveMaintenanceReason;
 use crate::rules::bootstrap::prove_first_deploy;
 use crate::rules::join::JoinRefused;
 use crate::rules::position::LastRunEvidence;
 use crate::rules::primary_origin::{ManualBootstrapSign, OriginUnknownReason, PrimaryOrigin};
 use crate::rules::startup::{NonPrimaryDecision, PrimaryInNewGroup, StartDecision};
-use crate::state::{CleanShutdown, MemberId, PendingJoin, SyncedSnapshot};
-use crate::supervisor::running::startup_watchdog::AbortReason;
+use crate::state::{CleanShutdown, MemberNameAndInstanceId, PendingJoin, SyncedMemberSnapshot};
+use crate::supervisor::running::startup_watchdog::StartupAbortReason;
 use crate::types::fence::{BootstrapRequest, FenceRefused, RequestedStartMode};
-use crate::types::joint_view::{JointBootstrap, JointViewMember};
+use crate::types::joint_bootstrap_plan::{JointBootstrap, JointViewMember};
 use crate::types::maintenance::MaintenanceScope;
 use crate::types::observation::SupervisorPhase;
 use crate::types::position_status::UnknownPositionReason;
@@ -52,7 +52,7 @@ fn pending_epoch_state(started: bool) -> MemberState {
 fn joint_participant_state() -> MemberState {
     let joint =
         Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: String::new(), view_members: Vec::new() });
-    let bootstrap_member = MemberId { name: "mysql/1".into(), instance_id: String::new() };
+    let bootstrap_member = MemberNameAndInstanceId { name: "mysql/1".into(), instance_id: String::new() };
     modified(base_state(), |m| {
         m.record_upcoming_joint_start(&BootstrapIntent {
             epoch_id: NEW_EPOCH,
@@ -137,7 +137,7 @@ fn joint_bootstrap_intent() -> BootstrapIntent {
     let participants = [0, 1].map(|n| JointViewMember { member: member(n).name, gcomm_uuid: gcomm_uuid(n) }).to_vec();
     let joint =
         Some(JointBootstrap { operation_id: OPERATION_ID, decided_at: "dawn".into(), view_members: participants });
-    let bootstrap_member = MemberId { name: member(1).name, instance_id: member(1).id };
+    let bootstrap_member = MemberNameAndInstanceId { name: member(1).name, instance_id: member(1).id };
     BootstrapIntent {
         epoch_id: NEW_EPOCH,
         bootstrap_member,
@@ -405,7 +405,7 @@ fn start_request_is_consumed_before_any_other_effect() {
     let unexpected_position = |expect, position_status: &PositionStatus| {
         Err(RequestError::UnexpectedPosition(expect, position_status.clone().into()))
     };
-    let maintenance = ActiveMaintenance::On(maintenance_on_record(MaintenanceScope::Cluster, 1));
+    let maintenance = ActiveMaintenanceReason::On(maintenance_on_record(MaintenanceScope::Cluster, 1));
     let alone = "SaveFence Log [pending_epoch] WriteGrastateUuid SetSafeToBootstrap MoveGvwstate \
              [bootstrap_or_pc_recovery_started] Start(Bootstrap)";
     let rows = [
@@ -562,8 +562,8 @@ fn unreadable_state_rejects_intents_and_is_overwritten_only_by_rebuild() {
 
 #[test]
 fn state_transfer_progress_is_persisted_during_startup() {
-    let (quiet, alone, pair) = (JoinSample::default(), saved_view(&[0]), saved_view(&[0, 1]));
-    let within = |view| JoinSample { saved_view: Some(view), ..quiet };
+    let (quiet, alone, pair) = (JoinProgressSample::default(), saved_view(&[0]), saved_view(&[0, 1]));
+    let within = |view| JoinProgressSample { saved_view: Some(view), ..quiet };
     let participant = || modified(joining_state(), |m| m.record_upcoming_joint_start(&joint_bootstrap_intent()));
     let requests_transfer =
         Some(PcRecoveryBaseline { start_position: Some(position_at(9)), datadir_fingerprint: None });
@@ -571,17 +571,17 @@ fn state_transfer_progress_is_persisted_during_startup() {
         (joining_state(), quiet, "", "nothing new, nothing written"),
         (
             base_state(),
-            JoinSample { transfer_after_pc_recovery: requests_transfer, ..quiet },
+            JoinProgressSample { transfer_after_pc_recovery: requests_transfer, ..quiet },
             "[pending_join]",
             "PC recovery turns into a join",
         ),
         (
             joining_state(),
-            JoinSample { sst_boot_id: BOOT_ID, ..quiet },
+            JoinProgressSample { sst_boot_id: BOOT_ID, ..quiet },
             "[pending_join unsynced_sst_boot_id]",
             "an SST overwrites the data",
         ),
-        (joining_state(), JoinSample { is_ist: true, ..quiet }, "[pending_join]", "an IST keeps the data"),
+        (joining_state(), JoinProgressSample { is_ist: true, ..quiet }, "[pending_join]", "an IST keeps the data"),
         (joining_state(), within(&pair), "[last_recorded_gcomm_uuid]", "the member entered the component"),
         (participant(), within(&alone), "", "the member is still alone"),
         (
@@ -767,7 +767,7 @@ fn position_recovery_findings_are_persisted() {
 fn saved_view_is_persisted_before_sigterm() {
     use galera::wsrep::WsrepClusterStatus::NonPrimary;
     use galera::wsrep::WsrepClusterStatus::Primary;
-    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(AbortReason::Disconnected));
+    let (leave, aborted) = (StopReason::Leave(String::new()), StopReason::Aborted(StartupAbortReason::Disconnected));
     let (member_state, view) = (base_state(), saved_view(&[0, 1]));
     let rows = [
         (
@@ -830,7 +830,7 @@ fn saved_view_is_persisted_before_sigterm() {
 #[test]
 fn exit_effects_depend_on_stop_reason() {
     let (member_state, view, abort) =
-        (joining_state(), saved_view(&[0, 1]), StopReason::Aborted(AbortReason::Disconnected));
+        (joining_state(), saved_view(&[0, 1]), StopReason::Aborted(StartupAbortReason::Disconnected));
     let crashed = ServerExit {
         stop_reason: None,
         start_mode: StartMode::PcRecovery,
@@ -880,7 +880,7 @@ fn sync_with_origin(member_state: &MemberState, origin: &PrimaryOrigin) -> Resul
     let (sst_boot_id, view, gcomm_uuid, apply_checkpoint, members, expected_instance_ids, datadir_identity) =
         Default::default();
     let (position, pid) = (position_at(9), Some(9));
-    let snapshot = SyncedSnapshot {
+    let snapshot = SyncedMemberSnapshot {
         position,
         sst_boot_id,
         view,

@@ -1,13 +1,13 @@
 //! Tests for the journal statistics, and for the detection of the SST and out-of-memory events that feed them.
 
-use galera::log_markers::scan_last_run;
+use galera::log_markers::log_markers_of_last_run;
 use galera::table_test::check_all_rows;
 use serde_json::json;
 
 use super::*;
 use crate::fixtures::{down_member, instant_at_secs, primary_member, running};
 use crate::rules::sst_oom_detector::{SstAndOomDetector, SstOrOomEvent};
-use crate::types::observation::{SstProgress, StartMode, SupervisedServer, SupervisorPoll};
+use crate::types::observation::{SstProgress, StartMode, SupervisedServerStatus, SupervisorPollResult};
 
 const SECS_PER_HOUR: u64 = 3600;
 
@@ -60,13 +60,14 @@ fn longest_peer_absence_covers_thirty_days() {
 fn sst_is_timed_until_server_has_the_data() {
     let receiving_sst = |mode| {
         running(0, 1).with(|o| {
-            let SupervisorPoll::Present(supervisor) = &mut o.supervisor else { unreachable!() };
+            let SupervisorPollResult::Present(supervisor) = &mut o.supervisor else { unreachable!() };
             let sst_progress = Some(SstProgress { received_bytes: 1, total_bytes: None, elapsed_secs: 4 });
-            supervisor.child = Some(SupervisedServer { sst_progress, ..SupervisedServer::new(1, mode, 99) });
+            supervisor.child =
+                Some(SupervisedServerStatus { sst_progress, ..SupervisedServerStatus::new(1, mode, 99) });
         })
     };
-    let ist =
-        running(0, 1).with(|o| o.log_findings = scan_last_run("WSREP_SST: [INFO] mariabackup IST completed on joiner"));
+    let ist = running(0, 1)
+        .with(|o| o.log_findings = log_markers_of_last_run("WSREP_SST: [INFO] mariabackup IST completed on joiner"));
     let synced = || primary_member(0, 9, &[0, 1]);
     let rows = [
         (

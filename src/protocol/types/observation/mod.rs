@@ -17,17 +17,17 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use serde::{Deserialize, Serialize};
 
 pub use self::peer_status::{InstanceMismatch, PeerStatus, PollResult, SignOfLife, verify_identity};
-use super::arbitrator::ArbitratorPoll;
+use super::arbitrator::ArbitratorPollResult;
 use super::auto_recovery::AutoRecovery;
-use super::capacity::Capacity;
 use super::datadir::DatadirState;
 use super::fence::{Fence, OperationOutcome};
+use super::forecast_measurements::ForecastMeasurements;
 use super::journal_stats::JournalStats;
-use super::maintenance::{LocalMaintenance, MaintenanceExceptionStatus};
+use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
-use super::process::{CrashStats, ServerProcess};
-use super::schema::SchemaSummary;
-use crate::backup::status::MemberBackupStatus;
+use super::process_and_crashes::{CrashStats, ServerProcess};
+use super::schema_summary::SchemaSummary;
+use crate::backup::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
 use crate::state::MemberState;
 
@@ -37,7 +37,7 @@ pub struct Observation {
     pub member: MemberIdentity,
     /// Time of the snapshot, in UTC.
     pub observed_at: String,
-    pub supervisor: SupervisorPoll,
+    pub supervisor: SupervisorPollResult,
     /// The `mariadbd` running on the member's data directory. Found by scanning `/proc`, not from a pid file.
     pub process: Option<ServerProcess>,
     #[serde(default)]
@@ -70,16 +70,16 @@ pub struct Observation {
     pub disk: DatadirState,
     pub host: HostStatus,
     #[serde(default)]
-    pub capacity: Capacity,
+    pub capacity: ForecastMeasurements,
     #[serde(default)]
     pub journal_stats: JournalStats,
     /// Results of TCP connects from this VM to each peer's agent port and Galera port.
     pub peer_ports: Vec<PeerPortProbes>,
     #[serde(default)]
-    pub arbitrators: Vec<ArbitratorPoll>,
+    pub arbitrators: Vec<ArbitratorPollResult>,
     pub member_state: MemberState,
     #[serde(default)]
-    pub maintenance: LocalMaintenance,
+    pub maintenance: LocalMaintenanceRecords,
     /// Whether BOSH is about to delete this instance and its persistent disk.
     #[serde(default)]
     pub being_deleted: bool,
@@ -134,7 +134,7 @@ impl Observation {
 
     /// Returns whether the member's data cannot be assessed until its supervisor, which is not running, has inspected
     /// it. That applies if the position was never recovered or the member state is unreadable.
-    pub fn is_datadir_uninspected(&self) -> bool {
+    pub fn needs_supervisor_to_inspect_datadir(&self) -> bool {
         let never_recovered = matches!(
             self.position_status,
             PositionStatus::Unknown { reason: UnknownPositionReason::NotRecoveredYet, .. }
@@ -156,7 +156,7 @@ impl Observation {
     /// Returns the number of consecutive position recovery failures; `None` if the last attempt did not fail in a
     /// retryable way or the supervisor does not answer.
     fn position_recovery_failures(&self) -> Option<u32> {
-        let failed = self.position_status.is_recovery_retryable();
+        let failed = self.position_status.is_position_recovery_retryable();
         self.supervisor.status().filter(|_| failed).map(|s| s.position_recovery_failures.unwrap_or(u32::MAX))
     }
 
@@ -257,7 +257,7 @@ pub struct MemberIdentity {
 /// The result of the agent's status query to the local supervisor (`galera-start`).
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "snake_case")]
-pub enum SupervisorPoll {
+pub enum SupervisorPollResult {
     /// The supervisor is not running or did not answer.
     Absent {
         reason: String,
@@ -265,11 +265,11 @@ pub enum SupervisorPoll {
     Present(Box<SupervisorStatus>),
 }
 
-impl SupervisorPoll {
+impl SupervisorPollResult {
     pub fn status(&self) -> Option<&SupervisorStatus> {
         match self {
-            SupervisorPoll::Present(supervisor) => Some(supervisor),
-            SupervisorPoll::Absent { .. } => None,
+            SupervisorPollResult::Present(supervisor) => Some(supervisor),
+            SupervisorPollResult::Absent { .. } => None,
         }
     }
 }
@@ -289,7 +289,7 @@ pub struct SupervisorStatus {
     pub last_outcome: Option<OperationOutcome>,
     /// Set if the member refuses to join the cluster and needs an operator's decision; holds the reason.
     pub join_refusal: Option<String>,
-    pub child: Option<SupervisedServer>,
+    pub child: Option<SupervisedServerStatus>,
     /// Seconds since the Galera view or the local wsrep state last changed; `None` unless `mariadbd` answers SQL.
     #[serde(default)]
     pub view_age_secs: Option<u64>,
@@ -298,7 +298,7 @@ pub struct SupervisorStatus {
     #[serde(default)]
     pub pending_post_sync: Option<String>,
     #[serde(default)]
-    pub maintenance_gate: MaintenanceExceptionStatus,
+    pub maintenance_gate: OverrideAndCooldownStatus,
     /// Set if the last position recovery found an older position than the member had recorded, meaning that the disk
     /// lost commits.
     #[serde(default)]
@@ -344,7 +344,7 @@ pub enum SupervisorPhase {
 
 /// Status of the `mariadbd` process that a supervisor started or adopted.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SupervisedServer {
+pub struct SupervisedServerStatus {
     pub pid: i32,
     pub start_mode: StartMode,
     /// Seconds since the supervisor started or adopted the process.
@@ -366,9 +366,9 @@ pub struct SupervisedServer {
     pub sst_progress: Option<SstProgress>,
 }
 
-impl SupervisedServer {
-    pub fn new(pid: i32, start_mode: StartMode, uptime_secs: u64) -> SupervisedServer {
-        SupervisedServer {
+impl SupervisedServerStatus {
+    pub fn new(pid: i32, start_mode: StartMode, uptime_secs: u64) -> SupervisedServerStatus {
+        SupervisedServerStatus {
             pid,
             start_mode,
             uptime_secs,

@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::{MemberIdentity, Observation, PortProbe};
-use crate::types::member::Member;
+use crate::types::cluster_topology::Member;
 
 /// A configured member and the result of polling it.
 #[derive(Debug, Clone, PartialEq)]

@@ -24,7 +24,7 @@ fn datadir_is_uninspected_only_without_a_supervisor() {
         (down_member(0, 9).without_supervisor(), false, "the position is known"),
     ];
     check_all_rows(rows, |(observation, expected, case)| {
-        assert_eq!(observation.is_datadir_uninspected(), expected, "{case}")
+        assert_eq!(observation.needs_supervisor_to_inspect_datadir(), expected, "{case}")
     });
 }
 
@@ -32,7 +32,7 @@ fn datadir_is_uninspected_only_without_a_supervisor() {
 #[test]
 fn stuck_position_recovery_is_not_progress() {
     let with_progress = |mut observation: Observation, progress| {
-        if let SupervisorPoll::Present(supervisor) = &mut observation.supervisor {
+        if let SupervisorPollResult::Present(supervisor) = &mut observation.supervisor {
             supervisor.position_recovery_progress = progress;
         }
         reachable(observation)

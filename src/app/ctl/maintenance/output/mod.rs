@@ -1,6 +1,6 @@
-//! Messages of `galera-ctl maintenance`. The per-member lists are in [`lists`].
+//! Messages of `galera-ctl maintenance`. The per-member lists are in [`member_lists`].
 
-pub mod lists;
+pub mod member_lists;
 
 use std::fmt;
 

@@ -1,8 +1,10 @@
 //! Tests for the members that a refusal names, and for members that the operator excludes from a forced bootstrap.
 
 use super::*;
-use crate::rules::bootstrap::evidence::{find_members_missing_from_config, find_unresolved_intents};
-use crate::rules::bootstrap::reasons::MemberBlockerOrLoss;
+use crate::rules::bootstrap::evidence_and_preconditions::{
+    find_members_missing_from_config, members_with_unresolved_bootstrap_intent,
+};
+use crate::rules::bootstrap::refusal_and_proof_details::MemberBlockerOrLoss;
 use crate::state::BootstrapIntent;
 
 /// Returns a forced bootstrap of `mysql/0` that accepts the loss of `mysql/2`.
@@ -87,7 +89,11 @@ fn only_the_announced_member_can_resolve_its_bootstrap_intent() {
     ];
     check_all_rows(rows, |(third, expected, case)| {
         assert_eq!(
-            find_unresolved_intents(&[&with_intent_from(0, "mysql/2"), &with_intent_from(1, "mysql/2"), &third]),
+            members_with_unresolved_bootstrap_intent(&[
+                &with_intent_from(0, "mysql/2"),
+                &with_intent_from(1, "mysql/2"),
+                &third
+            ]),
             blockers_of_third(expected),
             "{case}"
         );

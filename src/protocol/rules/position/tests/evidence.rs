@@ -1,6 +1,6 @@
 //! Tests for how far position recovery trusts the error log, the data files and a running server.
 
-use galera::fixtures::synced_status;
+use galera::fixtures::synced_wsrep_status;
 use galera::gvwstate::SavedView;
 use galera::log_markers::LogMarkerKind;
 use galera::table_test::check_all_rows;
@@ -19,7 +19,7 @@ use crate::state::{MemberState, MemberStateFields};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::observation::PositionRegression;
 use crate::types::position_status::{PositionSource, PositionStatus, UnknownPositionDetail, UnknownPositionReason};
-use crate::types::process::ProcessId;
+use crate::types::process_and_crashes::ProcessId;
 
 #[test]
 fn only_supervised_run_proves_join_and_clean_shutdown() {
@@ -205,7 +205,7 @@ fn grastate_is_trusted_before_recovery_unless_sst_may_be_torn() {
 
 #[test]
 fn running_server_position_comes_from_wsrep_status() {
-    let live = || synced_status(&STATE_UUID.to_string(), 12);
+    let live = || synced_wsrep_status(&STATE_UUID.to_string(), 12);
     let lost = || WsrepStatus { last_committed: None, local_state_comment: "Initialized".into(), ..live() };
     let inconsistent = |wsrep| WsrepStatus { local_state: WsrepLocalState::Inconsistent, ..wsrep };
     let bound = |seqno| {

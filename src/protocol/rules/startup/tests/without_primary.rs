@@ -12,11 +12,11 @@ use crate::rules::pc_recovery::PcRecoveryBlocked;
 use crate::rules::startup::{
     NonPrimaryDecision, RejectedStartOption, StartDecision, WaitReason, decide_start, decide_without_primary,
 };
-use crate::state::{BootstrapIntent, MemberId};
+use crate::state::{BootstrapIntent, MemberNameAndInstanceId};
 use crate::types::auto_recovery::AutoRecovery;
 use crate::types::epoch::Epoch;
 use crate::types::fence::Fence;
-use crate::types::joint_view::JointBootstrap;
+use crate::types::joint_bootstrap_plan::JointBootstrap;
 use crate::types::observation::{Observation, PeerStatus, SupervisorPhase};
 
 /// Returns the start decision of `mysql/0` in a three-member cluster.
@@ -61,7 +61,7 @@ fn joint_bootstrap_requires_same_operation_and_no_data_loss() {
     check_all_rows(rows, |(own, operation_id, start_allowed, expected, case)| {
         let intent = BootstrapIntent {
             epoch_id: Uuid::from_u128(2),
-            bootstrap_member: MemberId { name: member(1).name, instance_id: member(1).id },
+            bootstrap_member: MemberNameAndInstanceId { name: member(1).name, instance_id: member(1).id },
             promoted_gcomm_uuid: None,
             epoch_history: epoch_history(&[(1, 0), (2, 9)]),
             joint_bootstrap: Some(JointBootstrap { operation_id, decided_at: String::new(), view_members: Vec::new() }),

@@ -1,0 +1,131 @@
+//! Client draining for switchovers: proxies send no new clients to a draining member but keep existing connections.
+//!
+//! A drain request is a short lease kept in memory, so it expires if the requester dies.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use axum::Json;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::{IntoResponse, Response};
+use galera::uuid::Uuid;
+use host::agent_api::auth_and_responses::error_response;
+use host::agent_api::credentials::BasicAuthCredentials;
+use host::agent_api::routes::{CloseIdleSessionsBody, DRAIN_CLIENTS_LEASE, DrainClientsBody};
+use host::{log, rotation_and_idle_sessions};
+use protocol::rules::switchover::ProxyStatus;
+
+use super::server::{AgentState, JsonBody};
+
+/// Health check header in which a proxy of this release reports its name and current writer.
+const PROXY_STATUS_HEADER: &str = "x-galera-proxy";
+/// Health check header that authenticates a proxy, since the health route itself needs no credentials.
+const PROXY_KEY_HEADER: &str = "x-galera-proxy-key";
+/// A proxy is forgotten if it sends no health check for this long.
+const PROXY_EXPIRY: Duration = Duration::from_secs(5);
+const MAX_TRACKED_PROXIES: usize = 64;
+
+#[derive(Debug, Default)]
+pub(super) struct ProxyStatusAndDrainTracker(Mutex<ClientDrainState>);
+
+#[derive(Debug, Default)]
+struct ClientDrainState {
+    /// Active drain requests: the time of the last renewal, and the requester's operation ID.
+    drain_requests: Vec<(Instant, Option<Uuid>)>,
+    proxies: Vec<(Instant, ProxyStatus)>,
+}
+
+impl ProxyStatusAndDrainTracker {
+    fn lock_and_expire(&self) -> MutexGuard<'_, ClientDrainState> {
+        let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        state.drain_requests.retain(|(at, _)| at.elapsed() < DRAIN_CLIENTS_LEASE);
+        state.proxies.retain(|(at, _)| at.elapsed() < PROXY_EXPIRY);
+        state
+    }
+
+    /// Adds, renews or removes one operation's drain request. Returns `true` if the member starts or stops draining.
+    fn set_draining(&self, operation_id: Option<Uuid>, on: bool) -> bool {
+        let requests = &mut self.lock_and_expire().drain_requests;
+        let before = requests.is_empty();
+        requests.retain(|(_, other)| *other != operation_id);
+        requests.extend(on.then(|| (Instant::now(), operation_id)));
+        before != requests.is_empty()
+    }
+
+    /// Records the proxy status that a health check carries. Returns `true` if the check comes from an authenticated
+    /// proxy and must be answered with "draining".
+    pub(super) fn on_health_check(
+        &self,
+        headers: &HeaderMap,
+        credentials: &BasicAuthCredentials,
+        healthy: bool,
+    ) -> bool {
+        let header = |name| headers.get(name)?.to_str().ok();
+        if !header(PROXY_KEY_HEADER).is_some_and(|keys| credentials.matches_proxy_key(keys)) {
+            return false;
+        }
+        let mut state = self.lock_and_expire();
+        let draining = !state.drain_requests.is_empty();
+        let parsed = header(PROXY_STATUS_HEADER).and_then(|text| ProxyStatus::parse(text, draining || !healthy));
+        let Some(status) = parsed else { return false };
+        state.proxies.retain(|(_, other)| other.name != status.name);
+        state.proxies.insert(0, (Instant::now(), status));
+        state.proxies.truncate(MAX_TRACKED_PROXIES);
+        draining && healthy
+    }
+}
+
+pub(super) async fn handle_list_proxies(State(agent): State<Arc<AgentState>>) -> Response {
+    Json(agent.client_drain.lock_and_expire().proxies.iter().map(|(_, status)| status).collect::<Vec<_>>())
+        .into_response()
+}
+
+pub(super) async fn handle_drain_clients(
+    State(agent): State<Arc<AgentState>>,
+    body: JsonBody<DrainClientsBody>,
+) -> Response {
+    let DrainClientsBody { draining, operation_id } = match body {
+        Ok(Json(body)) => body,
+        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    if agent.client_drain.set_draining(operation_id, draining) {
+        // Log on a blocking thread, because the log disk may hang.
+        tokio::task::spawn_blocking(move || log::info("draining.changed", &[("on", &draining)]));
+    }
+    handle_list_proxies(State(agent)).await
+}
+
+pub(super) async fn handle_close_idle_connections(
+    State(agent): State<Arc<AgentState>>,
+    body: JsonBody<CloseIdleSessionsBody>,
+) -> Response {
+    let max_session_id = match body {
+        Ok(Json(body)) => body.max_session_id,
+        Err(rejection) => return error_response(StatusCode::BAD_REQUEST, rejection.body_text()),
+    };
+    match tokio::task::spawn_blocking(move || {
+        rotation_and_idle_sessions::close_idle_sessions(&agent.member_config.mariadb, max_session_id)
+    })
+    .await
+    {
+        Ok(Ok(open)) => Json(open).into_response(),
+        Ok(Err(e)) => error_response(StatusCode::CONFLICT, format!("SQL: {e}")),
+        Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn draining_lasts_until_the_last_operation_ends() {
+        let (draining, first, other) = (ProxyStatusAndDrainTracker::default(), None, Some(Uuid::NIL));
+        let requests = [(first, true), (other, true), (first, true), (other, false), (first, false)];
+        assert_eq!(
+            requests.map(|(operation_id, on)| draining.set_draining(operation_id, on)),
+            [true, false, false, false, true]
+        );
+    }
+}

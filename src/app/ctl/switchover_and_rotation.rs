@@ -1,0 +1,178 @@
+//! `galera-ctl member out`, `member in` and `writer move`: planned moves of clients between members.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::{Args, Subcommand};
+use host::agent_api::client::AgentClient;
+use host::agent_api::proxy_drain::{
+    drain_finished_message, drain_started_message, fetch_proxy_statuses, wait_for_proxies_and_close_sessions,
+    wait_for_proxies_until, wait_for_proxy_statuses, with_members_draining,
+};
+use host::cli::{parse_duration, print_error};
+use host::config::MemberConfig;
+use host::{print_line, rotation_and_idle_sessions};
+use protocol::exit_codes::ProgramExit;
+use protocol::format;
+use protocol::rules::switchover::{self, ProxyStatus, SwitchoverRefused};
+use protocol::types::cluster_topology::Member;
+use protocol::types::observation::PeerStatus;
+
+/// The `--wait` option of the subcommands that drain clients.
+#[derive(Debug, Clone, Copy, Args)]
+pub struct DrainGraceArgs {
+    /// Time that running transactions get to finish; defaults to the drain.grace property
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
+    wait: Option<Duration>,
+}
+
+impl DrainGraceArgs {
+    /// Closes the sessions of a draining member as they become idle. Returns the number still active when the grace
+    /// period ends.
+    pub(super) fn drain_clients(self, config: &MemberConfig, member: &Member) -> Result<usize> {
+        print_line!("{}", drain_started_message(&member.name));
+        let active_sessions = wait_for_proxies_and_close_sessions(
+            &AgentClient::from_config(config),
+            member,
+            self.wait.unwrap_or(config.timeouts.drain_grace),
+        )?;
+        print_line!("{}", drain_finished_message(active_sessions));
+        Ok(active_sessions)
+    }
+}
+
+/// Subcommands of `galera-ctl member`.
+#[derive(Debug, Clone, Copy, Subcommand)]
+pub enum MemberSubcommand {
+    /// Take this member out of rotation: move its clients to another member and accept no new ones
+    Out(DrainGraceArgs),
+    /// Put this member back into rotation, so that it can receive clients again
+    In,
+}
+
+impl MemberSubcommand {
+    pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
+        let (local, client) = (config.self_and_peers()?.0, AgentClient::from_config(config));
+        let set_out = |out| {
+            rotation_and_idle_sessions::set_out_of_rotation(&config.paths.state_dir, out)?;
+            // Force a fresh observation, because the agent answers health checks from the latest one.
+            client.poll_members(&[local]);
+            anyhow::Ok(())
+        };
+        let MemberSubcommand::Out(grace) = self else {
+            set_out(false)?;
+            print_line!("{} is in rotation. It can get clients while it is healthy.", local.name);
+            return Ok(ProgramExit::Done);
+        };
+        let peers = poll_members(config);
+        if let Err(reason) = switchover::choose_switchover_target(&local.name, &peers) {
+            return Ok(print_refusal(&reason));
+        }
+        let sql_is_open = peers.iter().any(|peer| {
+            peer.member == *local && peer.observation().is_some_and(|observation| observation.wsrep.is_some())
+        });
+        // Drain only behind this release's proxies. Otherwise a disconnected client would just reconnect to this
+        // member.
+        if sql_is_open
+            && !rotation_and_idle_sessions::is_out_of_rotation(&config.paths.state_dir)
+            && !fetch_proxy_statuses(&client, local)?.is_empty()
+        {
+            with_members_draining(&client, &[local], || {
+                grace.drain_clients(config, local).and_then(|_| set_out(true))
+            })?;
+        } else {
+            set_out(true)?;
+        }
+        print_line!(
+            "{} is out of rotation, even after a restart. It still replicates and votes.\n\
+             It gets clients only if no other member is available. To undo this:\n  \
+             /var/vcap/packages/mariadb-galera/bin/galera-ctl member in",
+            local.name
+        );
+        Ok(ProgramExit::Done)
+    }
+}
+
+/// Subcommands of `galera-ctl writer`.
+#[derive(Debug, Clone, Subcommand)]
+pub enum WriterSubcommand {
+    /// Make another member the writer, after giving running transactions time to finish
+    Move {
+        /// The new writer, such as mysql/1; defaults to the first other healthy member
+        #[arg(long, value_name = "MEMBER")]
+        to: Option<String>,
+        /// Grace period for running transactions
+        #[command(flatten)]
+        grace: DrainGraceArgs,
+    },
+}
+
+impl WriterSubcommand {
+    pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
+        let WriterSubcommand::Move { to, grace } = self;
+        let (client, peers) = (AgentClient::from_config(config), poll_members(config));
+        let (from, to) = match resolve_old_and_new_writer(
+            &wait_for_proxy_statuses(&client, config.self_and_peers()?.0)?,
+            to.as_deref(),
+            &peers,
+        ) {
+            Ok(writers) => writers,
+            Err(reason @ SwitchoverRefused::UnknownMember(_)) => {
+                print_error("galera-ctl", reason);
+                return Ok(ProgramExit::Usage);
+            }
+            Err(reason) => return Ok(print_refusal(&reason)),
+        };
+        if from != Some(to) {
+            // Proxies pick the first member that is not draining, so drain all other candidates before the old writer.
+            let reachable = peers.iter().filter(|peer| peer.observation().is_some()).map(|peer| &peer.member);
+            let others: Vec<&Member> = reachable.filter(|m| *m != to && Some(*m) != from).collect();
+            with_members_draining(&client, &others, || {
+                others.iter().try_for_each(|m| {
+                    wait_for_proxies_until(&client, m, |proxy_statuses| {
+                        switchover::all_proxies_drained(m, proxy_statuses)
+                    })
+                })?;
+                // Check the target only now, so that of two concurrent switchovers at least one sees the other and
+                // aborts.
+                wait_for_proxies_until(&client, to, |proxy_statuses| !switchover::any_proxy_draining(proxy_statuses))
+                    .with_context(|| {
+                    format!("{} accepts no new clients. Another switchover, restart or drain may be running", to.name)
+                })?;
+                with_members_draining(&client, from.as_slice(), || {
+                    from.map_or(Ok(0), |from| grace.drain_clients(config, from))?;
+                    wait_for_proxies_until(&client, to, |proxy_statuses| {
+                        switchover::agreed_writer_index(proxy_statuses) == Ok(Some(to.index))
+                    })
+                })
+            })?;
+        }
+        print_line!("The writer is {}.", to.name);
+        Ok(ProgramExit::Done)
+    }
+}
+
+/// Returns the current writer (`None` if the proxies have none yet) and the switchover target.
+fn resolve_old_and_new_writer<'a>(
+    proxy_statuses: &[ProxyStatus],
+    to: Option<&str>,
+    peers: &'a [PeerStatus],
+) -> Result<(Option<&'a Member>, &'a Member), SwitchoverRefused> {
+    let writer = switchover::agreed_writer_index(proxy_statuses)?;
+    let from = peers.iter().map(|peer| &peer.member).find(|member| Some(member.index) == writer);
+    let to = match to {
+        Some(name) => switchover::check_switchover_target(name, peers)?,
+        None => switchover::choose_switchover_target(&from.ok_or(SwitchoverRefused::NoWriter)?.name, peers)?,
+    };
+    Ok((from, to))
+}
+
+pub(super) fn poll_members(config: &MemberConfig) -> Vec<PeerStatus> {
+    AgentClient::from_config(config).poll_members(&config.cluster.members.iter().collect::<Vec<_>>())
+}
+
+pub(super) fn print_refusal(reason: &impl Display) -> ProgramExit {
+    print_line!("{}", format::refusal_message(reason));
+    ProgramExit::Refused
+}

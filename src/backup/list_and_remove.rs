@@ -1,0 +1,87 @@
+//! The `list`, `transactions` and `remove` commands, with which an operator manages the repository.
+
+use anyhow::{Result, ensure};
+use galera::timestamp::Timestamp;
+use host::print_line;
+use protocol::backup::binlog_chain::segments_to_replay;
+use protocol::backup::manifest_and_retention::StoredBackup;
+use protocol::backup::restore_rules::current_state_uuid_candidates;
+use protocol::exit_codes::ProgramExit;
+use protocol::shell_commands::BACKUP_COMMAND;
+use protocol::types::observation::PeerStatus;
+
+use crate::context_and_task_lock::BackupContext;
+use crate::output::{print_backup_removed, print_wrapped, render_backup_entry};
+use crate::restore_point::{RestorePoint, select_backup};
+use crate::rules::recovery_target::RecoveryTarget;
+
+/// Prints all backups in the repository, newest first.
+pub fn list_backups(context: &BackupContext) -> Result<ProgramExit> {
+    let (inventory, segments) = (context.repository.inventory()?, context.repository.list_segments(None)?);
+    print_wrapped(&format!("Backups in {}: {}. Times are in UTC.", context.repository, inventory.backups.len()));
+    let current_uuids =
+        current_state_uuid_candidates(context.poll_members().iter().filter_map(PeerStatus::observation));
+    for stored in inventory.backups.iter().rev() {
+        let last_archived = stored
+            .manifest
+            .chain_position
+            .as_ref()
+            .and_then(|point| Some(segments_to_replay(point, &segments).last()?.last));
+        print_line!("\n{}", render_backup_entry(stored, last_archived, &current_uuids));
+    }
+    for name in &inventory.unreadable {
+        print_line!("");
+        print_wrapped(&format!(
+            "{name} lacks its data file, or its backup.json is unreadable. No binlogs are pruned until it is \
+             removed: `{BACKUP_COMMAND} remove {name}`"
+        ));
+    }
+    Ok(ProgramExit::Done)
+}
+
+/// Prints the archived transactions that follow a backup, omitting those before `since`.
+pub fn list_transactions(
+    context: &BackupContext,
+    backup: Option<&str>,
+    since: Option<Timestamp>,
+) -> Result<ProgramExit> {
+    let stored = select_backup(
+        &context.repository,
+        backup,
+        since.map_or(RecoveryTarget::EndOfLogs, |since| RecoveryTarget::Time(Timestamp(since.0.saturating_sub(1)))),
+    )?;
+    print_wrapped(&format!("Transactions after backup {}. Times are in UTC.", stored.manifest.name));
+    let RestorePoint { stored, replay, .. } =
+        RestorePoint::resolve(&context.repository, stored, RecoveryTarget::EndOfLogs, |entry| {
+            if Some(entry.time) >= since {
+                print_line!("{entry}");
+            }
+        })?;
+    let chain_of = |entry: &StoredBackup| entry.manifest.chain_position.as_ref().map(|point| point.chain.clone());
+    let backups = context.repository.inventory()?.backups;
+    let next = backups.iter().find(|entry| {
+        entry.manifest.sequence_number > stored.manifest.sequence_number && chain_of(entry) != chain_of(&stored)
+    });
+    let end = replay.last_applied.map_or(stored.manifest.finished_at, |last| last.time);
+    print_wrapped(&match next {
+        None => format!("These binlogs end at {end}. Nothing later has been archived yet."),
+        Some(next) => format!(
+            "These binlogs end at {end}, followed by a restore or a gap. To list later transactions: \
+             `{BACKUP_COMMAND} transactions {}`",
+            next.manifest.name
+        ),
+    });
+    Ok(ProgramExit::Done)
+}
+
+/// Deletes the named backup and any binlogs that only it needed. Intended for backups that retention never deletes: the
+/// last one of an earlier state UUID, or an unreadable one.
+pub fn remove_backup(context: &BackupContext, name: &str) -> Result<ProgramExit> {
+    let inventory = context.repository.inventory()?;
+    let mut names = inventory.backups.iter().map(|stored| &stored.manifest.name).chain(&inventory.unreadable);
+    ensure!(names.any(|candidate| candidate == name), "there is no backup {name} in {}", context.repository);
+    context.repository.remove_backup(name)?;
+    context.repository.prune_binlogs()?;
+    print_backup_removed(name);
+    Ok(ProgramExit::Done)
+}

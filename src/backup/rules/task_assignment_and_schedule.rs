@@ -1,0 +1,179 @@
+//! Rules that select the member that takes a backup, verifies it or archives binlogs, and that decide when a task is
+//! due. Every member evaluates them on the same observations, so all select the same member without a lock.
+
+use std::time::Duration;
+
+use galera::timestamp::Timestamp;
+use galera::wsrep::WsrepLocalState;
+use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
+use protocol::backup::member_status::{BackupTask, BinlogArchiveState, MemberBackupStatus};
+use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
+use protocol::rules::health::has_write_impairment;
+use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::types::observation::{Observation, PeerStatus};
+
+/// The reason why no member can take a backup at the moment.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum NoBackupSourceReason {
+    /// Without a primary component, a member's data may differ from what the cluster has committed.
+    NoPrimary,
+    /// There is more than one primary component.
+    SplitBrain,
+    /// None of the listed members of the primary component is a usable backup source.
+    NoHealthyMember(Vec<String>),
+}
+
+/// Returns whether a member is in the primary component, has the cluster's data and can write to its disks. Donor and
+/// Joined are accepted because the server desyncs at the end of a backup and then catches up.
+fn is_usable_source(observation: &Observation) -> bool {
+    let state = observation.wsrep.as_ref().filter(|wsrep| wsrep.is_primary()).map(|wsrep| wsrep.local_state);
+    matches!(state, Some(WsrepLocalState::Synced | WsrepLocalState::Donor | WsrepLocalState::Joined))
+        && !has_write_impairment(observation)
+}
+
+/// Selects the member to run `task`. In order of priority, it prefers a member that runs the `backup` job, is already
+/// running the task, is not backing off after a failure, is not an SST donor, and is not the writer. Ties go to the
+/// last member in the configuration, because load balancers prefer the first healthy one.
+fn select_member<'a>(candidates: impl Iterator<Item = &'a Observation>, task: BackupTask) -> Option<&'a str> {
+    let rank =
+        |status: &MemberBackupStatus| (status.running_task == Some(task), !status.tasks_in_backoff.contains(&task));
+    let is_donor = |observation: &Observation| observation.process.as_ref().is_some_and(|status| status.has_sst_script);
+    let is_writer =
+        |observation: &Observation| observation.host.backup_status.as_ref().is_some_and(|status| status.is_writer);
+    candidates
+        .max_by_key(|observation| {
+            (observation.host.backup_status.as_deref().map(rank), !is_donor(observation), !is_writer(observation))
+        })
+        .map(|observation| observation.member.name.as_str())
+}
+
+/// Returns the name of the member that should take the backup. `peers` must be in configuration order.
+pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSourceReason> {
+    let observations = || peers.iter().filter_map(PeerStatus::observation);
+    match find_primary_components(observations()) {
+        PrimaryComponents::One(primary) => {
+            let serving = || observations().filter(|observation| is_usable_source(observation));
+            select_member(serving().filter(|observation| observation.missing_tables.is_empty()), BackupTask::Take)
+                .or_else(|| select_member(serving(), BackupTask::Take))
+                .ok_or(NoBackupSourceReason::NoHealthyMember(primary.members))
+        }
+        PrimaryComponents::None => Err(NoBackupSourceReason::NoPrimary),
+        PrimaryComponents::Split(_) => Err(NoBackupSourceReason::SplitBrain),
+    }
+}
+
+/// Returns the member that should verify a backup with `bytes` of data, preferring one with enough disk space. If no
+/// member has enough, one is still selected so that it reports the error.
+pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
+    let observations = || peers.iter().filter_map(PeerStatus::observation);
+    let has_space = |observation: &&Observation| {
+        let is_verifying = observation
+            .host
+            .backup_status
+            .as_ref()
+            .is_some_and(|status| status.running_task == Some(BackupTask::Verify));
+        is_verifying || observation.host.free_bytes.is_some_and(|free| free > disk_bytes_for_restore(bytes))
+    };
+    select_member(observations().filter(has_space), BackupTask::Verify)
+        .or_else(|| select_member(observations(), BackupTask::Verify))
+}
+
+/// Returns whether any member is restoring a backup. Expired backups are not deleted during a restore.
+pub fn is_restore_running(peers: &[PeerStatus]) -> bool {
+    peers.iter().any(|peer| {
+        peer.observation().and_then(|observation| observation.host.backup_status.as_ref()?.running_task)
+            == Some(BackupTask::Restore)
+    })
+}
+
+fn archive_state(peer: &PeerStatus) -> Option<&BinlogArchiveState> {
+    Some(
+        &peer
+            .observation()
+            .filter(|observation| is_usable_source(observation))?
+            .host
+            .backup_status
+            .as_ref()?
+            .archive_state,
+    )
+}
+
+/// Returns whether the local member should try to archive binlogs: it is a usable source, and no member later in the
+/// configuration reports that it is archiving.
+pub fn should_archive_binlogs(peers: &[PeerStatus], local_name: &str) -> bool {
+    let mut from_here = peers.iter().skip_while(|peer| peer.member.name != local_name);
+    from_here.next().and_then(PeerStatus::observation).is_some_and(is_usable_source)
+        && !from_here.any(|later| archive_state(later) == Some(&BinlogArchiveState::Archiving))
+}
+
+/// Returns whether binlog archiving needs a new backup. That is the case if a member made a local schema change after
+/// the `newest` backup, or if all members have tried to continue the chain and at least one reports a gap.
+fn is_chain_broken(peers: &[PeerStatus], newest: &BackupManifest) -> bool {
+    let states = || peers.iter().filter_map(archive_state);
+    let has_gap = |state: &BinlogArchiveState| match state {
+        BinlogArchiveState::BinlogGap { backup } => *backup == newest.name,
+        _ => false,
+    };
+    states().any(|state| state.awaits_backup_after_schema_change(newest))
+        || states().any(has_gap)
+            && !states().any(|state| matches!(state, BinlogArchiveState::Archiving | BinlogArchiveState::Standby))
+}
+
+/// Returns whether a task that last ran at `last` is due, given its most recent scheduled time `slot`. Missed slots
+/// cause a single catch-up run. A `last` more than a day in the future is ignored, so that a wrong clock cannot suspend
+/// the schedule.
+fn is_due(last: Option<Timestamp>, slot: Timestamp, now: Timestamp) -> bool {
+    const MAX_CLOCK_SKEW: Duration = Duration::from_secs(24 * 3600);
+    last.is_none_or(|last| last < slot || last.saturating_sub(MAX_CLOCK_SKEW) > now)
+}
+
+/// The schedules and local facts that determine which backup tasks are due.
+#[derive(Debug, Clone, Copy)]
+pub struct DueTaskInputs<'a> {
+    pub now: Timestamp,
+    /// Most recent scheduled backup time; `None` without a backup schedule.
+    pub last_backup_slot: Option<Timestamp>,
+    /// Most recent scheduled verification time; `None` without a verification schedule.
+    pub last_verify_slot: Option<Timestamp>,
+    /// Whether binlog archiving is enabled. Archiving needs a full backup to start from.
+    pub archive_binlogs: bool,
+    /// Version of the installed MariaDB server; `None` if it is not known yet.
+    pub server_version: Option<&'a str>,
+}
+
+/// Returns the tasks that the local member should start now, most urgent first. Backups from before a restore or an
+/// upgrade to another MariaDB series are ignored.
+pub fn due_tasks(
+    schedule: &DueTaskInputs,
+    backups: &[StoredBackup],
+    peers: &[PeerStatus],
+    local_name: &str,
+) -> Vec<BackupTask> {
+    let is_current = |backup: &&StoredBackup| {
+        backup.manifest.position.state_uuid() == cluster_state_uuid(peers)
+            && schedule.server_version.is_none_or(|version| backup.manifest.matches_server_series(version))
+    };
+    // Replace a corrupt backup only once: if the member's own data is corrupt, every backup will be.
+    let to_replace = backups.iter().rev().take_while(|backup| backup.is_corrupt()).count() == 1;
+    let newest = backups.last().filter(is_current).filter(|_| !to_replace).map(|backup| &backup.manifest);
+    let take = schedule
+        .last_backup_slot
+        .is_some_and(|slot| is_due(newest.map(|backup| backup.finished_at), slot, schedule.now))
+        || schedule.archive_binlogs && newest.is_none_or(|backup| is_chain_broken(peers, backup));
+    let verified = backups
+        .iter()
+        .rev()
+        .filter(is_current)
+        .filter(|backup| !backup.is_corrupt())
+        .find_map(|backup| Some(backup.verification.as_ref()?.verified_at));
+    let verify = schedule.last_verify_slot.is_some_and(|slot| is_due(verified, slot, schedule.now))
+        && backups.last().is_some_and(|backup| !backup.is_corrupt())
+        && newest.is_some_and(|backup| select_verifier(peers, backup.data_bytes) == Some(local_name));
+    // Start nothing during an outage: cluster recovery needs the disks more.
+    let Ok(source) = select_backup_source(peers) else { return Vec::new() };
+    (take && source == local_name)
+        .then_some(BackupTask::Take)
+        .into_iter()
+        .chain(verify.then_some(BackupTask::Verify))
+        .collect()
+}

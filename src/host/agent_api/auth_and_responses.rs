@@ -1,0 +1,49 @@
+//! Authentication middleware and response helpers shared by all HTTP servers in this release.
+
+use axum::Json;
+use axum::body::Body;
+use axum::extract::Request;
+use axum::http::StatusCode;
+use axum::http::header::{CONTENT_TYPE, ORIGIN, WWW_AUTHENTICATE};
+use axum::middleware::Next;
+use axum::response::{IntoResponse, Response};
+use serde::Serialize;
+
+use super::accept_loop_and_limits::ConnectionAuth;
+use super::credentials::BasicAuthCredentials;
+use super::routes::ErrorResponse;
+
+/// Middleware that requires Basic auth and rejects browser requests that have an `Origin` header.
+pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, next: Next) -> Response {
+    if !credentials.matches_headers(request.headers()) {
+        return unauthorized_response();
+    }
+    // CSRF protection: a browser that has opened the status page also sends the password with other sites' forms.
+    if request.headers().contains_key(ORIGIN) {
+        return error_response(StatusCode::FORBIDDEN, "requests from web pages are refused (Origin header)");
+    }
+    if let Some(auth) = request.extensions().get::<ConnectionAuth>() {
+        auth.mark_authenticated();
+    }
+    next.run(request).await
+}
+
+fn unauthorized_response() -> Response {
+    let mut response = error_response(StatusCode::UNAUTHORIZED, "a valid user name and password are required");
+    response
+        .headers_mut()
+        .insert(WWW_AUTHENTICATE, axum::http::HeaderValue::from_static("Basic realm=\"galera-agent\""));
+    response
+}
+
+/// Builds the JSON error response that all routes use.
+pub fn error_response(status: StatusCode, error: impl ToString) -> Response {
+    (status, Json(ErrorResponse { error: error.to_string() })).into_response()
+}
+
+pub fn json_response(value: &impl Serialize) -> Response {
+    match serde_json::to_vec(value) {
+        Ok(bytes) => ([(CONTENT_TYPE, "application/json")], Body::from(bytes)).into_response(),
+        Err(e) => error_response(StatusCode::INTERNAL_SERVER_ERROR, e.to_string()),
+    }
+}

@@ -1,0 +1,246 @@
+//! MariaDB version changes: checks before the server starts, and running `mariadb-upgrade` on the system tables.
+
+use std::fs::{self, File, OpenOptions};
+use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail, ensure};
+use galera::release_series::ReleaseSeries;
+use galera::removed_options::{RemovedOptionEffect, find_rejected_option, find_removed_options};
+use nix::sys::signal::{Signal, killpg};
+use nix::unistd::Pid;
+use protocol::rules::upgrade_check::UpgradeBlocker;
+
+use crate::config::MemberConfig;
+use crate::datadir_and_galera_files::DataDir;
+use crate::mariadbd::{
+    CancellableJobProgress, path_env_with_mariadbd_dir, read_server_version, wait_with_stall_timeout,
+};
+use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
+use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
+use crate::{log, processes};
+
+const EXIT_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval between process list polls, which check the upgrade's progress and look for a blocked applier.
+const SESSION_POLL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Maximum number of `mariadb-upgrade` runs. It is rerun after it yields to a blocked applier.
+const MAX_ATTEMPTS: u32 = 20;
+const RETRY_DELAY: Duration = Duration::from_secs(3);
+
+/// System tables that are not crash-safe (`transactional=0` in mysql_system_tables.sql), so a power loss can corrupt
+/// them permanently. `mariadb-upgrade` fails on a corrupt one but recreates a missing one. Dropping them loses only
+/// HELP texts and statistics that ANALYZE collects again.
+const NON_CRASH_SAFE_TABLES: [&str; 7] =
+    ["column_stats", "index_stats", "table_stats", "help_category", "help_keyword", "help_relation", "help_topic"];
+
+enum UpgradeAttemptOutcome {
+    Done,
+    /// `mariadb-upgrade` exited with an error, described by the message.
+    Failed(String),
+    /// `mariadb-upgrade` was killed because a Galera applier was waiting for a lock. Describes the applier.
+    YieldedToApplier(String),
+}
+
+/// Fails if the data was written by a newer MariaDB series than the installed one. The older server would modify the
+/// data before it detected the mismatch.
+pub fn ensure_no_downgrade(config: &MemberConfig) -> Result<()> {
+    let Some(data_series) = DataDir::new(&config.mariadb.data_dir).newest_series_that_opened_data()? else {
+        return Ok(());
+    };
+    match ReleaseSeries::find_in_version_text(&read_server_version(config, Duration::from_secs(30))?) {
+        Some(server_series) if server_series < data_series => {
+            bail!(
+                "the data was written by MariaDB {data_series}, and this server is MariaDB {server_series}. \
+                 A downgrade would damage it. The data was not touched: deploy MariaDB {data_series} again"
+            )
+        }
+        _ => Ok(()),
+    }
+}
+
+pub fn read_my_cnf(config: &MemberConfig) -> Result<String> {
+    let path = &config.mariadb.defaults_file;
+    fs::read_to_string(path).with_context(|| format!("could not read {}", path.display()))
+}
+
+/// Fails if `my.cnf` has an option that MariaDB 11.8 rejects. The server opens the data before it rejects the option,
+/// and a rollback is impossible after that.
+pub fn ensure_my_cnf_valid_for_11_8(config: &MemberConfig) -> Result<()> {
+    if config.mariadb.series < Some(ReleaseSeries::V11_8) {
+        return Ok(());
+    }
+    if let Some((option, effect)) = find_removed_options(&read_my_cnf(config)?)
+        .into_iter()
+        .find(|(_, effect)| *effect == RemovedOptionEffect::FailsStartup)
+    {
+        bail!(UpgradeBlocker::RemovedOption(option, effect));
+    }
+    // Do the dry run only before the upgrade to 11.8: without the data, plugins added by `INSTALL SONAME` are unknown.
+    if DataDir::new(&config.mariadb.data_dir)
+        .newest_series_that_opened_data()?
+        .is_some_and(|data| data < ReleaseSeries::V11_8)
+    {
+        let (succeeded, stderr) =
+            dry_run_server_options(config).context("could not check the options with mariadbd --help")?;
+        let option = find_rejected_option(&stderr).map(str::to_owned);
+        ensure!(succeeded && option.is_none(), UpgradeBlocker::ConfigRejected(option));
+    }
+    Ok(())
+}
+
+/// Makes `mariadbd` parse its options against an empty data directory. Returns whether it succeeded, and its stderr.
+fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
+    let empty = tempfile::tempdir_in(&config.paths.tmp_dir)?;
+    let stderr_path = empty.path().join("stderr");
+    let mut child = Command::new(&config.mariadb.program)
+        .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
+        .arg(format!("--datadir={}", empty.path().display()))
+        .args(["--help", "--verbose"])
+        .env("PATH", path_env_with_mariadbd_dir(config))
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(File::create(&stderr_path)?)
+        .spawn()?;
+    let status = wait_with_stall_timeout(
+        &mut child,
+        "mariadbd --help",
+        config.timeouts.wsrep_recover_stall,
+        &CancellableJobProgress::default(),
+    )?;
+    Ok((status.success(), String::from_utf8_lossy(&fs::read(stderr_path)?).into_owned()))
+}
+
+/// Runs `mariadb-upgrade`, which exits immediately if the data directory is already at this version. Each member runs
+/// it locally without replication, because other members may still run the previous version.
+///
+/// The upgrade is killed and retried if it blocks a Galera applier. For example, its `ALTER TABLE mysql.proc` deadlocks
+/// with a replicated `DROP DATABASE`, because they take the table lock and the metadata lock in opposite order. Galera
+/// does not abort sessions with `wsrep_on=OFF`, so flow control would then stop writes on all members. The server rolls
+/// the statement back when its client disconnects, and completed steps are not repeated.
+///
+/// `progress_count` is incremented while the upgrade advances. The upgrade fails after `timeouts.join_stall` without
+/// progress. There is no overall timeout, because it checks every table and rewrites those that need it.
+pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) -> Result<()> {
+    let started_at = Instant::now();
+    let mut reason = String::new();
+    let (socket, user) = (&config.mariadb.socket, &config.mariadb.admin_user);
+    // An upgrade orphaned by a dead supervisor would run alongside this one, and would never yield to an applier.
+    if processes::kill_clients_of_socket(&config.mariadb.upgrade_program, socket) {
+        log::warn("upgrade.orphan_killed", &[("logs", &"general_log and slow_query_log may have been left disabled")]);
+    }
+    let log_settings = sql::get_query_log_settings(socket, user)
+        .map_err(sql::to_readable_error)
+        .context("could not read the query log settings")?;
+    for attempt in 1..=MAX_ATTEMPTS {
+        match run_mariadb_upgrade(config, log_settings, progress_count)? {
+            UpgradeAttemptOutcome::Done => {
+                log::info("upgrade.done", &[("after_ms", &started_at.elapsed().as_millis())]);
+                return Ok(());
+            }
+            UpgradeAttemptOutcome::Failed(error) => {
+                let corrupt_tables = sql::find_corrupt_system_tables(socket, user, &NON_CRASH_SAFE_TABLES)
+                    .map_err(sql::to_readable_error)
+                    .context(error.clone())?;
+                if corrupt_tables.is_empty() {
+                    bail!("{error}");
+                }
+                log::warn(
+                    "upgrade.corrupt_tables_dropped",
+                    &[("dropped", &corrupt_tables.join(", ")), ("reason", &error)],
+                );
+                sql::drop_system_tables_locally(socket, user, &corrupt_tables)
+                    .map_err(sql::to_readable_error)
+                    .context("could not drop the corrupt system tables")?;
+                reason = error;
+            }
+            UpgradeAttemptOutcome::YieldedToApplier(blocked_applier) => {
+                log::warn(
+                    "upgrade.yielded_to_applier",
+                    &[("attempt", &attempt), ("blocked_applier", &blocked_applier)],
+                );
+                reason = format!("mariadb-upgrade was stopped to unblock a Galera applier: {blocked_applier}");
+                std::thread::sleep(RETRY_DELAY);
+            }
+        }
+    }
+    bail!("mariadb-upgrade did not finish in {MAX_ATTEMPTS} attempts; last attempt: {reason}")
+}
+
+fn run_mariadb_upgrade(
+    config: &MemberConfig,
+    log_settings: QueryLogSettings,
+    progress_count: &AtomicU64,
+) -> Result<UpgradeAttemptOutcome> {
+    let path = config.paths.log_dir.join("mariadb-upgrade.log");
+    let output = open_log_file(&path)?;
+    let mut child = Command::new(&config.mariadb.upgrade_program)
+        .arg("--no-defaults")
+        // Since 11.4 the client requires TLS even on the Unix socket, and the operator may have disabled TLS.
+        .arg("--skip-ssl")
+        .arg(format!("--socket={}", config.mariadb.socket.display()))
+        .arg(format!("--user={}", config.mariadb.admin_user))
+        .env("PATH", path_env_with_mariadbd_dir(config))
+        .current_dir(&config.mariadb.data_dir)
+        // Child processes do the actual work, and must be killed together with it.
+        .process_group(0)
+        .stdin(Stdio::null())
+        .stdout(output.try_clone().context("could not duplicate the log file descriptor")?)
+        .stderr(output)
+        .spawn()
+        .with_context(|| format!("could not start {}", config.mariadb.upgrade_program.display()))?;
+    let prober = SqlProberWithFallbackConnection::default();
+    let (mut last_polled_at, mut previous): (Instant, Vec<ProcesslistSession>) = (Instant::now(), Vec::new());
+    let mut last_progress_at = last_polled_at;
+    loop {
+        match child.try_wait().context("could not wait for mariadb-upgrade")? {
+            Some(status) if status.success() => return Ok(UpgradeAttemptOutcome::Done),
+            Some(status) => {
+                let error = format!("mariadb-upgrade ended with {status}; see {}", path.display());
+                return Ok(UpgradeAttemptOutcome::Failed(error));
+            }
+            None if last_progress_at.elapsed() >= config.timeouts.join_stall => {
+                kill_and_restore_log_settings(&mut child, config, log_settings);
+                let seconds = last_progress_at.elapsed().as_secs();
+                bail!("mariadb-upgrade made no progress for {seconds} s; see {}", path.display())
+            }
+            None if last_polled_at.elapsed() >= SESSION_POLL_INTERVAL => {
+                // If the query fails, treat the list as empty and try again at the next poll.
+                let current =
+                    prober.list_sessions(&config.mariadb.socket, &config.mariadb.admin_user).unwrap_or_default();
+                if let Some(blocked_applier) = find_blocked_applier(&previous, &current) {
+                    kill_and_restore_log_settings(&mut child, config, log_settings);
+                    return Ok(UpgradeAttemptOutcome::YieldedToApplier(blocked_applier));
+                }
+                if is_user_session_progressing(&previous, &current, &config.mariadb.admin_user) {
+                    progress_count.fetch_add(1, Ordering::Relaxed);
+                    last_progress_at = Instant::now();
+                }
+                (last_polled_at, previous) = (Instant::now(), current);
+            }
+            None => std::thread::sleep(EXIT_POLL_INTERVAL),
+        }
+    }
+}
+
+/// Kills `mariadb-upgrade` and restores the query log settings, which it disables while altering the log tables.
+fn kill_and_restore_log_settings(child: &mut Child, config: &MemberConfig, log_settings: QueryLogSettings) {
+    if let Ok(pid) = i32::try_from(child.id()) {
+        let _ = killpg(Pid::from_raw(pid), Signal::SIGKILL);
+    }
+    let _ = child.wait();
+    if let Err(e) = sql::set_query_log_settings(&config.mariadb.socket, &config.mariadb.admin_user, log_settings) {
+        log::warn(
+            "upgrade.log_settings_restore_failed",
+            &[("logs", &format!("{log_settings:?}")), ("reason", &sql::to_readable_error(e))],
+        );
+    }
+}
+
+fn open_log_file(path: &std::path::Path) -> Result<File> {
+    let file = OpenOptions::new().create(true).append(true).mode(0o640).open(path);
+    file.with_context(|| format!("could not open {}", path.display()))
+}

@@ -1,0 +1,162 @@
+//! Status that the `backup` job publishes on each member: recent backups, failures and the state of binlog archiving.
+
+use std::fmt::{self, Display};
+
+use galera::position::Position;
+use galera::timestamp::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
+
+/// Status of the `backup` job on one member. Ages are measured with that member's clock.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MemberBackupStatus {
+    pub running_task: Option<BackupTask>,
+    /// Tasks that recently failed on this member, which it leaves to other members for now.
+    pub tasks_in_backoff: Vec<BackupTask>,
+    /// Whether a proxy routes client connections to this member.
+    #[serde(default)]
+    pub is_writer: bool,
+    /// The most recent usable backups in the repository, oldest first.
+    pub backups: Vec<BackupSummary>,
+    /// Tasks that failed on this member and have not succeeded on any member since.
+    pub failures: Vec<BackupTaskFailure>,
+    pub archive_state: BinlogArchiveState,
+    /// Seconds since this member last had all commits archived; `None` if it has not since the daemon started.
+    pub archive_age_secs: Option<u64>,
+    /// Seconds since the backup daemon started.
+    pub uptime_secs: u64,
+    /// Configured maximum age of the newest verified backup.
+    pub verified_within_secs: u64,
+    /// Configured maximum delay of binlog archiving.
+    pub archived_within_secs: u64,
+}
+
+/// An operation that the `backup` job performs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum BackupTask {
+    Take,
+    /// Restore a backup into a scratch directory to test it.
+    Verify,
+    /// Restore a backup at an operator's request. Includes the `dump` and `unpack` commands.
+    Restore,
+    /// List the backups in the repository.
+    List,
+}
+
+impl Display for BackupTask {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            BackupTask::Take => "take the backup",
+            BackupTask::Verify => "verify the backup",
+            BackupTask::Restore => "restore a backup",
+            BackupTask::List => "list the backups",
+        })
+    }
+}
+
+/// The facts about one backup that a member includes in its status.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupSummary {
+    pub name: String,
+    /// Galera position of the last transaction in the backup.
+    pub position: Position,
+    pub age_secs: u64,
+    /// Whether the backup passed a test restore.
+    pub verified: bool,
+    /// Whether the backup has a binlog position, so that archived binlogs can be applied to it.
+    pub has_chain_position: bool,
+}
+
+/// A failed attempt to take, verify or list backups.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupTaskFailure {
+    pub task: BackupTask,
+    pub failed_at: Timestamp,
+    /// Error message; empty if the process was killed before it could record one.
+    pub reason: String,
+}
+
+impl BackupTaskFailure {
+    /// Returns a verification failure if member `local_name` found the newest backup to be corrupt.
+    pub fn from_corrupt_newest_backup(backups: &[StoredBackup], local_name: &str) -> Option<BackupTaskFailure> {
+        let VerificationRecord { verified_at, member, result: VerificationResult::Corrupt { reason } } =
+            backups.last()?.verification.as_ref()?
+        else {
+            return None;
+        };
+        (member == local_name).then(|| BackupTaskFailure {
+            task: BackupTask::Verify,
+            failed_at: *verified_at,
+            reason: reason.clone(),
+        })
+    }
+
+    /// Returns whether the failed task has not succeeded on any member since the failure.
+    pub fn is_unresolved(&self, backups: &[StoredBackup]) -> bool {
+        let done = |backup: &StoredBackup| match self.task {
+            BackupTask::Take => Some(backup.manifest.finished_at),
+            _ => backup.verified_restore_secs().and(backup.verification.as_ref()).map(|verified| verified.verified_at),
+        };
+        backups.iter().rev().find_map(done) <= Some(self.failed_at)
+    }
+}
+
+impl Display for BackupTaskFailure {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let reason = if self.reason.is_empty() { "the process was killed" } else { &self.reason };
+        write!(f, "failed to {}: {reason}", self.task)
+    }
+}
+
+/// State of binlog archiving on one member.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "snake_case")]
+pub enum BinlogArchiveState {
+    /// Binlog archiving is disabled.
+    #[default]
+    Off,
+    /// Another member is archiving, or this member is not Synced.
+    Standby,
+    /// This member recently archived all committed transactions.
+    Archiving,
+    /// Archiving cannot start because the repository has no full backup.
+    NoBackup,
+    /// This member's binlog lacks the transactions that must be archived next.
+    BinlogGap {
+        /// Name of the newest backup when the gap was found.
+        backup: String,
+    },
+    /// This member made a non-replicated schema change, which the archived binlogs do not contain.
+    LocalSchemaChange {
+        /// Name of the newest backup when the schema change was found.
+        backup: String,
+    },
+    Failed {
+        reason: String,
+    },
+}
+
+impl BinlogArchiveState {
+    /// Returns whether the member made a local schema change after the `newest` backup, and so waits for a new backup.
+    pub fn awaits_backup_after_schema_change(&self, newest: &BackupManifest) -> bool {
+        matches!(self, BinlogArchiveState::LocalSchemaChange { backup } if *backup == newest.name)
+    }
+}
+
+impl Display for BinlogArchiveState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Off => f.write_str("archive_binlogs is off"),
+            Self::Standby => f.write_str("binlog archiving is on standby, or waiting for mariadbd or the repository"),
+            Self::Archiving => f.write_str("archiving"),
+            Self::NoBackup => f.write_str("waiting for the first full backup"),
+            Self::BinlogGap { backup } => write!(f, "its binary log lacks transactions after backup {backup}"),
+            Self::LocalSchemaChange { backup } => {
+                write!(f, "waiting for a new backup: a local schema change was made after backup {backup}")
+            }
+            Self::Failed { reason } => f.write_str(reason),
+        }
+    }
+}

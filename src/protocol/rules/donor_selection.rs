@@ -1,0 +1,151 @@
+//! Selects the members that may donate a state transfer to a joiner.
+//!
+//! An SST from a member with a missing table file succeeds and spreads the loss, so such a member is avoided if another
+//! has all its tables. A member on a newer MariaDB series is not used as a donor, because data files cannot be
+//! downgraded.
+
+use galera::release_series::ReleaseSeries;
+
+use crate::types::observation::{Observation, PeerStatus};
+
+/// Restriction on the donors of a state transfer. Members are identified by their Galera node names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DonorSelection {
+    /// Galera chooses the donor.
+    Any,
+    /// Try the listed donors first, because some other member is not known to have all its tables.
+    Preferred(Vec<String>),
+    /// Use only the listed donors, because some other member is missing tables or runs a newer MariaDB series.
+    Only(Vec<String>),
+    /// Every usable donor is missing tables. Holds each such member's name and its missing tables.
+    AllMissingTables(Vec<(String, Vec<String>)>),
+}
+
+/// Splits the members of the primary component into those on a newer MariaDB series than the joiner, and the rest.
+fn partition_by_newer_series(
+    joiner_series: Option<ReleaseSeries>,
+    peers: &[PeerStatus],
+) -> (Vec<&Observation>, Vec<&Observation>) {
+    let is_primary = |o: &&Observation| o.wsrep.as_ref().is_some_and(|w| w.is_primary());
+    peers
+        .iter()
+        .filter_map(PeerStatus::observation)
+        .filter(is_primary)
+        .partition(|o| joiner_series.is_some() && o.member.mariadb_series > joiner_series)
+}
+
+/// Returns the MariaDB series that the joiner must upgrade to if every possible donor runs a newer one.
+pub fn series_required_by_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> Option<ReleaseSeries> {
+    let (newer, others) = partition_by_newer_series(joiner_series, peers);
+    newer.iter().filter_map(|o| o.member.mariadb_series).min().filter(|_| others.is_empty())
+}
+
+/// Selects donors among the reachable members of the primary component.
+pub fn select_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> DonorSelection {
+    let (newer, candidates) = partition_by_newer_series(joiner_series, peers);
+    let (incomplete, complete): (Vec<_>, Vec<_>) =
+        candidates.iter().copied().partition(|o| !o.missing_tables.is_empty());
+    // A table without a file is only a hint, because tables in the system tablespace have none either.
+    let (suspect, verified): (Vec<_>, Vec<_>) = complete.iter().copied().partition(|o| has_tables_without_files(o));
+    let members = candidates.iter().filter_map(|o| Some(o.wsrep.as_ref()?.data_member_count())).max();
+    let some_unreachable = members.is_some_and(|members| candidates.len() < members as usize);
+    let synced = |donors: &[&Observation]| donors.iter().any(|o| o.wsrep.as_ref().is_some_and(|w| w.is_synced()));
+    let names = |donors: &[&Observation]| donors.iter().rev().map(|o| o.member.name.clone()).collect();
+    match incomplete.as_slice() {
+        // Never let Galera choose here. It waits for a listed donor that is not Synced yet.
+        _ if !newer.is_empty() => {
+            DonorSelection::Only(names(if complete.is_empty() { &candidates } else { &complete }))
+        }
+        [] if (some_unreachable || !suspect.is_empty()) && synced(&verified) => {
+            DonorSelection::Preferred(names(&verified))
+        }
+        [] => DonorSelection::Any,
+        _ if synced(&complete) => DonorSelection::Only(names(&complete)),
+        incomplete => {
+            let donors = |o: &&Observation| (o.member.name.clone(), o.missing_tables.clone());
+            DonorSelection::AllMissingTables(incomplete.iter().map(donors).collect())
+        }
+    }
+}
+
+fn has_tables_without_files(observation: &Observation) -> bool {
+    observation.supervisor.status().is_some_and(|s| !s.tables_without_files.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use galera::table_test::check_all_rows;
+    use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
+
+    use super::*;
+    use crate::fixtures::*;
+    use crate::types::observation::SupervisorPollResult;
+
+    // Covers: T14
+    #[test]
+    fn member_with_missing_tables_is_not_a_donor_if_another_is_complete() {
+        let complete = |n| primary_member(n, 9, &[0, 1]);
+        let missing_table = |n| complete(n).with(|o| o.missing_tables = vec!["ledger/entries".into()]);
+        let joining = |n| complete(n).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Joined);
+        let only = |n: u32| DonorSelection::Only(vec![format!("mysql/{n}")]);
+        let first = |indexes: &[u32]| DonorSelection::Preferred(indexes.iter().map(|n| format!("mysql/{n}")).collect());
+        let missing_file = |n| {
+            complete(n).with(|o| match &mut o.supervisor {
+                SupervisorPollResult::Present(s) => s.tables_without_files = vec!["ledger/entries".into()],
+                _ => unreachable!("the fixture has a supervisor"),
+            })
+        };
+        let rows = [
+            (vec![reachable(complete(0)), reachable(complete(1))], DonorSelection::Any, "all are complete"),
+            (vec![reachable(missing_table(0)), reachable(complete(1))], only(1), "one is missing a table"),
+            (
+                vec![reachable(missing_table(0)), reachable(down_member(1, 9))],
+                DonorSelection::AllMissingTables(vec![("mysql/0".into(), vec!["ledger/entries".into()])]),
+                "the only donor is missing a table",
+            ),
+            (
+                vec![reachable(missing_table(0)), reachable(joining(1))],
+                DonorSelection::AllMissingTables(vec![("mysql/0".into(), vec!["ledger/entries".into()])]),
+                "the complete member is still catching up",
+            ),
+            (vec![unreachable_peer(0), reachable(complete(1))], first(&[1]), "one member is unreachable"),
+            (
+                vec![reachable(missing_file(0)), reachable(complete(1))],
+                first(&[1]),
+                "a table has no file, and the log may have been rotated since startup",
+            ),
+            (
+                vec![reachable(missing_file(0)), reachable(missing_file(1))],
+                DonorSelection::Any,
+                "a table in the system tablespace on both members",
+            ),
+            (
+                vec![reachable(complete(0).with_mariadb_11_8()), reachable(complete(1))],
+                only(1),
+                "data cannot be downgraded",
+            ),
+            (
+                vec![reachable(complete(0).with_mariadb_11_8()), reachable(joining(1))],
+                only(1),
+                "the compatible donor is not Synced yet",
+            ),
+            (
+                vec![reachable(complete(0).with_mariadb_11_8()), reachable(missing_table(1))],
+                only(1),
+                "the only compatible donor is missing a table",
+            ),
+            (
+                vec![reachable(complete(0).with_mariadb_11_8()), reachable(missing_table(1)), reachable(complete(2))],
+                only(2),
+                "a compatible and complete donor exists",
+            ),
+        ];
+        check_all_rows(rows, |(peers, expected, case)| {
+            assert_eq!(select_donors(Some(ReleaseSeries::V10_11), &peers), expected, "{case}");
+        });
+        let mixed = [reachable(complete(0).with_mariadb_11_8()), reachable(complete(1))];
+        check_all_rows([Some(ReleaseSeries::V11_8), None], |joiner_series| {
+            assert_eq!(select_donors(joiner_series, &mixed), DonorSelection::Any)
+        });
+    }
+}

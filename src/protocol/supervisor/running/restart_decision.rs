@@ -1,0 +1,128 @@
+//! Decides when a running `mariadbd` will never serve clients and must be restarted. Galera can leave a process
+//! waiting forever, or disconnected from any group.
+
+use std::time::{Duration, Instant};
+
+use galera::log_markers::{
+    find_fatal_gcomm_error, find_quorum_failure, find_restart_required_error, is_in_primary_component, was_ever_primary,
+};
+use galera::wsrep::WsrepStatus;
+
+use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupTimeouts};
+use super::{RunningContext, RunningState};
+use crate::rules::leave::is_primary_with_complete_data;
+use crate::rules::pc_recovery::pc_recovery_abort_reason;
+use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
+use crate::state::MemberState;
+use crate::types::observation::{Observation, PeerStatus, StartMode, TransferStall};
+
+/// Time after which a Disconnected `mariadbd` is assumed not to reconnect, and is restarted.
+pub(super) const DISCONNECTED_TIMEOUT: Duration = Duration::from_secs(15);
+/// Number of consecutive peer polls that must show PC recovery as blocked before it is aborted. A single one-second
+/// poll can miss an answer from a member of a view that is about to become primary.
+const MAX_BLOCKED_PC_RECOVERY_POLLS: u32 = 3;
+
+impl RunningState {
+    /// Returns a reason to abort this `mariadbd`, based on local evidence only. `log` returns the error log lines of
+    /// this process.
+    pub fn abort_reason(
+        &self,
+        log: impl FnOnce() -> String,
+        context: &RunningContext,
+        now: Instant,
+    ) -> Option<StartupAbortReason> {
+        let log = || if self.start_mode == StartMode::Adopted { String::new() } else { log() };
+        if self.isolated_for_shutdown {
+            return Some(StartupAbortReason::IsolatedForShutdown);
+        }
+        if let Some(since) = self.disconnected_since {
+            // Do not wait for the timeout if Galera logged a fatal error, for example at the end of a failed transfer.
+            let logged_fatal =
+                |log: String| find_fatal_gcomm_error(&log).or(find_restart_required_error(&log)).is_some();
+            return (now > since + DISCONNECTED_TIMEOUT || logged_fatal(log()))
+                .then_some(StartupAbortReason::Disconnected);
+        }
+        if !self.is_starting() {
+            return None;
+        }
+        if let Some(line) = find_restart_required_error(&log()) {
+            return Some(StartupAbortReason::FatalLogLine(line.to_owned()));
+        }
+        // During a joint bootstrap the coordinator owns the timeout, because a member may need a long InnoDB recovery.
+        let coordinated = self.start_mode.starts_from_saved_view() && context.operation_id.is_some();
+        let timeouts = if coordinated {
+            StartupTimeouts { pc_recovery: context.timeouts.stall, ..context.timeouts }
+        } else {
+            context.timeouts
+        };
+        self.startup_watchdog.abort_reason(self.start_mode, timeouts, now)
+    }
+
+    /// Returns whether this process has never been in a primary component. A missing or corrupt `gvwstate.dat`
+    /// (`has_saved_view` is false) does not prove that, so the process's error log is checked too.
+    pub fn was_never_primary(&self, has_saved_view: bool, log: impl FnOnce() -> String) -> bool {
+        !has_saved_view && !self.sql_was_open && !was_ever_primary(&log())
+    }
+
+    /// Passes a peer poll to the startup watchdog: whether the join target still exists, and whether donors are busy.
+    pub fn update_watchdog_from_peers(&mut self, peers: &[PeerStatus], member_state: &MemberState, now: Instant) {
+        let reachable = || peers.iter().filter_map(PeerStatus::observation);
+        if self.start_mode == StartMode::Join {
+            self.startup_watchdog.record_join_target(join_target_status(peers, member_state), now);
+        }
+        let children = || reachable().filter_map(|observation| observation.supervisor.status()?.child.as_ref());
+        let is_sending = |stall: &TransferStall| stall.stalled_secs < stall.timeout_secs;
+        let runs_ddl = |observation: &Observation| {
+            observation.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) && observation.disk.is_ddl_in_progress()
+        };
+        self.startup_watchdog.sst_total_bytes = children().find_map(|child| child.donor_sst_bytes);
+        self.startup_watchdog.peer_is_running_ddl = reachable().any(runs_ddl);
+        self.startup_watchdog.peer_is_donating =
+            children().any(|child| child.donor_stall.as_ref().is_some_and(is_sending));
+    }
+
+    /// Returns a reason to abort a starting `mariadbd`, based on a peer poll.
+    ///
+    /// If Galera logged a quorum failure and no primary member has data, the process would wait forever or take its
+    /// state from the first outdated member to arrive. An unfenced member is also aborted if its PC recovery cannot
+    /// complete.
+    pub fn abort_reason_from_peers(
+        &mut self,
+        own: &Observation,
+        peers: &[PeerStatus],
+        log: &str,
+        fenced: bool,
+    ) -> Option<StartupAbortReason> {
+        // Clients can inject text into the error log, so ignore the log while a peer is primary and has data.
+        if peers.iter().any(is_primary_with_complete_data) {
+            return None;
+        }
+        let in_pc_recovery =
+            self.start_mode.starts_from_saved_view() && !fenced && is_in_primary_component(log) != Some(true);
+        let blocked = pc_recovery_abort_reason(own, peers).filter(|_| in_pc_recovery);
+        self.blocked_pc_recovery_polls = blocked.as_ref().map_or(0, |_| self.blocked_pc_recovery_polls + 1);
+        let logged_fatal = find_quorum_failure(log).map(|line| StartupAbortReason::FatalLogLine(line.to_owned()));
+        logged_fatal.or(blocked
+            .filter(|_| self.blocked_pc_recovery_polls >= MAX_BLOCKED_PC_RECOVERY_POLLS)
+            .map(StartupAbortReason::PcRecoveryBlocked))
+    }
+}
+
+/// Returns the status of the component that this member was started to join. A primary component in another epoch than
+/// the one checked by the join rule counts as unreachable.
+fn join_target_status(peers: &[PeerStatus], member_state: &MemberState) -> JoinTargetStatus {
+    let reachable = || peers.iter().filter_map(PeerStatus::observation);
+    let target_epoch_id = member_state.pending_join.as_ref().and_then(|joining| joining.target_epoch_id);
+    let all_down =
+        || peers.iter().all(|view| view.observation().is_some_and(|observation| observation.process.is_none()));
+    match find_primary_components(reachable()) {
+        PrimaryComponents::One(component)
+            if target_epoch_id.is_none_or(|id| component.epochs.latest().is_none_or(|i| i.id == id)) =>
+        {
+            JoinTargetStatus::Primary
+        }
+        PrimaryComponents::Split(_) => JoinTargetStatus::Primary,
+        PrimaryComponents::None if reachable().any(Observation::is_non_primary) || all_down() => JoinTargetStatus::Lost,
+        PrimaryComponents::One(_) | PrimaryComponents::None => JoinTargetStatus::Unreachable,
+    }
+}

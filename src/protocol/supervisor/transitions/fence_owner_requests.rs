@@ -1,0 +1,282 @@
+//! Transitions for requests from the owner of a member's fence (start, promote, stop, bootstrap intent), and the
+//! reasons for refusing a request.
+
+use std::fmt;
+
+use galera::position::Position;
+use galera::uuid::Uuid;
+
+use super::stop::StopReason;
+use super::{Effect, EffectBuilder, ServerStartInputs, TransitionLogEvent, Transitions};
+use crate::maintenance::ActiveMaintenanceReason;
+use crate::state::{BootstrapIntent, MemberState};
+use crate::types::epoch::Epoch;
+use crate::types::fence::{BootstrapRequest, Fence, FenceRefused, RequestedStartMode, authorize_start_under_fence};
+use crate::types::observation::{StartMode, SupervisorPhase};
+use crate::types::position_status::{PositionStatus, UnknownPositionReason};
+
+/// A request's operation ID, and the supervisor's state when the request arrived.
+#[derive(Debug, Clone)]
+pub struct RequestContext<'a> {
+    /// Must match the operation ID of the member's fence.
+    pub operation_id: Uuid,
+    pub phase: SupervisorPhase,
+    /// Whether `mariadbd` is running and has not been signaled to stop.
+    pub server_running: bool,
+    pub is_non_primary: bool,
+    pub position_status: &'a PositionStatus,
+    /// Whether `mariadbd` is still waiting for the synthetic view of a joint bootstrap to form.
+    pub awaiting_joint_view: bool,
+    /// Set if maintenance mode forbids the request.
+    pub blocking_maintenance: Option<ActiveMaintenanceReason>,
+}
+
+/// The reason why the supervisor refused a control request.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum RequestError {
+    FenceRefused(FenceRefused),
+    BlockedByMaintenance(Box<ActiveMaintenanceReason>),
+    /// The request is not valid in the supervisor's current phase.
+    WrongPhase,
+    /// A bootstrap or promote request came without the expected position and the proof.
+    MissingBootstrapRequest,
+    /// The member is not at the position that the request expects. Holds the expected position (`None` for data without
+    /// a position) and the actual one.
+    UnexpectedPosition(Option<Position>, Box<PositionStatus>),
+    PromotionRequiresNonPrimary,
+    /// A request to abort a joint bootstrap came too late: its view has already formed.
+    JointViewAlreadyFormed,
+    /// The member state cannot be read. Holds the error.
+    StateUnreadable(String),
+    /// Replacing the data requires that `mariadbd` is down and position recovery has finished.
+    ServerNotStopped,
+    /// The data cannot be abandoned while the named owner has the member fenced.
+    FencedBy(String),
+    /// The data to abandon is not at the position that the operator confirmed. Holds the actual position.
+    AbandonPositionMismatch(Box<PositionStatus>),
+    /// No restored backup with the requested state UUID is staged on this member.
+    NoStagedBackup,
+}
+
+impl From<FenceRefused> for RequestError {
+    fn from(refusal: FenceRefused) -> RequestError {
+        RequestError::FenceRefused(refusal)
+    }
+}
+
+impl fmt::Display for RequestError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            RequestError::FenceRefused(refusal) => refusal.fmt(f),
+            RequestError::BlockedByMaintenance(reason) => {
+                write!(f, "{reason}; an operator can override it for a named member (docs/runbook.md, Maintenance)")
+            }
+            RequestError::WrongPhase => f.write_str("the request is not allowed in the supervisor's current phase"),
+            RequestError::MissingBootstrapRequest => {
+                f.write_str("a bootstrap or promotion needs `bootstrap`, with the expected position and the proof")
+            }
+            RequestError::UnexpectedPosition(Some(expected), actual) => {
+                write!(f, "the request expects {expected}, but this member is at {actual}")
+            }
+            RequestError::UnexpectedPosition(None, actual) => {
+                write!(f, "the request expects data without a position, but this member is at {actual}")
+            }
+            RequestError::PromotionRequiresNonPrimary => {
+                f.write_str("cannot promote this member: it is not, or no longer, in a non-primary component")
+            }
+            RequestError::JointViewAlreadyFormed => {
+                f.write_str("cannot abort the joint bootstrap: it has already formed its view")
+            }
+            RequestError::StateUnreadable(damage) => write!(f, "the member state cannot be read: {damage}"),
+            RequestError::ServerNotStopped => f.write_str("mariadbd must be stopped and its position recovered first"),
+            RequestError::FencedBy(owner) => write!(f, "this member is fenced by {owner}"),
+            RequestError::AbandonPositionMismatch(actual) => {
+                write!(f, "the data was not abandoned because its position changed: this member is now at {actual}")
+            }
+            RequestError::NoStagedBackup => f.write_str("no restored backup is staged on this member"),
+        }
+    }
+}
+
+impl RequestContext<'_> {
+    fn check_maintenance(&self) -> Result<(), RequestError> {
+        self.blocking_maintenance
+            .clone()
+            .map_or(Ok(()), |maintenance| Err(RequestError::BlockedByMaintenance(Box::new(maintenance))))
+    }
+}
+
+impl Transitions<'_> {
+    /// Handles a request from the fence's owner to join, bootstrap or promote this member. A join request has no effect
+    /// if `mariadbd` is already running.
+    ///
+    /// A bootstrap or promotion is refused unless the member is at exactly the position that the coordinator expects.
+    pub fn on_start_request(
+        &self,
+        context: &RequestContext,
+        start: RequestedStartMode,
+        request: Option<&BootstrapRequest>,
+        inputs: &ServerStartInputs,
+        created_at: String,
+    ) -> Result<Vec<Effect>, RequestError> {
+        let consumed = authorize_start_under_fence(self.fence.as_ref(), context.operation_id, start)?;
+        match (start, context.phase) {
+            (RequestedStartMode::Join, SupervisorPhase::Serving | SupervisorPhase::Starting) => return Ok(Vec::new()),
+            (
+                RequestedStartMode::Join | RequestedStartMode::Bootstrap,
+                SupervisorPhase::Fenced | SupervisorPhase::Waiting,
+            )
+            | (RequestedStartMode::Promote, SupervisorPhase::Serving) => {}
+            _ => return Err(RequestError::WrongPhase),
+        }
+        context.check_maintenance()?;
+        if start == RequestedStartMode::Join {
+            return Ok(vec![Effect::SaveFence(consumed), Effect::Reevaluate]);
+        }
+        let request = request.ok_or(RequestError::MissingBootstrapRequest)?;
+        let position =
+            if request.forced { context.position_status.upper_bound() } else { context.position_status.position() };
+        if position != request.expected_position || request.expected_position.is_none() && !request.forced {
+            return Err(RequestError::UnexpectedPosition(
+                request.expected_position,
+                Box::new(context.position_status.clone()),
+            ));
+        }
+        match start {
+            RequestedStartMode::Promote if context.is_non_primary => {
+                Ok(self.start_promotion(consumed, request, created_at))
+            }
+            RequestedStartMode::Promote => Err(RequestError::PromotionRequiresNonPrimary),
+            _ => {
+                // The operator who forced this bootstrap was shown the same status, and so accepted the risk.
+                let torn = matches!(
+                    context.position_status,
+                    PositionStatus::Unknown { reason: UnknownPositionReason::SstNotSynced, .. }
+                );
+                Ok(self.start_bootstrap(consumed, request, inputs, torn, created_at))
+            }
+        }
+    }
+
+    /// Handles a request from the fence's owner to stop `mariadbd`. The member stays fenced.
+    ///
+    /// With `only_if_non_primary`, the request aborts a joint bootstrap, and is refused if the joint view has already
+    /// formed.
+    pub fn on_stop_request(
+        &self,
+        context: &RequestContext,
+        only_if_non_primary: bool,
+    ) -> Result<Vec<Effect>, RequestError> {
+        let fence = self.require_fence(context.operation_id)?;
+        context.check_maintenance()?;
+        if only_if_non_primary && context.server_running {
+            return match context.phase {
+                _ if !context.awaiting_joint_view => Err(RequestError::JointViewAlreadyFormed),
+                // A stop is already in progress, and continues whatever state the server is in.
+                SupervisorPhase::Stopping => Ok(Vec::new()),
+                _ => Ok(vec![Effect::StopServer(StopReason::AbortJointBootstrap)]),
+            };
+        }
+        // Revoke the start permission before stopping, or the supervisor would start `mariadbd` again.
+        let save_fence = Effect::SaveFence(Fence { start_allowed: false, ..fence.clone() });
+        let stop =
+            context.server_running.then(|| Effect::StopServer(StopReason::FenceOwnerRequest(fence.owner.clone())));
+        Ok([save_fence].into_iter().chain(stop).collect())
+    }
+
+    /// Persists the coordinator's announcement that another member is about to bootstrap. This member must be fenced by
+    /// the same operation.
+    pub fn on_bootstrap_intent(
+        &self,
+        operation_id: Uuid,
+        intent: &BootstrapIntent,
+    ) -> Result<Vec<Effect>, RequestError> {
+        self.require_fence(operation_id)?;
+        if let Some(read_error) = &self.state.read_error {
+            return Err(RequestError::StateUnreadable(read_error.clone()));
+        }
+        let mut builder = self.effect_builder();
+        builder.push(Effect::Log(TransitionLogEvent::BootstrapIntentReceived(operation_id, intent.clone())));
+        builder.update_state(|state| state.record_bootstrap_intent(intent.clone()));
+        Ok(builder.effects)
+    }
+
+    pub(super) fn require_fence(&self, operation_id: Uuid) -> Result<&Fence, FenceRefused> {
+        self.fence.as_ref().filter(|fence| fence.operation_id == operation_id).ok_or(FenceRefused::NotFenced)
+    }
+
+    /// Bootstraps a new epoch on this member, alone or jointly. `torn` means that an unsynced SST may have left the
+    /// data files incomplete.
+    fn start_bootstrap(
+        &self,
+        fence: Fence,
+        request: &BootstrapRequest,
+        inputs: &ServerStartInputs,
+        torn: bool,
+        created_at: String,
+    ) -> Vec<Effect> {
+        let created_at = request.joint_bootstrap.as_ref().map_or(created_at, |joint| joint.decided_at.clone());
+        // Order of writes:
+        // 1. The consumed fence, so that neither a retry nor a restart can bootstrap twice.
+        // 2. The pending epoch in the member state.
+        // 3. Galera's files. Had they changed first, a power failure could make a mere upper bound look like an
+        //    exact position, and `safe_to_bootstrap` make this member look like the last to leave.
+        // 4. The "started" flag in the member state, just before `mariadbd` starts.
+        let mut builder = self.prepare_pending_epoch(fence, request, inputs, torn, created_at, |_| ());
+        match request.expected_position {
+            Some(expected_position) => {
+                builder.push(Effect::WriteGrastateUuid(expected_position));
+                builder.push(Effect::SetSafeToBootstrap);
+            }
+            // Data restored from a backup has no state UUID.
+            None => builder.push(Effect::ResetStateUuid),
+        }
+        builder.push(Effect::MoveGvwstate);
+        let joint_view = request.joint_bootstrap.as_ref().and_then(|joint| joint.saved_view_for(self.member_name));
+        let mode = if joint_view.is_some() { StartMode::JointBootstrap } else { StartMode::Bootstrap };
+        joint_view.into_iter().for_each(|view| builder.push(Effect::WriteJointView(view)));
+        // After this write, a crash commits the pending epoch, because the member may have been primary unobserved.
+        builder.update_state(|state| state.record_upcoming_server_start(true));
+        builder.finish_with_start(mode, request.expected_position, Vec::new())
+    }
+
+    /// Makes the member's non-primary component primary with `pc.bootstrap`, without a restart. The consumed fence and
+    /// the pending epoch are persisted first.
+    fn start_promotion(&self, fence: Fence, request: &BootstrapRequest, created_at: String) -> Vec<Effect> {
+        let operation_id = fence.operation_id;
+        let mut builder = self.prepare_pending_epoch(
+            fence,
+            request,
+            &ServerStartInputs::default(),
+            false,
+            created_at,
+            MemberState::mark_promotion_requested,
+        );
+        builder.push(Effect::Promote(operation_id));
+        builder.effects
+    }
+
+    /// Returns a builder with the first writes of a bootstrap or promotion: the consumed fence, then the pending epoch.
+    fn prepare_pending_epoch(
+        &self,
+        fence: Fence,
+        request: &BootstrapRequest,
+        inputs: &ServerStartInputs,
+        torn: bool,
+        created_at: String,
+        extra_update: impl FnOnce(&mut MemberState),
+    ) -> EffectBuilder {
+        let mut builder = self.effect_builder_with_readable_state();
+        builder.push(Effect::SaveFence(fence));
+        let (next, epoch_history) =
+            request.build_epoch(self.member_name, &builder.state.epoch_history, self.cluster_name);
+        let epoch = Epoch { created_at, ..next };
+        builder.push(Effect::Log(TransitionLogEvent::EpochPending(epoch.clone())));
+        builder.update_state(|state| {
+            inputs.preserve_in_state(state);
+            state.set_pending_epoch(epoch, epoch_history, request.forced && torn);
+            extra_update(state);
+        });
+        builder
+    }
+}

@@ -304,9 +304,9 @@ module Chaos
     end
 
     def restart_all(item)
-      parallel = item.how == 'parallel'
-      return @lab.restart(nil, parallel: true, await: false) if parallel
-      @lab.members.each { |name| @lab.stop(name); @lab.start(name, await: false) }
+      return @lab.members.each { |name| @lab.stop(name); @lab.start(name, await: false) } unless item.how == 'parallel'
+      @lab.stop(nil, parallel: true)
+      @lab.start(nil, parallel: true, await: false)
     end
 
     # A deploy that hits another fault stays unfinished until Run#redeploy repeats it.

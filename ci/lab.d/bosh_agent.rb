@@ -14,6 +14,8 @@ class Lab
     QUIET_WRAPPER = '/var/vcap/monit/quiet'
     # BOSH puts no timeout on hooks and errands. This one only keeps a test from hanging forever.
     SCRIPT_TIMEOUT = 1800
+    # Hooks and errands inherit the agent's TMPDIR, in which only root can write.
+    SCRIPT_ENV = { 'TMPDIR' => '/var/vcap/data/tmp' }.freeze
 
     def initialize(vm) = @vm = vm
 
@@ -43,14 +45,16 @@ class Lab
       results = jobs.select { |j| script?(j, kind) }.map { |j| [j, Thread.new { run_hook(j, kind, env) }] }.map { |j, t| [j, t.value] }
       failed = results.reject { |_, r| r.ok? }
       return if failed.empty?
-      raise Error, "#{@vm.name}: #{kind} of #{failed.map(&:first).join(', ')} failed:\n#{failed.map { |_, r| r }.join}#{recent_log_errors}"
+      raise TaskError.new(scripts_failed(kind, failed.map(&:first), results.size), "#{failed.map(&:last).join}#{recent_log_errors}")
     end
 
     # Unmonitors all services, then runs the drain scripts in parallel. As in BOSH, stdout must be exactly one integer,
     # and the exit status is then ignored. A negative integer means "wait that many seconds and call me again".
-    def drain
+    # `job_change` is "job_changed" for an update or restart on the same VM, and "job_shutdown" otherwise.
+    def drain(job_change = 'job_shutdown')
       unmonitor
-      jobs.select { |j| script?(j, 'drain') }.map { |j| Thread.new { drain_job(j) } }.map(&:value).join
+      draining = jobs.select { |j| script?(j, 'drain') }
+      draining.map { |j| Thread.new { drain_job(j, job_change, draining.size) } }.map(&:value).join
     end
 
     def unmonitor = services.each { |s| monit('unmonitor', s) }
@@ -94,11 +98,13 @@ class Lab
 
     def services = Dir[@vm.vcap('monit', 'job', '*.monitrc')].sort.flat_map { |f| File.read(f).scan(/^check process (\S+)/).flatten }
 
-    def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, limit: SCRIPT_TIMEOUT)
+    def errand(job, *arguments) = @vm.exec("/var/vcap/jobs/#{job}/bin/run", *arguments, env: SCRIPT_ENV, limit: SCRIPT_TIMEOUT)
 
     def script?(job, kind) = File.file?(@vm.path("#{File.readlink(@vm.vcap('jobs', job))}/bin/#{kind}"))
 
     private
+
+    def scripts_failed(kind, failed, total) = "#{@vm.name}: #{failed.size} of #{total} #{kind} scripts failed. Failed Jobs: #{failed.join(', ')}."
 
     def make_job_dir(inside, gid)
       dir = @vm.path(inside)
@@ -117,20 +123,20 @@ class Lab
     end
 
     def run_hook(job, kind, env)
-      result = @vm.exec("/var/vcap/jobs/#{job}/bin/#{kind}", env: env, limit: SCRIPT_TIMEOUT)
+      result = @vm.exec("/var/vcap/jobs/#{job}/bin/#{kind}", env: SCRIPT_ENV.merge(env), limit: SCRIPT_TIMEOUT)
       { 'stdout' => result.out, 'stderr' => result.err }.each do |stream, text|
         File.open(@vm.vcap('sys', 'log', job, "#{kind}.#{stream}.log"), 'a', 0o640) { |f| f.write(text) }
       end
       result
     end
 
-    def drain_job(job)
+    def drain_job(job, job_change, total)
       env = { 'BOSH_JOB_STATE' => '{"persistent_disk":1024}', 'BOSH_JOB_NEXT_STATE' => '{"persistent_disk":1024}' }
-      arguments = %w[job_shutdown hash_unchanged]
+      arguments = [job_change, 'hash_unchanged']
       loop do
-        result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: env, limit: SCRIPT_TIMEOUT)
+        result = @vm.exec("/var/vcap/jobs/#{job}/bin/drain", *arguments, env: SCRIPT_ENV.merge(env), limit: SCRIPT_TIMEOUT)
         unless result.out.strip.match?(/\A[+-]?\d+\z/)
-          raise Error, "#{@vm.name}: drain of #{job} failed: stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}"
+          raise TaskError.new(scripts_failed('drain', [job], total), "stdout is not one integer: #{result.out.strip.inspect} (exit #{result.status})\n#{result.err}")
         end
         seconds = result.out.to_i
         sleep seconds.abs

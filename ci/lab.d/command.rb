@@ -6,6 +6,17 @@ require 'open3'
 class Lab
   class Error < StandardError; end
 
+  # A failed BOSH task. `task_output` is all that the BOSH CLI shows. The message adds what an operator would have to look
+  # up on the VM.
+  class TaskError < Error
+    attr_reader :task_output
+
+    def initialize(task_output, not_shown = nil)
+      @task_output = task_output
+      super([task_output, not_shown && "Not shown by BOSH:\n#{not_shown}"].compact.join("\n"))
+    end
+  end
+
   # Multiplies the lab's timeouts. ci/test raises it, because it runs several labs at once.
   TIMEOUT_FACTOR = Integer(ENV.fetch('LAB_TIMEOUT_FACTOR', '1'))
 

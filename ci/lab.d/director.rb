@@ -3,13 +3,15 @@
 require_relative 'job_templates'
 require_relative 'manifest'
 require_relative 'bosh_agent'
+require_relative 'placement'
 
 class Lab
   # Simulates the BOSH director: renders job templates and drives the agents through the documented job lifecycle.
   class Director
     # The BOSH_*_NEXT_STATE variables that pre-stop receives, by the reason for the stop.
-    NEXT_STATE_ENV = { keep: %w[keep keep keep], recreate: %w[delete keep keep], scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
-           .transform_values { |states| %w[VM INSTANCE DEPLOYMENT].map { |n| "BOSH_#{n}_NEXT_STATE" }.zip(states).to_h }.freeze
+    NEXT_STATE_ENV = { update: %w[keep keep keep], stop: %w[keep keep keep], recreate: %w[delete keep keep],
+                       scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
+                     .transform_values { |states| %w[VM INSTANCE DEPLOYMENT].map { |n| "BOSH_#{n}_NEXT_STATE" }.zip(states).to_h }.freeze
 
     def initialize(lab, state)
       @lab, @state = lab, state
@@ -17,55 +19,70 @@ class Lab
       @manifest = Manifest.new(file, ops: state['ops'] + lab.series.ops, variables_file: File.join(lab.dir, 'variables.yml'))
     end
 
-    # The manifest's instances. Existing instances keep their ID and address.
-    def instances = @instances ||= expected_instances
-
-    # Creates all new VMs first, then updates the instances one by one, starting with the bootstrap instance.
-    def deploy(start:, force:, first:)
-      vms = @lab.vms[...first]
-      created = vms.reject(&:up?)
-      created.map { |v| Thread.new { v.boot } }.each(&:join)
-      vms.each do |vm|
-        rendered = render(vm.instance)
-        agent = BoshAgent.new(vm)
-        next if !force && agent.applied?(rendered) && agent.running?
-        stop_instance(vm) unless created.include?(vm)
-        agent.apply(rendered)
-        start_instance(vm, rendered: nil) if start
+    # Runs a deploy in the director's order: deletes the instances of removed groups, creates all new VMs, and then, group
+    # by group, deletes obsolete instances and updates the others one by one. See Lab#deploy for the options.
+    def deploy(start:, force:, first:, recreate:, move:)
+      @instances = plan_instances(recreate && create_swap_delete? ? @lab.instances : move)
+      # A template error fails the deploy before any VM is touched.
+      rendered = instances.to_h { |i| [i['name'], render(i)] }
+      obsolete = @lab.vms.reject { |vm| rendered.key?(vm.name) }.group_by { |vm| vm.instance['group'] }
+      obsolete.except(*group_names).each_value { |vms| delete_instances(vms, reason: :scale_in) }
+      created = create_vms
+      remaining = first || instances.size
+      group_names.each do |group|
+        obsolete.fetch(group, []).each_slice(@manifest.update.fetch('max_in_flight', 1)) { |vms| delete_instances(vms, reason: :scale_in) }
+        in_update_order(group).each do |instance|
+          return if (remaining -= 1).negative?
+          update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']), start: start, force: force, recreate: recreate)
+        end
       end
-      post_deploy(vms) if start && !first
+      post_deploy(@lab.vms.reject(&:stopped?)) if start && !first
     end
 
     # `await: false` skips the hooks that wait for the cluster: post-start and post-deploy.
     def start(vms, parallel: false, await: true, **)
-      each_vm(vms, parallel) do |vm|
-        was_off = !vm.up?
-        vm.boot
-        start_instance(vm, rendered: was_off ? render(vm.instance) : nil, await: await)
-      end
+      # The director creates all missing VMs before it starts the first instance.
+      created = vms.reject(&:up?)
+      each_vm(created, true, &:boot)
+      each_vm(vms, parallel) { |vm| start_instance(vm, rendered: created.include?(vm) ? render(vm.instance) : nil, await: await) }
       post_deploy(vms) if await
     end
 
     # `hard: true` deletes the VMs and keeps their persistent disks.
     def stop(vms, parallel: false, skip_drain: false, hard: false)
       each_vm(vms, parallel) do |vm|
-        stop_instance(vm, skip_drain: skip_drain, reason: hard ? :recreate : :keep)
+        stop_instance(vm, skip_drain: skip_drain, reason: hard ? :recreate : :stop)
         vm.remove if hard
+        vm.mark_stopped
       end
     end
 
-    # Drains and deletes instances in parallel, as BOSH does on scale-in and on `delete-deployment`.
+    # Like `bosh restart`: stops and starts one instance at a time.
+    def restart(vms, parallel: false, skip_drain: false, hard: false, await: true)
+      each_vm(vms, parallel) do |vm|
+        stop_instance(vm, skip_drain: skip_drain, reason: hard ? :recreate : :update)
+        vm.remove if hard
+        vm.boot
+        start_instance(vm, rendered: hard ? render(vm.instance) : nil, await: await)
+      end
+      post_deploy(vms) if await
+    end
+
+    # Drains and deletes instances in parallel, as BOSH does for a removed instance group and on `delete-deployment`.
     def delete_instances(vms, reason:)
       each_vm(vms, true) do |vm|
         stop_instance(vm, reason: reason) if vm.up?
         vm.remove
         vm.remove_disk
+        vm.clear_stopped
+        forget(vm) unless reason == :delete
       end
     end
 
     # BOSH's start sequence: apply, pre-start, monit start, wait until running, post-start.
     def start_instance(vm, rendered: render(vm.instance), await: true)
       agent = BoshAgent.new(vm)
+      vm.clear_stopped
       agent.apply(rendered) if rendered
       agent.run_script('pre-start')
       agent.start
@@ -74,11 +91,11 @@ class Lab
     end
 
     # BOSH's stop sequence: pre-stop (while still monitored), drain, monit stop, post-stop.
-    def stop_instance(vm, skip_drain: false, reason: :keep)
+    def stop_instance(vm, reason:, skip_drain: false)
       agent = BoshAgent.new(vm)
       unless skip_drain
         agent.run_script('pre-stop', env: NEXT_STATE_ENV.fetch(reason))
-        agent.drain
+        agent.drain(reason == :update ? 'job_changed' : 'job_shutdown')
       end
       agent.unmonitor
       agent.stop
@@ -105,30 +122,66 @@ class Lab
     # Cached, because resolving each link consults the spec of every job.
     def job_templates(name) = (@job_templates ||= {})[name] ||= JobTemplates::Job.new(RELEASE, name)
 
+    # The instances that templates are rendered for: the planned ones during a deploy, and otherwise the existing ones.
+    def instances = @instances || @state['instances']
+    def group_names = @manifest.groups.map { |group| group['name'] }
+    def in_update_order(group) = Placement.in_update_order(instances.select { |i| i['group'] == group })
+    def create_swap_delete? = @manifest.update['vm_strategy'] == 'create-swap-delete'
+
     # `--nodes` sets the size of the group that runs mariadb. Other groups keep the size in the manifest.
-    def expected_instances
-      taken = @state['instances'].map { |i| i['number'] }
+    def plan_instances(move)
+      placement = Placement.new(@state['instances'], deployment: @manifest.deployment, move: move)
       @manifest.groups.flat_map do |group|
-        Array.new(member_group?(group) && @state['nodes'] || group.fetch('instances')) do |index|
-          existing_instance(group, index) || new_instance(group, index, (0..).find { |n| !taken.include?(n) }).tap { |i| taken << i['number'] }
-        end
+        next placement.instances(group, group.fetch('instances')) if group['jobs'].none? { |job| job['name'] == 'mariadb' }
+        placement.instances(group, @state['nodes'] || group.fetch('instances'), disk: @state['disk'])
       end
     end
 
-    def member_group?(group) = jobs_of(group).include?('mariadb')
-
-    def existing_instance(group, index)
-      @state['instances'].find { |i| i['name'] == "#{group['name']}/#{index}" }&.merge('jobs' => jobs_of(group))
+    # Records the planned instances and boots the missing VMs. Returns their names.
+    def create_vms
+      change_instances { |saved| instances + saved.reject { |old| instances.any? { |i| i['name'] == old['name'] } } }
+      @lab.install_packages
+      missing = instances.map { |i| @lab.vm(i['name']) }.reject { |vm| vm.up? || vm.stopped? }
+      each_vm(missing, true, &:boot)
+      # With create-swap-delete, each replacement VM exists from now on, and refuses connections until the swap.
+      instances.filter_map { |i| i['next_number'] }.each { |number| @lab.connect_idle_vm(number) } if create_swap_delete?
+      missing.map(&:name)
     end
 
-    def jobs_of(group) = group['jobs'].map { |j| j['name'] }
-
-    def new_instance(group, index, number)
-      azs = group['azs'] || ['z1']
-      { 'name' => "#{group['name']}/#{index}", 'group' => group['name'], 'index' => index, 'id' => SecureRandom.uuid, 'number' => number,
-        'az' => azs[index % azs.size], 'address' => "#{Network::PREFIX}#{Network::FIRST + number}", 'bootstrap' => index.zero?,
-        'jobs' => jobs_of(group), 'deployment' => @manifest.deployment, 'disk' => (@state['disk'] if member_group?(group)) }
+    # An instance that the operator stopped gets its new jobs, and stays stopped.
+    def update(instance, rendered, created:, start:, force:, recreate:)
+      vm = @lab.vm(instance['name'])
+      return if vm.stopped? && !vm.up?
+      recreate = !created && (recreate || instance.key?('next_number'))
+      agent = BoshAgent.new(vm)
+      return if !force && !recreate && agent.applied?(rendered) && agent.running?
+      stopped = vm.stopped?
+      stop_instance(vm, reason: recreate ? :recreate : :update) unless created || stopped
+      vm = replace_vm(vm) if recreate || instance.key?('next_number')
+      BoshAgent.new(vm).apply(rendered)
+      start_instance(vm, rendered: nil) if start && !stopped
     end
+
+    def replace_vm(vm)
+      vm.remove
+      moved = vm.instance.except('next_number').merge('number' => vm.instance['next_number'] || vm.instance['number'])
+      change_instances { |saved| saved.map { |i| i['name'] == vm.name ? moved : i } }
+      @lab.vm(vm.name).tap(&:boot)
+    end
+
+    def forget(vm) = change_instances { |saved| saved.reject { |i| i['name'] == vm.name } }
+
+    # Saves each step, so that the state is correct after a deploy that fails halfway.
+    def change_instances(&change) = @lab.change_instances { |saved| change.call(saved).tap { |changed| @lab.dns.publish(dns_records(changed)) } }
+
+    def dns_records(current)
+      return [] unless @manifest.dns_addresses? || @manifest.aliases.any?
+      current.flat_map { |i| [Dns.name_of(i), *@manifest.aliases[i['group']]].map { |name| [name, Network.address(i['number'])] } }
+    end
+
+    # Links carry the address that an instance will have after the deploy.
+    def ip(instance) = Network.address(instance['next_number'] || instance['number'])
+    def address(instance) = @manifest.dns_addresses? ? Dns.name_of(instance) : ip(instance)
 
     def each_vm(vms, parallel, &block)
       return vms.each(&block) unless parallel
@@ -151,8 +204,9 @@ class Lab
     end
 
     def spec(instance)
-      instance.slice('deployment', 'index', 'bootstrap', 'id', 'az', 'address')
-              .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] }, 'ip' => instance['address'], 'networks' => {}, 'persistent_disk' => 1024)
+      instance.slice('deployment', 'index', 'bootstrap', 'id', 'az')
+              .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] }, 'address' => address(instance), 'ip' => ip(instance),
+                     'networks' => {}, 'persistent_disk' => 1024)
     end
 
     # Resolves the links that a job consumes. A link carries only the properties that its provider declares.
@@ -165,10 +219,11 @@ class Lab
         group['jobs'].each do |job|
           provider = job_templates(job['name'])
           declared = provider.provides[name] or next
-          # Same order as the director.
-          members = instances.select { |i| i['group'] == group['name'] }.sort_by { |i| [i['bootstrap'] ? 0 : 1, i['az'], i['index']] }
           shared = provider.shared(declared, properties(job))
-          return { 'instances' => members.map { |i| i.slice('index', 'id', 'az', 'address', 'bootstrap').merge('name' => i['group'], 'properties' => shared) }, 'properties' => shared }
+          members = in_update_order(group['name']).map do |i|
+            i.slice('index', 'id', 'az', 'bootstrap').merge('name' => i['group'], 'address' => address(i), 'properties' => shared)
+          end
+          return { 'instances' => members, 'properties' => shared }
         end
       end
       nil

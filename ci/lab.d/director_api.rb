@@ -49,7 +49,7 @@ class Lab
       id = request.path[/\d+/].to_i
       case request.path
       when '/info' then { user_authentication: { type: 'basic' } }.to_json
-      when %r{/vms\z} then task(instances.map { |i| i.slice('id', 'index', 'bootstrap').merge(job_name: i['group'], ips: [i['address']]).to_json }.join("\n"))
+      when %r{/vms\z} then task(instances.map { |i| i.slice('id', 'index', 'bootstrap').merge(job_name: i['group'], ips: [@lab.address(i['name'])]).to_json }.join("\n"))
       when %r{/ssh\z} then JSON.parse(request.body).then { |body| task(body['command'] == 'setup' ? set_up_ssh(body).to_json : '') }
       when %r{\A/deployments/} then { manifest: YAML.dump('instance_groups' => groups) }.to_json
       when %r{/output\z} then @results.fetch(id)
@@ -62,7 +62,7 @@ class Lab
 
     def set_up_ssh(body)
       instances.select { |i| i['group'] == body.dig('target', 'job') }.map do |i|
-        { status: 'success', job: i['group'], id: i['id'], ip: i['address'], host_public_key: shell(i, ADD_USER, *body['params'].values_at('user', 'public_key')) }
+        { status: 'success', job: i['group'], id: i['id'], ip: @lab.address(i['name']), host_public_key: shell(i, ADD_USER, *body['params'].values_at('user', 'public_key')) }
       end
     end
   end

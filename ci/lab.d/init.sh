@@ -6,6 +6,7 @@ root=$1 name=$2
 hostname "$name"
 mkdir -p /var/vcap
 mount --bind "$root/vcap" /var/vcap
+mount --bind "$root/resolv.conf" /etc/resolv.conf
 # The persistent disk is a directory, or an ext4 image that tests can fill, corrupt or freeze.
 if [ -f "$root/disk.img" ]; then
   mount -o loop,errors=remount-ro "$root/disk.img" /var/vcap/store

@@ -4,6 +4,7 @@ require 'fileutils'
 require 'json'
 require 'securerandom'
 require_relative 'bosh_agent'
+require_relative 'dns'
 require_relative 'network'
 require_relative 'packages'
 require_relative 'persistent_client'
@@ -25,7 +26,7 @@ class Lab
   def initialize(name = ENV.fetch('LAB', 'lab'))
     raise Error, "invalid lab name #{name.inspect}: use up to 8 lowercase letters, digits and hyphens" unless name.match?(/\A[a-z0-9-]{1,8}\z/)
     @name, @dir, @network = name, File.join(HOME, name), Network.new(name)
-    @clients, @clients_mutex = {}, Mutex.new
+    @clients, @clients_mutex, @state_mutex = {}, Mutex.new, Mutex.new
   end
 
   def self.all = Dir.glob('*', base: HOME).map { |n| new(n) }
@@ -50,26 +51,19 @@ class Lab
     deploy(start: deploy)
   end
 
-  # Like `bosh deploy`: updates the instances that changed. `first: N` simulates a deploy cancelled after N instances.
-  def deploy(start: true, force: false, first: nil, **changes)
+  # Like `bosh deploy`: updates the instances that changed, or all with `force`. `first: N` simulates a deploy cancelled
+  # after N instances. `recreate` replaces every VM, as a new stemcell does. `move` names instances that get another IP
+  # address, as after a change of `static_ips` or of the network.
+  def deploy(start: true, force: false, first: nil, recreate: false, move: [], **changes)
     save(state.merge(changes.transform_keys(&:to_s)))
-    require_relative 'director'
-    director = Director.new(self, state)
-    kept = director.instances.map { |i| i['name'] }
-    director.delete_instances(vms.reject { |v| kept.include?(v.name) }, reason: :scale_in)
-    save(state.merge('instances' => director.instances))
-    install_packages
-    director.deploy(start: start, force: force, first: first)
+    director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name })
   end
 
   def start(only = nil, **options) = director.start(select_vms(only), **options)
   def stop(only = nil, **options) = director.stop(select_vms(only), **options)
 
   # `await: false` skips post-start and post-deploy, which wait for the cluster.
-  def restart(only = nil, await: true, **options)
-    stop(only, **options)
-    start(only, await: await, **options)
-  end
+  def restart(only = nil, **options) = director.restart(select_vms(only), **options)
 
   # The property overrides given to `up` or `deploy`.
   def properties = state['properties']
@@ -81,10 +75,14 @@ class Lab
   def drain(instance) = agent(instance).drain
 
   # Like `bosh run-errand`: runs the errand without arguments, in parallel, on every instance that has the job. Returns
-  # a Result per instance name.
+  # a Result per instance name. Without `instance`, the director contacts every instance of the deployment, with or
+  # without the job, and fails if one is stopped or does not answer.
   def run_errand(job, instance: nil)
-    on = instance ? [vm(instance)] : vms
-    on = on.select { |v| v.up? && BoshAgent.new(v).jobs.include?(job) }
+    on = select_vms(instance)
+    stopped = on.select(&:stopped?).map(&:name)
+    raise TaskError, "Instance(s) '#{stopped.join(', ')}' is stopped, unable to run errand. Maybe start vm?" if stopped.any?
+    on.each { |v| raise TaskError, "#{v.name}: Timed out sending 'get_state' to instance after 45 seconds" unless v.up? }
+    on = on.select { |v| BoshAgent.new(v).jobs.include?(job) }
     raise Error, "no running instance has the job #{job}" if on.empty?
     on.map { |v| [v.name, Thread.new { BoshAgent.new(v).errand(job) }] }.to_h { |n, t| [n, t.value] }
   end
@@ -95,6 +93,7 @@ class Lab
     state_vms = File.exist?(state_file) ? vms : []
     state_vms.each { |v| v.power_off rescue nil }
     kill_leftovers
+    dns.stop
     @network.remove
     FileUtils.rm_rf(dir)
     Dir.rmdir(HOME) if Dir.exist?(HOME) && Dir.empty?(HOME)
@@ -206,6 +205,24 @@ class Lab
     end
   end
 
+  # --- for the director ------------------------------------------------------------------------------
+
+  def dns = Dns.new(dir, @network)
+
+  # Replaces the saved instances with the block's result.
+  def change_instances = @state_mutex.synchronize { save(state.merge('instances' => yield(state['instances']))) }
+
+  def install_packages
+    packages.install(series)
+    vms.each { |v| FileUtils.mkdir_p(v.vcap); link_packages(v) }
+  end
+
+  # Brings up an address on which nothing listens.
+  def connect_idle_vm(number)
+    @network.attach(number)
+    @network.set_link(number, true)
+  end
+
   private
 
   def state_file = File.join(dir, 'state.json')
@@ -223,11 +240,6 @@ class Lab
     File.rename("#{state_file}.new", state_file)
   rescue Errno::ENOENT
     raise Error, "lab #{name} does not exist; create it with `ci/lab up`"
-  end
-
-  def install_packages
-    packages.install(series)
-    vms.each { |v| FileUtils.mkdir_p(v.vcap); link_packages(v) }
   end
 
   def packages = Packages.new(File.join(dir, 'packages'))

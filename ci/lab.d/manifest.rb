@@ -19,6 +19,14 @@ class Lab
 
     def deployment = @tree.fetch('name')
     def groups = @variables.fill(@tree.fetch('instance_groups'))
+    def update = @tree.fetch('update', {})
+    def dns_addresses? = @tree.dig('features', 'use_dns_addresses') == true
+
+    # Maps the name of an instance group to the DNS aliases of the links that its jobs provide.
+    def aliases
+      domains = ->(job) { job.fetch('provides', {}).values.grep(Hash).flat_map { |link| link.fetch('aliases', []) }.map { |a| a.fetch('domain') } }
+      groups.to_h { |group| [group['name'], group['jobs'].flat_map(&domains)] }.reject { |_, names| names.empty? }
+    end
 
     private
 

@@ -8,6 +8,8 @@ class Lab
   class Network
     PREFIX = '10.77.0.'
     FIRST = 11
+    # The switch's own address.
+    NAME_SERVER = "#{PREFIX}1".freeze
     # VMs boot in parallel, and only one of them may create the switch.
     BUILD_MUTEX = Mutex.new
 
@@ -15,11 +17,14 @@ class Lab
 
     def namespace(number) = "mg-#{@lab}-#{number}"
     def switch = "mg-#{@lab}-sw"
-    def address(number) = "#{PREFIX}#{FIRST + number}"
+    def self.address(number) = "#{PREFIX}#{FIRST + number}"
+    def address(number) = self.class.address(number)
 
     def exist?(name) = File.exist?("/run/netns/#{name}")
 
     def attach(number) = BUILD_MUTEX.synchronize { build(number) unless exist?(namespace(number)) }
+
+    def build_switch_once = BUILD_MUTEX.synchronize { build_switch unless exist?(switch) }
 
     def build(number)
       build_switch unless exist?(switch)
@@ -60,7 +65,9 @@ class Lab
       # Each galera-agent reads its VM's TCP table once a second. By default all namespaces share the host's table,
       # which has 262,144 buckets on a large machine.
       Lab.run!('nsenter', "--net=/run/netns/#{switch}", 'sysctl', '--quiet', '--ignore', 'net.ipv4.tcp_child_ehash_entries=4096')
-      Lab.run!('ip', '-n', switch, 'link', 'add', 'br0', 'type', 'bridge')
+      # A fixed MAC address, because a bridge otherwise takes that of a port and changes it as VMs are added.
+      Lab.run!('ip', '-n', switch, 'link', 'add', 'br0', 'address', '02:00:00:00:00:01', 'type', 'bridge')
+      Lab.run!('ip', '-n', switch, 'addr', 'add', "#{NAME_SERVER}/24", 'dev', 'br0')
       Lab.run!('ip', '-n', switch, 'link', 'set', 'br0', 'up')
     end
   end

@@ -54,6 +54,11 @@ class Lab
 
     def up? = !init_pid.nil?
 
+    # True after `bosh stop`, until the instance is started through the director or monit.
+    def stopped? = File.exist?(File.join(root, 'stopped')) && !(up? && BoshAgent.new(self).process_states.value?('running'))
+    def mark_stopped = FileUtils.touch(File.join(root, 'stopped'))
+    def clear_stopped = FileUtils.rm_f(File.join(root, 'stopped'))
+
     # Runs a command in the VM as root, with BOSH's PATH and a timeout of `limit` seconds. Returns a Result.
     def exec(*command, env: {}, limit: 120, chdir: '/var/vcap/bosh', stdin: '')
       entered = nsenter_command('timeout', '-k', '5', (limit * TIMEOUT_FACTOR).to_s, *command, chdir: chdir)
@@ -164,7 +169,9 @@ class Lab
     end
 
     def make_directories
-      %w[bosh store monit/job sys/run sys/log data/sys data/jobs jobs packages instance].each { |d| FileUtils.mkdir_p(vcap(d)) }
+      %w[bosh store monit/job sys/run sys/log data/sys data/jobs data/tmp jobs packages instance].each { |d| FileUtils.mkdir_p(vcap(d)) }
+      File.chmod(0o755, vcap('data/tmp'))
+      File.write(File.join(root, 'resolv.conf'), "nameserver #{Network::NAME_SERVER}\n")
       { 'id' => instance['id'], 'az' => instance['az'], 'name' => instance['group'], 'deployment' => instance['deployment'] }
         .each { |file, text| File.write(vcap('instance', file), text.to_s) }
     end

@@ -158,7 +158,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
       expect(forced.text).to include('Recovered in part'), forced.to_s
       lab.power_on(2)
       started_at = Time.now
-      expect { lab.start(2) }.to raise_error(Lab::Error, %r{post-start of mariadb failed.*mysql/2 cannot start: AheadOfCluster}m)
+      expect { lab.start(2) }.to raise_error(Lab::Error, %r{post-start scripts failed. Failed Jobs: mariadb.*mysql/2 cannot start: AheadOfCluster}m)
       # A start that makes no progress would time out only after 600 s.
       expect(Time.now - started_at).to be < 300
       expect(ctl(2, 'rejoin', '--abandon-data', '--delete')).to be_ok

@@ -58,7 +58,8 @@ module Chaos
       if diagnosis['class'].start_with?('down')
         force = commands.find { |c| c['last_resort'] }
         return [:forced, *force['command'].match(FORCED_BOOTSTRAP).captures] if diagnosis['class'] == 'down_needs_operator' && force
-        return [:errand] if commands.any? { |c| c['command'] == 'bosh run-errand bootstrap' }
+        advised = commands.find { |c| c['command'].start_with?('bosh run-errand bootstrap') }
+        return [:errand, advised['command'][/--instance (\S+)/, 1] || @lab.members.find { |m| @lab.vm(m).up? && !@lab.vm(m).stopped? }] if advised
       end
       member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
       return [:rejoin, member['name'], member['message'].match?(INCONSISTENT)] if member && diagnosis['class'] == 'degraded'
@@ -69,7 +70,7 @@ module Chaos
     def perform(what, *arguments)
       case what
       when :forced then force_bootstrap(*arguments)
-      when :errand then errand
+      when :errand then errand(*arguments)
       when :rejoin then abandon_data(*arguments)
       when :join then record_action("/start_mysql_join on #{arguments.first}", Chaos.call_cf_api(@lab, arguments.first, 'start_mysql_join'))
       when :start then record_action("monit start mariadb on #{arguments.first}", @lab.monit(arguments.first, 'start', 'mariadb'))
@@ -84,10 +85,11 @@ module Chaos
       record_refusal("bin/run --node #{node}#{accepted}", result) if refused?(result)
     end
 
-    def errand
-      results = @lab.run_errand('bootstrap')
-      record_action('bosh run-errand bootstrap', results.values.map(&:to_s).join)
-      record_refusal('bosh run-errand bootstrap', results.values.first) if results.values.all? { |r| refused?(r) }
+    def errand(instance)
+      command = "bosh run-errand bootstrap --instance #{instance}"
+      result = @lab.run_errand('bootstrap', instance: instance).values.first
+      record_action(command, result)
+      record_refusal(command, result) if refused?(result)
     end
 
     # A recommended command that is then refused counts as a bug in the diagnosis.

@@ -36,42 +36,42 @@ class Lab
       raise Invalid, "#{path}: #{e.message}"
     end
 
-    # Applies a `replace` or `remove` operation with a path such as /instance_groups/name=mysql/jobs/-.
+    # Applies a `replace` or `remove` operation with a path such as /instance_groups/name=mysql/jobs/-. As in the BOSH CLI,
+    # every step of the path must exist, except a step that ends in `?` and the steps after it.
     def apply(operation, file)
       steps = operation.fetch('path').split('/').drop(1)
-      last = steps.pop
-      parent = steps.each_with_index.reduce(@tree) { |node, (step, at)| descend(node, step, steps[at + 1] || last) }
-      operation['type'] == 'remove' ? remove(parent, last) : replace(parent, last, operation['value'])
+      required = steps.take_while { |step| !step.end_with?('?') }.size
+      steps = steps.map { |step| step.delete_suffix('?') }
+      operation['type'] == 'remove' ? remove(@tree, steps, required) : replace(@tree, steps, required, operation['value'])
     rescue KeyError, Invalid => e
       raise Invalid, "#{file}: #{operation['path']}: #{e.message}"
     end
 
-    def descend(node, step, following)
-      name, optional = step.delete_suffix('?'), step.end_with?('?')
-      return node.fetch(index_of(node, name)) if node.is_a?(Array)
-      node[name] ||= following == '-' ? [] : {} if optional || missing_below_optional?(node)
-      node.fetch(name)
+    # `required` is the number of leading steps that must exist.
+    def replace(node, (step, *rest), required, value)
+      return node << value if step == '-'
+      return node.insert(find(node, step.delete_suffix(':after'), required: true) + 1, value) if step.end_with?(':after')
+      key = find(node, step, required: required.positive? || node.is_a?(Array)) || step
+      return node[key] = value if rest.empty?
+      replace(node[key] ||= rest.first == '-' ? [] : {}, rest, required - 1, value)
     end
 
-    # Missing keys below an optional (`?`) path segment are created too.
-    def missing_below_optional?(node) = node.empty?
+    def remove(node, (step, *rest), required)
+      key = find(node, step, required: required.positive?) or return
+      return remove(node[key], rest, required - 1) if rest.any?
+      node.is_a?(Array) ? node.delete_at(key) : node.delete(key)
+    end
+
+    # Returns the hash key or array index that a step selects, or nil.
+    def find(node, step, required:)
+      found = node.is_a?(Array) ? index_of(node, step) : (step if node.key?(step))
+      found.nil? && required ? raise(Invalid, "nothing matches #{step}") : found
+    end
 
     def index_of(list, step)
       return Integer(step) if step.match?(/\A-?\d+\z/)
       key, value = step.split('=', 2)
-      list.index { |item| item[key] == value } or raise Invalid, "no element matches #{step}"
-    end
-
-    def replace(parent, last, value)
-      name = last.delete_suffix('?')
-      if last == '-' then parent << value
-      elsif parent.is_a?(Array) then (parent[index_of(parent, name)] = value)
-      else parent[name] = value
-      end
-    end
-
-    def remove(parent, last)
-      parent.is_a?(Array) ? parent.delete_at(index_of(parent, last)) : parent.delete(last.delete_suffix('?'))
+      list.index { |item| item[key] == value }
     end
   end
 
@@ -141,7 +141,7 @@ class Lab
       return add.call('basicConstraints', 'CA:TRUE', true) if options['is_ca']
       names = options.fetch('alternative_names', [options.fetch('common_name')])
       add.call('subjectAltName', names.map { |n| n.match?(/\A[\d.]+\z/) ? "IP:#{n}" : "DNS:#{n}" }.join(','))
-      add.call('extendedKeyUsage', 'serverAuth,clientAuth')
+      add.call('extendedKeyUsage', options.fetch('extended_key_usage', ['server_auth']).map { |usage| usage.sub('_auth', 'Auth') }.join(','))
     end
   end
 end

@@ -63,7 +63,8 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'renders configurations that HAProxy accepts' do
     with_dns = links.tap { |l| l.slice('mariadb', 'proxy').each_value { |link| link['instances'].each { |i| i['address'] = "q-#{i['index']}.mysql.default.x.bosh" } } }
     ipv6 = links.tap { |l| l['mariadb']['instances'].each { |i| i['address'] = "fd00::#{i['index'] + 1}" } }
-    stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307, 'reader_port' => 3308 }
+    stats = { 'stats' => { 'password' => 'x', 'tls' => pem.slice('certificate', 'private_key') }, 'inactive_port' => 3307, 'reader_port' => 3308,
+              'peers_tls' => pem }
     [[{}, {}], [stats, {}], [stats, { links: links(agent: agent_tls) }], [{}, { links: links(count: 1) }], [stats, { links: links(count: 9) }],
      [{ 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }, {}], [{ 'log_level' => 'info', 'inactive_port' => 3307, 'reader_port' => 3308 }, { links: with_dns }], [{}, { links: ipv6 }], [{}, { links: links.merge('proxy' => proxy_link(1)) }]].each do |properties, options|
       expect(haproxy_warnings(properties, **options)).to eq('')
@@ -106,6 +107,12 @@ RSpec.describe 'job proxy', type: :rendering do
     expect_rejected({ 'peers_from' => ['0.0.0.0/0 }'] }, 'peers_from', 'is not an IP address')
     expect_rejected({ 'peers_from' => '10.0.0.9' }, 'peers_from: expected a list')
     expect(haproxy[/^peers proxies\n(?:  .*\n)*/]).to match(/\A.*\n  bind unix@\S+ mode 600\n  server /)
+  end
+
+  it 'requires TLS with a certificate in both directions between the proxies if peers_tls is set' do
+    ssl = 'ssl crt /var/vcap/jobs/proxy/config/tls/peers.pem ca-file /var/vcap/jobs/proxy/config/tls/peers-ca.pem verify required'
+    expect(haproxy({ 'peers_tls' => pem })).to include("bind *:9210 #{ssl}\n", "server proxy-1 10.0.0.21:9210 #{ssl}\n", 'server proxy-1 unix@')
+    expect_rejected({ 'peers_tls' => pem.except('ca') }, 'peers_tls', 'together')
   end
 
   it 'limits clients so that all proxies together stay below the max_connections of the writer' do
@@ -219,7 +226,8 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   it 'lists every file that contains a secret in private_files, and keeps secrets out of galera-proxy.yml' do
-    secret = { 'stats' => { 'password' => 'top-secret', 'tls' => { 'certificate' => 'C', 'private_key' => 'top-secret' } } }
+    secret = { 'stats' => { 'password' => 'top-secret', 'tls' => { 'certificate' => 'C', 'private_key' => 'top-secret' } },
+               'peers_tls' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'top-secret' } }
     shared = { 'password' => 'top-secret', 'tls' => { 'ca' => 'CA', 'server_name' => 'x', 'client' => { 'certificate' => 'C', 'private_key' => 'top-secret' } } }
     files = render_job('proxy', properties: secret, links: links(agent: shared), index: 0)
     expect(galera_proxy['private_files']).to match_array(files.select { |_, text| text.include?('top-secret') }.keys.map { |f| "/var/vcap/jobs/proxy/#{f}" })

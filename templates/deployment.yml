@@ -1,4 +1,8 @@
 ---
+# Three members and two proxies, with TLS. docs/operations.md lists the ops files and shows how to connect.
+#
+# BOSH DNS merges equal aliases across deployments. For a second deployment on the same director, change `name` and both
+# names that end in mariadb-galera.internal.
 name: mariadb-galera
 
 releases:
@@ -9,6 +13,9 @@ stemcells:
 - alias: default
   os: ubuntu-noble
   version: latest
+
+features:
+  use_dns_addresses: true
 
 update:
   canaries: 1
@@ -29,11 +36,40 @@ instance_groups:
   jobs:
   - name: mariadb
     release: mariadb-galera
-    properties: {}
+    provides:
+      mysql:
+        aliases:
+        - domain: &members_name members.mariadb-galera.internal
+    properties:
+      innodb_buffer_pool_size_percent: 50
+      seeded_users:
+        admin:
+          role: admin
+          password: ((admin_password))
+      tls:
+        required: true
+        replication:
+          ca: ((galera_replication.ca))
+          certificate: ((galera_replication.certificate))
+          private_key: ((galera_replication.private_key))
+        server:
+          ca: ((mariadb_server.ca))
+          certificate: ((mariadb_server.certificate))
+          private_key: ((mariadb_server.private_key))
   - name: galera-agent
     release: mariadb-galera
     properties:
       password: ((galera_agent_password))
+      tls:
+        ca: ((galera_agent_server.ca))
+        server_name: galera-agent
+        server:
+          certificate: ((galera_agent_server.certificate))
+          private_key: ((galera_agent_server.private_key))
+        # The errands of Cloud Foundry's releases have no client certificate. To use them, remove `client`.
+        client:
+          certificate: ((galera_agent_client.certificate))
+          private_key: ((galera_agent_client.private_key))
   - name: bootstrap
     release: mariadb-galera
     properties: {}
@@ -53,6 +89,75 @@ instance_groups:
     release: mariadb-galera
     properties: {}
 
+- name: proxy
+  instances: 2
+  azs: [z1, z2]
+  stemcell: default
+  vm_type: default
+  networks:
+  - name: default
+  jobs:
+  - name: proxy
+    release: mariadb-galera
+    provides:
+      database:
+        aliases:
+        - domain: &sql_name sql.mariadb-galera.internal
+    properties:
+      peers_tls:
+        ca: ((proxy_server.ca))
+        certificate: ((proxy_server.certificate))
+        private_key: ((proxy_server.private_key))
+      stats:
+        password: ((proxy_stats_password))
+        tls:
+          certificate: ((proxy_server.certificate))
+          private_key: ((proxy_server.private_key))
+
 variables:
+- name: admin_password
+  type: password
 - name: galera_agent_password
   type: password
+- name: proxy_stats_password
+  type: password
+- name: galera_ca
+  type: certificate
+  options:
+    is_ca: true
+    common_name: galera-ca
+- name: galera_replication
+  type: certificate
+  options:
+    ca: galera_ca
+    common_name: galera
+    extended_key_usage: [server_auth, client_auth]
+# The proxies pass TLS through, so this certificate covers their name too. Add any other name that clients connect to.
+- name: mariadb_server
+  type: certificate
+  update_mode: converge
+  options:
+    ca: galera_ca
+    common_name: mariadb
+    alternative_names: [*sql_name, *members_name]
+- name: galera_agent_server
+  type: certificate
+  update_mode: converge
+  options:
+    ca: galera_ca
+    common_name: galera-agent
+    alternative_names: [galera-agent, *members_name]
+- name: galera_agent_client
+  type: certificate
+  options:
+    ca: galera_ca
+    common_name: galera-agent-client
+    extended_key_usage: [client_auth]
+- name: proxy_server
+  type: certificate
+  update_mode: converge
+  options:
+    ca: galera_ca
+    common_name: proxy
+    alternative_names: [*sql_name]
+    extended_key_usage: [server_auth, client_auth]

@@ -18,8 +18,8 @@ module Chaos
     end
 
     def ops
-      names = ['small-footprint', ('rsync-sst' if sst == 'rsync'), ('tls' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy)]
-      names.compact.map { |name| File.join(Lab::RELEASE, "templates/ops/#{name}.yml") } + extra_ops
+      names = [('rsync-sst' if sst == 'rsync'), ('arbitrator' if arbitrator)]
+      Lab::OpsFiles.minimal(*names.compact, tls: tls, proxy: proxy) + extra_ops
     end
 
     # Timeouts are shortened to match schedules that last seconds.

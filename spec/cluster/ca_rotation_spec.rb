@@ -3,20 +3,24 @@
 require 'tempfile'
 require_relative 'support/client_load'
 
-# With tls.yml alone nothing falls back to plain text, and every rejoining member runs its state transfer script over TLS.
+# With the default TLS settings nothing between the members falls back to plain text, and every rejoining member runs its state transfer script over TLS.
 RSpec.describe 'CA rotation under load', :aggregate_failures, type: :cluster do
   # The arbitrator uses the members' certificates, and each step depends on its vote.
-  base = ClusterSpec::SMALL + ClusterSpec::TLS + %w[arbitrator proxy].map { |name| File.join(RELEASE_DIR, "templates/ops/#{name}.yml") }
+  base = Lab::OpsFiles.minimal('arbitrator', tls: true, proxy: true)
   ClusterSpec.with_lab_and_client(self, 'tlsca', ops: base)
 
-  # A copy of each tls.yml variable, named `next_...` and issued by a new CA with the same common name.
-  variables = YAML.load(File.read(ClusterSpec::TLS.first).gsub(/(name|ca): (galera|mariadb)_/, '\1: next_\2_')).select { |op| op['path'] == '/variables/-' }
-  replace_op = ->(job, path, value) { { 'type' => 'replace', 'path' => "/instance_groups/name=mysql/jobs/name=#{job}/properties/tls/#{path}", 'value' => value } }
-  trust = ->(*authorities) do
-    [%w[galera-agent ca], %w[mariadb replication/ca], %w[mariadb server/ca]].map { |at| replace_op.(*at, authorities.map { |it| "((#{it}.certificate))" }.join("\n")) }
+  # A copy of each certificate variable, named `next_...` and issued by a new CA with the same common name.
+  variables = JSON.parse(ClusterSpec.certificate_variables.to_json.gsub(/"(name|ca)":"/, '\0next_')).map { |it| { 'type' => 'replace', 'path' => '/variables/-', 'value' => it } }
+  replace_op = ->(job, path, value) do
+    { 'type' => 'replace', 'path' => "/instance_groups/name=#{job == 'proxy' ? 'proxy' : 'mysql'}/jobs/name=#{job}/properties/#{path}", 'value' => value }
   end
-  leaves = { 'galera_agent_server' => %w[galera-agent server], 'galera_agent_client' => %w[galera-agent client],
-             'galera_replication' => %w[mariadb replication], 'mariadb_server' => %w[mariadb server] }.flat_map do |name, (job, at)|
+  trust = ->(*authorities) do
+    [%w[galera-agent tls/ca], %w[mariadb tls/replication/ca], %w[mariadb tls/server/ca], %w[proxy peers_tls/ca]]
+      .map { |at| replace_op.(*at, authorities.map { |it| "((#{it}.certificate))" }.join("\n")) }
+  end
+  leaves = [%w[galera_agent_server galera-agent tls/server], %w[galera_agent_client galera-agent tls/client],
+            %w[galera_replication mariadb tls/replication], %w[mariadb_server mariadb tls/server],
+            %w[proxy_server proxy peers_tls], %w[proxy_server proxy stats/tls]].flat_map do |name, job, at|
     %w[certificate private_key].map { |part| replace_op.(job, "#{at}/#{part}", "((next_#{name}.#{part}))") }
   end
 

@@ -1,14 +1,19 @@
 # frozen_string_literal: true
 
-require_relative 'support/cluster_helpers'
+require_relative 'support/client_load'
 
-# TLS on all connections, with the default SST method, mariabackup.
-RSpec.describe 'a cluster with TLS', type: :cluster do
-  proxies = %w[colocated-proxy smoke-tests].map { |o| File.join(RELEASE_DIR, "templates/ops/#{o}.yml") }
+# The default manifest: two proxies, DNS addresses, TLS on all connections, and SST by mariabackup.
+RSpec.describe 'the default deployment, with TLS', type: :cluster do
+  ops = Lab::OpsFiles.named('small-footprint', 'smoke-tests') + [File.join(__dir__, 'support/expiring-certificate.yml')]
   # Automatic bootstrap is off, so that the cluster waits for the errand.
-  ClusterSpec.with_lab(self, 'tls', ops: ClusterSpec::SMALL + proxies + ClusterSpec::TLS + [File.join(__dir__, 'support/expiring-certificate.yml')],
-                                    properties: { 'mariadb.tls.required' => true, 'mariadb.auto_recovery' => 'errand',
-                                                  'proxy.healthcheck.timeout' => '10s' })
+  ClusterSpec.with_lab(self, 'tls', ops: ops, properties: { 'mariadb.auto_recovery' => 'errand', 'proxy.healthcheck.timeout' => '10s' })
+
+  def variable(name) = YAML.load_file(File.join(lab.dir, 'variables.yml')).fetch(name)
+
+  # Runs SQL as the admin user. By default it connects to the proxies' DNS name, and verifies the certificate and the name.
+  def admin_sql(statement, host: 'sql.mariadb-galera.internal', tls: ['--ssl-ca', agent_tls('ca.pem'), '--ssl-verify-server-cert'])
+    lab.exec(0, 'mariadb', '--no-defaults', '--batch', '--skip-column-names', '-h', host, '-u', 'admin', "-p#{variable('admin_password')}", *tls, '-e', statement)
+  end
 
   def agent_tls(name) = "/var/vcap/jobs/galera-agent/config/tls/#{name}"
 
@@ -34,11 +39,37 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect(metrics.out).to match(/^mariadb_galera_certificate_days 9$/)
   end
 
-  it 'rejects clients without TLS when TLS is required' do
-    lab.sql(0, "CREATE USER tester@'%' IDENTIFIED BY 'x'")
-    connect = ['mariadb', '--no-defaults', '-h', lab.address(0), '-u', 'tester', '-px', '-e', "SHOW STATUS LIKE 'Ssl_cipher'"]
-    expect(lab.exec(1, *connect, '--ssl').out).to match(/Ssl_cipher\s+TLS/)
-    expect(lab.exec(1, *connect, '--skip-ssl').err).to include(refusal)
+  it 'lets the admin connect by DNS name with full verification, and rejects plaintext' do
+    %w[sql members].each do |name|
+      result = admin_sql("SHOW GRANTS; SHOW STATUS LIKE 'Ssl_cipher'", host: "#{name}.mariadb-galera.internal")
+      expect(result.out).to match(/GRANT ALL PRIVILEGES ON \*\.\*.*Ssl_cipher\s+TLS/m), result.to_s
+      expect(admin_sql('SELECT 1', host: "#{name}.mariadb-galera.internal", tls: ['--skip-ssl']).err).to include(refusal)
+    end
+    # Control case: the client does verify the name.
+    expect(admin_sql('SELECT 1', host: lab.address('proxy/0')).err).to include('ERROR 2026')
+  end
+
+  it 'connects the proxies to each other with TLS, and refuses a peer without a certificate' do
+    peers = -> { lab.exec('proxy/0', 'socat', '-', '/var/vcap/sys/run/proxy/haproxy.sock', stdin: "show peers\n").out }
+    wait('the proxies to connect') { peers.call.match?(/id=proxy-1\(remote.*last_status=ESTA/) }
+    handshake = lab.exec('proxy/1', 'sh', '-c', "sleep 1 | openssl s_client -connect #{lab.address('proxy/0')}:9210").text
+    expect(handshake).to include(variable('proxy_server')['certificate'], 'certificate required')
+  end
+
+  it 'stays available at its DNS name during a rolling restart' do
+    write(0, 'before the restart')
+    now = -> { Process.clock_gettime(Process::CLOCK_MONOTONIC) }
+    restart = Thread.new { lab.restart }
+    acknowledged = [now.call]
+    until restart.join(0.5)
+      note = SecureRandom.hex(8)
+      next unless admin_sql("INSERT INTO ledger.entries VALUES ('#{note}')").ok?
+      ledger << note
+      acknowledged << now.call
+    end
+    expect([*acknowledged, now.call].each_cons(2).map { |a, b| b - a }.max).to be < ClusterSpec::MAX_FAILOVER_SECONDS
+    wait_healthy
+    expect_nothing_lost
   end
 
   # Covers: G15
@@ -50,18 +81,15 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect(plain.out).not_to include('synced')
   end
 
-  it 'serves TLS clients through colocated proxies, which present a client certificate to the agents' do
-    results = lab.run_errand('smoke-tests')
-    expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-    expect(results['mysql/2'].text).to include("mysql/1 (#{lab.address(1)}:3316): test row written and read back on mysql/0", 'wrote through 3 of 3 endpoints')
-    plain = lab.exec(1, 'mariadb', '--no-defaults', '-h', lab.address(0), '-P', '3316', '-u', 'smoke-tests', '-px', '--skip-ssl', '-e', 'SELECT 1')
-    expect(plain.err).to include(refusal)
+  it 'passes the smoke tests through both proxies, which present a client certificate to the agents' do
+    result = lab.run_errand('smoke-tests', instance: 'mysql/2').values.first
+    expect([result.status, result.text]).to match([0, include('wrote through 2 of 2 endpoints')])
   end
 
   it 'keeps private keys in files of mode 0600' do
-    files = %w[galera-agent mariadb].map { |job| "/var/vcap/jobs/#{job}/config/tls/*.key" } + ['/var/vcap/jobs/proxy/config/tls/client.pem']
-    modes = lab.exec(0, 'sh', '-c', "stat -L -c '%a' #{files.join(' ')}").out
-    expect(modes.split.uniq).to eq(['600'])
+    files = { 'mysql/0' => '{galera-agent,mariadb}/config/tls/*.key', 'proxy/0' => 'proxy/config/tls/{client,stats,peers}.pem' }
+    modes = files.flat_map { |instance, glob| lab.exec(instance, 'bash', '-c', "stat -L -c '%a' /var/vcap/jobs/#{glob}").text.split }
+    expect(modes.uniq).to eq(['600'])
   end
 
   # Covers: Q6
@@ -75,7 +103,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     remove_saved_views
     lab.exec(2, 'rm', '-rf', '/var/vcap/store/mariadb')
     start_all
-    lab.instances.each { |i| wait_phase(i, 'waiting') }
+    lab.members.each { |i| wait_phase(i, 'waiting') }
     results = nil
     modes = start_modes_during { results = errand }
     expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
@@ -85,11 +113,17 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
     expect_nothing_lost
   end
 
-  describe 'when certificates are replaced on the VMs' do
+  describe 'with colocated proxies, when certificates are replaced on the VMs' do
+    before do
+      next unless lab.instances.include?('proxy/0')
+      lab.deploy(ops: ops + Lab::OpsFiles.named('colocated-proxy'))
+      wait_healthy
+    end
+
     let(:earlier) { YAML.load_file(File.join(lab.dir, 'variables.yml')).select { |_, it| it.is_a?(Hash) } }
     let(:later) do
       file = File.join(lab.dir, 'later.yml')
-      Lab::Variables.new(file, YAML.load(File.read(ClusterSpec::TLS.first).sub('galera-ca', 'next-ca')).map { |op| op['value'] }.select { |it| it['type'] })
+      Lab::Variables.new(file, JSON.parse(ClusterSpec.certificate_variables.to_json.sub('galera-ca', 'next-ca')))
       YAML.load_file(file)
     end
 
@@ -114,6 +148,12 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
       own = variables['galera_replication']
       { '.pem' => own['certificate'], '.key' => own['private_key'], '-ca.pem' => trusts.map { |it| it['galera_ca']['certificate'] }.join }
         .each { |ending, text| lab.exec(1, 'tee', "/var/vcap/jobs/mariadb/config/tls/replication#{ending}", stdin: text) }
+    end
+
+    it 'serves TLS clients through the proxy on each member' do
+      results = lab.run_errand('smoke-tests')
+      expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
+      expect(results['mysql/2'].text).to include(':3316): test row written and read back on mysql/', 'wrote through 3 of 3 endpoints')
     end
 
     it 'rejects a certificate that its CA has not signed' do
@@ -155,7 +195,7 @@ RSpec.describe 'a cluster with TLS', type: :cluster do
       end
       wait('the proxies to serve') { lab.run_errand('smoke-tests').values.all?(&:ok?) }
       expect([processes, failed_handshakes]).to eq(before)
-      expect_certificates(later, [%w[galera_agent_server 8080]])
+      expect_certificates(later, [%w[proxy_server 8080]])
       # The restarted member trusts only the new CA, and the others accept it.
       lab.monit(2, 'restart', 'mariadb')
       wait('mariadbd to restart') { processes.last.first != before.first.last.first }

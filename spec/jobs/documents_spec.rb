@@ -100,7 +100,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
 
   it 'name only repository files that exist' do
     found = scan_files(%r{(?:^|[\s`(])((?:ci|templates/ops|templates|docs)/[a-z0-9-]+(?:\.[a-z0-9]+)*)\b}, documents).values.flatten.uniq
-    expect(found).to include('ci/test', 'docs/runbook.md', 'templates/ops/tls.yml')
+    expect(found).to include('ci/test', 'docs/runbook.md', 'templates/ops/no-tls.yml')
     expect(found.reject { |path| File.exist?(File.join(RELEASE_DIR, path)) }).to eq([])
   end
 

@@ -29,14 +29,12 @@ RSpec.describe 'templates/', type: :rendering do
 
   def mariadb(*names) = interpolated_groups(*names).first['jobs'].find { |j| j['name'] == 'mariadb' }['properties']
 
-  # Mutually exclusive: with two proxy jobs, BOSH cannot resolve the proxy link.
-  alternatives = %w[proxy colocated-proxy]
-  # No ops file, each one, each pair, and all compatible ones. Conflicts show up in pairs, and all subsets would be thousands.
-  combinations = (0..2).flat_map { |n| ops.keys.sort.combination(n).to_a }.reject { |names| (alternatives - names).empty? }
-  combinations += alternatives.map { |excluded| ops.keys.sort - [excluded] }
-  # The TLS migration steps require tls.yml.
-  steps = %w[tls-dynamic tls-offered tls-used]
-  combinations.reject! { |names| (names & steps).any? && !names.include?('tls') }
+  # Pairs that contradict each other.
+  exclusive = [%w[colocated-proxy no-proxy], *ops.keys.grep(/\Atls-/).map { |name| ['no-tls', name] }]
+  # No ops file, each one, each pair, and the largest sets. Conflicts show up in pairs, and all subsets would be thousands.
+  combinations = (0..2).flat_map { |n| ops.keys.sort.combination(n).to_a }
+  combinations += %w[colocated-proxy no-proxy].product([['no-tls'], ops.keys.grep(/\Atls-/)]).map { |excluded| ops.keys.sort - excluded.flatten }
+  combinations.reject! { |names| exclusive.any? { |pair| (pair - names).empty? } }
   combinations.reject! { |names| names.include?('backup-binlogs') && !names.include?('backup') }
   combinations.each do |names|
     describe "deployment.yml with #{names.empty? ? 'no ops file' : names.join(', ')}" do
@@ -125,6 +123,34 @@ RSpec.describe 'templates/', type: :rendering do
     expect(group['jobs'].map { |j| j['name'] }).to include('mariadb', 'galera-agent', 'bootstrap', 'diagnose', 'forecast', 'maintenance', 'rejoin', 'report')
   end
 
+  it 'has two proxies, TLS on every connection, a buffer pool sized to the VM and an admin user' do
+    expect(manifest_with['instance_groups'].to_h { |g| g.values_at('name', 'instances') }).to eq('mysql' => 3, 'proxy' => 2)
+    expect(manifest_with['features']).to eq('use_dns_addresses' => true)
+    files = render_all(interpolated_groups)
+    expect(files['mariadb']['config/my.cnf']).to include('socket.ssl=yes', 'encrypt = 3', 'require_secure_transport = ON')
+    expect(JSON.parse(files['galera-agent']['config/galera-agent.yml'])['tls'].keys).to eq(%w[certificate private_key client_ca])
+    expect(files['proxy']['config/haproxy.cfg']).to include('check-ssl', 'bind *:8080 ssl', 'bind *:9210 ssl')
+    expect(JSON.parse(files['mariadb']['config/member.yml']).dig('mariadb', 'buffer_pool', 'percent')).to eq(50)
+    expect(JSON.parse(files['mariadb']['config/seed.yml'])['users']).to match([include('name' => 'admin', 'role' => 'admin')])
+  end
+
+  it 'has DNS aliases for provided links, which the server certificate covers' do
+    [[], ['colocated-proxy']].each do |names|
+      links = interpolated_groups(*names).flat_map { |g| g['jobs'] }.flat_map do |given|
+        expect(job(given['name']).provides.keys).to include(*given['provides'].keys) if given['provides']
+        given.fetch('provides', {}).values
+      end
+      certificate = OpenSSL::X509::Certificate.new(mariadb(*names).dig('tls', 'server', 'certificate'))
+      domains = links.flat_map { |link| link['aliases'] }.map { |a| a['domain'] }
+      expect(domains.map { |domain| OpenSSL::SSL.verify_certificate_identity(certificate, domain) }).to eq([true, true])
+    end
+  end
+
+  it 'rejects an ops file whose path does not exist' do
+    expect { manifest_with('no-tls', 'tls-offered') }.to raise_error(Lab::Manifest::Invalid, /nothing matches tls/)
+    expect { manifest_with('no-admin', 'no-admin') }.to raise_error(Lab::Manifest::Invalid, /nothing matches admin/)
+  end
+
   it 'uses the noble stemcell, or jammy with its ops file' do
     expect([manifest_with, manifest_with('jammy')].map { |tree| tree['stemcells'].map { |s| s['os'] } }).to eq([['ubuntu-noble'], ['ubuntu-jammy']])
   end
@@ -136,16 +162,23 @@ RSpec.describe 'templates/', type: :rendering do
   it 'applies the change that each ops file is named after' do
     expect(manifest_with('single-node')['instance_groups'].first.values_at('instances', 'azs')).to eq([1, ['z1']])
     expect(mariadb('rsync-sst')['sst_method']).to eq('rsync')
-    expect(mariadb('tls')['tls'].keys).to match_array(%w[replication server])
-    expect(mariadb('small-footprint')['innodb_buffer_pool_size']).to eq('16M')
+    expect(mariadb('small-footprint').select { |name, _| name.start_with?('innodb_buffer_pool') }).to eq('innodb_buffer_pool_size' => '16M')
+    expect(%w[tls-optional tls-offered tls-used tls-dynamic].map { |name| mariadb(name).dig('tls', 'required') }).to eq([false, false, false, true])
+    expect(mariadb('no-admin')['seeded_users']).to eq({})
+    expect(%w[no-proxy colocated-proxy arbitrator].map { |name| manifest_with(name)['instance_groups'].map { |g| g['name'] } })
+      .to eq([%w[mysql], %w[mysql], %w[mysql arbitrator proxy]])
+    [[], ['colocated-proxy']].each do |proxy|
+      expect(strings(manifest_with(*proxy, 'no-tls')).grep(/tls|certificate/)).to eq([])
+      expect(manifest_with(*proxy, 'ip-addresses').then { |tree| [tree['features'], strings(tree).grep(/aliases/)] }).to eq([{ 'use_dns_addresses' => false }, []])
+    end
   end
 
   it 'generates certificates that are signed by the CA and match the agent server name' do
-    agent = interpolated_groups('tls').first['jobs'].find { |j| j['name'] == 'galera-agent' }['properties']['tls']
+    agent = interpolated_groups.first['jobs'].find { |j| j['name'] == 'galera-agent' }['properties']['tls']
     ca = OpenSSL::X509::Certificate.new(agent['ca'])
     server_cert = OpenSSL::X509::Certificate.new(agent.dig('server', 'certificate'))
     expect(OpenSSL::SSL.verify_certificate_identity(server_cert, agent['server_name'])).to be(true)
-    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), *mariadb('tls')['tls'].values.map { |f| OpenSSL::X509::Certificate.new(f['certificate']) }]
+    [server_cert, OpenSSL::X509::Certificate.new(agent.dig('client', 'certificate')), *mariadb['tls'].values_at('replication', 'server').map { |f| OpenSSL::X509::Certificate.new(f['certificate']) }]
       .each { |certificate| expect(certificate.verify(ca.public_key)).to be(true) }
   end
 end

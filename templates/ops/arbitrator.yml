@@ -7,7 +7,7 @@
   path: /instance_groups/name=mysql/azs
   value: [z1, z2]
 - type: replace
-  path: /instance_groups/-
+  path: /instance_groups/name=mysql:after
   value:
     name: arbitrator
     instances: 1

@@ -3,14 +3,16 @@
 require 'json'
 require 'io/wait'
 require 'socket'
+require 'yaml'
 require_relative '../../../ci/lab.d/lab'
 
 # Helpers for specs that run against a lab cluster. Every wait has a timeout and a label that names the awaited event.
 module ClusterSpec
-  SMALL = [File.join(RELEASE_DIR, 'templates/ops/small-footprint.yml')].freeze
+  SMALL = Lab::OpsFiles.minimal.freeze
+  SMALL_WITH_PROXY = Lab::OpsFiles.minimal(proxy: true).freeze
+  SMALL_WITH_TLS = Lab::OpsFiles.minimal(tls: true).freeze
   RSYNC = [File.join(RELEASE_DIR, 'templates/ops/rsync-sst.yml')].freeze
   LEDGERS = {}
-  TLS = [File.join(RELEASE_DIR, 'templates/ops/tls.yml')].freeze
 
   # Creates a lab for the example group and always removes it afterwards. A failed example can leave the cluster in any state, so
   # the lab is rebuilt for the next one. Pass `rebuild_on_failure: false` if the group depends on its own setup of the lab.
@@ -107,7 +109,12 @@ module ClusterSpec
     end
   end
 
-  # Expects mysql/1 to present the certificates of the given tls.yml variables.
+  # The definitions of the certificate variables in deployment.yml.
+  def self.certificate_variables
+    YAML.load_file(File.join(RELEASE_DIR, 'templates/deployment.yml'), aliases: true)['variables'].select { |it| it['type'] == 'certificate' }
+  end
+
+  # Expects mysql/1 to present the certificates of the given manifest variables.
   def expect_certificates(variables, extra = [])
     [%w[galera_agent_server 9200], %w[galera_replication 4567], ['mariadb_server', '3306 -starttls mysql'], *extra].each do |name, port|
       presented = lab.exec(0, 'sh', '-c', "openssl s_client -connect #{lab.address(1)}:#{port} </dev/null").out

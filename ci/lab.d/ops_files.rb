@@ -1,0 +1,14 @@
+# frozen_string_literal: true
+
+class Lab
+  # Paths of the ops files in templates/ops.
+  module OpsFiles
+    def self.named(*names) = names.map { |name| File.join(RELEASE, 'templates', 'ops', "#{name}.yml") }
+
+    # The named ops files, and those for the cheapest cluster: small members that reach each other by IP address, without
+    # an admin user, proxies or TLS. With `tls`, SQL clients can still use plaintext.
+    def self.minimal(*names, tls: false, proxy: false)
+      named('small-footprint', *names, 'no-admin', *('no-proxy' unless proxy), tls ? 'tls-optional' : 'no-tls', 'ip-addresses')
+    end
+  end
+end

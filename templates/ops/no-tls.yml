@@ -1,0 +1,27 @@
+---
+# Disables TLS on all connections. Anyone who can reach port 4567 can then join the cluster and receive all data. For a
+# running cluster, follow "TLS" in docs/runbook.md.
+- type: remove
+  path: /instance_groups/name=mysql/jobs/name=mariadb/properties/tls
+- type: remove
+  path: /instance_groups/name=mysql/jobs/name=galera-agent/properties/tls
+- type: remove
+  path: /instance_groups/name=proxy?/jobs/name=proxy/properties/peers_tls
+- type: remove
+  path: /instance_groups/name=proxy?/jobs/name=proxy/properties/stats/tls
+- type: remove
+  path: /instance_groups/name=mysql/jobs/name=proxy?/properties/peers_tls
+- type: remove
+  path: /instance_groups/name=mysql/jobs/name=proxy?/properties/stats/tls
+- type: remove
+  path: /variables/name=galera_ca
+- type: remove
+  path: /variables/name=galera_replication
+- type: remove
+  path: /variables/name=mariadb_server
+- type: remove
+  path: /variables/name=galera_agent_server
+- type: remove
+  path: /variables/name=galera_agent_client
+- type: remove
+  path: /variables/name=proxy_server?

@@ -1,9 +1,12 @@
 ---
 # Origin and license of each blob in config/blobs.yml.
 #
-#   source   Debian source package from which `ci/blobs` downloads the upstream archive of this version.
-#            Entries without it are Rust toolchain components.
-#   patches  Download Debian's patch archive instead of the upstream archive.
+#   url      The upstream project's own download, which `ci/blobs` tries first. Set it only if the blob is byte-identical
+#            to that file. %{version} stands for the version, and %{date} for the eight-digit date in it.
+#   source   Debian source package that has the same archive. Entries with neither `url` nor `source` are Rust toolchain
+#            components.
+#   patches  The blob is Debian's patch archive instead of the upstream archive.
+#   series   `ci/blobs --update` stays within this release series.
 #   shipped  True if the component ends up in a deployed package, false if it is used only at build time.
 #
 # Every download is verified against the size and SHA-256 in config/blobs.yml. The crates archive is not listed here,
@@ -29,6 +32,8 @@ galera-4/galera-4-26.4.27.tar.gz:
   shipped: true
   note: "Bundles Asio (BSL-1.0)."
   source: galera-4
+  series: '26.4'
+  url: https://dlm.mariadb.com/4786688/mysql-wsrep/mysql-wsrep-8.0.46-26.27/galera-4.27/source/galera-4-26.4.27.tar.gz
 haproxy/debian-3.0.11-1+deb13u6.tar.xz:
   name: "Debian's HAProxy patches"
   version: '3.0.11-1+deb13u6'
@@ -37,6 +42,7 @@ haproxy/debian-3.0.11-1+deb13u6.tar.xz:
   note: "Backported upstream security fixes for HTTP/1 and HTTP/2, which the health port serves without authentication."
   source: haproxy
   patches: true
+  series: '3.0'
 haproxy/haproxy-3.0.11.tar.gz:
   name: 'HAProxy'
   version: '3.0.11'
@@ -44,6 +50,8 @@ haproxy/haproxy-3.0.11.tar.gz:
   shipped: true
   note: "3.0 has long-term support until 2029."
   source: haproxy
+  series: '3.0'
+  url: https://www.haproxy.org/download/3.0/src/haproxy-%{version}.tar.gz
 mariadb/fmt-9.1.0+ds1.tar.gz:
   name: '{fmt}'
   version: '9.1.0'
@@ -56,12 +64,14 @@ mariadb/libaio-0.3.113.tar.gz:
   license: LGPL-2.1-or-later
   shipped: true
   source: libaio
+  url: https://releases.pagure.org/libaio/libaio-%{version}.tar.gz
 mariadb/libedit-3.1-20250104.tar.gz:
   name: 'libedit'
   version: '3.1-20250104'
   license: BSD-3-Clause
   shipped: true
   source: libedit
+  url: https://www.thrysoee.dk/editline/libedit-%{date}-3.1.tar.gz
 mariadb/mariadb-10.11.18.tar.gz:
   name: 'MariaDB'
   version: '10.11.18'
@@ -69,6 +79,8 @@ mariadb/mariadb-10.11.18.tar.gz:
   shipped: true
   note: "10.11 has long-term support until February 2028. All tests run on this series."
   source: mariadb
+  series: '10.11'
+  url: https://archive.mariadb.org/mariadb-%{version}/source/mariadb-%{version}.tar.gz
 mariadb/mariadb-11.8.9+ds.tar.xz:
   name: 'MariaDB'
   version: '11.8.9'
@@ -76,6 +88,7 @@ mariadb/mariadb-11.8.9+ds.tar.xz:
   shipped: true
   note: "The second long-term support series. Debian's repack, without the bundled readline, wolfSSL and zlib."
   source: mariadb
+  series: '11.8'
 mariadb/pcre2-10.48.tar.gz:
   name: 'PCRE2'
   version: '10.48'
@@ -83,6 +96,7 @@ mariadb/pcre2-10.48.tar.gz:
   shipped: true
   note: "Includes the sljit JIT compiler."
   source: pcre2
+  url: https://github.com/PCRE2Project/pcre2/releases/download/pcre2-%{version}/pcre2-%{version}.tar.gz
 rsync/popt-1.19+dfsg.tar.xz:
   name: 'popt'
   version: '1.19'
@@ -119,3 +133,4 @@ socat/socat-1.8.1.3.tar.bz2:
   shipped: true
   note: "Includes the OpenSSL linking exception."
   source: socat
+  url: http://www.dest-unreach.org/socat/download/socat-%{version}.tar.bz2

@@ -26,7 +26,8 @@ module Release
         end
       end
       File.write(File.join(@dir, 'sources.list'), lines.uniq.join)
-      call('apt-get', 'update')
+      # By default, apt only warns about an unreachable mirror, and its packages then appear not to exist.
+      call('apt-get', 'update', '--error-on=any')
     end
 
     # Runs an apt command and returns its output. On failure, returns `fallback` if given and raises Error otherwise.

@@ -15,13 +15,13 @@ module Release
     def self.all(root = ROOT) = index(root).map { |path, entry| new(path, entry, root) }
 
     # Writes the blob's index entry like `bosh add-blob`: sorted, and without the object_id that `bosh upload-blobs`
-    # adds. Returns false if the entry was already current.
-    def self.record(path, root = ROOT)
+    # adds. Removes the entry `replacing`, if given. Returns false if the entry was already current.
+    def self.record(path, root = ROOT, replacing: nil)
       file = File.join(root, 'blobs', path)
       entry = { 'size' => File.size(file), 'sha' => "sha256:#{Digest::SHA256.file(file).hexdigest}" }
       entries = index(root)
       return false if entries[path] && entries[path].slice('size', 'sha') == entry
-      File.write(File.join(root, INDEX), entries.merge(path => entry).sort.to_h.to_yaml(line_width: -1).delete_prefix("---\n"))
+      File.write(File.join(root, INDEX), entries.except(replacing).merge(path => entry).sort.to_h.to_yaml(line_width: -1).delete_prefix("---\n"))
       true
     end
 
@@ -39,6 +39,14 @@ module Release
     end
 
     def file = File.join(@root, 'blobs', path)
+    def sha256 = @entry['sha'].delete_prefix('sha256:')
+
+    # These fields are described in config/upstream.yml.
+    def version = upstream_entry['version']
+    def source = upstream_entry['source']
+    def series = upstream_entry['series']
+    def patches? = upstream_entry.fetch('patches', false)
+    def url = upstream_entry['url']&.gsub(/%\{\w+\}/, '%{version}' => version, '%{date}' => version[/\d{8}/])
 
     # Describes how the file differs from the index entry. Returns nil if it matches.
     def mismatch(file = self.file)
@@ -48,34 +56,59 @@ module Release
       "has #{found}, expected #{@entry['sha']}" unless found == @entry['sha']
     end
 
-    # Downloads the blob unless it is already valid. The download is verified before it is moved into place.
-    def fetch(progress: ->(line) { warn line })
+    # Downloads the blob unless it is already valid. Each download is verified before it is moved into place.
+    def fetch(debian)
       return unless mismatch
       FileUtils.mkdir_p(File.dirname(file))
-      Dir.mktmpdir(nil, File.dirname(file)) do |dir|
-        downloaded = download(dir)
-        problem = mismatch(downloaded)
-        raise Error, "the download #{problem}" if problem
-        File.rename(downloaded, file)
+      origin, failures = first_successful(downloaders(debian)) do |downloader|
+        Dir.mktmpdir(nil, File.dirname(file)) do |dir|
+          downloaded = downloader.call(dir)
+          problem = mismatch(downloaded)
+          raise Error, "the download #{problem}" if problem
+          File.rename(downloaded, file)
+        end
       end
-      progress.call("#{path} from #{origin}")
+      warn "#{path} from #{origin}", *failures.map { |failure| "  after trying #{failure}" }
+    end
+
+    # Raises Error unless Debian or the upstream project still has the blob, without downloading it. Debian is asked
+    # first, because one index covers all blobs.
+    def check_available(debian)
+      debian.find(source, sha256)
     rescue Error => e
-      raise Error, "could not fetch #{path} from #{origin}: #{e.message}\n  Put a file of #{@entry['size']} bytes with #{@entry['sha']} at blobs/#{path}."
+      probes = { url => -> { Origins::Web.probe(url) }, debian_origin => -> { raise e } }
+      first_successful(probes.except(nil), &:call)
     end
 
     private
 
-    def upstream_entry = Blob.upstream(@root).fetch(path, {})
+    def upstream_entry = @upstream_entry ||= Blob.upstream(@root).fetch(path, {})
+    def debian_origin = "Debian's source package #{source}"
 
-    def origin
-      upstream_entry['source'] ? "Debian's source package #{upstream_entry['source']} #{upstream_entry['version']}" : 'the Rust distribution server'
+    # Maps the name of each origin, in order of preference, to a function that downloads the blob into a directory.
+    def downloaders(debian)
+      return { 'the Rust distribution server' => ->(dir) { Origins::Toolchain.new.fetch(File.basename(path), dir) } } if path.start_with?('rust-1-linux/')
+      raise Error, "#{UPSTREAM} has neither `url` nor `source` for #{path}" unless url || source
+      origins = {}
+      origins[url] = ->(dir) { Origins::Web.download(url, dir) } if url
+      origins[debian_origin] = ->(dir) { debian.download(debian.find(source, sha256), dir) } if source
+      origins
     end
 
-    def download(dir)
-      return Origins::Debian.new(@root).patches(upstream_entry['source'], upstream_entry['version'], dir) if upstream_entry['patches']
-      return Origins::Debian.new(@root).fetch(upstream_entry['source'], upstream_entry['version'], dir) if upstream_entry['source']
-      raise Error, "#{UPSTREAM} has no `source` for this blob" unless path.start_with?('rust-1-linux/')
-      Origins::Toolchain.new.fetch(File.basename(path), dir)
+    # Yields the value of each origin until one does not raise Error. Returns that origin's name and the earlier
+    # failures. If all fail, raises an error of the same class as the last one.
+    def first_successful(origins)
+      errors = {}
+      name, = origins.find do |origin, value|
+        yield value
+        true
+      rescue Error => e
+        errors[origin] = e
+        false
+      end
+      failures = errors.map { |origin, error| "#{origin}: #{error.message}" }
+      return [name, failures] if name
+      raise errors.values.last.class, ["could not fetch #{path} (#{@entry['size']} bytes, #{@entry['sha']})", *failures].join("\n  ")
     end
   end
 end

@@ -27,6 +27,7 @@ module Release
     def spec = @spec ||= vendored? ? {} : YAML.load_file(directory('spec'))
     def packaging = File.read(directory('packaging'))
     def globs = spec['files'] || []
+    def includes?(path) = globs.any? { |glob| File.fnmatch?(glob, path, File::FNM_PATHNAME) }
     def dependencies = (spec['dependencies'] || []).map { |d| Package.new(d, root) }
 
     # Maps each path in the package to a local file. As in the bosh CLI, src/ takes precedence over blobs/, dotfiles

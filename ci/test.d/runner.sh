@@ -18,7 +18,7 @@ max_parallel=${TEST_JOBS:-7}
 suites=()
 results=$(mktemp -d)
 export LAB_NAMES=$results/labs
-touch "$results/durations" "$LAB_NAMES"
+touch "$results/durations" "$results/warnings" "$LAB_NAMES"
 
 lab_names() { sort -u "$LAB_NAMES"; }
 
@@ -96,6 +96,31 @@ start_specs() {
   start_suite "$name" "${priority[@]}" run_rspec "$name" "$@"
 }
 
+# warn_on_failure MESSAGE COMMAND...: runs the command and returns its status. If it fails, the final summary shows the
+# message and the command's output as a warning. A warning does not fail the run.
+warn_on_failure() {
+  local output status=0
+  output=$("${@:2}" 2>&1) || status=$?
+  echo "$output"
+  [ "$status" = 0 ] || printf 'WARNING: %s\n%s\n' "$1" "$output" >>"$results/warnings"
+  return "$status"
+}
+
+# A vanished archive is only a warning, because it depends on the date and not on the commit under test.
+check_pins() {
+  warn_on_failure 'ci/release may fail in a fresh clone, because the check of the pinned source archives failed.' \
+    timeout --verbose 300 ci/blobs --check || true
+}
+
+start_pin_check() { start_suite pins low_priority check_pins; }
+
+print_warnings() {
+  [ -s "$results/warnings" ] || return 0
+  local rule
+  rule=$(printf '!%.0s' {1..100})
+  printf '%s\n' "$rule" "$(cat "$results/warnings")" "$rule"
+}
+
 print_slowest() {
   echo '== slowest suites'
   sort -rn "$results/durations" | awk 'NR <= 8'
@@ -126,7 +151,8 @@ print_failures() {
 finish() {
   wait
   print_slowest || true
-  local name lab failed=() status=0
+  print_warnings
+  local name lab failed=() status=0 note=
   [ "${#suites[@]}" -gt 0 ] || { echo "FAILED: no tests were selected" >&2; exit 1; }
   for name in "${suites[@]}"; do
     [ "$(cat "$results/$name.status" 2>/dev/null)" = 0 ] || failed+=("$name")
@@ -142,5 +168,6 @@ finish() {
     fi
   done
   [ "$status" = 0 ] || exit 1
-  echo "All tests passed in $((SECONDS / 60)) min $((SECONDS % 60)) s."
+  [ ! -s "$results/warnings" ] || note=' See the WARNING above.'
+  echo "All tests passed in $((SECONDS / 60)) min $((SECONDS % 60)) s.$note"
 }

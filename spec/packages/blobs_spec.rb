@@ -167,6 +167,22 @@ RSpec.describe 'ci/blobs' do
     end
   end
 
+  describe 'the check in ci/test' do
+    def summary(suite = 'true', **options) = run("source ci/test.d/runner.sh; start_pin_check; start_suite other #{suite}; finish", **options)[/^== slowest suites.*/m]
+
+    it 'is quiet while each archive has one origin left' do
+      server.publish('haproxy 3.0.1-1+deb13u1' => { 'haproxy_3.0.1-1+deb13u1.debian.tar.xz' => 'patches 3.0.1-1+deb13u1' })
+      expect(summary).not_to match(/warning/i)
+    end
+
+    it 'warns in the final summary about a vanished archive, even if blobs/ has a copy' do
+      run('ci/blobs')
+      publish('3.0.1-2')
+      expect(summary).to include('WARNING', "ci/blobs --update #{patches}\n").and match(/^All tests passed .*WARNING.*\n\z/)
+      expect(summary('false', exit_code: 1)).to include('WARNING', 'FAILED: other')
+    end
+  end
+
   it 'has an origin for each blob of this release, and an upstream URL only for unmodified archives' do
     Release::Blob.all.reject { |blob| blob.path == Release::Crates::BLOB || blob.path.start_with?('rust-1-linux/') }.each do |blob|
       expect(blob.url || blob.source).to be_a(String)

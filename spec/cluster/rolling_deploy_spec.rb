@@ -21,6 +21,15 @@ RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster
     expect(stats.longest_gap).to be < ClusterSpec::MAX_FAILOVER_SECONDS
   end
 
+  it 'rejects a timeout without a unit before it stops any member' do
+    valid = lab.properties
+    pids = lab.members.map { |i| lab.mariadbd(i) }
+    expect { lab.deploy(properties: valid.merge('mariadb.stop_timeout' => 300)) }.to raise_error(/stop_timeout: expected a duration .* found 300\. Example: 240s/)
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(pids).and all(be_truthy)
+    lab.deploy(properties: valid)
+    expect(lab.members.map { |i| lab.mariadbd(i) }).to eq(pids)
+  end
+
   # Covers: K15, Q8, Q9
   it 'rolls out a configuration change and the mariadb-upgrade step one member at a time' do
     before = lab.members.to_h { |i| [i, log(i).lines.size] }

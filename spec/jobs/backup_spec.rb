@@ -33,16 +33,8 @@ RSpec.describe 'jobs backup and restore', type: :rendering do
     expect(Open3.capture2e(Rendering.program('galera-backup'), '--config', '/nonexistent.yml', 'pre-stop').last).to be_success
   end
 
-  it 'reject s3.* properties without a bucket instead of falling back to the local disk' do
-    expect { check_backup_config('s3' => { 'endpoint' => 'https://s3.example.com' }) }.to raise_error(/s3.bucket is not/)
-  end
-
   it 'pass each accept_missing member as an argument' do
     decision = JSON.parse(render('restore', 'config/decision.yml', properties: { 'accept_missing' => %w[mysql/0 mysql/1] }))
     expect(decision['args']).to eq(%w[--accept-missing=mysql/0 --accept-missing=mysql/1])
-  end
-
-  it 'reject a restore confirmation that is not tied to a state UUID' do
-    expect { render('restore', 'config/decision.yml', properties: { 'backup' => 'b', 'discard_newer_data' => 'galera' }) }.to raise_error(/requires only_state_uuid/)
   end
 end

@@ -5,17 +5,12 @@ require_relative 'support/rendering'
 RSpec.describe 'job galera-agent', type: :rendering do
   def agent(properties) = JSON.parse(render('galera-agent', 'config/galera-agent.yml', properties: properties))
 
-  it 'requires a password' do
-    expect { agent({}) }.to raise_error(JobTemplates::MissingProperty, /password/)
-  end
-
   # Covers: G15
   it 'serves HTTP unless certificates are set, and requires client certificates if one is configured' do
     server = { 'ca' => 'CA', 'server' => { 'certificate' => 'C', 'private_key' => 'K' } }
     expect(agent('password' => 'x')).not_to have_key('tls')
     expect(agent('password' => 'x', 'tls' => server)['tls']).not_to have_key('client_ca')
     expect(agent('password' => 'x', 'tls' => server.merge('client' => { 'certificate' => 'C', 'private_key' => 'K' }))['tls']).to have_key('client_ca')
-    expect { agent('password' => 'x', 'tls' => { 'ca' => 'CA' }) }.to raise_error(/together/)
   end
 
   # Covers: C3
@@ -28,8 +23,6 @@ RSpec.describe 'job galera-agent', type: :rendering do
       client_allows_plaintext = %w[offered used required].map { |mode| JSON.parse(render(job, file, links: shared.(mode), index: 0))['agents']['tls']['allow_plaintext'] }
       expect(client_allows_plaintext).to eq([true, nil, nil]), job
     end
-    expect { agent('password' => 'x', 'tls' => { 'mode' => 'used' }) }.to raise_error(/tls.mode used requires tls.ca/)
-    expect { agent('password' => 'x', 'tls' => files.merge('mode' => 'on')) }.to raise_error(/tls.mode: expected offered, used, required, found "on"/)
   end
 
   it 'passes special characters in the password through unchanged' do
@@ -45,14 +38,11 @@ RSpec.describe 'job galera-agent', type: :rendering do
     expect(scraper.('tls' => tls.merge('mode' => 'offered'))).to include('scheme' => 'http')
   end
 
-  it 'rejects mysql-diag properties that differ from the agent settings' do
+  it 'uses the mysql-diag properties only for the link' do
     expect(agent('password' => 'x', 'endpoint_password' => 'x')).to eq(agent('password' => 'x'))
     # mysql-diag reads all of these from the link, with or without TLS.
     tls_properties = YAML.load_file(File.join(RELEASE_DIR, 'jobs/galera-agent/spec'))['properties'].select { |name, _| name.start_with?('endpoint_tls') }
     expect(tls_properties.values).to all(include('default'))
-    expect { agent('password' => 'x', 'endpoint_password' => 'y') }.to raise_error(/endpoint_password does not match/)
-    expect { agent('password' => 'x', 'username' => 'me', 'endpoint_password' => 'x') }.to raise_error(/endpoint_username/)
-    expect { agent('password' => 'x', 'endpoint_password' => 'x', 'endpoint_tls' => { 'enabled' => true }) }.to raise_error(/endpoint_tls.enabled/)
   end
 
   it 'renders configurations that galera-agent accepts', :executables do

@@ -21,17 +21,4 @@ RSpec.describe 'job maintenance', type: :rendering do
     text = Rendering::SPECIAL_CHARS.delete("\t")
     expect(errand('mode' => 'on', 'reason' => text, 'owner' => text, 'member' => text)).to include('reason' => text, 'owner' => text, 'member' => text)
   end
-
-  {
-    'an unknown mode' => [{ 'mode' => 'open' }, /mode: expected on, off or status, found "open"/],
-    'on without a reason' => [{ 'mode' => 'on', 'reason' => ' ' }, /reason: required/],
-    'a reason of two lines' => [{ 'mode' => 'on', 'reason' => "a\nb" }, /reason: expected one line/],
-    'a tab in the reason' => [{ 'mode' => 'on', 'reason' => Rendering::SPECIAL_CHARS }, /reason: expected one line/],
-    'no owner' => [{ 'owner' => '' }, /owner: must not be empty/],
-    'a string in place of a boolean' => [{ 'force' => 'yes' }, /force: expected true or false, found "yes"/]
-  }.each do |description, (properties, error)|
-    it "rejects #{description}" do
-      expect { errand(properties) }.to raise_error(error)
-    end
-  end
 end

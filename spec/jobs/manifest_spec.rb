@@ -66,7 +66,6 @@ RSpec.describe 'templates/', type: :rendering do
   def render_all(groups)
     instances_of = ->(group) { Array.new(group['instances']) { |n| { 'name' => group['name'], 'index' => n, 'id' => "#{group['name']}-#{n}", 'address' => "10.0.0.#{n}" } } }
     links = groups.flat_map { |g| g['jobs'].map { |j| [g, j] } }.flat_map do |group, given|
-      expect(schema_violations(given['name'], given['properties'] || {})).to eq([])
       provider = job(given['name'])
       provider.provides.map { |link, declared| [link, { 'instances' => instances_of.(group), 'properties' => provider.shared(declared, given['properties'] || {}) }] }
     end

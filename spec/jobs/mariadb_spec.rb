@@ -49,8 +49,12 @@ RSpec.describe 'job mariadb', type: :rendering do
   end
 
   it 'rejects a replication certificate without a common name, which would break a mariabackup SST' do
-    tls = ->(subject) { { 'tls' => { 'replication' => { 'ca' => 'CA', 'certificate' => certificate(9, subject), 'private_key' => 'K' } } } }
-    expect { member(tls['/O=x']) }.to raise_error(/tls.replication.certificate: expected a common name/)
+    tls = lambda do |subject|
+      pem = certificate(9, subject)
+      { 'tls' => { 'replication' => { 'ca' => pem, 'certificate' => pem, 'private_key' => keys[pem].to_pem } } }
+    end
+    expect { render_job('mariadb', properties: tls['/O=x']) }.to raise_error(/tls.replication.certificate: must have a common name/)
+    expect { render_job('mariadb', properties: tls['/O=x'].merge('sst_method' => 'rsync')) }.not_to raise_error
     expect(member(tls['/CN=x']).dig('mariadb', 'tls')).to match([include('private_key' => end_with('/replication.key'))])
   end
 
@@ -99,32 +103,6 @@ RSpec.describe 'job mariadb', type: :rendering do
     value = %q(a "b" \\ c # d ; e 'f' = g)
     expect(parse_my_cnf(my_cnf({ 'cluster_name' => value }))['wsrep_cluster_name']).to eq(value)
     expect(parse_my_cnf(my_cnf({ 'additional_my_cnf' => { 'mysqld' => { 'init_connect' => value } } }))['init_connect']).to eq(value)
-  end
-
-  it 'rejects values that are invalid in my.cnf, naming the property' do
-    { { 'cluster_name' => "a\nwsrep_on=OFF" } => /cluster_name must not contain a line break/,
-      { 'additional_my_cnf' => { "mysqld]\n[x" => {} } } => /additional_my_cnf.*is not a valid section name/,
-      { 'additional_my_cnf' => { 'mysqld' => { "a\nb" => 1 } } } => /is not a valid option name/,
-      { 'additional_my_cnf' => { 'mysqld' => { 'a' => "1\nb=2" } } } => /additional_my_cnf.mysqld.a must not contain a line break/,
-      { 'provider_options' => { 'gcs.fc_limit' => '1;pc.ignore_sb=true' } } => /must not contain ;/,
-      { 'sst_method' => 'mysqldump' } => /sst_method: expected mariabackup or rsync/,
-      { 'tls' => { 'server' => { 'ca' => 'x' } } } => /tls.server: .* together/,
-      { 'tls' => { 'replication' => { 'ca' => 'x' } } } => /tls.replication: .* together/,
-      { 'tls' => { 'required' => true } } => /tls.required requires tls.server/ }.each do |properties, message|
-      expect { my_cnf(properties) }.to raise_error(message)
-    end
-  end
-
-  # Covers: H12
-  it 'rejects provider options that could cause a split brain' do
-    %w[pc.ignore_sb pc.ignore_quorum pc.bootstrap pc.recovery].each do |option|
-      expect { my_cnf({ 'provider_options' => { option => 'true' } }) }.to raise_error(/#{option} must not be set/)
-    end
-  end
-
-  it 'rejects seeded users without a role or password, naming the user' do
-    expect { seed('seeded_users' => { 'app' => { 'role' => 'admin' } }) }.to raise_error(/seeded_users.app.password/)
-    expect { seed('seeded_users' => { 'app' => { 'password' => 'x' } }) }.to raise_error(/seeded_users.app.role/)
   end
 
   # Covers: H7

@@ -6,7 +6,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
   def my_cnf(properties = {}, **options) = render('mariadb', 'config/my.cnf', properties: properties, **options)
   def mysqld(properties = {}, **options) = parse_my_cnf(my_cnf(properties, **options))
   def provider(properties = {}) = mysqld(properties).fetch('wsrep_provider_options').split(';').to_h { |o| o.split('=', 2) }
-  def expect_rejected(properties, *fragments) = expect { my_cnf(properties) }.to(raise_error { |e| expect(e.message).to include(*fragments) })
   def links_with(members) = links.merge('mariadb' => mariadb_link.merge('instances' => members))
 
   pem = '/var/vcap/jobs/mariadb/config/tls'
@@ -19,11 +18,6 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     expect_golden(my_cnf(links: links(count: 1), index: 0), 'my-single-node.cnf')
     expect_golden(my_cnf({ 'tls' => tls }), 'my-tls.cnf')
     expect_golden(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'my-tls-rsync.cnf')
-  end
-
-  it 'rejects members with IPv6 addresses, which Galera would misread' do
-    given = members.each { |m| m['address'] = 'fd00::4' if m['index'] == 2 }
-    expect { my_cnf({}, links: links_with(given)) }.to raise_error(%r{mysql/2 has the IPv6 address fd00::4})
   end
 
   describe 'each property' do
@@ -64,12 +58,10 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       expect(mysqld({ 'binlog' => { 'expire_days' => 3 } })).not_to include('expire_logs_days', 'log_bin')
     end
 
-    it 'audit_log.* apply if the audit log is enabled, and reject invalid list entries' do
+    it 'audit_log.* apply if the audit log is enabled' do
       audit = { 'enabled' => true, 'events' => %w[CONNECT QUERY_DML_NO_SELECT], 'excluded_users' => %w[bot é], 'rotate_size' => 5, 'rotations' => 2 }
       expect(mysqld({ 'audit_log' => audit })).to include('server_audit_events' => 'CONNECT,QUERY_DML_NO_SELECT', 'server_audit_excl_users' => 'vcap,bot,é',
                                                           'server_audit_file_rotate_size' => '5', 'server_audit_file_rotations' => '2')
-      [['a,b'], ['a b'], ["a\nb"], ["it's"]].each { |users| expect_rejected({ 'audit_log' => audit.merge('excluded_users' => users) }, 'audit_log.excluded_users') }
-      expect_rejected({ 'audit_log' => audit.merge('events' => ['EVERYTHING']) }, 'audit_log.events', 'EVERYTHING')
     end
 
     it 'gcache_size, galera_port and provider_options become provider options' do
@@ -97,10 +89,8 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       expect(parse_my_cnf(my_cnf({ 'tls' => tls, 'sst_method' => 'rsync' }), 'sst')).to eq(sst_files)
     end
 
-    it 'sst_compression and sst_threads are validated and passed to the SST script' do
+    it 'sst_compression and sst_threads are passed to the SST script' do
       expect(parse_my_cnf(my_cnf({ 'sst_compression' => true, 'sst_threads' => 4 }), 'sst')).to include('compressor' => "#{stream} pack", 'backup-threads' => '4')
-      expect_rejected({ 'sst_compression' => true, 'sst_method' => 'rsync' }, 'sst_compression requires sst_method mariabackup')
-      [0, 2.0, '4; id'].each { |wrong| expect_rejected({ 'sst_threads' => wrong }, 'sst_threads: expected 1 to 64') }
     end
 
     it 'tls.server.* alone do not enable TLS for state transfers' do
@@ -154,6 +144,14 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
     expect(parse_my_cnf(my_cnf, 'client')).to eq('port' => '3306', 'socket' => member['mariadb']['socket'])
   end
 
+  it 'treats blank TLS properties as unset' do
+    expect(my_cnf({ 'tls' => tls.transform_values { |files| files.transform_values { " \n" } } })).to eq(my_cnf)
+  end
+
+  it 'passes additional options to the section that they are given in' do
+    expect(parse_my_cnf(my_cnf({ 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }), 'mysqldump')).to eq('user' => 'me')
+  end
+
   it 'contains no secrets' do
     secret = { 'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'top-secret' } }, 'tls' => tls.transform_values { |f| f.merge('private_key' => 'top-secret') } }
     expect(my_cnf(secret, links: links(agent: { 'password' => 'top-secret' }))).not_to include('top-secret')
@@ -166,71 +164,5 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
         expect(settings.values_at('wsrep_cluster_name', 'init_connect')).to eq([text, text])
       end
     end
-
-    %w[cluster_name port galera_port applier_threads innodb_buffer_pool_size innodb_log_file_size innodb_flush_log_at_trx_commit max_connections max_open_files
-       max_allowed_packet wait_timeout local_infile event_scheduler audit_log.enabled character_set_server collation_server sst_method slow_query_log.seconds slow_query_log.enabled binlog.enabled].each do |property|
-      it("are rejected for #{property} if they contain a line break") { ["1\nx", "1\rx", "1\0"].each { |v| expect_rejected(nested(property, v), property) } }
-    end
-
-    it 'are rejected for binlog.expire_days and additional_my_cnf if they are malformed' do
-      expect_rejected({ 'binlog' => { 'enabled' => true, 'expire_days' => "1\n2" } }, 'binlog.expire_days')
-      expect_rejected({ 'additional_my_cnf' => { 'mysqld' => 'a = 1' } }, 'additional_my_cnf.mysqld', 'expected options')
-    end
-
-    it 'cannot inject another provider option' do
-      expect_rejected({ 'gcache_size' => '1G; pc.ignore_sb=true' }, 'gcache.size', ';')
-      expect_rejected({ 'gcache_size' => "1G\nx" }, 'gcache.size', 'line break')
-      expect_rejected({ 'provider_options' => { ' pc.ignore_sb' => true } }, 'not a Galera option')
-      expect_rejected({ 'provider_options' => { "gcs.fc_limit\n" => 1 } }, 'not a Galera option')
-    end
-  end
-
-  describe 'options that could cause a split brain or bypass the supervisor' do
-    { 'pc.ignore_sb' => true, 'pc.ignore_quorum' => true, 'pc.bootstrap' => true, 'pc.recovery' => false, 'pc.npvo' => true, 'pc.wait_prim' => false,
-      'pc.weight' => 3 }.each do |name, value|
-      # Covers: H11, H12
-      it("provider option #{name} is rejected") { expect_rejected({ 'provider_options' => { name => value } }, 'provider_options', name) }
-    end
-
-    it 'provider options that have their own property are rejected, naming the property' do
-      expect_rejected({ 'provider_options' => { 'gcache.size' => '1G' } }, 'gcache_size')
-      expect_rejected({ 'provider_options' => { 'gmcast.segment' => 1 }, 'segment_by_az' => true }, 'segment_by_az')
-      expect_rejected({ 'provider_options' => { 'gmcast.listen_addr' => 'tcp://127.0.0.1:1' } }, 'galera_port')
-    end
-
-    %w[wsrep_provider_options wsrep-provider-options WSREP_Provider_Options loose_wsrep-new-cluster wsrep_provider_opt wsrep_cluster_address wsrep_dirty_reads
-       datadir datad skip-log-error log-warnings].each do |name|
-      # Covers: H11, G1
-      it "#{name} is rejected in every section that the server reads" do
-        %w[mysqld mariadb mariadbd server galera client-server mysqld-10.11 mariadb-10.11].each do |section|
-          expect_rejected({ 'additional_my_cnf' => { section => { name => 1 } } }, "additional_my_cnf.#{section}.#{name}")
-        end
-      end
-    end
-
-    it 'a buffer pool size is rejected if a percentage would silently override it' do
-      size = { 'additional_my_cnf' => { 'mysqld' => { 'innodb_buffer_pool_size' => '2G' } } }
-      expect(mysqld(size)).to include('innodb_buffer_pool_size' => '2G')
-      expect_rejected(size.merge('innodb_buffer_pool_size_percent' => 50), 'additional_my_cnf.mysqld.innodb_buffer_pool_size')
-    end
-
-    it 'reserved option names are allowed in client sections' do
-      expect(parse_my_cnf(my_cnf({ 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }), 'mysqldump')).to eq('user' => 'me')
-    end
-  end
-
-  %w[ca certificate private_key].each do |leaf|
-    it "rejects TLS without #{leaf}, and treats a blank value as unset" do
-      tls.each do |kind, files|
-        expect_rejected({ 'tls' => { kind => files.except(leaf) } }, "tls.#{kind}", "missing: #{leaf}")
-        expect_rejected({ 'tls' => { kind => files.merge(leaf => " \n") } }, "tls.#{kind}", "missing: #{leaf}")
-      end
-      expect(my_cnf({ 'tls' => { 'server' => { leaf => '' }, 'replication' => { leaf => '' } } })).to eq(my_cnf)
-    end
-  end
-
-  it 'rejects a value outside the allowed set' do
-    expect_rejected({ 'innodb_flush_log_at_trx_commit' => 3 }, 'innodb_flush_log_at_trx_commit', '0 or 1 or 2')
-    expect_rejected({ 'binlog' => { 'enabled' => 'no' } }, 'binlog.enabled', 'true or false')
   end
 end

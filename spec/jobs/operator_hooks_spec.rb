@@ -21,8 +21,7 @@ RSpec.describe 'Operator hooks', type: :rendering do
     expect(bootstrap(given)['hooks']).to eq(member(given)['hooks'])
   end
 
-  it 'require an absolute path, which can contain special characters', :executables do
-    expect { member('hooks' => { 'directory' => 'hooks' }) }.to raise_error(/hooks\.directory: expected an absolute path/)
+  it 'have a path that can contain special characters', :executables do
     special = "/#{Rendering::SPECIAL_CHARS.strip}"
     expect(member('hooks' => { 'directory' => special })['hooks']['directory']).to eq(special)
     given = { 'hooks' => { 'directory' => special } }

@@ -33,8 +33,6 @@ RSpec.describe 'properties', type: :rendering do
   # Properties that are only exposed through the link.
   link_only = { 'galera-agent' => %w[tls.server_name endpoint_username endpoint_password endpoint_tls.enabled endpoint_tls.ca endpoint_tls.server_name] }
 
-  define_method(:deep_merge) { |one, other| one.merge(other) { |_, a, b| a.is_a?(Hash) && b.is_a?(Hash) ? deep_merge(a, b) : b } }
-
   jobs.each do |job|
     spec = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job, 'spec'))
     spec.fetch('properties').each do |property, definition|
@@ -46,7 +44,7 @@ RSpec.describe 'properties', type: :rendering do
           next
         end
         base = deep_merge(required.fetch(job, {}), prerequisites.(job, property))
-        expect(render_job(job, properties: deep_merge(base, nested(property, other)))).not_to eq(render_job(job, properties: base))
+        expect(render_unvalidated(job, properties: deep_merge(base, nested(property, other)))).not_to eq(render_unvalidated(job, properties: base))
       end
     end
   end
@@ -116,7 +114,6 @@ RSpec.describe 'properties', type: :rendering do
 
   describe 'seeded users' do
     def seed(user) = JSON.parse(render('mariadb', 'config/seed.yml', properties: { 'seeded_users' => { 'app' => user } }))['users']
-    def expect_rejected(user, *message) = expect { seed(user) }.to(raise_error { |e| expect(e.message).to include('seeded_users.app', *message) })
 
     it 'can connect from any host by default, and have databases with role schema' do
       expect(seed({ 'role' => 'admin', 'password' => 'x' })).to eq([{ 'name' => 'app', 'host' => '%', 'password' => 'x', 'role' => 'admin' }])
@@ -124,37 +121,10 @@ RSpec.describe 'properties', type: :rendering do
         .to eq([{ 'name' => 'app', 'host' => 'localhost', 'password' => 'x', 'role' => 'schema', 'databases' => %w[a b] }])
     end
 
-    it 'can have a connection limit, and can be removed unless they are system or seeded users' do
+    it 'can have a connection limit, and can be removed' do
       expect(seed({ 'role' => 'backup', 'password' => 'x', 'max_connections' => 3 }).first).to include('role' => 'backup', 'max_connections' => 3)
       remove = ->(*names) { render('mariadb', 'config/seed.yml', properties: { 'removed_users' => names, 'seeded_users' => { 'app' => { 'role' => 'reader', 'password' => 'x' } } }) }
       expect(JSON.parse(remove.('old', Rendering::SPECIAL_CHARS))['removed_users']).to eq(['old', Rendering::SPECIAL_CHARS])
-      %w[app root vcap mariadb.sys].each { |name| expect { remove.('old', name) }.to raise_error(/removed_users: "#{name}" is a system user or a seeded user/) }
-    end
-
-    it 'are rejected if a key is missing, superfluous or unknown' do
-      expect_rejected({ 'role' => 'boss', 'password' => 'x' }, 'role', 'admin, schema, reader, backup or minimal')
-      expect_rejected({ 'role' => 'reader', 'password' => 'x', 'max_connections' => 'many' }, 'max_connections', 'expected a number')
-      expect_rejected({ 'role' => 'admin', 'password' => '' }, 'password')
-      expect_rejected({ 'role' => 'schema', 'password' => 'x' }, 'databases')
-      expect_rejected({ 'role' => 'admin', 'password' => 'x', 'databases' => ['cf'] }, 'databases')
-      expect_rejected({ 'role' => 'admin', 'password' => 'x', 'pasword' => 'y' }, 'pasword')
-      expect_rejected('secret', 'expected role')
-    end
-  end
-
-  describe 'the agent' do
-    def expect_rejected(properties, message) = expect { render('galera-agent', 'config/galera-agent.yml', properties: properties) }.to(raise_error(message))
-
-    # Covers: G15
-    it 'requires a non-empty password' do
-      expect_rejected({}, /password/)
-      expect_rejected({ 'password' => '' }, /password must not be empty/)
-    end
-
-    it 'rejects an incomplete TLS configuration' do
-      expect_rejected({ 'password' => 'x', 'tls' => agent_tls.merge('server' => { 'certificate' => 'C' }) }, /tls.server.private_key/)
-      expect_rejected({ 'password' => 'x', 'tls' => agent_tls.merge('client' => { 'certificate' => 'C' }) }, /tls.client.private_key/)
-      expect_rejected({ 'password' => 'x', 'tls' => agent_tls.slice('client') }, /tls.client requires tls.ca and tls.server/)
     end
   end
 end

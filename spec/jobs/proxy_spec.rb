@@ -7,7 +7,6 @@ require_relative '../../ci/lab.d/manifest'
 RSpec.describe 'job proxy', type: :rendering do
   def haproxy(properties = {}, **options) = render('proxy', 'config/haproxy.cfg', properties: properties, index: 0, **options)
   def galera_proxy(properties = {}, **options) = JSON.parse(render('proxy', 'config/galera-proxy.yml', properties: properties, index: 0, **options))
-  def expect_rejected(properties, *message, **options) = expect { haproxy(properties, **options) }.to(raise_error { |e| expect(e.message).to include(*message) })
 
   # Generates certificates once for all examples, in the same way as the lab.
   before(:context) do
@@ -99,20 +98,17 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'identifies the other proxies by instance ID, not by address' do
     expect(galera_proxy['other_proxies']).to eq([{ 'name' => 'proxy/1', 'address' => '10.0.0.21' }])
     expect(haproxy).to include("localpeer proxy-0\n", "server proxy-0\n", "server proxy-1 10.0.0.21:9210\n")
-    expect_rejected({}, 'instance elsewhere is not in the proxy link', spec: { 'name' => 'proxy', 'index' => 0, 'id' => 'elsewhere' })
+    expect { haproxy(spec: { 'name' => 'proxy', 'index' => 0, 'id' => 'elsewhere' }) }.to raise_error(/instance elsewhere is not in the proxy link/)
   end
 
   it 'accepts only the other proxies on the peers port' do
     expect(haproxy).to match(/^listen peers\n  bind \*:9210\n(?:.*\n)*?  acl proxies src -f \S+\n  tcp-request connection reject unless proxies\n  server here unix@\S+\n/)
-    expect_rejected({ 'peers_from' => ['0.0.0.0/0 }'] }, 'peers_from', 'is not an IP address')
-    expect_rejected({ 'peers_from' => '10.0.0.9' }, 'peers_from: expected a list')
     expect(haproxy[/^peers proxies\n(?:  .*\n)*/]).to match(/\A.*\n  bind unix@\S+ mode 600\n  server /)
   end
 
   it 'requires TLS with a certificate in both directions between the proxies if peers_tls is set' do
     ssl = 'ssl crt /var/vcap/jobs/proxy/config/tls/peers.pem ca-file /var/vcap/jobs/proxy/config/tls/peers-ca.pem verify required'
     expect(haproxy({ 'peers_tls' => pem })).to include("bind *:9210 #{ssl}\n", "server proxy-1 10.0.0.21:9210 #{ssl}\n", 'server proxy-1 unix@')
-    expect_rejected({ 'peers_tls' => pem.except('ca') }, 'peers_tls', 'together')
   end
 
   it 'limits clients so that all proxies together stay below the max_connections of the writer' do
@@ -130,26 +126,6 @@ RSpec.describe 'job proxy', type: :rendering do
     expect(haproxy).not_to match(/^frontend stats/)
     expect(haproxy({ 'stats' => { 'password' => ' ' } })).not_to match(/^frontend stats/)
     expect(haproxy({ 'stats' => { 'password' => 'x' } })).to include("stats auth 'proxy:x'")
-  end
-
-  it 'rejects ports that conflict on the VM, naming both' do
-    expect_rejected({ 'health_port' => 3306 }, 'port and health_port are both 3306')
-    expect_rejected({ 'inactive_port' => 1936 }, 'health_port and inactive_port')
-    expect_rejected({ 'reader_port' => 3306 }, 'port and reader_port')
-    expect_rejected({}, 'port and port of job mariadb on this VM are both 3306', spec: instance_spec(0), links: links.merge('proxy' => { 'instances' => members }))
-    expect(haproxy({ 'port' => 3316 }, spec: instance_spec(0), links: links.merge('proxy' => { 'instances' => members }))).to include('bind *:3316')
-  end
-
-  it 'rejects values that HAProxy would refuse or misinterpret' do
-    { { 'port' => '3306; x' } => 'port: expected a number', { 'port' => 70_000 } => 'from 1 to 65535', { 'max_connections' => 0 } => 'max_connections',
-      { 'connect_timeout' => "5s\nuser root" } => 'connect_timeout: expected a duration', { 'idle_timeout' => 'ever' } => 'idle_timeout', { 'drain' => { 'timeout' => 5 } } => 'drain.timeout',
-      { 'healthcheck' => { 'fall' => 0 } } => 'healthcheck.fall', { 'healthcheck' => { 'interval' => '1 s' } } => 'healthcheck.interval', { 'log_level' => 'debug' } => 'log_level',
-      { 'stats' => { 'password' => 'x', 'username' => 'a:b' } } => 'stats.username', { 'stats' => { 'password' => 'x', 'username' => '' } } => 'stats.username',
-      { 'stats' => { 'password' => "a\nb" } } => 'must not contain a line break', { 'stats' => { 'password' => 'x' * 600 } } => 'longer',
-      { 'stats' => { 'password' => 'x', 'tls' => { 'certificate' => 'C' } } } => 'together' }.each { |properties, message| expect_rejected(properties, message) }
-    expect_rejected({}, 'is not a valid host name', links: links(agent: { 'tls' => { 'ca' => 'CA', 'server_name' => "x verify none\n" } }))
-    expect_rejected({}, 'is not a valid address', links: links.tap { |l| l['mariadb']['instances'][0]['address'] = "10.0.0.1:1 ssl\n" })
-    expect_rejected({}, 'not a valid HAProxy server name', links: links.tap { |l| l['mariadb']['instances'][0]['name'] = 'a b' })
   end
 
   it 'protects the statistics page and metrics with exactly the configured password, whatever its characters' do
@@ -229,7 +205,7 @@ RSpec.describe 'job proxy', type: :rendering do
     secret = { 'stats' => { 'password' => 'top-secret', 'tls' => { 'certificate' => 'C', 'private_key' => 'top-secret' } },
                'peers_tls' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'top-secret' } }
     shared = { 'password' => 'top-secret', 'tls' => { 'ca' => 'CA', 'server_name' => 'x', 'client' => { 'certificate' => 'C', 'private_key' => 'top-secret' } } }
-    files = render_job('proxy', properties: secret, links: links(agent: shared), index: 0)
+    files = render_unvalidated('proxy', properties: secret, links: links(agent: shared), index: 0)
     expect(galera_proxy['private_files']).to match_array(files.select { |_, text| text.include?('top-secret') }.keys.map { |f| "/var/vcap/jobs/proxy/#{f}" })
   end
 

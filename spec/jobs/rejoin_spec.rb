@@ -10,6 +10,5 @@ RSpec.describe 'job rejoin', type: :rendering do
     expect(JSON.parse(render('rejoin', 'config/decision.yml'))).to eq('delete' => false)
     named = { 'instance' => 'mysql/2', 'abandon_data' => '746e46f3-8f76-11e7-9c1c-a220eabab4ba:9' }
     expect(decision(named)).to eq(named.merge('delete' => false))
-    expect { decision(named.except('instance')) }.to raise_error(/requires rejoin.instance/)
   end
 end

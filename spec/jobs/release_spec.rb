@@ -10,7 +10,7 @@ RSpec.describe 'The release', type: :rendering do
                  'proxy' => { 'stats' => { 'password' => 'x', 'tls' => pem.except('ca') }, 'inactive_port' => 3307 }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'rejoin' => {}, 'arbitrator' => {}, 'maintenance' => {}, 'report' => {}, 'backup' => {} }
 
   define_method(:jobs) { jobs }
-  define_method(:files_of) { |name| render_job(name, properties: full_properties.fetch(name, {})) }
+  define_method(:files_of) { |name| render_unvalidated(name, properties: full_properties.fetch(name, {})) }
   def read(*path) = File.read(File.join(RELEASE_DIR, *path))
   def packages = Dir.children(File.join(RELEASE_DIR, 'packages'))
 
@@ -120,8 +120,8 @@ RSpec.describe 'The release', type: :rendering do
       globs = %w[mariadb-galera galera-backup].flat_map { |name| YAML.safe_load(read('packages', name, 'spec'))['files'] }
       packed = globs.flat_map { |g| Dir.glob(g, base: File.join(RELEASE_DIR, 'src')) }.uniq
       sources = Dir.glob('**/*', base: File.join(RELEASE_DIR, 'src')).select { |f| File.file?(File.join(RELEASE_DIR, 'src', f)) }
-      # Test-only files are left out, and the toolchain is a separate package.
-      expect(sources.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/') } - packed).to eq([])
+      # Test-only files and job templates are left out, and the toolchain is a separate package.
+      expect(sources.reject { |f| f.end_with?('.md', 'clippy.toml') || f.include?('/fixtures/') || f.start_with?('rust-1-linux/', 'model/', 'job-templates/') } - packed).to eq([])
       expect(packed.select { |f| File.symlink?(File.join(RELEASE_DIR, 'src', f)) }).to eq([])
     end
 

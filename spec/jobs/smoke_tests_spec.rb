@@ -20,10 +20,7 @@ RSpec.describe 'job smoke-tests', type: :rendering do
     expect(render('smoke-tests', 'config/tls/server-ca.pem', links: encrypted)).to eq("CA\nline\n")
   end
 
-  it 'requires a password and a database, and passes special characters through unchanged' do
-    expect { render('smoke-tests', 'config/galera-smoke.yml') }.to raise_error(JobTemplates::MissingProperty, /password/)
-    expect { smoke({ 'password' => '' }) }.to raise_error(/password must not be empty/)
-    expect { smoke({ 'database' => '' }) }.to raise_error(/database must not be empty/)
+  it 'passes special characters through unchanged' do
     special = { 'user' => Rendering::SPECIAL_CHARS, 'password' => "#{Rendering::SPECIAL_CHARS}\nline", 'database' => Rendering::SPECIAL_CHARS }
     expect(smoke(special)).to include(special)
   end

@@ -7,7 +7,6 @@ require 'tmpdir'
 require 'yaml'
 require_relative '../../../ci/lab.d/job_templates'
 require_relative '../../../ci/lab.d/packages'
-require_relative 'schema'
 
 # Renders job templates as the BOSH director does, with example links.
 module Rendering
@@ -61,10 +60,10 @@ module Rendering
   # Renders every template of a job. Returns destination => text.
   def render_job(name, **options) = job(name).destinations.to_h { |file| [file, render(name, file, **options)] }
 
-  # Returns the names of the properties that the director would reject.
-  def schema_violations(name, properties)
-    Schema.violations(JSON.load_file(File.join(RELEASE_DIR, 'jobs', name, 'properties_schema.json')), job(name).effective(properties))
-  end
+  # Like `render_job`, but without validation, so that placeholders can stand in for certificates and other values.
+  def render_unvalidated(name, **options) = (job(name).destinations - ["validation/#{name}"]).to_h { |file| [file, render(name, file, **options)] }
+
+  def deep_merge(one, other) = one.merge(other) { |_, a, b| a.is_a?(Hash) && b.is_a?(Hash) ? deep_merge(a, b) : b }
 
   # { 'a' => { 'b' => 1 } } from 'a.b' and 1
   def nested(dotted, value) = dotted.split('.').reverse.reduce(value) { |inner, key| { key => inner } }

@@ -1,0 +1,270 @@
+# frozen_string_literal: true
+
+require_relative 'support/rendering'
+require_relative '../../ci/lab.d/manifest'
+
+RSpec.describe 'Property validation', type: :rendering do
+  source = File.join(RELEASE_DIR, 'src/job-templates/validation.erb')
+  specs = Dir[File.join(RELEASE_DIR, 'jobs/*/spec')].map { |file| YAML.load_file(file) }.reject { |spec| spec['properties'].empty? }
+  required = { 'galera-agent' => { 'password' => 'x' }, 'smoke-tests' => { 'password' => 'x' } }
+
+  cert, other_cert = Dir.mktmpdir do |dir|
+    definitions = [{ 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
+                   { 'name' => 'leaf', 'type' => 'certificate', 'options' => { 'ca' => 'ca', 'common_name' => 'galera-agent' } }]
+    Lab::Variables.new("#{dir}/variables.yml", definitions).fill(%w[((leaf)) ((ca))])
+  end
+  pair = cert.except('ca')
+  agent_tls = { 'ca' => cert['ca'], 'server' => pair }
+  identity = Open3.capture3('age-keygen').first
+  recipient = identity[/age1\w+/]
+  mistype = ->(key) { key.sub(/.\Z/) { |last| last.casecmp?('q') ? '2' : last.tr('a-z0-9A-Z', key.start_with?('age') ? 'q' : 'Q') } }
+
+  # Returns the job's errors, one per line of the message. `given` maps dotted property names to values.
+  define_method(:errors) do |name, given, **options|
+    properties = required.fetch(name, {}).merge(given).map { |path, value| nested(path, value) }.reduce({}) { |all, one| deep_merge(all, one) }
+    render(name, "validation/#{name}", properties: properties, **options)
+    []
+  rescue RuntimeError => e
+    expect(e.message).to start_with("Invalid configuration of job #{name}:\n")
+    e.message.lines.drop(1).map(&:strip)
+  end
+
+  specs.each do |spec|
+    name = spec['name']
+    describe "of job #{name}" do
+      it 'is the first template, so that the director prints its errors first' do
+        expect(spec['templates'].keys.first).to eq("validation/#{name}.erb")
+        expect(File.realpath(File.join(RELEASE_DIR, 'jobs', name, 'templates', spec['templates'].keys.first))).to eq(File.realpath(source))
+      end
+
+      it 'is not preceded by a schema, whose messages would hide these' do
+        expect(File).not_to exist(File.join(RELEASE_DIR, 'jobs', name, 'properties_schema.json'))
+      end
+
+      it 'accepts the defaults, and has no rule for an undeclared property' do
+        expect(errors(name, {})).to eq([])
+        expect(File.read(source)[/^rules\['#{name}'\].*?^end/m].scan(/^ +property '(.+?)'/).flatten - spec['properties'].keys).to eq([])
+      end
+
+      spec['properties'].each do |property, definition|
+        it "rejects wrong types for #{property}, with the expected form and a valid example" do
+          wrong = [[['top-secret']], -1.5, "top\0secret"]
+          wrong << { 'password' => 'top-secret' } unless definition['default'].is_a?(Hash)
+          wrong << true unless [true, false].include?(definition['default']) || [name, property] == %w[maintenance mode]
+          messages = wrong.map { |value| errors(name, { property => value }).first }
+          expect(messages).to all(match(/\A#{Regexp.escape(property)}(\[0\])?: expected .+, found .+\. Example: \S/)),
+                              "#{property} needs a rule in src/job-templates/validation.erb; got #{messages}"
+          expect(messages.join).not_to include('top-secret')
+
+          # An example that is a ((variable)) has no value to check.
+          examples = [messages[1][/Example: (.*)/, 1]].grep_v(/\A\[?\(\(/).map { |text| YAML.safe_load(text) }
+          [*examples, *definition.slice('example').values].each do |example|
+            expect(errors(name, { property => example }).grep(/: expected /)).to eq([])
+          end
+        end
+      end
+    end
+  end
+
+  user = ->(settings) { { 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'top-secret' }.merge(settings) } } }
+  mysqld = ->(options) { { 'additional_my_cnf' => { 'mysqld' => options } } }
+  {
+    'mariadb' => [
+      [{ 'stop_timeout' => 300 }, 'stop_timeout: expected a duration from 1s to 279s with a unit (ms, s, m, h or d), found 300. Example: 240s'],
+      [{ 'stop_timeout' => '120' }, /\Astop_timeout: .* For seconds, write 120s\./],
+      [{ 'stop_timeout' => '5m' }, /\Astop_timeout: expected a duration from 1s to 279s/],
+      [{ 'agent_timeout' => '0s' }, /\Aagent_timeout: expected a duration from 100ms/],
+      [{ 'drain.grace' => 0 }, /\Adrain.grace: .* write 0s/],
+      [{ 'join_stall_timeout' => '10M' }, /\Ajoin_stall_timeout: .* M means months/],
+      [{ 'gcache_size' => 512 }, /\Agcache_size: .* found 512\. A number without a unit means bytes\. For megabytes, write 512M\./],
+      [{ 'gcache_size' => '512MB' }, /\Agcache_size: expected a size/],
+      [{ 'gcache_size' => '1G; pc.ignore_sb=true' }, /\Agcache_size: expected a size/],
+      [{ 'innodb_log_file_size' => 1024 }, /\Ainnodb_log_file_size: .* write 1024M/],
+      [{ 'audit_log.rotate_size' => 100 }, /\Aaudit_log.rotate_size: .* write 100M/],
+      [{ 'wait_timeout' => '8h' }, /\Await_timeout: expected a whole number of seconds/],
+      [{ 'port' => '3306' }, /\Aport: .* Remove the quotes/],
+      [{ 'port' => 80 }, /\Aport: expected a TCP port from 1024 to 65535/],
+      [{ 'port' => 4568 }, /\Aport: 4568 is also the IST port/],
+      [{ 'port' => 9200 }, /\Aport: 9200 is also the port of job galera-agent/],
+      [{ 'galera_port' => 4443 }, /\Agalera_port: must not be 4443 or 4444/],
+      [{ 'galera_port' => 9199 }, /\Agalera_port: .* galera-agent has port 9200/],
+      [{ 'series' => '11.4' }, /\Aseries: expected 10.11 or 11.8/],
+      [{ 'cluster_name' => "a\nwsrep_on=OFF" }, /\Acluster_name: expected one line/],
+      [{ 'cluster_name' => 7 }, /\Acluster_name: .* Put the value in quotes/],
+      [{ 'binlog.enabled' => 'no' }, /\Abinlog.enabled: expected true or false/],
+      [{ 'innodb_flush_log_at_trx_commit' => 3 }, /\Ainnodb_flush_log_at_trx_commit: expected 1, 2 or 0/],
+      [{ 'sst_method' => 'xtrabackup-v2' }, /\Asst_method: expected mariabackup or rsync.* Write mariabackup/],
+      [{ 'sst_compression' => true, 'sst_method' => 'rsync' }, 'sst_compression: requires sst_method mariabackup.'],
+      *[0, 2.0, '4; id', ''].map { |value| [{ 'sst_threads' => value }, /\Asst_threads: expected a whole number from 1 to 64/] },
+      [{ 'character_set_server' => 'utf8' }, /\Acollation_server: utf8mb4_unicode_ci is not a collation of character_set_server utf8\./],
+      [{ 'collation_server' => 'utf8mb4_0900_ai_ci' }, /\Acollation_server: .* Write utf8mb4_unicode_520_ci/],
+      [{ 'audit_log.events' => 'connect,query' }, /\Aaudit_log.events: expected a list/],
+      [{ 'audit_log.events' => %w[CONNECT EVERYTHING] }, /\Aaudit_log.events\[1\]: expected CONNECT, .* found "EVERYTHING"/],
+      *['a,b', 'a b', "a\nb", "it's"].map { |name| [{ 'audit_log.excluded_users' => [name] }, /\Aaudit_log.excluded_users\[0\]: expected a user name/] },
+      [{ 'hooks.directory' => 'hooks' }, /\Ahooks.directory: expected an absolute path/],
+
+      [{ 'seeded_databases' => [{ 'name' => 'cf', 'username' => 'cf', 'password' => 'top-secret' }] }, /\Aseeded_databases\[0\]: .* move the user to seeded_users/],
+      [{ 'seeded_databases' => ['x' * 65] }, /\Aseeded_databases\[0\]: expected a database name/],
+      [{ 'seeded_users' => { 'app' => 'top-secret' } }, /\Aseeded_users.app: expected a map of role, password/],
+      [user.('role' => nil), /\Aseeded_users.app.role: expected admin, schema, reader, backup or minimal, found nothing/],
+      [user.('role' => 'schema-admin'), /\Aseeded_users.app.role: .* Write role: schema and databases/],
+      [user.('schema' => 'cf'), /\Aseeded_users.app: expected the key role, .* found "schema"\. Write databases/],
+      [user.('max_user_connections' => 3), /\Aseeded_users.app: .* Write max_connections/],
+      [user.('host' => 'any'), /\Aseeded_users.app.host: .* Write "%"/],
+      [user.('password' => ''), /\Aseeded_users.app.password: expected a non-empty string/],
+      [user.('password' => 123_456), /\Aseeded_users.app.password: .* found a number\. Put the value in quotes/],
+      [user.('max_connections' => 'many'), /\Aseeded_users.app.max_connections: expected a whole number/],
+      [user.('role' => 'schema'), /\Aseeded_users.app.databases: must list at least one database/],
+      [user.('role' => 'schema', 'databases' => 'cf'), /\Aseeded_users.app.databases: expected a list/],
+      [user.('databases' => ['cf']), 'seeded_users.app.databases: requires role schema.'],
+      [{ 'seeded_users.vcap' => { 'role' => 'admin', 'password' => 'x', 'host' => 'localhost' } }, /\Aseeded_users.vcap: vcap@localhost is a system account/],
+      *%w[app root vcap mysql mariadb.sys].map { |name| [user.({}).merge('removed_users' => ['old', name]), /\Aremoved_users: "#{name}" is a system user or a seeded user/] },
+
+      # Covers: H11, H12
+      *%w[pc.bootstrap pc.ignore_quorum pc.ignore_sb pc.npvo pc.recovery pc.wait_prim pc.weight].map do |name|
+        [{ 'provider_options' => { name => true } }, /\Aprovider_options.#{name}: must not be set: it could cause a split brain/]
+      end,
+      *[' pc.ignore_sb', "gcs.fc_limit\n", 'gcs'].map { |name| [{ 'provider_options' => { name => 1 } }, /\Aprovider_options: expected the name of a Galera option/] },
+      [{ 'provider_options' => { 'gcs.fc_limit' => '1;pc.ignore_sb=true' } }, /\Aprovider_options.gcs.fc_limit: must not contain a semicolon/],
+      [{ 'provider_options' => { 'gcache.size' => '1G' } }, /Use the property gcache_size/],
+      [{ 'provider_options' => { 'gmcast.listen_addr' => 'tcp://127.0.0.1:1' } }, /Use the property galera_port/],
+      [{ 'provider_options' => { 'gmcast.segment' => 1 }, 'segment_by_az' => true }, /Use the property segment_by_az/],
+
+      [{ 'additional_my_cnf' => { 'tmp_table_size' => '64M' } }, /\Aadditional_my_cnf.tmp_table_size: .* Options belong in a section/],
+      [{ 'additional_my_cnf' => { "mysqld]\n[x" => {} } }, /\Aadditional_my_cnf: expected the name of a section/],
+      [mysqld.("a\nb" => 1), /\Aadditional_my_cnf.mysqld: expected the name of an option/],
+      *["1\nb=2", "1\rx", nil, [1]].map { |value| [mysqld.('sql_mode' => value), /\Aadditional_my_cnf.mysqld.sql_mode: expected a number, true, false or one line/] },
+      [mysqld.('innodb_buffer_pool_size' => '2G').merge('innodb_buffer_pool_size_percent' => 50), /\Aadditional_my_cnf.mysqld.innodb_buffer_pool_size: must not be set/],
+      # Covers: H11, G1
+      *%w[wsrep_provider_options wsrep-provider-options WSREP_Provider_Options loose_wsrep-new-cluster wsrep_provider_opt wsrep_cluster_address
+          wsrep_dirty_reads datadir datad skip-log-error log-warnings].map { |name| [mysqld.(name => 1), /\Aadditional_my_cnf.mysqld.#{name}: must not be set/] },
+      *%w[mariadb mariadbd server galera client-server mysqld-10.11 mariadb-10.11].map do |section|
+        [{ 'additional_my_cnf' => { section => { 'datadir' => '/' } } }, /\Aadditional_my_cnf.#{section}.datadir: must not be set/]
+      end,
+
+      *%w[server replication].product(cert.keys).map { |kind, leaf| [{ "tls.#{kind}" => cert.merge(leaf => " \n") }, /\Atls.#{kind}.#{leaf}: must be set, because/] },
+      [{ 'tls.server' => cert.merge('ca' => cert) }, /\Atls.server.ca: expected PEM-encoded certificates, found a map/],
+      [{ 'tls.server' => cert.merge('certificate' => cert['certificate'][0, 300]) }, /\Atls.server.certificate: expected PEM-encoded certificates/],
+      [{ 'tls.server' => cert.merge('private_key' => cert['certificate']) }, /\Atls.server.private_key: expected a PEM-encoded private key/],
+      [{ 'tls.server' => cert.merge('private_key' => other_cert['private_key']) }, /\Atls.server.private_key: does not belong to the first certificate/],
+      [{ 'tls.required' => true }, 'tls.required: requires tls.server.certificate.']
+    ],
+    # Covers: G15
+    'galera-agent' => [
+      *[nil, ''].map { |value| [{ 'password' => value }, /\Apassword: expected a non-empty string/] },
+      [{ 'password' => nil, 'endpoint_password' => 'top-secret' }, /\Apassword: .* endpoint_password does not replace it/],
+      [{ 'username' => 'a:b' }, /\Ausername: expected a user name without a colon/],
+      [{ 'tls.ca' => cert['ca'] }, /\Atls.server.certificate: must be set, because tls.ca is set/],
+      [{ 'tls' => agent_tls.merge('client' => pair.slice('certificate')) }, /\Atls.client.private_key: must be set/],
+      [{ 'tls.client' => pair }, /\Atls.client.certificate: requires tls.ca and tls.server/],
+      [{ 'tls.mode' => 'used' }, /\Atls.mode: used requires tls.ca/],
+      [{ 'tls.mode' => 'on' }, /\Atls.mode: expected required, used or offered, found "on"/],
+      [{ 'tls.server_name' => "x verify none\n" }, /\Atls.server_name: expected a host name/],
+      [{ 'tls' => agent_tls.merge('server_name' => 'other') }, /\Atls.server_name: tls.server.certificate is not valid for other/],
+      [{ 'endpoint_password' => 'top-secret' }, /\Aendpoint_password: must equal password/],
+      [{ 'endpoint_password' => 'x', 'username' => 'me' }, /\Aendpoint_username: must equal username/],
+      [{ 'endpoint_password' => 'x', 'endpoint_tls.enabled' => true }, /\Aendpoint_tls.enabled: must be true if, and only if/]
+    ],
+    'proxy' => [
+      *['3306; x', 70_000].map { |value| [{ 'port' => value }, /\Aport: expected a TCP port/] },
+      [{ 'health_port' => 3306 }, /\Ahealth_port: 3306 is also the value of port/],
+      [{ 'inactive_port' => 1936 }, /\Ainactive_port: 1936 is also the value of health_port/],
+      [{ 'reader_port' => 8080, 'stats.password' => 'x' }, /\Astats.port: 8080 is also the value of reader_port/],
+      [{ 'peers_from' => ['0.0.0.0/0 }'] }, /\Apeers_from\[0\]: expected an IP address/],
+      [{ 'peers_from' => '10.0.0.9' }, /\Apeers_from: expected a list/],
+      [{ 'max_connections' => 0 }, /\Amax_connections: expected a whole number from 1/],
+      [{ 'startup_delay' => 45 }, /\Astartup_delay: .* write 45s/],
+      *["5s\nuser root", '1 s', '1m30s', '0s', 5000].map { |value| [{ 'healthcheck.timeout' => value }, /\Ahealthcheck.timeout: expected a whole number with one unit/] },
+      [{ 'idle_timeout' => '30d' }, /\Aidle_timeout: .* to 24d/],
+      [{ 'log_level' => 'debug' }, /\Alog_level: expected notice or info/],
+      *['a:b', ''].map { |value| [{ 'stats.username' => value }, /\Astats.username: expected a user name/] },
+      *["top-secret\nb", 'x' * 600].map { |value| [{ 'stats.password' => value }, /\Astats.password: expected one line of at most/] },
+      [{ 'peers_tls' => pair }, /\Apeers_tls.ca: must be set/],
+      [{ 'stats.tls.certificate' => cert['certificate'] }, /\Astats.tls.private_key: must be set/]
+    ],
+    'backup' => [
+      [{ 'schedule' => 'at night' }, /\Aschedule: expected a cron expression/],
+      [{ 'keep' => 0 }, /\Akeep: expected a whole number from 1/],
+      [{ 'interval' => '500ms' }, /\Ainterval: expected a duration from 1s/],
+      [{ 'directory' => '/var/vcap/store2' }, /\Adirectory: must be below mounted_at/],
+      [{ 's3.endpoint' => 'https://s3.example.com' }, 's3.endpoint: requires s3.bucket.'],
+      [{ 's3.bucket' => 'b', 's3.access_key_id' => 'a' }, /\As3.secret_access_key: must be set/],
+      [{ 's3.bucket' => 'b', 's3.endpoint' => 'store:9000' }, /\As3.endpoint: expected a URL/],
+      *[identity, mistype.(recipient)].map { |key| [{ 'encryption.recipients' => [key] }, /\Aencryption.recipients\[0\]: expected an age public key/] },
+      [{ 'encryption.recipients' => [recipient], 'encryption.identity' => mistype.(identity) }, /\Aencryption.identity: expected age private keys/],
+      [{ 'encryption.identity' => identity }, /\Aencryption.identity: requires encryption.recipients/],
+      [{ 'encryption.recipients' => [recipient], 'verify_schedule' => '0 5 * * *' }, /\Averify_schedule: requires encryption.identity/]
+    ],
+    'maintenance' => [
+      [{ 'mode' => 'open' }, /\Amode: expected on, off or status, found "open"/],
+      [{ 'mode' => true, 'reason' => ' ' }, /\Areason: must be set for mode on/],
+      *["a\nb", "a\tb"].map { |text| [{ 'reason' => text }, /\Areason: expected one line/] },
+      [{ 'owner' => '' }, /\Aowner: expected one line/]
+    ],
+    'rejoin' => [[{ 'rejoin.abandon_data' => 'unknown-since-x' }, 'rejoin.abandon_data: requires rejoin.instance.']],
+    'report' => [[{ 'last' => 'yesterday' }, /\Alast: expected a duration/], [{ 'max_mib' => 65 }, /\Amax_mib: expected a whole number of MiB from 1 to 64/]],
+    'restore' => [
+      [{ 'backup' => 'b', 'discard_newer_data' => 'galera' }, 'discard_newer_data: requires only_state_uuid and backup.'],
+      [{ 'to_gtid' => '0-1-2', 'to_end' => true }, /\Ato_end: must not be set together with to_gtid/]
+    ],
+    'smoke-tests' => [
+      *[nil, ''].map { |value| [{ 'password' => value }, /\Apassword: expected a non-empty string/] },
+      [{ 'database' => '' }, /\Adatabase: expected a database name/],
+      [{ 'step_timeout' => '0s' }, /\Astep_timeout: expected a duration from 100ms/]
+    ]
+  }.each do |name, rows|
+    rows.each do |given, message|
+      it "of job #{name} rejects #{given.keys.join(' with ')}: #{message.inspect}" do
+        found = errors(name, given)
+        expect(found).to match([message])
+        expect(found.join).not_to match(/top-secret|KEY-1|PRIVATE KEY/)
+      end
+    end
+  end
+
+  {
+    'mariadb' => [
+      { 'series' => 11.8, 'collation_server' => 'utf8mb4_0900_ai_ci' }, { 'character_set_server' => 'utf8', 'collation_server' => 'utf8mb3_bin' },
+      { 'gcache_size' => '1m', 'innodb_buffer_pool_size' => 2**30, 'slow_query_log.seconds' => 0.5, 'drain.grace' => '0s', 'stop_timeout' => '1m 30s' },
+      { 'tls.server' => cert, 'tls.replication' => cert.merge('ca' => cert['ca'] * 2), 'tls.required' => true }, { 'tls.server.ca' => '' },
+      user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"), { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('innodb_buffer_pool_size' => '2G')
+    ],
+    'galera-agent' => [{ 'tls' => agent_tls.merge('client' => pair, 'mode' => 'offered') }, { 'endpoint_password' => 'x' }],
+    'proxy' => [{ 'inactive_port' => '', 'reader_port' => 8080, 'peers_from' => ['10.9.0.0/16', 'fd00::9'] }],
+    'backup' => [{ 'encryption.recipients' => ["#{recipient}\n"], 'encryption.identity' => identity, 'schedule' => '', 'mounted_at' => '/' }]
+  }.each do |name, rows|
+    rows.each { |given| it("of job #{name} accepts #{given.keys.join(' with ')}") { expect(errors(name, given)).to eq([]) } }
+  end
+
+  it 'reports all invalid properties of a job at once' do
+    found = errors('mariadb', { 'port' => 'mysql', 'gcache_size' => 512, 'stop_timeout' => 300, 'tls.required' => true })
+    expect(found.map { |line| line[/[^:]+/] }).to match_array(%w[port gcache_size stop_timeout tls.required])
+  end
+
+  it 'rejects a port that another job uses on the same VM' do
+    colocated = { spec: instance_spec(0), links: links.merge('proxy' => { 'instances' => members }) }
+    expect(errors('proxy', {}, **colocated)).to match([/\Aport: 3306 is also the port of job mariadb on this VM/])
+    expect(errors('proxy', { 'port' => 4444 }, **colocated)).to match([/\Aport: 4444 is also the SST port/])
+    expect(errors('proxy', { 'port' => 3316 }, **colocated)).to eq([])
+  end
+
+  it 'rejects instance names and addresses that HAProxy would misinterpret' do
+    { 'address' => "10.0.0.1:1 ssl\n", 'name' => 'a b' }.each do |field, value|
+      expect(errors('proxy', {}, links: links.tap { |all| all['mariadb']['instances'][0][field] = value })).to match([/\Alink mariadb: expected/])
+    end
+  end
+
+  {
+    'keep_for' => ['90s', '1h30m', '1h 30m', ' 5 min ', '1.5h', '0.25s', '2weeks', '1M', '1y', '366d', "7\u00b5s", '0', '0s',
+                   0, 300, '300', '', 's', '1h30', '-1s', '1.s', '.5s', '1.5ns', '0.0001h', '1S', '1 fortnight', '367d', '1e3s', '1,5s', 'PT5S'],
+    'schedule' => ['0 2 * * *', '*/15 0-6,22 1 jan-MAR Mon-Fri', '0 0 29 2 *', '0 0 30 2 1', '0 0 * * 7', '0-30/10 * * * *', '@daily', '@annually',
+                   '0 2 * *', '60 * * * *', '0 24 * * *', '0 0 0 * *', '0 0 30 2 *', '0 0 * 13 *', '0 0 * * 8', '*/0 * * * *', '5-1 * * * *', '@reboot']
+  }.each do |property, values|
+    it "accepts the same values for #{property} as galera-backup", :executables do
+      by_template = values.select { |value| errors('backup', { property => value }).empty? }
+      by_executable = values.select { |value| check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: { property => value })).last.success? }
+      expect(by_template).to eq(by_executable)
+      expect(by_template.size).to be_between(8, values.size - 8)
+    end
+  end
+end

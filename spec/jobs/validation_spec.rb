@@ -8,10 +8,11 @@ RSpec.describe 'Property validation', type: :rendering do
   specs = Dir[File.join(RELEASE_DIR, 'jobs/*/spec')].map { |file| YAML.load_file(file) }.reject { |spec| spec['properties'].empty? }
   required = { 'galera-agent' => { 'password' => 'x' }, 'smoke-tests' => { 'password' => 'x' } }
 
-  cert, other_cert = Dir.mktmpdir do |dir|
+  cert, other_cert, rotated_ca = Dir.mktmpdir do |dir|
     definitions = [{ 'name' => 'ca', 'type' => 'certificate', 'options' => { 'is_ca' => true, 'common_name' => 'ca' } },
                    { 'name' => 'leaf', 'type' => 'certificate', 'options' => { 'ca' => 'ca', 'common_name' => 'galera-agent' } }]
-    Lab::Variables.new("#{dir}/variables.yml", definitions).fill(%w[((leaf)) ((ca))])
+    definitions << definitions.first.merge('name' => 'rotated')
+    Lab::Variables.new("#{dir}/variables.yml", definitions).fill(%w[((leaf)) ((ca)) ((rotated.certificate))])
   end
   pair = cert.except('ca')
   agent_tls = { 'ca' => cert['ca'], 'server' => pair }
@@ -90,6 +91,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'galera_port' => 9199 }, /\Agalera_port: .* galera-agent has port 9200/],
       [{ 'series' => '11.4' }, /\Aseries: expected 10.11 or 11.8/],
       [{ 'cluster_name' => "a\nwsrep_on=OFF" }, /\Acluster_name: expected one line/],
+      [{ 'cluster_name' => 'x' * 33 }, /\Acluster_name: expected one line of at most 32 bytes/],
       [{ 'cluster_name' => 7 }, /\Acluster_name: .* Put the value in quotes/],
       [{ 'binlog.enabled' => 'no' }, /\Abinlog.enabled: expected true or false/],
       [{ 'innodb_flush_log_at_trx_commit' => 3 }, /\Ainnodb_flush_log_at_trx_commit: expected 1, 2 or 0/],
@@ -147,6 +149,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'tls.server' => cert.merge('certificate' => cert['certificate'][0, 300]) }, /\Atls.server.certificate: expected PEM-encoded certificates/],
       [{ 'tls.server' => cert.merge('private_key' => cert['certificate']) }, /\Atls.server.private_key: expected a PEM-encoded private key/],
       [{ 'tls.server' => cert.merge('private_key' => other_cert['private_key']) }, /\Atls.server.private_key: does not belong to the first certificate/],
+      [{ 'tls.server' => cert.merge('ca' => rotated_ca) }, /\Atls.server.certificate: is not signed by a CA in tls.server.ca/],
       [{ 'tls.required' => true }, 'tls.required: requires tls.server.certificate.']
     ],
     # Covers: G15
@@ -157,6 +160,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'tls.ca' => cert['ca'] }, /\Atls.server.certificate: must be set, because tls.ca is set/],
       [{ 'tls' => agent_tls.merge('client' => pair.slice('certificate')) }, /\Atls.client.private_key: must be set/],
       [{ 'tls.client' => pair }, /\Atls.client.certificate: requires tls.ca and tls.server/],
+      [{ 'tls' => agent_tls.merge('ca' => rotated_ca) }, /\Atls.server.certificate: is not signed by a CA in tls.ca/],
       [{ 'tls.mode' => 'used' }, /\Atls.mode: used requires tls.ca/],
       [{ 'tls.mode' => 'on' }, /\Atls.mode: expected required, used or offered, found "on"/],
       [{ 'tls.server_name' => "x verify none\n" }, /\Atls.server_name: expected a host name/],
@@ -184,6 +188,7 @@ RSpec.describe 'Property validation', type: :rendering do
     ],
     'backup' => [
       [{ 'schedule' => 'at night' }, /\Aschedule: expected a cron expression/],
+      [{ 'archive_binlogs' => true }, /\Aarchive_binlogs: requires binlog.enabled and binlog.gtid_mode in job mariadb/],
       [{ 'keep' => 0 }, /\Akeep: expected a whole number from 1/],
       [{ 'interval' => '500ms' }, /\Ainterval: expected a duration from 1s/],
       [{ 'directory' => '/var/vcap/store2' }, /\Adirectory: must be below mounted_at/],
@@ -226,7 +231,7 @@ RSpec.describe 'Property validation', type: :rendering do
     'mariadb' => [
       { 'series' => 11.8, 'collation_server' => 'utf8mb4_0900_ai_ci' }, { 'character_set_server' => 'utf8', 'collation_server' => 'utf8mb3_bin' },
       { 'gcache_size' => '1m', 'innodb_buffer_pool_size' => 2**30, 'slow_query_log.seconds' => 0.5, 'drain.grace' => '0s', 'stop_timeout' => '1m 30s' },
-      { 'tls.server' => cert, 'tls.replication' => cert.merge('ca' => cert['ca'] * 2), 'tls.required' => true }, { 'tls.server.ca' => '' },
+      { 'tls.server' => cert, 'tls.replication' => cert.merge('ca' => rotated_ca + cert['ca']), 'tls.required' => true }, { 'tls.server.ca' => '' },
       user.('password' => "#{Rendering::SPECIAL_CHARS}\nline"), { 'additional_my_cnf' => { 'mysqldump' => { 'user' => 'me' } } }, mysqld.('innodb_buffer_pool_size' => '2G')
     ],
     'galera-agent' => [{ 'tls' => agent_tls.merge('client' => pair, 'mode' => 'offered') }, { 'endpoint_password' => 'x' }],

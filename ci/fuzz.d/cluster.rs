@@ -17,7 +17,7 @@ use protocol::rules::post_start::{check_post_start, startup_progress_marker};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
 use protocol::rules::primary_origin::{bosh_identities_in_own_component, determine_primary_origin};
 use protocol::rules::startup::decide_start;
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::fence::CF_COMPAT_OPERATION_ID;
 use protocol::types::maintenance::{MaintenanceRecords, MaintenanceScope};

@@ -16,7 +16,7 @@ use galera::mariabackup_log::{self, MariabackupSummary};
 use galera::timestamp::Timestamp;
 use host::datadir_and_galera_files::DataDir;
 use host::sql::{self, LossyUtf8Column};
-use host::sst_stream::{self, TruncatedStream};
+use host::sst_compress_and_repair::{self, TruncatedStream};
 use host::state_store::StateStore;
 use host::{backup_status_file, clock, mariadbd, seed_and_heartbeat};
 use mysql::Conn;
@@ -266,7 +266,8 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
     let repository = context.repository.clone();
     let key = data_object_key(name, repository.keys.is_encryption_enabled());
     let store = move || {
-        repository.write_object(&key, expected, |writer| sst_stream::repair_dropped_databases(throttled, writer))
+        repository
+            .write_object(&key, expected, |writer| sst_compress_and_repair::repair_dropped_databases(throttled, writer))
     };
     let stored =
         run_with_stall_timeout("the backup", member.timeouts.join_stall, || bytes_read.load(Ordering::Relaxed), store);

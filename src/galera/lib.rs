@@ -5,7 +5,7 @@
 //! - SQL status: [`wsrep`], [`global_status`].
 //! - The error log: [`log_markers`], [`log_events`], [`log_node_ids`], [`untrusted_log_text`].
 //! - Output of other programs: [`wsrep_recover_and_gcache`], [`garbd_log`], [`mariabackup_log`],
-//!   [`mbstream_dropped_databases`].
+//!   [`mbstream_repair`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
 
 pub mod binlog;
@@ -19,7 +19,7 @@ pub mod log_events;
 pub mod log_markers;
 pub mod log_node_ids;
 pub mod mariabackup_log;
-pub mod mbstream_dropped_databases;
+pub mod mbstream_repair;
 pub mod position;
 pub mod release_series;
 pub mod removed_options;

@@ -240,7 +240,7 @@ impl DataDir {
         exists(defined, "frm") && !exists(name, "ibd") && !exists(name, "isl")
     }
 
-    /// Returns up to 20 tables that the last SST failed to copy, in cases that [`galera::mbstream_dropped_databases`]
+    /// Returns up to 20 tables that the last SST failed to copy, in cases that [`galera::mbstream_repair`]
     /// does not repair. If their `.frm` files are missing too, the server does not notice the loss.
     pub fn tables_missing_from_sst(&self) -> Vec<String> {
         let text = fs::read(self.path.join("mariabackup.prepare.log")).unwrap_or_default();

@@ -5,7 +5,7 @@
 //! - Persistent state: [`datadir_and_galera_files`], [`state_store`], [`journal`], built on [`files`] and
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
-//!   [`version_checks_and_upgrade`], [`sst_stream`].
+//!   [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
 //! - Monitoring: [`observe`], [`disk_probe`], [`write_stalls`] and the `*_monitor` modules.
 //! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
 
@@ -41,7 +41,7 @@ pub mod schema_monitor;
 pub mod seed_and_heartbeat;
 pub mod signals;
 pub mod sql;
-pub mod sst_stream;
+pub mod sst_compress_and_repair;
 pub mod startup_failure_log;
 pub mod startup_setup;
 pub mod state_store;

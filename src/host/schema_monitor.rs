@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use mysql::prelude::Queryable;
 use protocol::state::DatadirFingerprint;
-use protocol::types::schema_summary::SchemaSummary;
+use protocol::types::schema_fingerprint::SchemaSummary;
 
 use crate::config::MariaDbConfig;
 use crate::datadir_and_galera_files::DataDir;

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use mysql::Conn;
 use mysql::prelude::Queryable;
-use protocol::types::schema_summary::{TableCountWithExamples, UnsupportedTables};
+use protocol::types::schema_fingerprint::{TableCountWithExamples, UnsupportedTables};
 
 use crate::datadir_and_galera_files::DataDir;
 use crate::sql::{self, LossyUtf8Column};

@@ -485,7 +485,7 @@ fn apply_action(rules: &OverridableRules, world: &mut SimWorld, action: &ModelAc
             spend_fault(world);
             world.set_promotion_in_flight(i, false);
         }
-        ModelAction::DrivePromotion(i) => world.run_next_promotion_command(i),
+        ModelAction::DrivePromotion(i) => world.run_retry_or_finish_promotion(i),
         ModelAction::DecideNonPrimary(i) => {
             let (decision, peers) = rules.non_primary_decision(world, i);
             world.auto_started_in_maintenance |=

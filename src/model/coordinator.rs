@@ -152,7 +152,7 @@ fn can_make_progress(rules: &OverridableRules, world: &SimWorld, i: usize) -> bo
         SimServerState::PcRecovering => false,
         SimServerState::Joining { .. } | SimServerState::Live { primary: true, origin_recorded: false, .. } => true,
         SimServerState::Live { primary: true, .. } => false,
-        SimServerState::Live { .. } => node.is_being_promoted() || world.next_promotion_command(i).is_some(),
+        SimServerState::Live { .. } => node.is_being_promoted() || world.retry_or_finish_promotion(i).is_some(),
         SimServerState::Down => {
             let (decision, _) = rules.start_decision(world, i);
             !decision.is_noop() && decision.is_allowed_by_fence(node.fence.is_some())

@@ -38,7 +38,7 @@ use galera::uuid::Uuid;
 use protocol::fixtures::cluster_of_size;
 use protocol::rules::bootstrap::{BootstrapEvidence, BootstrapRefused, FenceCheck, ForcedBootstrap, prove_forced};
 use protocol::rules::startup::{self, NonPrimaryDecision, StartDecision, WaitReason};
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::fence::Fence;
 use protocol::types::observation::{Observation, PeerStatus, PollResult};

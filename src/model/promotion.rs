@@ -21,7 +21,7 @@ impl SimWorld {
 
     /// Returns the supervisor's next step, a retry or the end of the promotion, ten seconds after `pc.bootstrap`
     /// returned OK.
-    pub fn next_promotion_command(&self, i: usize) -> Option<RunningCommand> {
+    pub fn retry_or_finish_promotion(&self, i: usize) -> Option<RunningCommand> {
         let node = &self.nodes[i];
         let timeouts = StartupTimeouts { pc_recovery: Duration::MAX, stall: Duration::MAX };
         let operation_id = node.promotion.map(|promotion| promotion.operation_id);
@@ -47,9 +47,9 @@ impl SimWorld {
             .find(|command| *command == RunningCommand::EndPromotion || *command == RunningCommand::Promote && retries)
     }
 
-    /// Executes the command that [`Self::next_promotion_command`] returns.
-    pub fn run_next_promotion_command(&mut self, i: usize) {
-        match self.next_promotion_command(i) {
+    /// Executes the command that [`Self::retry_or_finish_promotion`] returns.
+    pub fn run_retry_or_finish_promotion(&mut self, i: usize) {
+        match self.retry_or_finish_promotion(i) {
             Some(RunningCommand::Promote) => self.set_promotion_in_flight(i, true),
             Some(_) => {
                 self.nodes[i].promotion = None;

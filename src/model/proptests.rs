@@ -20,7 +20,7 @@ use protocol::rules::pc_recovery::{PcRecoveryDecision, check_pc_recovery};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
 use protocol::state::MemberState;
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::ClusterTopology;
 use protocol::types::observation::{Observation, PeerStatus};
 use protocol::types::position_status::PositionStatus;

@@ -14,7 +14,7 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
 use crate::state::{AppliedBeforeViewCheckpoint, MemberState, MemberStateFields};
-use crate::types::auto_recovery::AutoRecovery;
+use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::datadir::{DatadirState, FileState};
 use crate::types::epoch::{Epoch, EpochHistory};

@@ -1,6 +1,6 @@
 # frozen_string_literal: true
 
-# DDL that makes plain mariadb-backup produce a wrong copy and still report success (see mbstream_dropped_databases.rs in the galera crate).
+# DDL that makes plain mariadb-backup produce a wrong copy and still report success (see mbstream_repair.rs in the galera crate).
 module ConcurrentDdl
   table = ->(name, row, engine = 'InnoDB') { "CREATE TABLE #{name} (a VARCHAR(20) PRIMARY KEY) ENGINE=#{engine}; INSERT INTO #{name} VALUES ('#{row}')" }
   database = ->(name, row) { "CREATE DATABASE #{name}; #{table.("#{name}.t", row)}" }

@@ -510,7 +510,9 @@ fn write_backup_metrics(writer: &mut MetricsWriter, observation: &Observation) {
     gauge(
         "mariadb_galera_backup_binlog_archive_behind",
         "Whether binlog archiving on this member lags by more than the configured limit.",
-        |backup_status| backup_status.primary_position.map(|_| backup_status.overdue_archive_secs().is_some().into()),
+        |backup_status| {
+            backup_status.primary_position.map(|_| backup_status.archive_age_secs_if_overdue().is_some().into())
+        },
     );
 }
 

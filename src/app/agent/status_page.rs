@@ -11,7 +11,7 @@ use axum::response::{Html, IntoResponse, Response};
 use diagnostics::diagnosis::{ClusterCode, HealthClass, MemberCode, MemberDiagnosis};
 use diagnostics::forecast::render::ForecastText;
 use diagnostics::forecast::{FailureForecast, ForecastUnavailable};
-use diagnostics::status_page::{ColorMode, StatusPage, html_text};
+use diagnostics::status_page::{ColorMode, StatusPage, labels};
 use diagnostics::timeline::html::escape_html;
 use host::agent_api::auth_and_responses::error_response;
 use protocol::types::observation::PeerStatus;
@@ -60,10 +60,10 @@ pub(super) async fn handle_status_page(State(agent): State<Arc<AgentState>>, Raw
 fn render_html(page: &StatusPage, forecast: &Result<FailureForecast, ForecastUnavailable>, live: bool) -> String {
     let diagnosis = page.diagnosis;
     let title = escape_html(&format!("{}: {}", page.cluster, diagnosis.code));
-    let poll_summary = escape_html(&html_text::poll_origin_and_time_caption(page));
+    let poll_summary = escape_html(&labels::poll_origin_and_time_caption(page));
     let (reload, to, switch) = match live {
-        true => (r#"<meta http-equiv="refresh" content="10">"#, "?", html_text::STOP_RELOAD_LABEL),
-        false => ("", "?live", html_text::START_RELOAD_LABEL),
+        true => (r#"<meta http-equiv="refresh" content="10">"#, "?", labels::STOP_RELOAD_LABEL),
+        false => ("", "?live", labels::START_RELOAD_LABEL),
     };
     let class = match diagnosis.class {
         HealthClass::Healthy => "healthy",
@@ -80,17 +80,17 @@ fn render_html(page: &StatusPage, forecast: &Result<FailureForecast, ForecastUna
         .collect();
     let sections = [
         (
-            html_text::STATE_HEADING,
+            labels::STATE_HEADING,
             labeled_paragraph(diagnosis.class.label(), format!("{} ({})", diagnosis.finding, diagnosis.confidence)),
         ),
-        (html_text::ADVICE_HEADING, advice.unwrap_or_default()),
-        (html_text::WARNINGS_HEADING, diagnosis.warnings.iter().map(|w| labeled_paragraph(w.code(), w)).collect()),
-        (html_text::MEMBERS_HEADING, format!(r#"<div class="lanes">{columns}</div>"#)),
+        (labels::ADVICE_HEADING, advice.unwrap_or_default()),
+        (labels::WARNINGS_HEADING, diagnosis.warnings.iter().map(|w| labeled_paragraph(w.code(), w)).collect()),
+        (labels::MEMBERS_HEADING, format!(r#"<div class="lanes">{columns}</div>"#)),
         (
-            html_text::FORECAST_HEADING,
+            labels::FORECAST_HEADING,
             forecast.as_ref().map_or_else(|unavailable| html_element("p", unavailable), render_forecast),
         ),
-        (html_text::FULL_DIAGNOSIS_HEADING, preformatted_block(&page.render(ColorMode::Plain))),
+        (labels::FULL_DIAGNOSIS_HEADING, preformatted_block(&page.render(ColorMode::Plain))),
     ];
     let sections = sections.iter().filter(|(_, body)| !body.is_empty());
     let sections: String = sections.map(|(heading, body)| format!("<h2>{heading}</h2>\n{body}\n")).collect();
@@ -107,7 +107,7 @@ fn render_html(page: &StatusPage, forecast: &Result<FailureForecast, ForecastUna
 /// Renders one member's column. The border color only repeats what the text says, for accessibility.
 fn render_member_column(diagnosis: &MemberDiagnosis, peer: &PeerStatus) -> String {
     let class = if diagnosis.code == MemberCode::MemberOk { "member-ok" } else { "member-problem" };
-    let facts: String = html_text::member_detail_rows(peer)
+    let facts: String = labels::member_detail_rows(peer)
         .iter()
         .map(|(label, text)| html_element("dt", label) + &html_element("dd", text))
         .collect();
@@ -115,13 +115,13 @@ fn render_member_column(diagnosis: &MemberDiagnosis, peer: &PeerStatus) -> Strin
         .observation()
         .into_iter()
         .flat_map(|o| &o.journal_stats.recent_events)
-        .filter_map(html_text::journal_event_row);
+        .filter_map(labels::journal_event_row);
     let events: String =
         events.map(|(at, item)| format!("<li>{} {}</li>", html_element("time", at), escape_html(&item))).collect();
     let events = if events.is_empty() {
         events
     } else {
-        format!("{}<ol>{events}</ol>", html_element("h4", html_text::EVENTS_HEADING))
+        format!("{}<ol>{events}</ol>", html_element("h4", labels::EVENTS_HEADING))
     };
     let (name, state) = (escape_html(&diagnosis.name), labeled_paragraph(diagnosis.code, diagnosis.message()));
     format!(r#"<section class="{class}" aria-label="{name}"><h3>{name}</h3>{state}<dl>{facts}</dl>{events}</section>"#)

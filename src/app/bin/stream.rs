@@ -4,7 +4,7 @@ use std::io::{stdin, stdout};
 use std::process::ExitCode;
 
 use clap::Parser;
-use host::{cli, sst_stream};
+use host::{cli, sst_compress_and_repair};
 use protocol::exit_codes::ProgramExit;
 
 /// Compresses or decompresses an SST stream from standard input to standard output.
@@ -22,8 +22,8 @@ enum Args {
 pub fn main() -> ExitCode {
     cli::run_main("galera-stream", |arguments: Args| {
         match arguments {
-            Args::Pack => sst_stream::compress(stdin().lock(), stdout().lock())?,
-            Args::Unpack => sst_stream::decompress_and_repair(stdin().lock(), stdout().lock())?,
+            Args::Pack => sst_compress_and_repair::compress(stdin().lock(), stdout().lock())?,
+            Args::Unpack => sst_compress_and_repair::decompress_and_repair(stdin().lock(), stdout().lock())?,
         }
         Ok(ProgramExit::Done)
     })

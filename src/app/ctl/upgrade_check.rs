@@ -10,7 +10,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format::format_names;
 use protocol::rules::upgrade_check::{UpgradeBlocker, UpgradeServerInfo, find_upgrade_blockers, members_to_upgrade};
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
-use protocol::types::schema_summary::TableCountWithExamples;
+use protocol::types::schema_fingerprint::TableCountWithExamples;
 
 const VERSIONED_TABLES_QUERY: &str = "SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) FROM information_schema.TABLES \
     WHERE TABLE_TYPE = 'SYSTEM VERSIONED'";

@@ -13,7 +13,7 @@ use host::processes::{ProcessHandle, find_top_level_process};
 use host::unix_connect::connect_with_timeout;
 
 use super::config::ProxyConfig;
-use super::snapshot_and_writer_choice::{HaproxySnapshot, parse_snapshot};
+use super::haproxy_state_and_writer_choice::{HaproxySnapshot, parse_haproxy_state};
 
 const ADMIN_SOCKET_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -77,5 +77,5 @@ pub fn send_command(config: &ProxyConfig, command: &str) -> Result<String> {
 
 /// Queries HAProxy for the current writer and the state and session count of each server.
 pub fn fetch_snapshot(config: &ProxyConfig) -> Result<HaproxySnapshot> {
-    Ok(parse_snapshot(&send_command(config, "show table mariadb")?, &send_command(config, "show stat")?))
+    Ok(parse_haproxy_state(&send_command(config, "show table mariadb")?, &send_command(config, "show stat")?))
 }

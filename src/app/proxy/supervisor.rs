@@ -15,8 +15,8 @@ use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 
 use super::config::{PeerProxy, ProxyConfig};
+use super::haproxy_state_and_writer_choice::{self, HaproxySnapshot};
 use super::peer_acl::PeerAclUpdater;
-use super::snapshot_and_writer_choice::{self, HaproxySnapshot};
 use super::{haproxy, lifecycle};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -70,7 +70,8 @@ pub fn supervise_haproxy(config: &ProxyConfig) -> Result<ProgramExit> {
 fn start_with_initial_writer(config: &ProxyConfig) -> Result<ProcessHandle> {
     let peer_writers = query_peer_writers(&config.other_proxies, config.health_port)?;
     let is_member = |n| config.members.iter().any(|m| m.server_id == n);
-    let writer = snapshot_and_writer_choice::choose_initial_writer(&peer_writers, load_writer_id(config), is_member);
+    let writer =
+        haproxy_state_and_writer_choice::choose_initial_writer(&peer_writers, load_writer_id(config), is_member);
     save_writer_id(config, writer)?;
     let name = writer.map_or("first healthy member", |w| config.member_name(w));
     log::info("proxy.starting", &[("writer", &name), ("from_peers", &peer_writers.len())]);
@@ -109,13 +110,17 @@ pub fn load_writer_id(config: &ProxyConfig) -> Option<u32> {
     read_if_exists(&config.writer_map_path())
         .ok()
         .flatten()
-        .and_then(|text| snapshot_and_writer_choice::parse_writer_map(&text))
+        .and_then(|text| haproxy_state_and_writer_choice::parse_writer_map(&text))
 }
 
 /// Persists the writer's server ID in the map file that HAProxy reads at start and reload.
 pub fn save_writer_id(config: &ProxyConfig, writer: Option<u32>) -> Result<()> {
     fs::create_dir_all(&config.data_dir).with_context(|| format!("could not create {}", config.data_dir.display()))?;
-    write_atomically(&config.writer_map_path(), snapshot_and_writer_choice::render_writer_map(writer).as_bytes(), 0o640)
+    write_atomically(
+        &config.writer_map_path(),
+        haproxy_state_and_writer_choice::render_writer_map(writer).as_bytes(),
+        0o640,
+    )
 }
 
 /// State that `galera-proxy` keeps between polls of HAProxy.

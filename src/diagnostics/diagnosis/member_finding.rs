@@ -551,7 +551,9 @@ fn write_ist_progress(f: &mut fmt::Formatter<'_>, at: Option<(u64, u64)>, stall:
 fn write_stall_message(f: &mut fmt::Formatter<'_>, stall: &WriteStall) -> fmt::Result {
     write!(f, "writes have been blocked for {} s: {}", stall.stalled_secs, stall.blocked_statement)?;
     match (&stall.running_statement, stall.lock_holders.as_slice()) {
-        (Some(behind), _) => write!(f, "; that statement waits for {behind}, which is still running"),
+        (Some(running_statement), _) => {
+            write!(f, "; that statement waits for {running_statement}, which is still running")
+        }
         (None, []) => Ok(()),
         (None, holders) if stall.lock_holders_confirmed => {
             write!(f, "; the lock is held by session {}", holders.join("; "))

@@ -1,7 +1,7 @@
 //! Warnings about conditions that are harmless now but would make the next failure worse.
 
 use protocol::types::observation::Observation;
-use protocol::types::schema_summary::{TableCountWithExamples, UnsupportedTables};
+use protocol::types::schema_fingerprint::{TableCountWithExamples, UnsupportedTables};
 
 use super::cluster_snapshot::{ClusterSnapshot, tmp_or_log_dir_fault};
 use super::warning::ClusterWarning;

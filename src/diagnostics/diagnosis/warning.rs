@@ -7,7 +7,7 @@ use protocol::format::{format_approx_duration, format_bytes, format_names, group
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::process_and_crashes::CrashStats;
-use protocol::types::schema_summary::TableCountWithExamples;
+use protocol::types::schema_fingerprint::TableCountWithExamples;
 
 use super::codes::WarningCode;
 use super::evidence::{BrokenPeerLink, MemberConfigMismatch};

@@ -264,7 +264,7 @@ fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
         (!status.has_recent_verified_backup())
             .then(|| ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs())),
         (!failures.is_empty()).then_some(ClusterWarning::BackupFailing(failures)),
-        status.overdue_archive_secs().map(|seconds| ClusterWarning::BinlogArchivingBehind(seconds, archiving)),
+        status.archive_age_secs_if_overdue().map(|seconds| ClusterWarning::BinlogArchivingBehind(seconds, archiving)),
     ];
     warnings.into_iter().flatten().collect()
 }

@@ -8,7 +8,7 @@ use protocol::rules::join::JoinAllowed;
 use protocol::rules::startup::{
     NoPrimaryReason, NonPrimaryDecision, StartDecision, WaitReason, decide_start, decide_without_primary,
 };
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::observation::{Observation, PeerStatus};
 
 use super::baseline::ForecastBaseline;

@@ -4,7 +4,7 @@
 use std::fmt;
 
 use protocol::format::format_approx_duration;
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::forecast_measurements::TARGET_IST_WINDOW;
 
 use super::baseline::ForecastBaseline;

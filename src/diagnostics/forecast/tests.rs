@@ -8,7 +8,7 @@ use galera::wsrep::{WsrepClusterStatus, WsrepLocalState};
 use protocol::fixtures::*;
 use protocol::rules::bootstrap::{BootstrapRefused, MemberBlockerOrLoss};
 use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::Arbitrator;
 use protocol::types::forecast_measurements::WriteRate;
 use protocol::types::journal_stats::SstMeasurement;

@@ -11,7 +11,7 @@ use protocol::rules::bootstrap::BootstrapProof;
 use protocol::rules::startup::{
     NonPrimaryDecision, PrimaryInNewGroup, StartDecision, decide_start, decide_without_primary,
 };
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceRecords, MaintenanceScope, MaintenanceSetting};
 use protocol::types::observation::{Observation, PeerStatus};

@@ -2,7 +2,7 @@
 
 use galera::table_test::check_all_rows;
 use protocol::fixtures::*;
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::maintenance::MaintenanceScope;
 use protocol::types::observation::{Observation, PeerStatus, SupervisorPhase};
 

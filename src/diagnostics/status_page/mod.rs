@@ -2,12 +2,12 @@
 //! newest data, followed by the supporting facts.
 //!
 //! `member_tables`, `connectivity` and `most_advanced` render individual sections. [`summary`] is the short form for
-//! `galera-ctl status`; [`json`] and [`html_text`] serve the other output formats.
+//! `galera-ctl status`; [`json`] and [`labels`] serve the other output formats.
 
 mod color;
 mod connectivity;
-pub mod html_text;
 pub mod json;
+pub mod labels;
 mod member_tables;
 mod most_advanced;
 pub mod summary;

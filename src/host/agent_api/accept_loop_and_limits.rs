@@ -84,7 +84,7 @@ struct ConnectionTable {
 struct ConnectionSlot {
     source: IpAddr,
     auth: ConnectionAuth,
-    /// `None` between reserving the slot and spawning the connection's task.
+    /// Aborts the connection's task to free its slot. `None` until that task is spawned.
     task: Option<AbortHandle>,
 }
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use galera::release_series::ReleaseSeries;
 use nix::unistd::Uid;
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::cluster_topology::{ClusterTopology, Member};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer};

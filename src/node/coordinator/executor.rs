@@ -89,7 +89,7 @@ impl CoordinatorRuntime {
                     .map_or_else(error_to_refusal, |member| self.fence_client(coordinator).fence_member(member));
             }
             CoordinatorCommand::RunPreBootstrap(proof) => {
-                return self.save_incident_report_and_run_hooks(coordinator, proof);
+                return self.save_report_and_run_pre_bootstrap_hooks(coordinator, proof);
             }
             CoordinatorCommand::RenewFences => {
                 self.fence_client(coordinator).renew_fences(&self.members_at_indexes(coordinator.fenced_members()))

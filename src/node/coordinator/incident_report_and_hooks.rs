@@ -64,7 +64,7 @@ pub(super) struct PendingIncidentReport(Receiver<Result<PathBuf>>);
 
 impl CoordinatorRuntime {
     /// Saves an incident report, then runs the `pre-bootstrap` hooks, which can veto the bootstrap.
-    pub(super) fn save_incident_report_and_run_hooks(
+    pub(super) fn save_report_and_run_pre_bootstrap_hooks(
         &mut self,
         coordinator: &Coordinator,
         proof: &BootstrapProof,

@@ -118,7 +118,7 @@ impl<'a> ClusterBackupStatus<'a> {
 
     /// Returns a lower bound for the seconds since binlogs were last archived, if it exceeds `archived_within`. Returns
     /// `None` without a primary component, because nothing is committed then.
-    pub fn overdue_archive_secs(&self) -> Option<u64> {
+    pub fn archive_age_secs_if_overdue(&self) -> Option<u64> {
         let archivers = || {
             self.members
                 .iter()

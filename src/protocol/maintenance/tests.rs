@@ -8,7 +8,7 @@ use super::*;
 use crate::fixtures::*;
 use crate::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
 use crate::state::PendingJoin;
-use crate::types::auto_recovery::AutoRecovery;
+use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::observation::{StartMode, SupervisedServerStatus, SupervisorPhase};
 
 // Covers: H1, H2, H11, H18, Q21

@@ -62,8 +62,8 @@ pub enum JoinAllowed {
     Behind {
         position: Position,
     },
-    /// The member's exact position is unknown, but the cluster has everything up to its upper bound. A bound is not
-    /// proof, so the data is quarantined before the SST.
+    /// Only an upper bound on the member's position is known, and the cluster has everything up to it. A position after
+    /// an unrecorded bootstrap also counts as a bound. A bound is not proof, so the data is quarantined before the SST.
     UpperBoundInCluster {
         upper_bound: Position,
     },

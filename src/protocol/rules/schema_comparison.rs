@@ -25,7 +25,7 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::schema_summary::SchemaSummary;
+    use crate::types::schema_fingerprint::SchemaSummary;
 
     // Covers: T13
     #[test]

@@ -50,7 +50,7 @@ use crate::maintenance::{
     maintenance_block_reason,
 };
 use crate::state::BootstrapIntent;
-use crate::types::auto_recovery::AutoRecovery;
+use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::epoch::EpochHistory;
 use crate::types::observation::{Observation, PeerStatus};

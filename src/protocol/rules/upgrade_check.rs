@@ -11,7 +11,7 @@ use galera::removed_options::{RemovedOptionEffect, find_removed_options};
 use super::donor_selection::series_required_by_donors;
 use crate::types::datadir::FileState;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe};
-use crate::types::schema_summary::TableCountWithExamples;
+use crate::types::schema_fingerprint::TableCountWithExamples;
 
 /// Authentication plugins in the `mariadb-11-8` package. The empty name is for roles, which have no plugin.
 const SUPPORTED_AUTH_PLUGINS: [&str; 7] =

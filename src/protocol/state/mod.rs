@@ -2,9 +2,11 @@
 //! need in order not to lose commits.
 //!
 //! The state is one JSON file on the persistent disk, outside the data directory, which an SST wipes. Only the
-//! supervisor writes it, atomically and with fsync, and always before acting on the change. The agent publishes it in
-//! every observation. All changes go through the methods of [`MemberState`] in `updates.rs`, which the supervisor and
-//! the model checker share. [`crate::supervisor::transitions`] defines the order of the writes.
+//! supervisor writes it, atomically and with fsync, and before any action that the change describes. The agent
+//! publishes it in every observation.
+//!
+//! All changes go through the methods of [`MemberState`] in `updates.rs`, which the supervisor and the model checker
+//! share. [`crate::supervisor::transitions`] defines the order of the writes.
 //!
 //! The fields of [`MemberStateFields`] answer six questions:
 //!
@@ -23,7 +25,7 @@
 //! means [`MemberState::record_synced`], which runs for each view in which the member is Synced and has resolved its
 //! epoch history.
 //!
-//! The nil UUID is a sentinel in two places:
+//! The nil UUID is a sentinel in two of these fields:
 //!
 //! - In `unsynced_sst_boot_id` it matches no boot, so the data counts as possibly torn even without a reboot.
 //! - As the `operation_id` of a stored intent's [`JointBootstrap`] it matches no fence. It marks that this member has

@@ -73,7 +73,7 @@ impl MemberState {
 
     /// Updates the pending join's fingerprint after position recovery, which modifies files, found that the interrupted
     /// join had left the data unchanged.
-    pub fn update_join_fingerprint(&mut self, fingerprint: DatadirFingerprint) {
+    pub fn refresh_join_fingerprint_after_recovery(&mut self, fingerprint: DatadirFingerprint) {
         if let Some(join) = &mut self.0.pending_join {
             join.datadir_fingerprint = Some(fingerprint);
         }

@@ -1,12 +1,12 @@
 //! Data types shared by the rules, the supervisor, the coordinator and the agent API.
 //!
 //! - Protocol concepts: [`epoch`], [`fence`], [`joint_bootstrap_plan`], [`maintenance`].
-//! - Configuration: [`cluster_topology`], [`auto_recovery`].
+//! - Configuration: [`cluster_topology`], [`auto_recovery_property`].
 //! - The agent's report: [`observation`], with its parts [`position_status`], [`datadir`], [`process_and_crashes`],
-//!   [`schema_summary`], [`forecast_measurements`], [`journal_stats`] and [`arbitrator`].
+//!   [`schema_fingerprint`], [`forecast_measurements`], [`journal_stats`] and [`arbitrator`].
 
 pub mod arbitrator;
-pub mod auto_recovery;
+pub mod auto_recovery_property;
 pub mod cluster_topology;
 pub mod datadir;
 pub mod epoch;
@@ -18,4 +18,4 @@ pub mod maintenance;
 pub mod observation;
 pub mod position_status;
 pub mod process_and_crashes;
-pub mod schema_summary;
+pub mod schema_fingerprint;

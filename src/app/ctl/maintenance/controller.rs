@@ -261,7 +261,7 @@ impl<'a> MaintenanceController<'a> {
                 .collect();
             handles
                 .into_iter()
-                .map(|a| a.join().ok().context("could not send the maintenance records to a member"))
+                .map(|a| a.join().ok().context("a thread that sends the maintenance records panicked"))
                 .collect()
         })
     }

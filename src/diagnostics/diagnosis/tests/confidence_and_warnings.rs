@@ -8,7 +8,7 @@ use protocol::types::datadir::FileState;
 use protocol::types::epoch::{Epoch, EpochHistory};
 use protocol::types::observation::{CertificateExpiry, PositionRegression, SupervisorPollResult};
 use protocol::types::position_status::{PositionSource, PositionStatus};
-use protocol::types::schema_summary::SchemaSummary;
+use protocol::types::schema_fingerprint::SchemaSummary;
 
 use super::*;
 

@@ -16,7 +16,7 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use protocol::fixtures::*;
 use protocol::state::MemberState;
-use protocol::types::auto_recovery::AutoRecovery;
+use protocol::types::auto_recovery_property::AutoRecovery;
 use protocol::types::observation::{Observation, PollResult, PortProbe, SqlProbe, SstProgress, SupervisorPhase};
 use protocol::types::position_status::UnknownPositionReason;
 

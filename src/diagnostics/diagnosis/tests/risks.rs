@@ -2,7 +2,7 @@
 
 use protocol::types::cluster_topology::Arbitrator;
 use protocol::types::forecast_measurements::WriteRate;
-use protocol::types::schema_summary::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
+use protocol::types::schema_fingerprint::{SchemaSummary, TableCountWithExamples, UnsupportedTables};
 
 use super::*;
 

@@ -36,6 +36,8 @@
 //! proof carries the warning [`ProofNote::NoMajorityNotified`]. Only `last_to_leave` waives the majority, and only when
 //! a single-node cluster scales out.
 //!
+//! A member that may have lost its disk blocks `every_member_seen`, unless the last view shows that it was not ahead.
+//!
 //! An upper bound on a member's position is enough for the comparison, but such a member is never chosen automatically.
 //!
 //! Other stopped members may enter the first primary view together with the chosen member. See

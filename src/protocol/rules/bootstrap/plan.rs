@@ -84,8 +84,8 @@ pub enum BusyMemberActivity {
 impl fmt::Display for BusyMemberActivity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            BusyMemberActivity::RetryingPositionRecovery(name, position) => {
-                write!(f, "position recovery failed on {name} and will be retried: {position}")
+            BusyMemberActivity::RetryingPositionRecovery(name, failure) => {
+                write!(f, "position recovery failed on {name} and will be retried: {failure}")
             }
             BusyMemberActivity::SupervisorBusy(name, operation) => write!(f, "{name}: {operation}"),
             BusyMemberActivity::Unresponsive(name) => {

@@ -309,7 +309,7 @@ impl Transitions<'_> {
                 state.record_sst_overwrite(state.pending_join.as_ref().and_then(|joining| joining.boot_id));
             }
             if let Some(fingerprint) = inspection.fingerprint {
-                state.update_join_fingerprint(fingerprint);
+                state.refresh_join_fingerprint_after_recovery(fingerprint);
             }
             if inspection.last_run.bootstrap_unrecorded {
                 state.clear_joint_bootstrap_membership();

@@ -18,7 +18,7 @@ use serde::{Deserialize, Serialize};
 
 pub use self::peer_status::{InstanceMismatch, PeerStatus, PollResult, SignOfLife, verify_identity};
 use super::arbitrator::ArbitratorPollResult;
-use super::auto_recovery::AutoRecovery;
+use super::auto_recovery_property::AutoRecovery;
 use super::datadir::DatadirState;
 use super::fence::{Fence, OperationOutcome};
 use super::forecast_measurements::ForecastMeasurements;
@@ -26,7 +26,7 @@ use super::journal_stats::JournalStats;
 use super::maintenance::{LocalMaintenanceRecords, OverrideAndCooldownStatus};
 use super::position_status::{PositionStatus, UnknownPositionReason};
 use super::process_and_crashes::{CrashStats, ServerProcess};
-use super::schema_summary::SchemaSummary;
+use super::schema_fingerprint::SchemaSummary;
 use crate::backup::member_status::MemberBackupStatus;
 use crate::format::format_bytes;
 use crate::state::MemberState;
@@ -95,7 +95,8 @@ pub struct Observation {
 }
 
 impl Observation {
-    /// Returns the last primary view of a stopped or non-primary member, or `None` if it left that view gracefully.
+    /// Returns the last primary view of a stopped or non-primary member, or `None` if it left that view gracefully and
+    /// Galera deleted `gvwstate.dat`.
     ///
     /// `gvwstate.dat` takes precedence over the member state, because Galera writes it at the view change itself.
     pub fn last_primary_view(&self) -> Option<&SavedView> {
@@ -105,9 +106,11 @@ impl Observation {
 
     /// Returns whether this member has every transaction that was committed before `view`.
     ///
-    /// True if `mariadbd` is still running (non-primary), or if the member recorded an apply checkpoint for `view` and
-    /// its position is still at least that. Being listed in `gvwstate.dat` is not enough: Galera writes the file at the
-    /// view change, when commits from a departed member may still be in the receive queue.
+    /// True if `mariadbd` is still running (non-primary) and is not a joiner, or if the member recorded an apply
+    /// checkpoint for `view` and its position is still at least that.
+    ///
+    /// Being listed in `gvwstate.dat` is not enough: Galera writes the file at the view change, when commits from a
+    /// departed member may still be in the receive queue.
     pub fn has_all_commits_before_view(&self, view: &SavedView) -> bool {
         let caught_up_position =
             self.member_state.apply_checkpoint.filter(|caught_up| caught_up.view == view.id()).map(|c| c.position);

@@ -13,7 +13,7 @@ use crate::rules::startup::{
     NonPrimaryDecision, RejectedStartOption, StartDecision, WaitReason, decide_start, decide_without_primary,
 };
 use crate::state::{BootstrapIntent, MemberNameAndInstanceId};
-use crate::types::auto_recovery::AutoRecovery;
+use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::epoch::Epoch;
 use crate::types::fence::Fence;
 use crate::types::joint_bootstrap_plan::JointBootstrap;

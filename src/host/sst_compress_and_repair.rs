@@ -7,7 +7,7 @@ use std::fmt;
 use std::io::{BufWriter, Read, Write, copy};
 
 use anyhow::{Context, Result, ensure};
-use galera::mbstream_dropped_databases::{self, DroppedDatabaseTracker, MbstreamChunkKind};
+use galera::mbstream_repair::{self, DroppedDatabaseTracker, MbstreamChunkKind};
 
 /// Magic number at the start of a zstd frame (RFC 8878).
 const ZSTD_MAGIC: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
@@ -44,18 +44,18 @@ pub fn decompress_and_repair(mut input: impl Read, output: impl Write) -> Result
     .context("could not receive the state transfer")
 }
 
-/// Copies an mbstream, rewriting its trailing chunks as described in [`mbstream_dropped_databases`]. Input in any other
+/// Copies an mbstream, rewriting its trailing chunks as described in [`mbstream_repair`]. Input in any other
 /// format is copied unchanged.
 pub fn repair_dropped_databases(mut input: impl Read, output: impl Write) -> Result<()> {
     let (mut output, mut tracker) =
         (BufWriter::with_capacity(WRITE_BUFFER_BYTES, output), DroppedDatabaseTracker::default());
     let mut magic = read_at_most(&mut input, 8)?;
-    if magic != mbstream_dropped_databases::CHUNK_MAGIC {
+    if magic != mbstream_repair::CHUNK_MAGIC {
         copy(&mut magic.chain(input), &mut output)?;
         return Ok(output.flush()?);
     }
     while !magic.is_empty() {
-        ensure!(magic == mbstream_dropped_databases::CHUNK_MAGIC, "the stream is corrupt");
+        ensure!(magic == mbstream_repair::CHUNK_MAGIC, "the stream is corrupt");
         forward_chunk(MbstreamChunkReader { input: &mut input, consumed: magic }, &mut output, &mut tracker)?;
         magic = read_at_most(&mut input, 8)?;
     }
@@ -77,7 +77,7 @@ fn forward_chunk(
         MbstreamChunkKind::Payload => {
             payload_bytes = u64::from_le_bytes(chunk.read_array()?);
             chunk.read_array::<12>()?;
-            if mbstream_dropped_databases::is_table_rename_file(&path) {
+            if mbstream_repair::is_table_rename_file(&path) {
                 new_table_name = chunk.read_name(std::mem::take(&mut payload_bytes))?;
             }
         }
@@ -110,7 +110,7 @@ impl<R: Read> MbstreamChunkReader<R> {
 
     /// Reads a path or table name of `length` bytes. MariaDB encodes these names in ASCII.
     fn read_name(&mut self, length: u64) -> Result<String> {
-        ensure!(length < mbstream_dropped_databases::PATH_LENGTH_LIMIT, "the stream is corrupt");
+        ensure!(length < mbstream_repair::PATH_LENGTH_LIMIT, "the stream is corrupt");
         let name = read_at_most(&mut self.input, length)?;
         ensure!(name.len() as u64 == length, TruncatedStream);
         self.consumed.extend(&name);
@@ -126,7 +126,7 @@ fn read_at_most(input: &mut impl Read, length: u64) -> Result<Vec<u8>> {
 
 #[cfg(test)]
 mod tests {
-    use galera::mbstream_dropped_databases::encode_path_chunk;
+    use galera::mbstream_repair::encode_path_chunk;
     use proptest::prelude::*;
 
     use super::*;
@@ -187,7 +187,7 @@ mod tests {
 
         #[test]
         fn arbitrary_chunk_does_not_panic(kind in "[PSERDx]", length in 0..600u32, rest: Vec<u8>) {
-            try_decompress(&[&mbstream_dropped_databases::CHUNK_MAGIC[..], &[0], kind.as_bytes(), &length.to_le_bytes(), &rest].concat());
+            try_decompress(&[&mbstream_repair::CHUNK_MAGIC[..], &[0], kind.as_bytes(), &length.to_le_bytes(), &rest].concat());
         }
     }
 }

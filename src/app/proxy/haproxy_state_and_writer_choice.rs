@@ -29,7 +29,7 @@ pub struct HaproxyServer {
 }
 
 /// Parses the output of `show table mariadb` and `show stat`, skipping malformed rows.
-pub fn parse_snapshot(table: &str, statistics: &str) -> HaproxySnapshot {
+pub fn parse_haproxy_state(table: &str, statistics: &str) -> HaproxySnapshot {
     let writer = table.split_whitespace().find_map(|word| word.strip_prefix("server_id=")?.parse().ok());
     let mut lines = statistics.lines().map(|line| line.trim_start_matches("# "));
     let header: Vec<&str> = lines.next().unwrap_or_default().split(',').collect();
@@ -130,7 +130,7 @@ mod tests {
 
     #[test]
     fn table_and_statistics_are_parsed() {
-        let snapshot = parse_snapshot(TABLE, STATISTICS);
+        let snapshot = parse_haproxy_state(TABLE, STATISTICS);
         assert_eq!(snapshot.writer_id, Some(2));
         let names: Vec<String> =
             snapshot.servers.iter().map(|s| format!("{}/{} {}", s.backend, s.name, s.is_up)).collect();
@@ -146,7 +146,7 @@ mod tests {
         );
         assert_eq!(snapshot.servers[1].session_count, 5);
         assert_eq!(
-            parse_snapshot("# table: mariadb, type: integer, size:1, used:0\n", "rubbish"),
+            parse_haproxy_state("# table: mariadb, type: integer, size:1, used:0\n", "rubbish"),
             HaproxySnapshot::default()
         );
     }
@@ -159,8 +159,8 @@ mod tests {
                  stats,FRONTEND,9,9,OPEN,0,0,\nmariadb,mysql-0,9,,UP,1,2,\n"
             )
         };
-        assert_eq!(parse_snapshot("", &page(8)).saturated_frontends, Vec::<String>::new());
-        assert_eq!(parse_snapshot("", &page(9)).saturated_frontends, ["mariadb"]);
+        assert_eq!(parse_haproxy_state("", &page(8)).saturated_frontends, Vec::<String>::new());
+        assert_eq!(parse_haproxy_state("", &page(9)).saturated_frontends, ["mariadb"]);
     }
 
     #[test]
@@ -173,7 +173,7 @@ mod tests {
             (TABLE, STATISTICS.replace("UP 2/3", "DOWN"), vec![]),
             ("", STATISTICS.to_owned(), vec![]),
         ] {
-            assert_eq!(parse_snapshot(table, &statistics).servers_with_misrouted_sessions(), expected);
+            assert_eq!(parse_haproxy_state(table, &statistics).servers_with_misrouted_sessions(), expected);
         }
     }
 
@@ -186,7 +186,7 @@ mod tests {
             (TABLE, STATISTICS.replace("UP 2/3", "DOWN"), None),
             ("", STATISTICS.replace("DOWN", "NOLB"), Some(2)),
         ] {
-            assert_eq!(parse_snapshot(table, &statistics).switchover_target(Some(2)), expected, "{statistics}");
+            assert_eq!(parse_haproxy_state(table, &statistics).switchover_target(Some(2)), expected, "{statistics}");
         }
     }
 

@@ -368,6 +368,7 @@ paths:
               required: [member]
               properties:
                 member: {type: string, description: Name of the member that left}
+                deleted: {type: boolean, default: false, description: Whether BOSH is deleting its instance}
       responses: *command_responses
   /v1/proxies:
     get:

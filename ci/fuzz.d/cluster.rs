@@ -11,7 +11,7 @@ use protocol::rules::bootstrap::{BootstrapEvidence, FenceCheck, find_automatic_p
 use protocol::rules::donor_selection::select_donors;
 use protocol::rules::health::{HealthPolicy, evaluate_health, monit_status};
 use protocol::rules::join::check_join;
-use protocol::rules::leave::{BoshDeletionIntent, PeersByAvailability, check_leave};
+use protocol::rules::leave::{BoshStopIntent, PeersByAvailability, check_leave};
 use protocol::rules::pc_recovery::{check_pc_recovery, members_ready_for_pc_recovery};
 use protocol::rules::post_start::{check_post_start, startup_progress_marker};
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -117,13 +117,13 @@ fn run_member_rules(
         let _ = decide_start(cluster, auto, me, own, &others).to_string();
     }
     for deleted in [false, true] {
-        let intent = BoshDeletionIntent { deployment_deleted: false, instance_deleted: deleted };
+        let intent = BoshStopIntent { deployment_deleted: false, instance_deleted: deleted, restarts: !deleted };
         if let Err(refusal) = check_leave(own, &others, intent) {
             let _ = (refusal.to_string(), refusal.is_transient());
         }
     }
     let _ = (
-        check_post_start(own, &others, Duration::ZERO, Duration::MAX),
+        check_post_start(own, &others, &[], Duration::ZERO, Duration::MAX),
         PeersByAvailability::from_peers(own, &others).all_serving_or_left(),
     );
     let _ = (

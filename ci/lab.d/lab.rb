@@ -66,12 +66,16 @@ class Lab
   # `await: false` skips post-start and post-deploy, which wait for the cluster.
   def restart(only = nil, **options) = director.restart(select_vms(only), **options)
 
-  # The property overrides given to `up` or `deploy`.
+  # The property overrides and ops files given to `up` or `deploy`.
   def properties = state['properties']
+  def ops = state['ops']
   def series = Series.named(state['series'])
 
   # Like `bosh delete-deployment`: drains all instances in parallel. The lab itself remains until `down`.
   def delete = director.delete_instances(vms, reason: :delete)
+
+  # Drains and deletes one instance, as a deploy does that removes it.
+  def delete_instance(instance) = director.delete_instances([vm(instance)], reason: :scale_in)
 
   def drain(instance) = agent(instance).drain
 

@@ -207,15 +207,30 @@ RSpec.describe 'two members and an arbitrator', type: :cluster do
     expect_nothing_lost(lab.members)
   end
 
+  it 'replaces one of the two members once the arbitrator is stopped, and refuses before' do
+    write(0, 'before the AZ changes')
+    moved = File.join(lab.dir, 'azs.yml')
+    File.write(moved, YAML.dump([{ 'type' => 'replace', 'path' => '/instance_groups/name=mysql/azs', 'value' => %w[z1 z4] }]))
+    expect { lab.deploy(ops: lab.ops + [moved]) }.to raise_error(Lab::TaskError, /only remaining member.*Stop the arbitrator/m)
+    write(0, 'after the refusal')
+    lab.stop(arbitrator)
+    lab.deploy
+    lab.start(arbitrator)
+    expect(lab.members).to eq(%w[mysql/0 mysql/2])
+    wait_peers_known
+    expect_nothing_lost
+  end
+
   it 'joins the renamed group after a forced bootstrap that excludes a member' do
     lab.monit(0, 'unmonitor', 'mariadb')
     # The arbitrator cannot know that an unreachable member is down, so it keeps garbd running.
-    lab.power_off(1)
+    missing = lab.members.last
+    lab.power_off(missing)
     lab.kill(0)
     wait('garbd to lose quorum') { health(arbitrator).last.include?('no quorum') }
     lab.monit(0, 'start', 'mariadb')
     wait_phase('mysql/0', 'waiting')
-    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', 'mysql/1')
+    forced = lab.exec(0, '/var/vcap/jobs/bootstrap/bin/run', '--node', 'mysql/0', '--accept-missing', missing)
     expect(forced.text).to include('Recovered in part: mysql/0'), forced.to_s
     wait_voting(limit: 90)
     group = observation(0).dig('arbitrators', 0, 'status', 'group_name')

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use protocol::rules::leave::BoshDeletionIntent;
+use protocol::rules::leave::BoshStopIntent;
 use serde::{Deserialize, Serialize};
 
 use crate::config::MemberPaths;
@@ -34,10 +34,11 @@ impl BoshDeleteIntent {
     }
 
     /// Converts BOSH's next state into the input of the leave rule. An unset value means `keep`.
-    pub fn leave_intent(&self) -> BoshDeletionIntent {
-        BoshDeletionIntent {
+    pub fn leave_intent(&self) -> BoshStopIntent {
+        BoshStopIntent {
             deployment_deleted: self.deployment == "delete",
             instance_deleted: self.instance == "delete",
+            restarts: false,
         }
     }
 
@@ -90,11 +91,11 @@ mod tests {
         scale_in.save_for_drain(&paths).unwrap();
         assert_eq!(
             BoshDeleteIntent::load_saved(&paths).leave_intent(),
-            BoshDeletionIntent { deployment_deleted: false, instance_deleted: true }
+            BoshStopIntent { instance_deleted: true, ..BoshStopIntent::default() }
         );
         BoshDeleteIntent::remove_saved(&paths);
         assert_eq!(BoshDeleteIntent::load_saved(&paths), BoshDeleteIntent::default());
         std::fs::write(state_file_path(&paths), "{").unwrap();
-        assert_eq!(BoshDeleteIntent::load_saved(&paths).leave_intent(), BoshDeletionIntent::default());
+        assert_eq!(BoshDeleteIntent::load_saved(&paths).leave_intent(), BoshStopIntent::default());
     }
 }

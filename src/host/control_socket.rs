@@ -78,7 +78,7 @@ pub enum ControlRequest {
         epochs: EpochHistory,
     },
     /// Reports that a peer left the cluster gracefully, so that it is not treated as lost.
-    PeerLeftGracefully { member: String },
+    PeerLeftGracefully { member: String, deleted: bool },
     /// Stops `mariadbd` and exits the supervisor.
     Shutdown {
         /// Seconds to wait before sending SIGKILL to `mariadbd`.

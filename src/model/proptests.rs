@@ -15,7 +15,7 @@ use protocol::rules::donor_selection::select_donors;
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::health::{HealthPolicy, evaluate_health, monit_status};
 use protocol::rules::join::{check_abandon_data, check_join};
-use protocol::rules::leave::{BoshDeletionIntent, check_leave};
+use protocol::rules::leave::{BoshStopIntent, check_leave};
 use protocol::rules::pc_recovery::{PcRecoveryDecision, check_pc_recovery};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::rules::startup::{NonPrimaryDecision, StartDecision, decide_start, decide_without_primary};
@@ -79,7 +79,7 @@ proptest! {
             let recovers_pc = |others| matches!(check_pc_recovery(own, others), PcRecoveryDecision::Ready { .. });
             prop_assert_eq!(recovers_pc(&others), recovers_pc(&reversed));
             for intent in [(false, false), (true, false), (false, true)] {
-                let intent = BoshDeletionIntent { deployment_deleted: intent.0, instance_deleted: intent.1 };
+                let intent = BoshStopIntent { deployment_deleted: intent.0, instance_deleted: intent.1, restarts: !intent.1 };
                 prop_assert_eq!(check_leave(own, &others, intent).is_ok(), check_leave(own, &reversed, intent).is_ok());
             }
         }

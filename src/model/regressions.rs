@@ -12,7 +12,7 @@ use protocol::rules::bootstrap::{
 };
 use protocol::rules::force_advice::advise_forced_bootstrap;
 use protocol::rules::join::{JoinAllowed, JoinRefused, check_join};
-use protocol::rules::leave::{BoshDeletionIntent, LeaveRefused, check_leave};
+use protocol::rules::leave::{BoshStopIntent, LeaveRefused, check_leave};
 use protocol::rules::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use protocol::rules::position::{
     DataSuspicion, DatadirInspection, LastRunEvidence, PositionOrRecoveryNeeded, has_unrecorded_bootstrap,
@@ -48,12 +48,7 @@ fn saved_view_with_flag(n: u32, seq: u32, members: &[u32], bootstrap: bool) -> F
 }
 
 fn with_last_members(observation: Observation, ids: &[u32]) -> Observation {
-    observation.with(|observation| {
-        observation.member_state.last_known_members = ids
-            .iter()
-            .map(|n| MemberNameAndInstanceId { name: format!("mysql/{n}"), instance_id: format!("id-{n}") })
-            .collect();
-    })
+    observation.with(|observation| observation.member_state.last_known_members = known_members(ids))
 }
 
 /// Returns an intent to bootstrap from mysql/1.
@@ -378,7 +373,7 @@ fn pc_recovery_checks_for_removed_members() {
 // Covers: A5
 #[test]
 fn scale_in_keeps_only_copy_in_split_brain_and_maintenance() {
-    let scale_in = BoshDeletionIntent { instance_deleted: true, ..BoshDeletionIntent::default() };
+    let scale_in = BoshStopIntent { instance_deleted: true, ..BoshStopIntent::default() };
     let split = [reachable(primary_member(0, 50, &[0, 1])), reachable(primary_member(1, 50, &[0, 1]))];
     assert!(matches!(check_leave(&primary_member(2, 60, &[2]), &split, scale_in), Err(LeaveRefused::OnlyCopy { .. })));
     let alone = [reachable(down_member(0, 50).in_maintenance()), unreachable_peer(1)];
@@ -768,7 +763,7 @@ fn force_must_name_members_that_may_have_bootstrapped() {
 // The member was just promoted manually, and its peers have not yet noticed that it left their view.
 #[test]
 fn scale_in_keeps_only_copy_in_undetected_split_brain() {
-    let scale_in = BoshDeletionIntent { instance_deleted: true, ..BoshDeletionIntent::default() };
+    let scale_in = BoshStopIntent { instance_deleted: true, ..BoshStopIntent::default() };
     let other_members = [reachable(primary_member(0, 50, &[0, 1, 2])), reachable(primary_member(1, 50, &[0, 1, 2]))];
     let alone = || primary_member(2, 55, &[2]);
     let recorded = alone().with_member_state(state_with_epochs(&[(1, 0), (9, 50)]));

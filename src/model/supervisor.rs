@@ -23,7 +23,7 @@ use crate::effect_order_check::swap_effects;
 use crate::observe::{self, cached_observation, datadir_fingerprint, grastate_file, inspect_datadir};
 use crate::world::{
     BACKUP_COMMITS, SimGrastate, SimNode, SimPromotion, SimServerState, SimVmState, SimWorld, SupervisorMutation,
-    member_id, member_indices, process_id,
+    member_indices, process_id,
 };
 
 pub const MEMBER_NAMES: [&str; 8] =
@@ -365,7 +365,7 @@ impl SimWorld {
                 .filter(|_| node.last_commit_flushed)
                 .map(|view| AppliedBeforeViewCheckpoint { view: view.id(), position }),
             members: bosh_identities_in_own_component(MEMBER_NAMES[i], &observations),
-            expected_instance_ids: (0..8).map(|j| member_id(j).instance_id).collect(),
+            configured_members: (0..8).map(protocol::fixtures::member).collect(),
             datadir_identity: None,
         };
         let origin = determine_primary_origin(MEMBER_NAMES[i], &observations);

@@ -10,7 +10,7 @@ use galera::uuid::Uuid;
 use protocol::coordinator::Coordinator;
 use protocol::fixtures::{STATE_UUID, epoch_history, gcomm_uuid, member};
 use protocol::rules::bootstrap::{ForcedBootstrap, ForcedBootstrapExpiry};
-use protocol::state::{MemberNameAndInstanceId, MemberState, MemberStateFields};
+use protocol::state::{MemberState, MemberStateFields};
 use protocol::supervisor::transitions::PcRecoveryBaseline;
 use protocol::types::fence::Fence;
 use protocol::types::position_status::PositionStatus;
@@ -282,11 +282,6 @@ pub struct SimWorld {
 
 pub fn node_gcomm_uuid(n: usize) -> Uuid {
     gcomm_uuid(u32::try_from(n).unwrap())
-}
-
-pub fn member_id(n: usize) -> MemberNameAndInstanceId {
-    let member = member(u32::try_from(n).unwrap());
-    MemberNameAndInstanceId { name: member.name, instance_id: member.id }
 }
 
 pub fn process_id(pid: i32) -> ProcessId {

@@ -13,7 +13,7 @@ use galera::release_series::ReleaseSeries;
 use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 
-use crate::state::{AppliedBeforeViewCheckpoint, MemberState, MemberStateFields};
+use crate::state::{AppliedBeforeViewCheckpoint, KnownMember, MemberState, MemberStateFields};
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
 use crate::types::datadir::{DatadirState, FileState};
@@ -51,6 +51,10 @@ pub fn member(index: u32) -> Member {
         address: format!("10.0.0.{index}"),
         bootstrap: index == 0,
     }
+}
+
+pub fn known_members(indexes: &[u32]) -> Vec<KnownMember> {
+    indexes.iter().map(|index| KnownMember::from(&member(*index))).collect()
 }
 
 /// Returns the position with this seqno and the default state UUID.

@@ -431,7 +431,8 @@ async fn handle_stop(State(agent): State<Arc<AgentState>>, body: JsonBody<StopBo
 }
 
 async fn handle_departed(State(agent): State<Arc<AgentState>>, body: JsonBody<PeerDepartedBody>) -> Response {
-    forward_to_supervisor(&agent, body, |b| ControlRequest::PeerLeftGracefully { member: b.member }).await
+    forward_to_supervisor(&agent, body, |b| ControlRequest::PeerLeftGracefully { member: b.member, deleted: b.deleted })
+        .await
 }
 
 pub(super) async fn forward_to_supervisor<T>(

@@ -2,7 +2,7 @@
 //!
 //! monit imposes no order across VMs: each VM has its own monit, and the supervisor waits for the peers that it needs.
 
-use protocol::rules::leave::{BoshDeletionIntent, check_leave};
+use protocol::rules::leave::{BoshStopIntent, check_leave};
 use protocol::types::observation::PeerStatus;
 
 use super::baseline::ForecastBaseline;
@@ -27,7 +27,7 @@ impl RollingRestartForecast {
         let mut serving = members.iter().map_while(|m| baseline.voting_members().find(|o| o.member.name == m.name));
         let refusing = serving.find(|own| {
             let others = baseline.peers.iter().filter(|peer| peer.member.name != own.member.name);
-            check_leave(own, &others.cloned().collect::<Vec<PeerStatus>>(), BoshDeletionIntent::default())
+            check_leave(own, &others.cloned().collect::<Vec<PeerStatus>>(), BoshStopIntent::default())
                 .is_err_and(|refusal| !refusal.is_transient())
         });
         let first_refused_drain = refusing.map(|o| o.member.name.clone());

@@ -161,6 +161,9 @@ pub struct StopBody {
 pub struct PeerDepartedBody {
     /// The name of the member that left.
     pub member: String,
+    /// Whether BOSH is deleting the member's instance.
+    #[serde(default)]
+    pub deleted: bool,
 }
 
 /// Request to start or end draining proxy clients from a member ([`DRAIN_CLIENTS`]).

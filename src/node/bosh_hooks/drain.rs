@@ -20,7 +20,7 @@ use host::mariadbd::wait_for_exit;
 use host::processes::{ProcessHandle, find_mariadbd};
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::leave::{LeaveAllowed, LeaveRefused};
+use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused};
 use protocol::rules::switchover::has_failover_target;
 
 use super::leave_gate::LeaveGate;
@@ -31,8 +31,8 @@ const DRAIN_LOG_FILE: &str = "drain.log";
 /// Part of the drain timeout that is reserved for SIGKILL and for confirming that the processes have exited.
 const KILL_MARGIN: Duration = Duration::from_secs(10);
 
-/// Stops this member if the cluster can spare it, and refuses otherwise. `hook_args` are the BOSH agent's arguments,
-/// which are only logged.
+/// Stops this member if the cluster can spare it, and refuses otherwise. `hook_args` are the BOSH agent's arguments.
+/// The first is `job_changed` for an update or restart on the same VM and disk, and `job_shutdown` otherwise.
 pub fn run_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramExit> {
     let started_at = Instant::now();
     let environment: Vec<String> = std::env::vars()
@@ -40,7 +40,7 @@ pub fn run_drain(config: &MemberConfig, hook_args: &[String]) -> Result<ProgramE
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
     write_drain_log(config, format!("started: {} {}", hook_args.join(" "), environment.join(" ")));
-    let result = check_and_leave(config);
+    let result = check_and_leave(config, hook_args.first().is_some_and(|change| change == "job_changed"));
     let seconds = started_at.elapsed().as_secs_f64();
     match &result {
         Ok(DrainOutcome::Left(summary)) => write_drain_log(config, format!("done after {seconds:.1} s: {summary}")),
@@ -61,8 +61,9 @@ enum DrainOutcome {
 
 /// Runs the leave check and stops the member if it passes. `pre-stop` runs the same check, but the cluster may have
 /// changed since, and older BOSH agents do not run `pre-stop`.
-fn check_and_leave(config: &MemberConfig) -> Result<DrainOutcome> {
-    let mut gate = LeaveGate::new(config, BoshDeleteIntent::load_saved(&config.paths).leave_intent());
+fn check_and_leave(config: &MemberConfig, restarts: bool) -> Result<DrainOutcome> {
+    let intent = BoshStopIntent { restarts, ..BoshDeleteIntent::load_saved(&config.paths).leave_intent() };
+    let mut gate = LeaveGate::new(config, intent);
     let outcome = match gate.wait_until_allowed(|message| write_drain_log(config, message))? {
         Ok(LeaveAllowed::PeersServing(_) | LeaveAllowed::Maintenance) if can_switch_over(config) => {
             switch_over_and_leave(config, &mut gate)

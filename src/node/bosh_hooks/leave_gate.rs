@@ -6,7 +6,7 @@ use anyhow::Result;
 use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::observe;
-use protocol::rules::leave::{BoshDeletionIntent, LeaveAllowed, LeaveRefused, check_leave};
+use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused, check_leave};
 use protocol::types::observation::PeerStatus;
 
 use super::{ClusterJoinProgressTracker, POLL_INTERVAL};
@@ -14,13 +14,13 @@ use super::{ClusterJoinProgressTracker, POLL_INTERVAL};
 /// Polls the cluster until this member may leave. All calls on one gate share a single stall timeout, `timeouts.drain`.
 pub struct LeaveGate<'a> {
     config: &'a MemberConfig,
-    intent: BoshDeletionIntent,
+    intent: BoshStopIntent,
     progress: ClusterJoinProgressTracker,
 }
 
 impl<'a> LeaveGate<'a> {
     /// Creates the gate and starts its stall timer.
-    pub fn new(config: &'a MemberConfig, intent: BoshDeletionIntent) -> LeaveGate<'a> {
+    pub fn new(config: &'a MemberConfig, intent: BoshStopIntent) -> LeaveGate<'a> {
         LeaveGate { config, intent, progress: ClusterJoinProgressTracker::new() }
     }
 

@@ -4,15 +4,20 @@ use protocol::rules::leave::LeaveRefused;
 
 /// Formats the refusal to let `instance` leave the cluster, with the operator's options.
 pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
-    if let LeaveRefused::OnlyCopy { .. } = refusal {
-        return format!(
-            "{instance} cannot leave: {refusal}. BOSH would detach its disk. Add other members first and wait until \
-             they are Synced. To replace all members, add the new ones in one deploy and remove the old ones in the \
-             next"
-        );
-    }
-    format!(
-        "{instance} cannot leave: {refusal}. Fix that first (bosh run-errand diagnose). To stop it anyway, use \
-         --skip-drain, which still stops mariadbd gracefully"
-    )
+    let remedy = match refusal {
+        LeaveRefused::OnlyCopy { .. } => {
+            "BOSH would detach its disk. Add other members first and wait until they are Synced. To replace all \
+             members, add the new ones in one deploy and remove the old ones in the next. If the instance group was \
+             renamed, deploy the previous name again"
+        }
+        LeaveRefused::WouldNotRestart(_) => "Start them first with `bosh start`",
+        LeaveRefused::OnlyArbitratorRemains => {
+            "Stop the arbitrator with `bosh stop --no-converge`, try again, and then start the arbitrator"
+        }
+        LeaveRefused::PeersNotReady(_) => {
+            "Fix that first (bosh run-errand diagnose). To stop it anyway, use --skip-drain, which still stops \
+             mariadbd gracefully"
+        }
+    };
+    format!("{instance} cannot leave: {refusal}. {remedy}")
 }

@@ -7,7 +7,9 @@ use host::agent_api::client::AgentClient;
 use host::config::MemberConfig;
 use host::{log, observe, print_line};
 use protocol::exit_codes::ProgramExit;
-use protocol::rules::post_start::{PostStartDecision, check_post_start, startup_progress_marker};
+use protocol::rules::post_start::{
+    PostStartDecision, check_post_start, peers_at_previous_address, startup_progress_marker,
+};
 use protocol::types::observation::PeerStatus;
 
 use super::{ClusterJoinProgressTracker, POLL_INTERVAL, ThrottledWaitLogger};
@@ -28,8 +30,10 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
         if last_marker != marker {
             (last_marker, changed_at) = (marker, Instant::now());
         }
+        let moved = peers_at_previous_address(&own, &others);
+        let moved = AgentClient::from_config(config).poll_members(&moved.iter().collect::<Vec<_>>());
         let name = &config.instance;
-        match check_post_start(&own, &others, changed_at.elapsed(), config.timeouts.join_stall) {
+        match check_post_start(&own, &others, &moved, changed_at.elapsed(), config.timeouts.join_stall) {
             PostStartDecision::Ready => {
                 print_line!(
                     "{} {name} is serving after {:.1} s",

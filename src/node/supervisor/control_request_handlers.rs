@@ -48,7 +48,7 @@ impl SupervisorRuntime {
             ControlRequest::InstallBackup { operation_id, epochs: epoch_history } => {
                 self.handle_install_backup(operation_id, epoch_history)
             }
-            ControlRequest::PeerLeftGracefully { member } => self.handle_peer_departed(&member),
+            ControlRequest::PeerLeftGracefully { member, deleted } => self.handle_peer_departed(&member, deleted),
         };
         result.unwrap_or_else(|e| {
             log::error("request.failed", &[("reason", &format!("{e:#}"))]);
@@ -58,12 +58,12 @@ impl SupervisorRuntime {
 
     /// Records that a peer shut down gracefully, so that this member's own leave check does not count the peer as
     /// failed.
-    fn handle_peer_departed(&mut self, member: &str) -> Result<ControlReply> {
+    fn handle_peer_departed(&mut self, member: &str, deleted: bool) -> Result<ControlReply> {
         if member == self.local_member.name || self.config.cluster.member(member).is_none() {
             return Ok(ControlReply::refused(format!("{member} is not another member of this cluster")));
         }
-        self.journal.record_event("member.departed", json!({ "member": member }));
-        self.update_state(|member_state| member_state.record_peer_departure(member))?;
+        self.journal.record_event("member.departed", json!({ "member": member, "deleted": deleted }));
+        self.update_state(|member_state| member_state.record_peer_departure(member, deleted))?;
         Ok(ControlReply::done("recorded"))
     }
 

@@ -101,7 +101,7 @@ impl SupervisorRuntime {
             gcomm_uuid: wsrep.gcomm_uuid,
             pid: Some(pid),
             members: findings.members,
-            expected_instance_ids: self.config.cluster.members.iter().map(|m| m.id.clone()).collect(),
+            configured_members: self.config.cluster.members.clone(),
             datadir_identity: self.datadir.identity(&self.config.paths.state_dir),
         };
         let evidence = self.manual_bootstrap_evidence(&findings.origin, non_primary_position);

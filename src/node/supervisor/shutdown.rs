@@ -8,6 +8,7 @@ use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, PeerDepartedBody};
+use host::bosh_delete_intent::BoshDeleteIntent;
 use host::{log, mariadbd, processes};
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
@@ -132,7 +133,8 @@ impl SupervisorRuntime {
     /// refused at the last member. Each notification is therefore retried once.
     fn notify_peers_of_departure(&self) {
         let client = AgentClient::from_config(&self.config);
-        let body = PeerDepartedBody { member: self.local_member.name.clone() };
+        let deleted = BoshDeleteIntent::load_saved(&self.config.paths).leave_intent().instance_deleted;
+        let body = PeerDepartedBody { member: self.local_member.name.clone(), deleted };
         std::thread::scope(|scope| {
             for peer in self.config.cluster.members.iter().filter(|m| m.name != self.local_member.name) {
                 let (client, body) = (&client, &body);

@@ -6,7 +6,9 @@
 //!    quorum.
 //! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
 //!
-//! Neither applies if the whole deployment is being deleted, or if the cluster has only one member.
+//! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards.
+//!
+//! None applies if the whole deployment is being deleted, or if the cluster has only one member.
 //!
 //! # The rule
 //!
@@ -46,16 +48,19 @@ use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::format::format_names;
 use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
+use crate::types::cluster_topology::Member;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
-/// The BOSH director's plans for the instance after the stop, as passed to `pre-stop`.
+/// The BOSH director's plans for the instance after the stop, as passed to `pre-stop` and drain.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct BoshDeletionIntent {
+pub struct BoshStopIntent {
     /// The deployment is being deleted, so all members stop at once and there is nothing to protect.
     pub deployment_deleted: bool,
     /// The instance and its disk are being deleted, so it no longer counts toward the cluster size.
     pub instance_deleted: bool,
+    /// BOSH will start the member again right away. Only drain learns this, and only if the VM and its disk are kept.
+    pub restarts: bool,
 }
 
 /// Reason why a member may leave the cluster.
@@ -71,6 +76,11 @@ pub enum LeaveAllowed {
     OnlyMember,
     /// The listed members keep serving, and they are enough to keep quorum.
     PeersServing(Vec<String>),
+    /// No configured peer is serving, but the Galera view has members that were added or got a new address since this
+    /// member was last deployed.
+    UnconfiguredPeersRemain,
+    /// All other members were deleted, so this member bootstraps on its own at its next start.
+    SoleMember,
     /// All other members have left gracefully or are leaving, so the whole cluster is being stopped.
     LastMember,
 }
@@ -88,6 +98,12 @@ impl fmt::Display for LeaveAllowed {
             }
             LeaveAllowed::OnlyMember => f.write_str("this is the only member of the cluster"),
             LeaveAllowed::PeersServing(members) => write!(f, "{} will keep serving", format_names(members)),
+            LeaveAllowed::UnconfiguredPeersRemain => {
+                f.write_str("members that this VM's configuration does not list yet will keep serving")
+            }
+            LeaveAllowed::SoleMember => {
+                f.write_str("no other member remains: the database is unavailable until this member has restarted")
+            }
             LeaveAllowed::LastMember => {
                 f.write_str("all others have left gracefully: the whole cluster is being stopped")
             }
@@ -102,6 +118,11 @@ pub enum LeaveRefused {
     PeersNotReady(PeersByAvailability),
     /// The member's disk would be deleted, and no remaining member is known to have all of its data.
     OnlyCopy { position: PositionStatus, reason: Box<OnlyCopyReason> },
+    /// The member is the last one serving, and after its restart would wait for the listed peers, which are stopped.
+    WouldNotRestart(Vec<String>),
+    /// All other members were deleted, but an arbitrator still votes. Galera would not mark this member as the last to
+    /// leave, so it could not bootstrap afterwards.
+    OnlyArbitratorRemains,
 }
 
 impl LeaveRefused {
@@ -109,7 +130,9 @@ impl LeaveRefused {
     pub fn is_transient(&self) -> bool {
         match self {
             LeaveRefused::PeersNotReady(others) => others.unhealthy.is_empty() && others.unreachable.is_empty(),
-            LeaveRefused::OnlyCopy { .. } => false,
+            LeaveRefused::OnlyCopy { .. } | LeaveRefused::WouldNotRestart(_) | LeaveRefused::OnlyArbitratorRemains => {
+                false
+            }
         }
     }
 }
@@ -123,6 +146,14 @@ impl fmt::Display for LeaveRefused {
             LeaveRefused::OnlyCopy { position, reason } => {
                 write!(f, "its disk would be deleted, and may hold the only copy of its data ({position}): {reason}")
             }
+            LeaveRefused::WouldNotRestart(stopped) => write!(
+                f,
+                "it is the last serving member, and after a restart it would wait for the stopped members ({})",
+                format_names(stopped)
+            ),
+            LeaveRefused::OnlyArbitratorRemains => f.write_str(
+                "it is the only remaining member, and could not bootstrap again if it stopped before the arbitrator",
+            ),
         }
     }
 }
@@ -259,7 +290,7 @@ enum PeerClass {
 pub fn check_leave(
     own: &Observation,
     others: &[PeerStatus],
-    intent: BoshDeletionIntent,
+    intent: BoshStopIntent,
 ) -> Result<LeaveAllowed, LeaveRefused> {
     if intent.deployment_deleted {
         return Ok(LeaveAllowed::DeploymentDeleted);
@@ -293,7 +324,7 @@ pub fn check_leave(
     if let Some(allowed) = allowed {
         return Ok(allowed);
     }
-    let others = PeersByAvailability::from_peers(own, others);
+    let (peers, others) = (others, PeersByAvailability::from_peers(own, others));
     // Assume that unreachable peers have failed: the serving peers must be a majority without them and this member.
     let missing = others.unreachable.len() + usize::from(!intent.instance_deleted);
     let majority = others.unreachable.is_empty() || others.serving.len() > missing;
@@ -304,7 +335,33 @@ pub fn check_leave(
         let reason = Box::new(OnlyCopyReason::NoPeerServing(others));
         return Err(LeaveRefused::OnlyCopy { position: own.position_status.clone(), reason });
     }
-    Ok(if others.serving.is_empty() { LeaveAllowed::LastMember } else { LeaveAllowed::PeersServing(others.serving) })
+    if others.serving.is_empty() {
+        return check_last_member_leave(own, peers, intent);
+    }
+    Ok(LeaveAllowed::PeersServing(others.serving))
+}
+
+/// Decides for a member of the primary component whose configured peers have all left or never joined.
+fn check_last_member_leave(
+    own: &Observation,
+    peers: &[PeerStatus],
+    intent: BoshStopIntent,
+) -> Result<LeaveAllowed, LeaveRefused> {
+    let still_running = peers.iter().filter(|peer| has_sign_of_server(peer)).count();
+    let in_view = own.wsrep.as_ref().and_then(|wsrep| usize::try_from(wsrep.data_member_count()).ok());
+    if in_view.is_some_and(|members| members > still_running + 1) {
+        return Ok(LeaveAllowed::UnconfiguredPeersRemain);
+    }
+    let configured: Vec<Member> = peers.iter().map(|peer| peer.member.clone()).collect();
+    if own.member_state.has_no_remaining_peers(&own.member.id, &configured) {
+        let has_arbitrator = own.wsrep.as_ref().is_some_and(|wsrep| wsrep.arbitrator_count() > 0);
+        return if has_arbitrator { Err(LeaveRefused::OnlyArbitratorRemains) } else { Ok(LeaveAllowed::SoleMember) };
+    }
+    if !intent.restarts {
+        return Ok(LeaveAllowed::LastMember);
+    }
+    let is_stopped = |member: &&Member| own.member_state.known_member(member).is_none_or(|known| !known.deleted);
+    Err(LeaveRefused::WouldNotRestart(configured.iter().filter(is_stopped).map(|m| m.name.clone()).collect()))
 }
 
 /// Returns true if a member must cut itself off from its component before stopping, because only joiners would remain.
@@ -438,20 +495,20 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::state::MemberNameAndInstanceId;
     use crate::types::observation::PortProbe;
     use crate::types::position_status::UnknownPositionReason;
 
-    const UPDATE: BoshDeletionIntent = BoshDeletionIntent { deployment_deleted: false, instance_deleted: false };
-    const SCALE_IN: BoshDeletionIntent = BoshDeletionIntent { deployment_deleted: false, instance_deleted: true };
-    const DELETE_DEPLOYMENT: BoshDeletionIntent =
-        BoshDeletionIntent { deployment_deleted: true, instance_deleted: true };
+    const UPDATE: BoshStopIntent =
+        BoshStopIntent { deployment_deleted: false, instance_deleted: false, restarts: false };
+    const RESTART: BoshStopIntent = BoshStopIntent { restarts: true, ..UPDATE };
+    const SCALE_IN: BoshStopIntent = BoshStopIntent { instance_deleted: true, ..UPDATE };
+    const DELETE_DEPLOYMENT: BoshStopIntent = BoshStopIntent { deployment_deleted: true, ..SCALE_IN };
 
     fn serving_peer(n: u32) -> PeerStatus {
         reachable(primary_member(n, 9, &[0, 1, 2]))
     }
 
-    fn leave_verdict(own: &Observation, others: &[PeerStatus], intent: BoshDeletionIntent) -> String {
+    fn leave_verdict(own: &Observation, others: &[PeerStatus], intent: BoshStopIntent) -> String {
         match check_leave(own, others, intent) {
             Ok(allowed) => format!("yes: {allowed}"),
             Err(refusal) => format!("no: {refusal}"),
@@ -492,10 +549,7 @@ mod tests {
         let with_departed = |names: &[&str]| {
             own().with(|o| o.member_state.gracefully_departed_members = names.iter().map(|n| (*n).to_owned()).collect())
         };
-        let with_last_members = |all: &[u32]| {
-            let known = |n: &u32| MemberNameAndInstanceId { name: format!("mysql/{n}"), instance_id: member(*n).id };
-            own().with(|o| o.member_state.last_known_members = all.iter().map(known).collect())
-        };
+        let with_last_members = |all: &[u32]| own().with(|o| o.member_state.last_known_members = known_members(all));
         let in_state = |n, status, state| reachable(primary_member(n, 9, &[0, 1, 2]).with_wsrep_state(status, state));
         let stopping = |n| reachable(primary_member(n, 9, &[0, 1, 2]).with_phase(SupervisorPhase::Stopping));
         let stopped_gracefully = |n| {
@@ -659,7 +713,7 @@ mod tests {
                 "bosh stop, second member",
             ),
             (
-                with_departed(&["mysql/1", "mysql/2"]),
+                with_departed(&["mysql/1", "mysql/2"]).with_wsrep(|w| w.cluster_size = 1),
                 vec![unreachable_peer(1), unreachable_peer(2)],
                 UPDATE,
                 "yes: all others have left gracefully",
@@ -878,9 +932,35 @@ mod tests {
     }
 
     #[test]
+    fn last_member_restarts_only_if_it_can_bootstrap_alone() {
+        let after_departures = |in_view: &[u32], deleted: [bool; 2]| {
+            primary_member(0, 9, in_view).with(|o| {
+                o.member_state.last_known_members = known_members(&[0, 1, 2]);
+                o.member_state.record_peer_departure("mysql/1", deleted[0]);
+                o.member_state.record_peer_departure("mysql/2", deleted[1]);
+            })
+        };
+        let add_arbitrator = |wsrep: &mut WsrepStatus| {
+            wsrep.cluster_size += 1;
+            wsrep.incoming_addresses.push(',');
+        };
+        let rows = [
+            (after_departures(&[0], [true, true]), RESTART, "yes: no other member remains"),
+            (after_departures(&[0], [true, true]).with_wsrep(add_arbitrator), UPDATE, "before the arbitrator"),
+            (after_departures(&[0], [false, false]), UPDATE, "the whole cluster is being stopped"),
+            (after_departures(&[0], [false, false]), RESTART, "wait for the stopped members (mysql/1, mysql/2)"),
+            (after_departures(&[0], [true, false]), RESTART, "wait for the stopped members (mysql/2)"),
+            (after_departures(&[0, 3, 4], [false, false]), RESTART, "does not list yet will keep serving"),
+        ];
+        check_all_rows(rows, |(own, intent, expected)| {
+            let verdict = leave_verdict(&own, &[refusing_peer(1), unreachable_peer(2)], intent);
+            assert!(verdict.contains(expected), "{verdict}");
+        });
+    }
+
+    #[test]
     fn new_instance_counts_once_its_server_appears() {
-        let own_id = MemberNameAndInstanceId { name: member(0).name, instance_id: member(0).id };
-        let own = primary_member(0, 9, &[0]).with(|o| o.member_state.last_known_members = [own_id].into());
+        let own = primary_member(0, 9, &[0]).with(|o| o.member_state.last_known_members = known_members(&[0]));
         let listens = PeerStatus { galera_port: Some(PortProbe::Open), ..unreachable_peer(1) };
         let rows = [
             (unreachable_peer(1), false, "it never came up"),

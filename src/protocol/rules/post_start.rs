@@ -2,12 +2,18 @@
 //!
 //! BOSH starts instances one at a time and waits for each. A member that needs peers which BOSH has not started yet
 //! would deadlock the deploy, so the hook reports such a cold start and passes.
+//!
+//! Passing lets BOSH stop the next member. It is therefore wrong if the peers are in fact serving, and this member only
+//! cannot reach them: because the deploy changes their IP addresses, or because of a network fault.
 
 use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
+use super::leave::is_primary_with_data;
 use super::primary_component::{PrimaryComponents, find_primary_components};
+use crate::format::format_names;
+use crate::types::cluster_topology::Member;
 use crate::types::observation::{Observation, PeerStatus, PollResult, SupervisorPhase};
 
 /// Time that a member waits before assuming a cold start, if the missing peers' VMs respond but run nothing.
@@ -38,6 +44,10 @@ pub enum NotReadyReason {
     JoinRefused(String),
     /// `mariadbd` keeps crashing. Holds the number of consecutive crashes and a description of the last exit.
     CrashLoop(u32, Option<String>),
+    /// The listed peers still serve at the addresses that they had before this deploy.
+    PeersAtPreviousAddress(Vec<String>),
+    /// The listed peers were serving when this member left, and their VMs do not respond now.
+    PeersUnreachable(Vec<String>),
     /// Startup has made no progress within the stall timeout.
     Stalled {
         stalled_secs: u64,
@@ -63,6 +73,19 @@ impl fmt::Display for NotReadyReason {
                 write!(f, "mariadbd crashed {times} times in a row")?;
                 last_exit.as_ref().map_or(Ok(()), |last_exit| write!(f, "; last: {last_exit}"))
             }
+            NotReadyReason::PeersAtPreviousAddress(peers) => write!(
+                f,
+                "the cluster ({}) still serves at the IP addresses that it had before this deploy, and continuing \
+                 would stop it. Undo the change of network, static IPs or vm_strategy, and deploy with \
+                 features.use_dns_addresses: true. Then make the change in a second deploy",
+                format_names(peers)
+            ),
+            NotReadyReason::PeersUnreachable(peers) => write!(
+                f,
+                "it cannot reach {}, which may still be serving, so BOSH must not stop another member. Repair the \
+                 network and try again. If those VMs were deleted, start all instances with `bosh start`",
+                format_names(peers)
+            ),
             NotReadyReason::Stalled { stalled_secs, detail, pending_post_sync } => {
                 write!(f, "no progress for {stalled_secs} s: {detail}")?;
                 pending_post_sync.as_ref().map_or(Ok(()), |step| write!(f, "; pending: {step}"))
@@ -83,11 +106,24 @@ pub fn startup_progress_marker(own: &Observation, last_progress: Duration) -> im
     )
 }
 
-/// Decides whether `post-start` passes, fails or keeps waiting. `idle` is the time since [`startup_progress_marker`]
-/// last changed, and `stall_timeout` is the limit for it.
+/// Returns the unreachable peers whose address has changed since this member last saw them, each with its previous
+/// address.
+pub fn peers_at_previous_address(own: &Observation, others: &[PeerStatus]) -> Vec<Member> {
+    let previous = |peer: &PeerStatus| {
+        let known = own.member_state.known_member(&peer.member).filter(|known| known.address != peer.member.address)?;
+        Some(Member { address: known.address.clone(), ..peer.member.clone() })
+    };
+    others.iter().filter(|peer| peer.observation().is_none()).filter_map(previous).collect()
+}
+
+/// Decides whether `post-start` passes, fails or keeps waiting.
+///
+/// `moved` holds the results of polling [`peers_at_previous_address`]. `idle` is the time since [`progress_marker`] last
+/// changed, and `stall_timeout` is the limit for it.
 pub fn check_post_start(
     own: &Observation,
     others: &[PeerStatus],
+    moved: &[PeerStatus],
     idle: Duration,
     stall_timeout: Duration,
 ) -> PostStartDecision {
@@ -129,15 +165,42 @@ pub fn check_post_start(
     let no_primary =
         matches!(find_primary_components(others.iter().filter_map(PeerStatus::observation)), PrimaryComponents::None)
             && others.iter().all(|v| v.sign_of_life().is_none());
+    let serving_elsewhere = member_names(moved.iter().filter(|peer| is_primary_with_data(peer)));
+    if is_waiting && no_primary && !serving_elsewhere.is_empty() {
+        return PostStartDecision::Fail(NotReadyReason::PeersAtPreviousAddress(serving_elsewhere));
+    }
     let pending_peers: Vec<&PeerStatus> =
         others.iter().filter(|v| is_not_started(v) || has_different_member_list(v, own)).collect();
-    let any_unreachable = pending_peers.iter().any(|v| v.observation().is_none() && !v.all_ports_refused());
-    let delay = if any_unreachable { COLD_START_DELAY_UNREACHABLE } else { COLD_START_DELAY };
+    let delay = if others.iter().any(is_silent) { COLD_START_DELAY_UNREACHABLE } else { COLD_START_DELAY };
     if is_waiting && no_primary && !pending_peers.is_empty() && supervisor.phase_elapsed_secs >= delay.as_secs() {
-        let pending_peers = pending_peers.iter().map(|v| v.member.name.clone()).collect();
-        return PostStartDecision::ColdStart(pending_peers, supervisor.detail.clone());
+        let may_be_serving = member_names(others.iter().filter(|v| is_silent(v) && was_serving_at_own_stop(v, own)));
+        if !may_be_serving.is_empty() {
+            return PostStartDecision::Fail(NotReadyReason::PeersUnreachable(may_be_serving));
+        }
+        return PostStartDecision::ColdStart(member_names(pending_peers), supervisor.detail.clone());
     }
     PostStartDecision::Wait(NotReadyReason::SupervisorActivity(supervisor.detail.clone()))
+}
+
+fn member_names<'a>(peers: impl IntoIterator<Item = &'a PeerStatus>) -> Vec<String> {
+    peers.into_iter().map(|peer| peer.member.name.clone()).collect()
+}
+
+/// Returns true if the poll does not show whether anything runs on the peer's VM.
+fn is_silent(peer: &PeerStatus) -> bool {
+    peer.observation().is_none() && !peer.all_ports_refused()
+}
+
+/// Returns true if `own` left gracefully while the peer stayed in the cluster. That peer then sees nothing wrong with
+/// this member's absence, and would let BOSH stop it too. After a crash, the peer's own drain refuses.
+fn was_serving_at_own_stop(peer: &PeerStatus, own: &Observation) -> bool {
+    let state = &own.member_state;
+    let left_last =
+        state.last_to_leave_position.is_some() && state.last_to_leave_position == own.position_status.position();
+    state.left_gracefully
+        && !left_last
+        && state.known_member(&peer.member).is_some()
+        && !state.gracefully_departed_members.contains(&peer.member.name)
 }
 
 /// Returns true if BOSH may not have started this peer yet. An agent that responds with an error has been started.
@@ -274,8 +337,45 @@ mod tests {
             ),
         ];
         check_all_rows(rows, |(own, others, idle, expected, case)| {
-            let actual = format!("{:?}", check_post_start(&own, &others, Duration::from_secs(idle), STALL_TIMEOUT));
+            let actual =
+                format!("{:?}", check_post_start(&own, &others, &[], Duration::from_secs(idle), STALL_TIMEOUT));
             assert!(actual.starts_with(expected), "{case}: {actual}");
         });
+    }
+
+    #[test]
+    fn post_start_fails_if_the_unreachable_peers_may_be_serving() {
+        let left = || {
+            down_member(0, 9).stopped_cleanly().with(|o| {
+                o.member_state.last_known_members = known_members(&[0, 1, 2]);
+                o.member_state.left_gracefully = true;
+            })
+        };
+        let left_second = left().with(|o| o.member_state.record_peer_departure("mysql/2", false));
+        let crashed = left().with(|o| o.member_state.left_gracefully = false);
+        let serving = reachable(primary_member(1, 9, &[1, 2]));
+        let rows = [
+            (left(), refusing_peer(2), vec![], "ColdStart", "bosh start"),
+            (left(), refusing_peer(2), vec![serving], "Fail(PeersAtPreviousAddress", "create-swap-delete"),
+            (left(), refusing_peer(2), vec![unreachable_peer(1)], "ColdStart", "addresses changed while stopped"),
+            (left(), unreachable_peer(2), vec![], "Fail(PeersUnreachable", "a network fault during a deploy"),
+            (left_second, unreachable_peer(2), vec![], "ColdStart", "the peer was stopped first"),
+            (left().safe_to_bootstrap(), unreachable_peer(2), vec![], "ColdStart", "this member left last"),
+            (crashed, unreachable_peer(2), vec![], "ColdStart", "bosh cck recreates one VM at a time"),
+        ];
+        check_all_rows(rows, |(own, second_peer, moved, expected, case)| {
+            let decision =
+                check_post_start(&own, &[refusing_peer(1), second_peer], &moved, Duration::ZERO, STALL_TIMEOUT);
+            assert!(format!("{decision:?}").starts_with(expected), "{case}: {decision:?}");
+        });
+    }
+
+    #[test]
+    fn only_unreachable_peers_with_a_new_address_are_polled_at_the_previous_one() {
+        let own = down_member(0, 9).with(|o| o.member_state.last_known_members = known_members(&[0, 1, 2, 3]));
+        let moved = |peer: PeerStatus| PeerStatus { member: Member { address: "new".into(), ..peer.member }, ..peer };
+        let others =
+            [moved(refusing_peer(1)), refusing_peer(2), moved(reachable(down_member(3, 9))), moved(refusing_peer(4))];
+        assert_eq!(peers_at_previous_address(&own, &others), [member(1)]);
     }
 }

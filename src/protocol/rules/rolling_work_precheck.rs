@@ -7,7 +7,7 @@ use std::fmt;
 use galera::uuid::Uuid;
 
 use super::health::{HealthState, evaluate_health, has_write_impairment};
-use super::leave::{BoshDeletionIntent, LeaveRefused, check_leave};
+use super::leave::{BoshStopIntent, LeaveRefused, check_leave};
 use super::switchover::{ProxyStatus, STRICT_HEALTH_POLICY, SwitchoverRefused, choose_switchover_target};
 use crate::backup::member_status::BackupTask;
 use crate::maintenance::ClusterMaintenance;
@@ -72,7 +72,7 @@ pub fn check_rolling_work(
     {
         return Err(RollingWorkRefused::VoteMissing);
     }
-    check_leave(own, &others, BoshDeletionIntent::default())
+    check_leave(own, &others, BoshStopIntent::default())
         .map(drop)
         .map_err(|refusal| RollingWorkRefused::LeaveRefused(Box::new(refusal)))
 }

@@ -19,7 +19,7 @@
 //! - Could the cluster have continued without this member? `last_primary_view`, `apply_checkpoint`, `left_gracefully`,
 //!   `last_to_leave_position`
 //! - Which other members may have data? `last_known_members`, `absent_member_count`, `gracefully_departed_members`,
-//!   `unrecorded_member_left`, `always_single_node`
+//!   `unrecorded_member_left`, `sole_member`
 //!
 //! A view or process is *recorded* if the epoch history accounts for the way in which it became primary. "At Synced"
 //! means [`MemberState::record_synced`], which runs for each view in which the member is Synced and has resolved its
@@ -42,6 +42,7 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 use serde::{Deserialize, Serialize};
 
+use crate::types::cluster_topology::Member;
 use crate::types::epoch::{Epoch, EpochHistory};
 use crate::types::joint_bootstrap_plan::JointBootstrap;
 use crate::types::process_and_crashes::{ProcessId, ServerProcess};
@@ -143,7 +144,7 @@ pub struct MemberStateFields {
     /// ones that are still in the deployment. Distinguishes a new, empty instance from one that lost its disk or was
     /// removed.
     #[serde(default)]
-    pub last_known_members: Vec<MemberNameAndInstanceId>,
+    pub last_known_members: Vec<KnownMember>,
     /// Number of `last_known_members` that were outside the component when this member was last Synced.
     #[serde(default)]
     pub absent_member_count: usize,
@@ -160,10 +161,11 @@ pub struct MemberStateFields {
     /// Cleared when a join starts or a local bootstrap is committed.
     #[serde(default)]
     pub datadir_identity: Option<DatadirIdentity>,
-    /// Whether this member was Synced as the only member of a one-node deployment and has been alone ever since, so
-    /// that no other member can have its data. Cleared by a join or by any larger view.
+    /// Whether this member was Synced as the cluster's only member and has been alone ever since, so that no other
+    /// member can have its data. That is the case in a one-node deployment, and after BOSH has deleted all other
+    /// members. Cleared by a join or by any larger view.
     #[serde(default)]
-    pub always_single_node: bool,
+    pub sole_member: bool,
     /// Whether Galera's inconsistency voting evicted this member. Its data differs from the cluster's in a way that its
     /// position does not show, so it must not join or bootstrap automatically.
     ///
@@ -210,6 +212,27 @@ impl Deref for MemberState {
 pub struct MemberNameAndInstanceId {
     pub name: String,
     pub instance_id: String,
+}
+
+/// An instance that has been in a primary component with this member.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct KnownMember {
+    pub name: String,
+    pub instance_id: String,
+    /// The instance's configured address at that time. During a deploy that changes IP addresses, an instance that BOSH
+    /// has not updated yet still runs there.
+    #[serde(default)]
+    pub address: String,
+    /// Whether the instance announced, when it left, that BOSH is deleting it along with its disk.
+    #[serde(default)]
+    pub deleted: bool,
+}
+
+impl From<&Member> for KnownMember {
+    fn from(member: &Member) -> KnownMember {
+        let (name, instance_id, address) = (member.name.clone(), member.id.clone(), member.address.clone());
+        KnownMember { name, instance_id, address, deleted: false }
+    }
 }
 
 /// A coordinator's announcement that a member is about to bootstrap a new epoch. The other fenced members persist it
@@ -332,8 +355,8 @@ pub struct SyncedMemberSnapshot {
     pub apply_checkpoint: Option<AppliedBeforeViewCheckpoint>,
     /// The members of the current primary component.
     pub members: Vec<MemberNameAndInstanceId>,
-    /// BOSH instance IDs of all members in the deployment.
-    pub expected_instance_ids: Vec<String>,
+    /// All members in the deployment.
+    pub configured_members: Vec<Member>,
     pub datadir_identity: Option<DatadirIdentity>,
 }
 
@@ -356,6 +379,22 @@ impl MemberStateFields {
     /// evidence that no later bootstrap happened.
     pub fn has_reliable_epoch_history(&self) -> bool {
         self.read_error.is_none() && !self.epoch_history.is_empty()
+    }
+
+    /// Returns the entry of `last_known_members` for a configured member, or `None` if the instance is new to this one.
+    pub fn known_member(&self, member: &Member) -> Option<&KnownMember> {
+        self.last_known_members.iter().find(|known| known.instance_id == member.id)
+    }
+
+    /// Returns whether the member `own_id` is all that remains of its cluster: it never had a peer, or every peer left
+    /// gracefully and was deleted. `configured` may contain new instances that have not joined yet.
+    pub fn has_no_remaining_peers(&self, own_id: &str, configured: &[Member]) -> bool {
+        let is_gone = |peer: &KnownMember| {
+            let is_configured = configured.iter().any(|member| member.id == peer.instance_id);
+            peer.deleted || !is_configured && self.gracefully_departed_members.contains(&peer.name)
+        };
+        let mut peers = self.last_known_members.iter().filter(|known| known.instance_id != own_id).peekable();
+        self.sole_member || peers.peek().is_some() && peers.all(is_gone) && !self.unrecorded_member_left
     }
 
     /// Returns whether `process` is the last `mariadbd` that this member's supervisor started.

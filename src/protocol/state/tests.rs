@@ -100,7 +100,7 @@ fn apply_checkpoint_is_recorded_only_for_the_queried_view() {
             pid: None,
             apply_checkpoint: Some(AppliedBeforeViewCheckpoint { view: queried.id(), position: position_at(7) }),
             members: Vec::new(),
-            expected_instance_ids: Vec::new(),
+            configured_members: Vec::new(),
             datadir_identity: None,
         };
         state.record_synced(epoch_history(&[(1, 0)]), snapshot);
@@ -207,7 +207,7 @@ fn receive_intent_while_running(state: &mut MemberState) {
 /// Records Synced at seqno 9, with the given reachable members, view members and configured members.
 fn sync_with_members(state: &mut MemberState, reachable: &[u32], in_view: &[u32], expected: &[u32]) {
     let (view, members) = (Some(saved_view(7, in_view)), member_ids(reachable));
-    let expected_instance_ids = expected.iter().map(|n| member(*n).id).collect();
+    let configured_members = expected.iter().copied().map(member).collect();
     let (sst_boot_id, gcomm_uuid, pid, apply_checkpoint, datadir_identity) = Default::default();
     let snapshot = SyncedMemberSnapshot {
         position: position_at(9),
@@ -217,7 +217,7 @@ fn sync_with_members(state: &mut MemberState, reachable: &[u32], in_view: &[u32]
         pid,
         apply_checkpoint,
         members,
-        expected_instance_ids,
+        configured_members,
         datadir_identity,
     };
     state.record_synced(epoch_history(&[(1, 0)]), snapshot);
@@ -391,7 +391,7 @@ fn sync_drops_a_durable_position_that_the_cluster_lacks() {
 }
 
 #[test]
-fn single_node_flag_holds_until_another_member_joins() {
+fn sole_member_flag_holds_until_another_member_joins() {
     let rows = [
         (false, vec![0], vec![0], vec![0], true, "a cluster of one"),
         (false, vec![0], vec![0], vec![0, 1], false, "the other member is only down"),
@@ -400,23 +400,47 @@ fn single_node_flag_holds_until_another_member_joins() {
         (true, vec![0, 1], vec![0], vec![0, 1], false, "a member joined but is not in gvwstate.dat yet"),
     ];
     check_all_rows(rows, |(before, seen, in_view, expected, single_node, case)| {
-        let mut state = state_after(|m| m.always_single_node = before);
+        let mut state = state_after(|m| m.sole_member = before);
         sync_with_members(&mut state, &seen, &in_view, &expected);
-        assert_eq!(state.always_single_node, single_node, "{case}");
+        assert_eq!(state.sole_member, single_node, "{case}");
         state.record_primary_view(saved_view(8, &[0, 1]));
-        assert!(!state.always_single_node, "{case}: a larger view clears the flag");
+        assert!(!state.sole_member, "{case}: a larger view clears the flag");
     });
 }
 
 #[test]
+fn member_becomes_sole_member_once_all_peers_are_deleted() {
+    let rows = [
+        (vec![(1, true), (2, true)], vec![0, 1, 2], true, "both announced their deletion"),
+        (vec![(1, false), (2, false)], vec![0, 3, 4], true, "both left, and were then removed from the deployment"),
+        (vec![(1, true), (2, false)], vec![0, 1, 2], false, "one is only stopped"),
+        (vec![(1, true)], vec![0, 3, 4], false, "one was removed without leaving"),
+    ];
+    check_all_rows(rows, |(departures, configured, is_sole, case)| {
+        let mut state = state_after(|m| m.last_known_members = known_members(&[0, 1, 2]));
+        departures.into_iter().for_each(|(n, deleted)| state.record_peer_departure(&member(n).name, deleted));
+        sync_with_members(&mut state, &[0], &[0], &configured);
+        assert_eq!(state.sole_member, is_sole, "{case}");
+    });
+}
+
+#[test]
+fn deleted_peer_counts_again_after_it_rejoins() {
+    let mut state = state_after(|m| m.last_known_members = known_members(&[0, 1]));
+    state.record_peer_departure("mysql/1", true);
+    sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1]);
+    assert_eq!(state.last_known_members, known_members(&[0, 1]));
+}
+
+#[test]
 fn sync_keeps_absent_members_and_clears_bootstrap_blockers() {
-    let mut state = state_after(|m| m.last_known_members = member_ids(&[0, 1, 2, 3]));
-    ["mysql/1", "mysql/2", "mysql/2"].into_iter().for_each(|name| state.record_peer_departure(name));
+    let mut state = state_after(|m| m.last_known_members = known_members(&[0, 1, 2, 3]));
+    ["mysql/1", "mysql/2", "mysql/2"].into_iter().for_each(|name| state.record_peer_departure(name, false));
     state.mark_inconsistent();
     state.mark_diverged(Some(position_at(5)));
     sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2]);
     assert_eq!(state.gracefully_departed_members, ["mysql/2"], "mysql/1 is back");
-    assert_eq!(state.last_known_members, member_ids(&[0, 1, 2]), "mysql/3 was removed from the deployment");
+    assert_eq!(state.last_known_members, known_members(&[0, 1, 2]), "mysql/3 was removed from the deployment");
     assert_eq!((state.inconsistent, state.diverged, state.diverged_at), (false, false, None));
 }
 
@@ -427,14 +451,14 @@ fn member_that_leaves_before_being_recorded_is_flagged() {
         (&[0, 1, 2], &[0, 1], false, "the departed member is known"),
         (&[0, 1], &[0, 1, 2], false, "the member is still in the view"),
     ];
-    check_all_rows(rows, |(known_members, next_members, lost, case)| {
-        let mut state = state_after(|m| m.last_known_members = member_ids(known_members));
+    check_all_rows(rows, |(known, next_members, lost, case)| {
+        let mut state = state_after(|m| m.last_known_members = known_members(known));
         [saved_view(7, &[0, 1, 2]), saved_view(8, next_members), saved_view(9, next_members)]
             .into_iter()
             .for_each(|view| state.record_primary_view(view));
         assert_eq!(state.unrecorded_member_left, lost, "{case}");
     });
-    let mut state = state_after(|m| m.last_known_members = member_ids(&[0, 1, 2]));
+    let mut state = state_after(|m| m.last_known_members = known_members(&[0, 1, 2]));
     sync_with_members(&mut state, &[0, 1], &[0, 1], &[0, 1, 2, 3]);
     [saved_view(8, &[0, 1, 3]), saved_view(9, &[0, 1])].into_iter().for_each(|view| state.record_primary_view(view));
     assert!(state.unrecorded_member_left, "the new member is not mistaken for a known absent one");
@@ -442,14 +466,10 @@ fn member_that_leaves_before_being_recorded_is_flagged() {
 
 #[test]
 fn cluster_facts_survive_abandon_and_rebuild() {
-    let (epoch_history, bootstrap_intents, known_members) =
-        (epoch_history(&[(1, 0)]), vec![joint_bootstrap_intent()], member_ids(&[0, 1]));
-    let cluster_fields = MemberStateFields {
-        epoch_history,
-        bootstrap_intents,
-        last_known_members: known_members,
-        ..MemberStateFields::default()
-    };
+    let (epoch_history, bootstrap_intents, last_known_members) =
+        (epoch_history(&[(1, 0)]), vec![joint_bootstrap_intent()], known_members(&[0, 1]));
+    let cluster_fields =
+        MemberStateFields { epoch_history, bootstrap_intents, last_known_members, ..MemberStateFields::default() };
     let history_fields = MemberStateFields {
         own_epoch_id: Some(Uuid::from_u128(1)),
         last_durable_position: Some(position_at(9)),
@@ -464,7 +484,7 @@ fn cluster_facts_survive_abandon_and_rebuild() {
     };
     let mut all = MemberState(MemberStateFields {
         last_to_leave_position: Some(position_at(9)),
-        always_single_node: true,
+        sole_member: true,
         ..history_fields.clone()
     });
     assert_eq!(

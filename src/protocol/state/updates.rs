@@ -6,9 +6,10 @@ use galera::position::Position;
 use galera::uuid::Uuid;
 
 use super::{
-    BootstrapIntent, CleanShutdown, DatadirFingerprint, MemberNameAndInstanceId, MemberState, MemberStateFields,
-    PendingJoin, SyncedMemberSnapshot,
+    BootstrapIntent, CleanShutdown, DatadirFingerprint, KnownMember, MemberState, MemberStateFields, PendingJoin,
+    SyncedMemberSnapshot,
 };
+use crate::types::cluster_topology::Member;
 use crate::types::epoch::{Epoch, EpochHistory};
 use crate::types::joint_bootstrap_plan::JointBootstrap;
 use crate::types::process_and_crashes::ProcessId;
@@ -207,7 +208,7 @@ impl MemberState {
             // Adopt the history now: a member must know an epoch before it receives any of that epoch's transactions.
             fields.epoch_history = epoch_history.clone();
         }
-        (fields.pending_epoch, fields.datadir_identity, fields.always_single_node) = (None, None, false);
+        (fields.pending_epoch, fields.datadir_identity, fields.sole_member) = (None, None, false);
     }
 
     /// Records that an SST wrote to the data directory during the pending join, in boot `boot_id` (stored as the nil
@@ -290,7 +291,7 @@ impl MemberState {
         let previous_size = self.last_primary_view.as_ref().map_or(0, |previous_view| previous_view.members.len());
         self.0.unrecorded_member_left |= previous_size
             > view.members.len().max(self.last_known_members.len().saturating_sub(self.absent_member_count));
-        self.0.always_single_node &= view.members.len() == 1;
+        self.0.sole_member &= view.members.len() == 1;
         self.0.last_primary_view = Some(view);
         self.0.left_gracefully = false;
     }
@@ -307,7 +308,7 @@ impl MemberState {
             pid,
             apply_checkpoint,
             members,
-            expected_instance_ids,
+            configured_members,
             datadir_identity,
         } = snapshot;
         let fields = &mut self.0;
@@ -325,20 +326,22 @@ impl MemberState {
         }
         fields.bootstrap_intents.clear();
         fields.datadir_identity = datadir_identity;
-        let alone = members.len() == 1 && view.as_ref().is_none_or(|view| view.members.len() == 1);
-        fields.always_single_node = alone
-            && (fields.always_single_node || members.iter().all(|m| expected_instance_ids == [m.instance_id.as_str()]));
+        fields.sole_member = match members.as_slice() {
+            [own] if view.as_ref().is_none_or(|view| view.members.len() == 1) => {
+                matches!(configured_members.as_slice(), [only] if only.id == own.instance_id)
+                    || fields.has_no_remaining_peers(&own.instance_id, &configured_members)
+            }
+            _ => false,
+        };
         (fields.pending_join, fields.first_bootstrap_pending, fields.epoch_history_lost, fields.read_error) =
             (None, false, false, None);
         fields.gracefully_departed_members.retain(|name| !members.iter().any(|m| m.name == *name));
         // Forget absent members that were removed from the deployment: the primary component does not need their data.
-        let absent = std::mem::take(&mut fields.last_known_members)
-            .into_iter()
-            .filter(|known| expected_instance_ids.contains(&known.instance_id));
-        let absent: Vec<MemberNameAndInstanceId> =
-            absent.filter(|known| members.iter().all(|m| m.instance_id != known.instance_id)).collect();
+        let (present, absent): (Vec<&Member>, Vec<&Member>) =
+            configured_members.iter().partition(|member| members.iter().any(|m| m.instance_id == member.id));
+        let absent: Vec<KnownMember> = absent.into_iter().filter_map(|m| fields.known_member(m)).cloned().collect();
         fields.absent_member_count = absent.len();
-        fields.last_known_members = members.into_iter().chain(absent).collect();
+        fields.last_known_members = present.into_iter().map(KnownMember::from).chain(absent).collect();
         if let Some(view) = view {
             // A checkpoint for another view is useless: write sets between the two views may not be applied yet.
             let applied = apply_checkpoint.filter(|applied| applied.view == view.id());
@@ -404,8 +407,9 @@ impl MemberState {
         }
     }
 
-    /// Records that the named peer announced a graceful leave.
-    pub fn record_peer_departure(&mut self, member: &str) {
+    /// Records that the named peer announced a graceful leave. `deleted` means that BOSH is deleting its instance.
+    pub fn record_peer_departure(&mut self, member: &str, deleted: bool) {
+        self.0.last_known_members.iter_mut().filter(|known| known.name == member).for_each(|m| m.deleted = deleted);
         if !self.0.gracefully_departed_members.iter().any(|d| d == member) {
             self.0.gracefully_departed_members.push(member.to_owned());
         }

@@ -104,17 +104,20 @@ impl<'a> BootstrapEvidence<'a> {
         self.is_majority(self.reachable.iter().filter(|o| o.member_state.has_reliable_epoch_history()).count())
     }
 
-    /// Returns whether `last` has always been a single-node cluster and all other members are new.
+    /// Returns whether `survivor` is the only member that the cluster has left, and every other configured member is
+    /// either new or deleted. No majority is then needed, because there is no other data to bootstrap from.
     ///
     /// A member counts as new if it never had data, or if its VM refuses connections on all ports. A timeout is not
     /// enough: an operator may have bootstrapped that member.
-    pub(super) fn is_scale_out_from_single_node(&self, last: &Observation) -> bool {
-        let is_new = |peer: &PeerStatus| match peer.observation() {
+    pub(super) fn is_sole_member(&self, survivor: &Observation) -> bool {
+        let state = &survivor.member_state;
+        let is_new_or_deleted = |peer: &PeerStatus| match peer.observation() {
             Some(o) => o.never_had_data() && o.process.is_none(),
-            None => peer.all_ports_refused(),
+            None => peer.all_ports_refused() || state.known_member(&peer.member).is_some_and(|known| known.deleted),
         };
-        let others = || self.cluster.members.iter().filter(|m| m.name != last.member.name);
-        last.member_state.always_single_node && others().all(|m| self.peers.iter().any(|v| v.member == *m && is_new(v)))
+        let mut others = self.cluster.members.iter().filter(|m| m.name != survivor.member.name);
+        state.has_no_remaining_peers(&survivor.member.id, &self.cluster.members)
+            && others.all(|m| self.peers.iter().any(|v| v.member == *m && is_new_or_deleted(v)))
     }
 
     /// Refuses if a primary component exists or a member has a different cluster name. A forced bootstrap cannot

@@ -22,8 +22,8 @@ use crate::types::position_status::{PositionSource, PositionStatus};
 /// - A majority of the members is reachable and has an epoch history. A VM without a running agent does not count,
 ///   because an operator may have bootstrapped a cluster on it since.
 ///
-/// The majority is waived when a single-node cluster scales out, because BOSH creates the new VMs before it restarts
-/// the existing member.
+/// The majority is waived for the cluster's sole member. When BOSH scales out a single node or replaces all other
+/// members, it restarts the existing member before it starts the new ones.
 pub(super) fn prove_last_to_leave(analysis: &BootstrapAnalysis) -> Result<BootstrapProof, BootstrapRefused> {
     let left_last = |o: &Observation| {
         matches!(o.position_status, PositionStatus::Known { source: PositionSource::CleanShutdown, .. })
@@ -39,7 +39,7 @@ pub(super) fn prove_last_to_leave(analysis: &BootstrapAnalysis) -> Result<Bootst
         // Only one can have been alone in the last primary component.
         _ => return Err(BootstrapRefused::Diverged(Box::new(HistoryDivergence::MultipleLastToLeave))),
     };
-    if !analysis.evidence.majority_has_epoch_history() && !analysis.evidence.is_scale_out_from_single_node(last) {
+    if !analysis.evidence.majority_has_epoch_history() && !analysis.evidence.is_sole_member(last) {
         return Err(BootstrapRefused::Unreachable(analysis.unreachable.clone()));
     }
     analysis.check_all_positions_known()?;

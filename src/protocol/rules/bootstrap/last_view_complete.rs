@@ -15,7 +15,8 @@ use crate::types::observation::Observation;
 pub(super) fn prove_last_view_complete(analysis: &BootstrapAnalysis) -> Result<BootstrapProof, BootstrapRefused> {
     let view = analysis.last_view.as_ref().ok_or(BootstrapRefused::ViewIncomplete)?;
     // A forced bootstrap starts an unrelated series of views. Only a majority with epoch history can rule one out.
-    if !analysis.evidence.majority_has_epoch_history() {
+    let is_sole_member = matches!(view.members.as_slice(), [only] if analysis.evidence.is_sole_member(only));
+    if !analysis.evidence.majority_has_epoch_history() && !is_sole_member {
         return Err(BootstrapRefused::Unreachable(analysis.unreachable.clone()));
     }
     // A member that left before this view may have acknowledged commits that the view's members had only in memory.

@@ -33,8 +33,8 @@
 //! bypassed. Both therefore also need a majority of the members to be reachable and to have an epoch history. The
 //! coordinator records a bootstrap on all fenced members before it happens, and any two majorities overlap, so one of
 //! the reachable members would know of it. A forced bootstrap that fences only a minority breaks this argument, and its
-//! proof carries the warning [`ProofNote::NoMajorityNotified`]. Only `last_to_leave` waives the majority, and only when
-//! a single-node cluster scales out.
+//! proof carries the warning [`ProofNote::NoMajorityNotified`]. Both rules waive the majority for a member whose peers
+//! are all new or deleted.
 //!
 //! A member that may have lost its disk blocks `every_member_seen`, unless the last view shows that it was not ahead.
 //!

@@ -10,7 +10,7 @@ use super::first_deploy::prove_first_deploy;
 use super::forced::suggest_forced_bootstrap;
 use super::*;
 use crate::fixtures::*;
-use crate::state::{MemberNameAndInstanceId, MemberState, MemberStateFields};
+use crate::state::{KnownMember, MemberState, MemberStateFields};
 use crate::types::datadir::FileState;
 use crate::types::observation::{
     Observation, PeerStatus, PollResult, PortProbe, SqlProbe, SupervisorPhase, SupervisorPollResult,
@@ -67,11 +67,13 @@ fn galera_port_open(n: u32) -> PeerStatus {
 }
 
 /// Returns the given member names with the instance IDs that the fixtures use.
-fn member_ids(names: &[&str]) -> Vec<MemberNameAndInstanceId> {
-    names
-        .iter()
-        .map(|name| MemberNameAndInstanceId { name: (*name).into(), instance_id: name.replace("mysql/", "id-") })
-        .collect()
+fn members_named(names: &[&str]) -> Vec<KnownMember> {
+    let known = |name: &&str| KnownMember {
+        name: (*name).into(),
+        instance_id: name.replace("mysql/", "id-"),
+        ..KnownMember::from(&member(0))
+    };
+    names.iter().map(known).collect()
 }
 
 fn down_with_upper_bound(n: u32, seqno: u64) -> Observation {
@@ -262,7 +264,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 same.clone(),
                 2,
                 reachable(
-                    down_member(2, 9).with(|o| o.member_state.last_known_members = member_ids(&["x/9"])).fenced(),
+                    down_member(2, 9).with(|o| o.member_state.last_known_members = members_named(&["x/9"])).fenced(),
                 ),
             ),
             "Unreachable",
@@ -276,7 +278,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                     down_member(2, 9)
                         .with(|o| {
                             (o.member_state.last_known_members, o.member_state.gracefully_departed_members) =
-                                (member_ids(&["x/9"]), vec!["x/9".into()])
+                                (members_named(&["x/9"]), vec!["x/9".into()])
                         })
                         .fenced(),
                 ),
@@ -289,7 +291,7 @@ fn every_member_seen_picks_the_most_advanced_member() {
                 .map(|n| {
                     reachable(
                         down_member(n, 9)
-                            .with(|o| o.member_state.last_known_members = member_ids(&["mysql/0", "mysql/1"]))
+                            .with(|o| o.member_state.last_known_members = members_named(&["mysql/0", "mysql/1"]))
                             .fenced(),
                     )
                 })
@@ -302,7 +304,8 @@ fn every_member_seen_picks_the_most_advanced_member() {
         (
             [0, 1]
                 .map(|n| {
-                    down_member(n, 9).with(|o| o.member_state.last_known_members = member_ids(&["mysql/0", "mysql/1"]))
+                    down_member(n, 9)
+                        .with(|o| o.member_state.last_known_members = members_named(&["mysql/0", "mysql/1"]))
                 })
                 .map(|o| reachable(o.with(|o| o.member_state.unrecorded_member_left = o.member.id == "id-1").fenced()))
                 .into_iter()
@@ -334,7 +337,9 @@ fn every_member_seen_picks_the_most_advanced_member() {
         (
             vec![
                 reachable(
-                    down_member(0, 9).with(|o| o.member_state.last_known_members = member_ids(&["mysql/1"])).fenced(),
+                    down_member(0, 9)
+                        .with(|o| o.member_state.last_known_members = members_named(&["mysql/1"]))
+                        .fenced(),
                 ),
                 reachable(down_member(1, 9).with_member_state(MemberState::default()).fenced()),
                 reachable(empty_member(2).fenced()),
@@ -580,12 +585,47 @@ fn emptied_members_cannot_rule_out_a_forced_bootstrap() {
     });
 }
 
+#[test]
+fn sole_survivor_of_a_replacement_bootstraps_without_a_majority() {
+    // mysql/0 once had the peers `known`. Each of `departed` left gracefully, and announced its deletion if `deleted`.
+    let with_peers = |own: Observation, known: &[u32], departed: &[u32], deleted: bool| {
+        reachable(own.with(|o| {
+            o.member_state.last_known_members = known_members(known);
+            departed.iter().for_each(|n| o.member_state.record_peer_departure(&member(*n).name, deleted));
+        }))
+    };
+    let stopped = || down_member(0, 9).safe_to_bootstrap();
+    let crashed = |view: &[u32]| down_member(0, 9).with_saved_view(saved_view(0, 7, view)).caught_up_with_view();
+    let replaced = |own| with_peers(own, &[0, 7, 8], &[7, 8], false);
+    let deleted = |own| with_peers(own, &[0, 1, 2], &[1, 2], true);
+    let rows = [
+        ([replaced(stopped()), refusing_peer(1), refusing_peer(2)], "LastToLeave mysql/0", "new VMs, not started"),
+        ([replaced(stopped()), reachable(empty_member(1)), refusing_peer(2)], "LastToLeave mysql/0", "one started"),
+        ([replaced(crashed(&[0])), refusing_peer(1), refusing_peer(2)], "LastViewComplete mysql/0", "it crashed"),
+        ([deleted(stopped()), unreachable_peer(1), unreachable_peer(2)], "LastToLeave mysql/0", "old configuration"),
+        ([deleted(stopped()), galera_port_open(1), unreachable_peer(2)], "MayBeAlive", "the deletion was cancelled"),
+        ([deleted(crashed(&[0, 5])), unreachable_peer(1), unreachable_peer(2)], "Unreachable", "a new member joined"),
+        ([replaced(stopped()), unreachable_peer(1), refusing_peer(2)], "Unreachable", "a new VM does not respond"),
+        (
+            [with_peers(stopped(), &[0, 1, 2], &[1, 2], false), refusing_peer(1), refusing_peer(2)],
+            "Unreachable",
+            "the peers are only stopped",
+        ),
+        (
+            [with_peers(stopped(), &[0, 7, 8], &[7], true), refusing_peer(1), refusing_peer(2)],
+            "Unreachable",
+            "a peer was removed without leaving",
+        ),
+    ];
+    check_all_rows(rows, |(peers, expected, case)| assert_eq!(summarize(&prove_unfenced(&peers)), expected, "{case}"));
+}
+
 // Covers: G10, A3, D3
 #[test]
 fn last_to_leave_bootstraps_automatically() {
     let newer_epoch = state_with_epochs(&[(1, 0), (2, 9)]);
     let superseded = down_member(2, 9).safe_to_bootstrap().with(|o| o.member_state.diverged = true);
-    let sole = || down_member(2, 9).safe_to_bootstrap().with(|o| o.member_state.always_single_node = true);
+    let sole = || down_member(2, 9).safe_to_bootstrap().with(|o| o.member_state.sole_member = true);
     let crashed_safe = {
         let mut o = down_member(2, 9).safe_to_bootstrap();
         o.position_status = down_member(2, 9).position_status;
@@ -1198,7 +1238,7 @@ fn forced_bootstrap_needs_every_potential_loss_accepted() {
         (
             vec![
                 reachable(down_member(0, 9)),
-                reachable(down_member(1, 9).with(|o| o.member_state.last_known_members = member_ids(&["x/9"]))),
+                reachable(down_member(1, 9).with(|o| o.member_state.last_known_members = members_named(&["x/9"]))),
                 unreachable_peer(2),
             ],
             force(0, &[2]),
@@ -1381,9 +1421,7 @@ fn exactly_half_is_not_a_majority() {
         );
     });
     let scaling_out = [
-        reachable(
-            down_member_in_cluster(2, 0, 9).safe_to_bootstrap().with(|o| o.member_state.always_single_node = true),
-        ),
+        reachable(down_member_in_cluster(2, 0, 9).safe_to_bootstrap().with(|o| o.member_state.sole_member = true)),
         refusing_peer(1),
     ];
     assert_eq!(

@@ -877,7 +877,7 @@ fn exit_effects_depend_on_stop_reason() {
 
 /// Runs `on_synced` at seqno 9, in a component of three with the group name "apart".
 fn sync_with_origin(member_state: &MemberState, origin: &PrimaryOrigin) -> Result<Vec<Effect>, EpochHistoryUnresolved> {
-    let (sst_boot_id, view, gcomm_uuid, apply_checkpoint, members, expected_instance_ids, datadir_identity) =
+    let (sst_boot_id, view, gcomm_uuid, apply_checkpoint, members, configured_members, datadir_identity) =
         Default::default();
     let (position, pid) = (position_at(9), Some(9));
     let snapshot = SyncedMemberSnapshot {
@@ -888,7 +888,7 @@ fn sync_with_origin(member_state: &MemberState, origin: &PrimaryOrigin) -> Resul
         pid,
         apply_checkpoint,
         members,
-        expected_instance_ids,
+        configured_members,
         datadir_identity,
     };
     let manual =

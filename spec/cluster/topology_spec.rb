@@ -1,0 +1,99 @@
+# frozen_string_literal: true
+
+require_relative 'support/cluster_helpers'
+
+# Each deploy either completes with the database available, or fails while a member still serves and says how to proceed.
+RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :cluster do
+  base = ClusterSpec::SMALL + ClusterSpec::RSYNC
+  ClusterSpec.with_lab(self, 'topo', ops: base)
+
+  # Deploys with the given manifest values replaced, by ops file path.
+  define_method(:deploy_with) do |values = {}, options = {}|
+    file = File.join(lab.dir, 'topology.yml')
+    File.write(file, YAML.dump(values.map { |path, value| { 'type' => 'replace', 'path' => path, 'value' => value } }))
+    lab.deploy(ops: base + [file], **options)
+  end
+
+  def azs(*names) = { '/instance_groups/name=mysql/azs' => names }
+  def current_azs = azs(*lab.vms.map { |vm| vm.instance['az'] })
+  def create_swap_delete = { '/update/vm_strategy?' => 'create-swap-delete' }
+  def dns_links = { '/features?/use_dns_addresses' => true }
+  def serving = lab.members.select { |i| lab.vm(i).up? && synced?(i) }
+
+  def expect_complete_cluster
+    wait_peers_known
+    expect(lab.members.size).to eq(3)
+    expect_nothing_lost
+    expect(epoch_history(lab.members.first).map(&:last)).not_to include('Forced')
+  end
+
+  it 'replaces two of three members when their AZs change' do
+    write(0, 'before the AZs change')
+    deploy_with(azs('z1', 'z4', 'z5'))
+    expect(lab.members).to eq(%w[mysql/0 mysql/3 mysql/4])
+    expect(log(0, 'mariadb/drain.log')).to include('may leave: no other member remains')
+    expect_complete_cluster
+  end
+
+  it 'keeps the last copy when the instance group is renamed, restarts it after a crash, and recovers with the old name' do
+    write(0, 'before the rename')
+    placement = current_azs
+    expect { deploy_with({ '/instance_groups/name=mysql/name' => 'database' }) }.to raise_error(Lab::TaskError, /only copy.*deploy the previous name again/m)
+    # BOSH deletes the three instances at once, so more than one of them may have refused.
+    expect(serving).to eq(lab.members).and be_any
+    lab.members.drop(1).each { |i| lab.delete_instance(i) }
+    survivor = lab.members.first
+    wait("#{survivor} to persist that it is alone") { persisted_view_size(survivor) == 1 }
+    lab.kill(survivor)
+    wait("#{survivor} to stop") { !synced?(survivor) }
+    wait("#{survivor} to serve again") { synced?(survivor) }
+    write(survivor, 'on the only member')
+    deploy_with(placement)
+    expect_complete_cluster
+  end
+
+  it 'stops create-swap-delete with IP addresses at the canary, and completes it with DNS addresses' do
+    placement = current_azs
+    write(lab.members.first, 'before the VMs are swapped')
+    expect { deploy_with(placement.merge(create_swap_delete), recreate: true) }
+      .to raise_error(Lab::TaskError, /post-start.*still serves at the IP addresses.*use_dns_addresses/m)
+    expect(serving.size).to eq(2)
+    deploy_with(placement.merge(dns_links))
+    addresses, epochs = lab.members.map { |i| lab.address(i) }, epoch_history(lab.members.first)
+    deploy_with(placement.merge(dns_links, create_swap_delete), recreate: true)
+    expect(lab.members.map { |i| lab.address(i) } & addresses).to eq([])
+    expect_complete_cluster
+    expect(epoch_history(lab.members.first)).to eq(epochs), 'the cluster must never have stopped'
+  end
+
+  it 'changes the IP address of one member, and stops at the canary if all others change too' do
+    placement, epochs = current_azs, epoch_history(lab.members.first)
+    deploy_with(placement, move: [lab.members.last])
+    expect_complete_cluster
+    expect { deploy_with(placement, move: lab.members) }.to raise_error(Lab::TaskError, /post-start.*still serves at the IP addresses/m)
+    expect(serving.size).to eq(2)
+    deploy_with(placement, first: 1)
+    wait_healthy
+    expect(epoch_history(lab.members.first)).to eq(epochs), 'the cluster must never have stopped'
+    deploy_with(placement)
+    expect_complete_cluster
+  end
+
+  it 'does not take unreachable peers for peers that BOSH has not started' do
+    canary = lab.members.first
+    lab.stop(canary)
+    lab.isolate(canary)
+    expect { lab.start(canary) }.to raise_error(Lab::TaskError, /post-start.*cannot reach .*may still be serving/m)
+    lab.heal
+    wait_healthy
+  end
+
+  it 'refuses to restart the last serving member while the others are stopped' do
+    last, *others = lab.members
+    others.each { |i| lab.stop(i) }
+    expect { lab.restart(last) }.to raise_error(Lab::TaskError, /drain.*would wait for the stopped members.*bosh start/m)
+    expect(serving).to eq([last])
+    others.each { |i| lab.start(i) }
+    expect_complete_cluster
+  end
+end

@@ -15,6 +15,12 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     lab.exec(0, 'mariadb', '--no-defaults', '--batch', '--skip-column-names', '-h', host, '-u', 'admin', "-p#{variable('admin_password')}", *tls, '-e', statement)
   end
 
+  # Sends a request like a browser that trusts the CA and has no client certificate. Returns the status and the body.
+  def browse(url, *options)
+    *body, status = lab.exec(0, 'curl', '--silent', '--max-time', '15', '--cacert', agent_tls('ca.pem'), '-w', '\n%{http_code}', *options, url).out.lines
+    [status.to_i, body.join]
+  end
+
   def agent_tls(name) = "/var/vcap/jobs/galera-agent/config/tls/#{name}"
 
   def curl(*options, path: '/')
@@ -49,6 +55,20 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     expect(admin_sql('SELECT 1', host: lab.address('proxy/0')).err).to include('ERROR 2026')
   end
 
+  it 'shows the status pages to a browser with the password, and requires a client certificate for all other routes' do
+    agent, password = 'https://members.mariadb-galera.internal:9200', ['--user', credentials(0).join(':')]
+    expect(browse("#{agent}/page?live", *password)).to match([200, include('<!DOCTYPE html>')])
+    expect(browse("#{agent}/page").first).to eq(401)
+    paths = YAML.safe_load_file(File.join(RELEASE_DIR, 'docs/openapi.yaml'), aliases: true)['paths']
+    requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } - [%w[GET /page]]
+    expect(requests).to include(%w[POST /v1/stop], %w[GET /metrics])
+    expect(requests.map { |method, path| browse(agent + path, '-X', method, *password) }).to all(match([403, include('client certificate')]))
+
+    proxy = 'https://sql.mariadb-galera.internal:8080/'
+    expect(browse(proxy, '--user', "proxy:#{variable('proxy_stats_password')}")).to match([200, include('mysql-2')])
+    expect(browse(proxy).first).to eq(401)
+  end
+
   it 'connects the proxies to each other with TLS, and refuses a peer without a certificate' do
     peers = -> { lab.exec('proxy/0', 'socat', '-', '/var/vcap/sys/run/proxy/haproxy.sock', stdin: "show peers\n").out }
     wait('the proxies to connect') { peers.call.match?(/id=proxy-1\(remote.*last_status=ESTA/) }
@@ -76,7 +96,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   it 'serves the agent API over HTTPS, and only to clients with a certificate' do
     answer = curl('--cert', agent_tls('client.pem'), '--key', agent_tls('client.key'))
     expect([answer.status, answer.out]).to eq([0, 'synced'])
-    expect(curl.status).not_to eq(0)
+    expect(curl.out).to include('a client certificate is required')
     plain = lab.exec(0, 'curl', '--silent', '--max-time', '5', "http://#{lab.address(1)}:9200/")
     expect(plain.out).not_to include('synced')
   end

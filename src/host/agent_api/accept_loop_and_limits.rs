@@ -16,6 +16,7 @@ use axum::Router;
 use axum::body::Body;
 use axum::http::header::CONNECTION;
 use axum::http::{HeaderValue, Request, Response};
+use axum::middleware::from_fn;
 use futures_util::future::select;
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
@@ -26,6 +27,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::timeout;
 
+use super::auth_and_responses::allow_only_status_page;
 use super::tls::{AcceptedStream, TlsOrPlaintextAcceptor};
 use super::write_timeout::WriteTimeoutStream;
 use crate::log;
@@ -199,6 +201,16 @@ async fn serve_connection(
     auth: ConnectionAuth,
 ) {
     let _ = stream.set_nodelay(true);
+    let accepted = match acceptor {
+        None => Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream))),
+        Some(acceptor) => {
+            timeout(HEADER_TIMEOUT, acceptor.accept(stream)).await.unwrap_or(Err(ErrorKind::TimedOut.into()))
+        }
+    };
+    let routes = match accepted {
+        Ok(AcceptedStream::TlsWithoutCertificate(_)) => routes.layer(from_fn(allow_only_status_page)),
+        _ => routes,
+    };
     let mut http = hyper::server::conn::http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(HEADER_TIMEOUT).max_buf_size(32 * 1024);
     let routes = TowerToHyperService::new(routes);
@@ -213,17 +225,11 @@ async fn serve_connection(
             Ok::<_, std::convert::Infallible>(response)
         }
     });
-    let accepted = match acceptor {
-        None => Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream))),
-        Some(acceptor) => {
-            timeout(HEADER_TIMEOUT, acceptor.accept(stream)).await.unwrap_or(Err(ErrorKind::TimedOut.into()))
-        }
-    };
     match accepted {
         Ok(AcceptedStream::Plain(stream)) => {
             let _ = http.serve_connection(TokioIo::new(stream), service).await;
         }
-        Ok(AcceptedStream::Tls(stream)) => {
+        Ok(AcceptedStream::Tls(stream) | AcceptedStream::TlsWithoutCertificate(stream)) => {
             let _ = http.serve_connection(TokioIo::new(stream), service).await;
         }
         Err(_) => {}

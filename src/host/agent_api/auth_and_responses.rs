@@ -11,7 +11,7 @@ use serde::Serialize;
 
 use super::accept_loop_and_limits::ConnectionAuth;
 use super::credentials::BasicAuthCredentials;
-use super::routes::ErrorResponse;
+use super::routes::{ErrorResponse, STATUS_PAGE};
 
 /// Middleware that requires Basic auth and rejects browser requests that have an `Origin` header.
 pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, next: Next) -> Response {
@@ -26,6 +26,14 @@ pub async fn require_auth(credentials: &BasicAuthCredentials, request: Request, 
         auth.mark_authenticated();
     }
     next.run(request).await
+}
+
+/// Middleware for a connection that lacks a required client certificate. The status page still requires the password.
+pub(super) async fn allow_only_status_page(request: Request, next: Next) -> Response {
+    if request.uri().path() == STATUS_PAGE {
+        return next.run(request).await;
+    }
+    error_response(StatusCode::FORBIDDEN, format!("a client certificate is required, except for {STATUS_PAGE}"))
 }
 
 fn unauthorized_response() -> Response {

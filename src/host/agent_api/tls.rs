@@ -29,16 +29,19 @@ pub fn install_crypto_provider() {
 pub struct TlsOrPlaintextAcceptor {
     tls: watch::Receiver<TlsAcceptor>,
     also_plain: bool,
+    requires_client_certificate: bool,
 }
 
 pub(crate) enum AcceptedStream<S> {
     Plain(S),
     Tls(Box<TlsStream<S>>),
+    /// The client presented no certificate although one is required. It may only request the status page.
+    TlsWithoutCertificate(Box<TlsStream<S>>),
 }
 
 impl TlsOrPlaintextAcceptor {
     /// Builds the acceptor and starts a thread that reloads changed certificates. `client_ca` makes client certificates
-    /// mandatory, unless `allow_plaintext` is set.
+    /// mandatory for everything but the status page, unless `allow_plaintext` is set.
     pub fn from_config(files: &ListenTls) -> Result<TlsOrPlaintextAcceptor> {
         let (reloader, files_to_reload) = (CertificateWatcher::new(files.files(), false), files.clone());
         let (sender, tls) = watch::channel(build_tls_acceptor(files)?);
@@ -47,7 +50,8 @@ impl TlsOrPlaintextAcceptor {
                 .and_then(|()| build_tls_acceptor(&files_to_reload))
                 .map(|next| drop(sender.send_replace(next)))
         })?;
-        Ok(TlsOrPlaintextAcceptor { tls, also_plain: files.allow_plaintext })
+        let requires_client_certificate = files.client_ca.is_some() && !files.allow_plaintext;
+        Ok(TlsOrPlaintextAcceptor { tls, also_plain: files.allow_plaintext, requires_client_certificate })
     }
 
     /// Accepts a connection as TLS or plaintext, depending on its first byte. No HTTP request starts like a TLS
@@ -62,7 +66,11 @@ impl TlsOrPlaintextAcceptor {
             return Ok(AcceptedStream::Plain(WriteTimeoutStream::new(stream)));
         }
         let tls = self.tls.borrow().clone();
-        Ok(AcceptedStream::Tls(Box::new(tls.accept(WriteTimeoutStream::new(stream)).await?)))
+        let stream = Box::new(tls.accept(WriteTimeoutStream::new(stream)).await?);
+        if self.requires_client_certificate && stream.get_ref().1.peer_certificates().is_none() {
+            return Ok(AcceptedStream::TlsWithoutCertificate(stream));
+        }
+        Ok(AcceptedStream::Tls(stream))
     }
 }
 
@@ -96,9 +104,9 @@ fn build_tls_acceptor(files: &ListenTls) -> Result<TlsAcceptor> {
     let builder = match &files.client_ca {
         None => ServerConfig::builder().with_no_client_auth(),
         Some(path) => {
-            let verifier = WebPkiClientVerifier::builder(Arc::new(load_root_store(path)?));
-            let verifier = if files.allow_plaintext { verifier.allow_unauthenticated() } else { verifier };
-            let verifier = verifier
+            // A browser has no certificate, so the handshake must succeed without one. An invalid one still fails it.
+            let verifier = WebPkiClientVerifier::builder(Arc::new(load_root_store(path)?))
+                .allow_unauthenticated()
                 .build()
                 .with_context(|| format!("could not load the CA certificates in {}", path.display()))?;
             ServerConfig::builder().with_client_cert_verifier(verifier)

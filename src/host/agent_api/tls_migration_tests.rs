@@ -128,7 +128,7 @@ fn protocol_mismatch_is_not_treated_as_no_response() {
         ("HTTP agent, HTTPS client", spawn_agent(None), files.client_tls(false), "the agent uses HTTP"),
         ("HTTPS agent, HTTP client", spawn_agent(files.acceptor(false, false)), None, "may be HTTPS"),
         ("untrusted CA", spawn_agent(files.acceptor(false, false)), other(), ""),
-        ("no client certificate", spawn_agent(files.acceptor(false, true)), files.client_tls(false), ""),
+        ("no client certificate", spawn_agent(files.acceptor(false, true)), files.client_tls(false), "is required"),
     ] {
         let peer = poll_agent(port, tls);
         let PollResult::InvalidResponse(reason) = &peer.poll_result else { panic!("{case}: {:?}", peer.poll_result) };

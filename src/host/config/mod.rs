@@ -480,7 +480,7 @@ pub struct ListenAddress {
 pub struct ListenTls {
     pub certificate: PathBuf,
     pub private_key: PathBuf,
-    /// If set, clients must present a certificate signed by this CA.
+    /// If set, clients must present a certificate signed by this CA, except to request the status page.
     #[serde(default)]
     pub client_ca: Option<PathBuf>,
     /// Whether to also accept HTTP, and HTTPS without a client certificate, while a deployment migrates to HTTPS.

@@ -216,6 +216,19 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     expect(epoch_history(0).last.first).to eq('mysql/0')
   end
 
+  it 'keeps the only Synced member serving when its joiner is drained' do
+    lab.stop(1)
+    start_sst_to_mysql2
+    before = log(0, 'mariadb/mariadb.err.log').size
+    under_load(0) do
+      lab.stop(2)
+      wait('mysql/2 to leave the view') { wsrep(0, 'cluster_size') == '1' }
+      expect(log(0, 'mariadb/mariadb.err.log')[before..]).not_to include('primary = no')
+    end
+    expect(log(2).lines.last(5).join).not_to include('mariadbd.crashed')
+    [1, 2].each { |i| lab.start(i, await: false) }
+  end
+
   # mysql/1 joins but requests its state transfer late. mysql/2 is partitioned and misses a commit of mysql/0.
   def with_slow_joiner_and_stale_member
     lab.stop(1)

@@ -342,7 +342,7 @@ pub fn sst_bytes_written(server: i32) -> Option<u64> {
 /// Samples the donor SST scripts of `server` and the bytes that they have sent. Returns `None` if it is not donating.
 pub fn donor_sst_progress(server: i32) -> Option<OutgoingTransferSample> {
     const SENDER_PROGRAMS: [&str; 5] = ["socat", "rsync", "openssl", "stunnel", "stunnel4"];
-    let scripts = donor_script_pids(server);
+    let scripts = sst_script_pids(server, "donor");
     let is_sender = |pid: &i32| {
         let program = read_cmdline(*pid).and_then(|a| Path::new(a.first()?).file_name()?.to_str().map(str::to_owned));
         program.is_some_and(|name| SENDER_PROGRAMS.contains(&name.as_str()))
@@ -356,20 +356,34 @@ pub fn donor_sst_progress(server: i32) -> Option<OutgoingTransferSample> {
     })
 }
 
-fn donor_script_pids(server: i32) -> Vec<i32> {
-    let script = |pid: &i32| read_cmdline(*pid).is_some_and(|a| is_donor_script(&a));
+fn sst_script_pids(server: i32, role: &str) -> Vec<i32> {
+    let script = |pid: &i32| read_cmdline(*pid).is_some_and(|a| is_sst_script_with_role(&a, role));
     descendants(server).into_iter().filter(script).collect()
 }
 
-fn is_donor_script(arguments: &[String]) -> bool {
-    let role = |pair: &[String]| matches!(pair, [name, value] if name == "--role" && value == "donor");
-    is_sst_script(arguments) && arguments.windows(2).any(role)
+fn is_sst_script_with_role(arguments: &[String], role: &str) -> bool {
+    let names_role = |pair: &[String]| matches!(pair, [name, value] if name == "--role" && value == role);
+    is_sst_script(arguments) && arguments.windows(2).any(names_role)
 }
 
 /// Kills the donor SST scripts of `server` and their descendants, but not the server. Returns the number of scripts.
 pub fn kill_donor_scripts(server: i32) -> usize {
-    let scripts = donor_script_pids(server);
-    scripts.iter().for_each(|pid| kill_process_tree(*pid));
+    kill_sst_scripts(server, "donor")
+}
+
+/// Like [`kill_donor_scripts`], for the joiner's scripts. Galera then leaves the group gracefully and aborts.
+pub fn kill_joiner_scripts(server: i32) -> usize {
+    kill_sst_scripts(server, "joiner")
+}
+
+fn kill_sst_scripts(server: i32, role: &str) -> usize {
+    let scripts = sst_script_pids(server, role);
+    // The server waits until no process has the script's stdout open. Each script leads a process group, which also
+    // holds the children that were reparented or are being forked.
+    let tree = scripts.iter().flat_map(|script| std::iter::once(*script).chain(descendants(*script)));
+    for handle in tree.filter_map(ProcessHandle::from_pid).collect::<Vec<_>>() {
+        let _ = handle.send_signal_to_group(Signal::SIGKILL);
+    }
     scripts.len()
 }
 
@@ -423,10 +437,7 @@ mod tests {
             &split_args("grep wsrep_sst /var/log"),
             Path::new("/var/vcap/store/mariadb/data")
         ));
-        assert!(
-            !is_donor_script(&script)
-                && is_donor_script(&split_args("/bin/bash -ue /usr/bin/wsrep_sst_rsync --role donor --datadir /x/"))
-        );
+        assert_eq!(["joiner", "donor"].map(|role| is_sst_script_with_role(&script, role)), [true, false]);
     }
 
     // Covers: T3

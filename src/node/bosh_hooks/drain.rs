@@ -17,7 +17,7 @@ use host::daemon::Daemon;
 use host::datadir_and_galera_files::DataDir;
 use host::log;
 use host::mariadbd::wait_for_exit;
-use host::processes::{ProcessHandle, find_mariadbd};
+use host::processes::{ProcessHandle, find_mariadbd, kill_joiner_scripts};
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use protocol::rules::leave::{BoshStopIntent, LeaveAllowed, LeaveRefused};
@@ -161,6 +161,8 @@ fn stop_unsupervised_mariadbd(config: &MemberConfig, timeout: Duration) -> Resul
     let Some((handle, _)) = find_mariadbd(&config.mariadb.defaults_file) else {
         return Ok(format!("nothing is running; {}", read_grastate_summary(config)));
     };
+    // A joiner ignores SIGTERM, but leaves its group gracefully if its SST script fails.
+    kill_joiner_scripts(handle.pid);
     handle.send_signal(Signal::SIGTERM)?;
     if wait_for_exit(handle, timeout).is_err() {
         write_drain_log(

@@ -28,7 +28,7 @@ impl<'a> LeaveGate<'a> {
     pub(super) fn check_may_leave_now(&mut self) -> Result<Result<LeaveAllowed, LeaveRefused>> {
         let own = observe::observe_local_member(self.config)?;
         let others = AgentClient::poll_peers(self.config, false);
-        self.progress.on_poll(others.iter().filter_map(PeerStatus::observation));
+        self.progress.on_poll(others.iter().filter_map(PeerStatus::observation).chain([&own]));
         Ok(check_leave(&own, &others, self.intent))
     }
 

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use galera::log_markers::{LogMarkerKind, log_markers_of_last_run};
+use galera::log_markers::{LogMarkerKind, is_in_primary_component, log_markers_of_last_run};
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, PeerDepartedBody};
@@ -13,6 +13,7 @@ use host::{log, mariadbd, processes};
 use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use protocol::state::CleanShutdown;
+use protocol::supervisor::running::joiner_leave::joiner_leave_timeout;
 use protocol::supervisor::stopped::StoppedEvent;
 use protocol::supervisor::transitions::stop::{
     PreShutdownSnapshot, RemainingComponent, ServerExit, ShutdownPlan, StopReason,
@@ -30,6 +31,9 @@ const CLIENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// Base timeout for the final probe before a stop, so that a hung server is still stopped.
 const FINAL_PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Interval between the final probes of a joiner that is given time to leave its group.
+const JOINER_PROBE_INTERVAL: Duration = Duration::from_millis(250);
+
 /// A stop of `mariadbd` that is waiting for the final wsrep probe.
 #[derive(Debug, Clone)]
 pub(super) struct StopAwaitingProbe {
@@ -39,12 +43,16 @@ pub(super) struct StopAwaitingProbe {
     requested_at: Instant,
     /// Timeout for one request to a peer's agent.
     agent_timeout: Duration,
+    /// Start of the latest final probe. The probe is repeated while a joiner is given time to leave.
+    probe_started_at: Instant,
     probe_progress: Arc<PreStopProbeFlags>,
+    /// Whether the joiner's SST script was killed for this stop, which makes `mariadbd` exit without a signal.
+    sst_script_killed: bool,
 }
 
 impl StopAwaitingProbe {
     fn is_final_probe_overdue(&self) -> bool {
-        self.requested_at.elapsed() > FINAL_PROBE_TIMEOUT + self.probe_progress.extra_timeout(self.agent_timeout)
+        self.probe_started_at.elapsed() > FINAL_PROBE_TIMEOUT + self.probe_progress.extra_timeout(self.agent_timeout)
     }
 }
 
@@ -162,7 +170,7 @@ impl SupervisorRuntime {
     ///
     /// `mariadbd` blocks SIGTERM until it opens SQL. If it gets the signal earlier and then reaches a primary
     /// component, it becomes Synced, answers no client, and can no longer be stopped. SIGKILL loses nothing at that
-    /// point, because no client has been served. It goes to the whole process group, or the SST scripts would survive.
+    /// point, because no client has been served. But a joiner has a vote, so it is first given time to leave its group.
     ///
     /// SQL may have opened, or quorum been lost, since the last probe, and the stop depends on both. So a final probe
     /// runs first, on a background thread.
@@ -170,40 +178,67 @@ impl SupervisorRuntime {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
         };
-        let previous = running.pending_stop.as_ref().map(|stop| (stop.requested_at, Arc::clone(&stop.probe_progress)));
-        let needs_probe = previous.is_none();
-        let (requested_at, probe_progress) = previous.unwrap_or_else(|| (Instant::now(), Arc::default()));
-        let agent_timeout = self.config.timeouts.agent;
+        if let Some(stop) = &mut running.pending_stop {
+            (stop.reason, stop.kill_timeout) = (reason, kill_timeout);
+            return Ok(());
+        }
+        self.phase_started_at = Instant::now();
         running.pending_stop = Some(StopAwaitingProbe {
             reason,
             kill_timeout,
-            requested_at,
-            agent_timeout,
-            probe_progress: Arc::clone(&probe_progress),
+            requested_at: Instant::now(),
+            agent_timeout: self.config.timeouts.agent,
+            probe_started_at: Instant::now(),
+            probe_progress: Arc::default(),
+            sst_script_killed: false,
         });
-        if needs_probe {
-            let process = running.child.process().process_id();
-            let (config, sql_prober) = (Arc::clone(&self.config), Arc::clone(&running.sql_prober));
-            let previous = running.state.last_wsrep().cloned();
-            let final_probe = PreStopProbeAndIsolation {
-                config,
-                sql_prober,
-                process,
-                log_offset: running.log_offset,
-                previous_wsrep: previous,
-                progress: probe_progress,
-            };
-            self.phase_started_at = Instant::now();
-            self.spawn_server_task(move |_, _| {
-                let (probe, wsrep) = final_probe.run();
-                SupervisorEvent::FinalProbeFinished(probe, wsrep.map(Box::new))
-            });
-        }
+        self.start_final_probe(Duration::ZERO);
         Ok(())
     }
 
-    /// Handles the final probe's result: sends the stop signal, or cancels the abort of a start that has just
-    /// succeeded.
+    fn start_final_probe(&mut self, delay: Duration) {
+        let SupervisorStage::Running(running) = &mut self.stage else { return };
+        let Some(stop) = &mut running.pending_stop else { return };
+        stop.probe_started_at = Instant::now() + delay;
+        let final_probe = PreStopProbeAndIsolation {
+            config: Arc::clone(&self.config),
+            sql_prober: Arc::clone(&running.sql_prober),
+            process: running.child.process().process_id(),
+            log_offset: running.log_offset,
+            previous_wsrep: running.state.last_wsrep().cloned(),
+            progress: Arc::clone(&stop.probe_progress),
+        };
+        self.spawn_server_task(move |_, _| {
+            std::thread::sleep(delay);
+            let (probe, wsrep) = final_probe.run();
+            SupervisorEvent::FinalProbeFinished(probe, wsrep.map(Box::new))
+        });
+    }
+
+    /// Makes a joiner that has not opened SQL leave its group by killing its SST script. Returns true if SIGKILL should
+    /// wait. See [`protocol::supervisor::running::joiner_leave`].
+    fn let_joiner_leave(&mut self) -> bool {
+        let SupervisorStage::Running(running) = &mut self.stage else { return false };
+        let Some(stop) = &mut running.pending_stop else { return false };
+        // The abort of a joint bootstrap is canceled if the member is in a primary component.
+        if running.state.sql_was_open || stop.reason == StopReason::AbortJointBootstrap {
+            return false;
+        }
+        // The log may have been rotated during a long SST.
+        let is_primary = is_in_primary_component(&mariadbd::read_error_log_from(&self.config, running.log_offset))
+            .or(running.state.startup_watchdog.logged_primary());
+        let disk = self.datadir.inspect();
+        let view = disk.saved_view.content().filter(|_| is_primary == Some(true));
+        let view_size = view.map_or(0, |view| view.members.len());
+        if view_size > 1 && processes::kill_joiner_scripts(running.child.pid()) > 0 {
+            log::info("leave.transfer_aborted", &[("reason", &stop.reason)]);
+            stop.sst_script_killed = true;
+        }
+        stop.requested_at.elapsed() < joiner_leave_timeout(view_size, stop.sst_script_killed, stop.kill_timeout)
+    }
+
+    /// Handles the final probe's result: sends the stop signal, probes again while a joiner leaves, or cancels the
+    /// abort of a start that has just succeeded.
     pub(super) fn on_pre_stop_probe(&mut self, probe: &SqlProbe, fresh_wsrep: Option<WsrepStatus>) -> Result<()> {
         let SupervisorStage::Running(running) = &mut self.stage else {
             return Ok(());
@@ -219,19 +254,20 @@ impl SupervisorRuntime {
             return Ok(());
         }
         running.state.sql_was_open |= opened;
+        if self.let_joiner_leave() {
+            self.start_final_probe(JOINER_PROBE_INTERVAL);
+            return Ok(());
+        }
         self.persist_state_and_send_stop_signal(fresh_wsrep)
     }
 
     /// Sends the stop signal without waiting any longer if the final probe is overdue.
     pub(super) fn enforce_pre_stop_probe_timeout(&mut self) -> Result<()> {
-        match &self.stage {
-            SupervisorStage::Running(running)
-                if running.pending_stop.as_ref().is_some_and(StopAwaitingProbe::is_final_probe_overdue) =>
-            {
-                self.persist_state_and_send_stop_signal(None)
-            }
-            _ => Ok(()),
+        let stop = self.running_server().and_then(|running| running.pending_stop.as_ref());
+        if stop.is_some_and(StopAwaitingProbe::is_final_probe_overdue) && !self.let_joiner_leave() {
+            return self.persist_state_and_send_stop_signal(None);
         }
+        Ok(())
     }
 
     /// Persists the pre-shutdown state and signals `mariadbd`. `fresh_wsrep` is `None` if the final probe got no wsrep
@@ -276,9 +312,9 @@ impl SupervisorRuntime {
                 None
             });
         let signal = if sql_was_open { Signal::SIGTERM } else { Signal::SIGKILL };
-        log::info("mariadbd.stopping", &[("signal", &signal), ("reason", &reason)]);
-        self.journal
-            .record_event("mariadbd.stopping", json!({ "signal": signal.as_str(), "reason": reason.to_string() }));
+        let signal_name = if child.process().is_alive() { signal.as_str() } else { "none" };
+        log::info("mariadbd.stopping", &[("signal", &signal_name), ("reason", &reason)]);
+        self.journal.record_event("mariadbd.stopping", json!({ "signal": signal_name, "reason": reason.to_string() }));
         let sent = if sql_was_open {
             child.process().send_signal(signal)
         } else {
@@ -317,6 +353,10 @@ impl SupervisorRuntime {
 
     /// Handles the exit of `mariadbd`, requested or not. Returns an exit code if the supervisor should exit too.
     pub(super) fn on_server_exit(&mut self, child_exit: &ChildExit) -> Result<Option<ProgramExit>> {
+        // A joiner aborts once its SST script is killed. That is the requested stop, not a crash.
+        if self.running_server().and_then(|r| r.pending_stop.as_ref()).is_some_and(|stop| stop.sst_script_killed) {
+            self.persist_state_and_send_stop_signal(None)?;
+        }
         match std::mem::replace(&mut self.stage, SupervisorStage::PreparingDatadir) {
             SupervisorStage::Stopping(stopping) => self.on_requested_stop_finished(&stopping, child_exit),
             SupervisorStage::Running(running) => {

@@ -22,6 +22,9 @@
 //! The `+ 1` is the leaving member, and is dropped if its instance is being deleted. The quorum check is skipped if the
 //! member is not in a primary component, in maintenance mode, and in a split brain, where one side has to be stopped.
 //!
+//! A joiner serves no clients, and may leave if the supervisor can make it [leave
+//! gracefully](crate::supervisor::running::joiner_leave), or if the others keep quorum without its vote.
+//!
 //! If the instance is being deleted, a member of the primary component also needs one serving peer. Outside a primary
 //! component, in maintenance mode and in a possible split brain, its data must instead pass the [join
 //! rule](super::join) against the members that stay, with no need for quarantine.
@@ -41,6 +44,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use galera::gvwstate::SavedView;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
 use super::join::{JoinAllowed, JoinRefused, check_join};
@@ -49,6 +53,7 @@ use crate::format::format_names;
 use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
 use crate::types::cluster_topology::Member;
+use crate::supervisor::running::joiner_leave::is_every_vote_needed;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
@@ -69,6 +74,8 @@ pub enum LeaveAllowed {
     DeploymentDeleted,
     /// The member is not in a primary component, so stopping it cannot cost quorum.
     NotPrimary,
+    /// The member is in the primary view but has not opened SQL, and stopping it does not cost quorum.
+    Joiner,
     /// Maintenance mode is on, so the operator is responsible for quorum.
     Maintenance,
     /// There are two primary components, and the operator must be able to stop one of them.
@@ -90,6 +97,7 @@ impl fmt::Display for LeaveAllowed {
         match self {
             LeaveAllowed::DeploymentDeleted => f.write_str("the deployment is being deleted"),
             LeaveAllowed::NotPrimary => f.write_str("this member is not in a primary component"),
+            LeaveAllowed::Joiner => f.write_str("this member is still joining, and the others keep quorum"),
             LeaveAllowed::Maintenance => {
                 f.write_str("maintenance mode is on, so the operator is responsible for quorum")
             }
@@ -116,6 +124,8 @@ impl fmt::Display for LeaveAllowed {
 pub enum LeaveRefused {
     /// A peer is joining or unhealthy, or too many peers are unreachable.
     PeersNotReady(PeersByAvailability),
+    /// The member is a joiner that could only be killed at this stage, and the listed member needs its vote.
+    JoinerVoteNeeded(Vec<String>),
     /// The member's disk would be deleted, and no remaining member is known to have all of its data.
     OnlyCopy { position: PositionStatus, reason: Box<OnlyCopyReason> },
     /// The member is the last one serving, and after its restart would wait for the listed peers, which are stopped.
@@ -126,9 +136,10 @@ pub enum LeaveRefused {
 }
 
 impl LeaveRefused {
-    /// Returns true if the refusal will clear once the peers' state transfers finish.
+    /// Returns true if the refusal will clear once the state transfers finish.
     pub fn is_transient(&self) -> bool {
         match self {
+            LeaveRefused::JoinerVoteNeeded(_) => true,
             LeaveRefused::PeersNotReady(others) => others.unhealthy.is_empty() && others.unreachable.is_empty(),
             LeaveRefused::OnlyCopy { .. } | LeaveRefused::WouldNotRestart(_) | LeaveRefused::OnlyArbitratorRemains => {
                 false
@@ -140,6 +151,12 @@ impl LeaveRefused {
 impl fmt::Display for LeaveRefused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
+            LeaveRefused::JoinerVoteNeeded(members) => write!(
+                f,
+                "{} would lose quorum: this member is a joiner, and can leave gracefully only during a state transfer \
+                 or once it accepts SQL",
+                format_names(members)
+            ),
             LeaveRefused::PeersNotReady(others) => {
                 write!(f, "it would leave {} serving; {others}", others.serving.len())
             }
@@ -299,9 +316,9 @@ pub fn check_leave(
         return Ok(LeaveAllowed::OnlyMember);
     }
     if !may_be_in_primary(own, others) {
-        // There is no quorum to protect, but the data still needs protection if the disk is being deleted.
+        // The member serves no clients, but its data still needs protection if the disk is being deleted.
         let refusal = if intent.instance_deleted { only_copy_refusal(own, others) } else { None };
-        return refusal.map_or(Ok(LeaveAllowed::NotPrimary), Err);
+        return refusal.map_or_else(|| check_joiner_leave(own, others), Err);
     }
     let observed = || others.iter().filter_map(PeerStatus::observation).chain([own]);
     let components = find_primary_components(observed());
@@ -427,6 +444,31 @@ fn only_copy_refusal(own: &Observation, others: &[PeerStatus]) -> Option<LeaveRe
     Some(LeaveRefused::OnlyCopy { position: own.position_status.clone(), reason: Box::new(reason) })
 }
 
+/// Decides for a member that does not report a primary component. If it is a joiner, it has a vote all the same.
+fn check_joiner_leave(own: &Observation, others: &[PeerStatus]) -> Result<LeaveAllowed, LeaveRefused> {
+    let observed = || others.iter().filter_map(PeerStatus::observation);
+    let is_starting = own.wsrep.is_none() && own.process.as_ref().is_some_and(|p| !p.is_offline_run);
+    let shares_view = |view: &&SavedView| {
+        is_starting && observed().filter_map(|o| o.disk.saved_view.content()).any(|theirs| view.is_same_view(theirs))
+    };
+    let (Some(view), PrimaryComponents::One(primary)) =
+        (own.disk.saved_view.content().filter(shares_view), find_primary_components(observed()))
+    else {
+        return Ok(LeaveAllowed::NotPrimary);
+    };
+    let child = own.supervisor.status().map(|supervisor| supervisor.child.as_ref());
+    // Without a supervisor, assume that the transfer has a donor. Nothing would abort a start that is stuck.
+    let can_abort_transfer = child.is_none_or(|child| child.is_some_and(|child| child.joiner_stall.is_some()));
+    let maintenance = ClusterMaintenance::from_observations(observed().chain([own]));
+    if maintenance.active_for_member(&own.member.name).is_some() {
+        Ok(LeaveAllowed::Maintenance)
+    } else if is_every_vote_needed(view.members.len()) && !can_abort_transfer {
+        Err(LeaveRefused::JoinerVoteNeeded(primary.members))
+    } else {
+        Ok(LeaveAllowed::Joiner)
+    }
+}
+
 /// Returns true if the member is, or may be, in a primary component. A server that hangs or has run out of connections
 /// reports no status but still has a vote.
 fn may_be_in_primary(own: &Observation, others: &[PeerStatus]) -> bool {
@@ -540,6 +582,32 @@ mod tests {
         ] {
             assert_eq!(only_joiners_remain(&others), expected, "{others:?}");
         }
+    }
+
+    #[test]
+    fn joiner_waits_while_killing_it_would_cost_quorum() {
+        use crate::types::observation::{StartMode, SupervisedServerStatus, SupervisorPollResult, TransferStall};
+
+        let joiner = |view: &[u32], has_donor: bool| {
+            running(0, 9).with_saved_view(saved_view(0, 7, view)).with(|o| {
+                let SupervisorPollResult::Present(supervisor) = &mut o.supervisor else { unreachable!() };
+                let stall = TransferStall { stalled_secs: 0, timeout_secs: 600, is_sst: Some(true) };
+                let child = SupervisedServerStatus::new(9, StartMode::Join, 5);
+                supervisor.child = Some(SupervisedServerStatus { joiner_stall: has_donor.then_some(stall), ..child });
+            })
+        };
+        let donor = |seq, view: &[u32]| reachable(primary_member(1, 9, view).with_saved_view(saved_view(1, seq, view)));
+        let rows = [
+            (joiner(&[0, 1], true), donor(7, &[0, 1]), "yes: this member is still joining", "receives an SST"),
+            (joiner(&[0, 1], false), donor(7, &[0, 1]), "no: mysql/1 would lose quorum", "waits for a donor"),
+            (joiner(&[0, 1, 2], false), donor(7, &[0, 1, 2]), "yes: this member is still joining", "two remain"),
+            (joiner(&[0, 1], false), donor(8, &[1]), "yes: this member is not in a primary", "is out of the view"),
+            (joiner(&[0, 1], false).in_maintenance(), donor(7, &[0, 1]), "yes: maintenance", "maintenance mode"),
+        ];
+        check_all_rows(rows, |(own, donor, expected, case)| {
+            let verdict = leave_verdict(&own, &[donor, unreachable_peer(2)], UPDATE);
+            assert!(verdict.starts_with(expected), "{case}: {verdict}");
+        });
     }
 
     // Covers: K9, Q4, Q5, H11

@@ -7,6 +7,7 @@
 //! | [`restart_decision`] | Decides that the process will never serve and must be restarted |
 //! | [`post_sync`] | Runs the steps that follow Synced |
 //! | [`donor_watchdog`] | Detects a stalled outgoing state transfer |
+//! | [`joiner_leave`] | Decides how long a stop waits for a joiner to leave its group |
 //! | [`shutdown_watchdog`] | Decides when SIGKILL follows SIGTERM |
 //! | [`poll_timer`] | Schedules recurring background tasks |
 //!
@@ -14,6 +15,7 @@
 //! at any time, so the model checker needs no clock.
 
 pub mod donor_watchdog;
+pub mod joiner_leave;
 pub mod poll_timer;
 pub mod post_sync;
 pub mod restart_decision;

@@ -259,6 +259,11 @@ impl StartupWatchdog {
         self.last_sample.work_done = applied;
     }
 
+    /// Returns whether the last component seen in the error log was primary; `None` if none was seen.
+    pub fn logged_primary(&self) -> Option<bool> {
+        self.last_sample.logged_primary
+    }
+
     pub fn is_sst_overwriting_data(&self) -> bool {
         self.last_sample.transfer_kind == Some(StateTransferKind::Sst) && self.last_sample.received_bytes.is_some()
     }

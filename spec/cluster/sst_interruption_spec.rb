@@ -229,6 +229,24 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     [1, 2].each { |i| lab.start(i, await: false) }
   end
 
+  # Galera ignores the end of an SST script while the donor has no quorum.
+  # Covers: T8
+  it 'restarts a donor whose transfer ended while it had no quorum' do
+    lab.stop(1)
+    start_sst_to_mysql2
+    wait('the donor script to start') { lab.exec(0, 'pkill', '-STOP', '-f', '[w]srep_sst_').ok? }
+    lab.monit(2, 'unmonitor', 'mariadb')
+    lab.kill(2)
+    wait('the donor to lose quorum') { wsrep(0, 'cluster_status') == 'non-Primary' }
+    lab.exec(0, 'pkill', '-CONT', '-f', '[w]srep_sst_')
+    wait('the donor script to exit') { scripts(0).empty? }
+    lab.start(1, await: false)
+    start_all([2])
+    wait('the donor to be promoted') { wsrep_status(0, 'local_state', 'ready').values_at('local_state', 'ready') == %w[2 OFF] }
+    expect(ctl(0, 'status').out).to match(/DonorStuck: the\s+state\s+transfer\s+has\s+ended/)
+    wait('the donor to be restarted', 20) { log(0).match?(/mariadbd.stopping .*Donor.Desynced although/) }
+  end
+
   # mysql/1 joins but requests its state transfer late. mysql/2 is partitioned and misses a commit of mysql/0.
   def with_slow_joiner_and_stale_member
     lab.stop(1)

@@ -202,6 +202,13 @@ pub fn primary_member(index: u32, seqno: u64, members: &[u32]) -> Observation {
     o
 }
 
+/// Like [`primary_member`], for a donor whose SST script exited while it had no quorum.
+pub fn donor_without_transfer(index: u32, seqno: u64, members: &[u32]) -> Observation {
+    primary_member(index, seqno, members)
+        .with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor)
+        .with_wsrep(|w| (w.ready, w.desync_count) = (false, 1))
+}
+
 /// Returns an observation of a member whose `mariadbd` is starting and does not accept SQL connections yet.
 pub fn running(index: u32, seqno: u64) -> Observation {
     let mut o = down_member(index, seqno);

@@ -134,6 +134,8 @@ pub enum AutomaticAction {
     },
     /// The fence owner continues its operation. If it stops renewing the fences, they expire within this many seconds.
     FencesExpire(u64),
+    /// The supervisors restart the named members, which are donors without a transfer.
+    RestartDonors(Vec<String>),
     /// The supervisor aborts a stuck `mariadbd` startup, and the boxed action follows.
     AbortStartupThen(Box<AutomaticAction>),
 }
@@ -172,6 +174,10 @@ impl AutomaticAction {
             AutomaticAction::FencesExpire(seconds) => format!(
                 "the operation that fenced the members continues. If it has crashed, the fences expire within \
                  {seconds} s, and the members re-evaluate"
+            ),
+            AutomaticAction::RestartDonors(names) => format!(
+                "galera-start restarts mariadbd on {} within seconds, unless maintenance mode is on",
+                format_names(names)
             ),
             AutomaticAction::AbortStartupThen(then) => {
                 // Each member's own diagnosis already reports what it is busy with.
@@ -680,7 +686,9 @@ fn member_advice(code: MemberCode) -> &'static str {
         MemberCode::ClusterNameMismatch => "check that its cluster_name matches the deployment's",
         MemberCode::TlsFailure => "check its certificates, those of its peers, and the CAs that each side trusts",
         MemberCode::SstStuck => "read mariadb.err.log on this member and on the donor",
-        MemberCode::DonorStuck => "check the joiner and the network to it, or wait: the transfer will be aborted",
+        MemberCode::DonorStuck => {
+            "wait: galera-start aborts a stalled transfer, and restarts mariadbd if the transfer has already ended"
+        }
         MemberCode::ManuallyDesynced => "run `SET GLOBAL wsrep_desync=OFF` on it, unless a backup is running",
         MemberCode::CausingFlowControl => {
             "check its disk and long-running statements; `galera-ctl member out` on its VM drains its clients"

@@ -246,10 +246,17 @@ fn check_no_usable_member(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch
     let all_reachable = usize::try_from(primary.data_member_count).is_ok_and(|size| size <= primary.members.len());
     let none_usable = !snapshot.primary_members().any(|(_, wsrep)| accepts_clients(wsrep));
     (all_reachable && none_usable).then(|| {
-        ClusterRuleMatch::new(
-            ClusterFinding::PrimaryNoUsableMember(primary.members.clone()),
-            unhealthy_evidence(snapshot),
-        )
+        let finding = ClusterFinding::PrimaryNoUsableMember(primary.members.clone());
+        let matched = ClusterRuleMatch::new(finding, unhealthy_evidence(snapshot));
+        let stuck = snapshot.member_names_where(Observation::is_donor_without_transfer);
+        if stuck.is_empty() {
+            return matched;
+        }
+        matched.with_advice(OperatorAdvice {
+            automatic_action: AutomaticAction::RestartDonors(stuck),
+            steps: advice::steps_for_unhealthy_members(snapshot.unhealthy_members()),
+            ..advice::default_advice(ClusterCode::PrimaryNoUsableMember)
+        })
     })
 }
 

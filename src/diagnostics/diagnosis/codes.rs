@@ -138,7 +138,7 @@ pub enum MemberCode {
     SstStuck,
     /// The member is in Donor/Desynced state because of a state transfer, a backup or a global read lock.
     Donor,
-    /// The member is a donor whose outgoing state transfer has stalled.
+    /// The member is a donor whose outgoing state transfer has stalled, or has ended without Galera noticing.
     DonorStuck,
     /// The member was desynced with `wsrep_desync=ON`.
     ManuallyDesynced,

@@ -105,6 +105,8 @@ pub enum MemberFinding {
     /// The member is a donor for a state transfer or a backup.
     Donor,
     DonorStuck(TransferStall),
+    /// The member stays Donor/Desynced although its state transfer has ended.
+    DonorStuckWithoutTransfer,
     /// The member is Donor/Desynced without any joiner, so a backup or a global read lock is the cause.
     DonorReadLocked {
         /// Number of write-sets waiting to be applied.
@@ -239,7 +241,7 @@ impl MemberFinding {
             }
             MemberFinding::ManuallyDesynced => MemberCode::ManuallyDesynced,
             MemberFinding::Donor | MemberFinding::DonorReadLocked { .. } => MemberCode::Donor,
-            MemberFinding::DonorStuck(_) => MemberCode::DonorStuck,
+            MemberFinding::DonorStuck(_) | MemberFinding::DonorStuckWithoutTransfer => MemberCode::DonorStuck,
             MemberFinding::RejectingQueries => MemberCode::RejectingQueries,
             MemberFinding::WritesStalled(_) => MemberCode::WritesStalled,
             MemberFinding::TableMissing(_) => MemberCode::TableMissing,
@@ -447,6 +449,10 @@ impl fmt::Display for MemberFinding {
                 f,
                 "the outgoing state transfer has sent no data for {stalled_secs} s; galera-start aborts it after \
                  {timeout_secs} s, and this member returns to Synced"
+            ),
+            MemberFinding::DonorStuckWithoutTransfer => f.write_str(
+                "the state transfer has ended, but Galera keeps this member desynced, and it rejects clients until \
+                 mariadbd is restarted",
             ),
             MemberFinding::DonorReadLocked { recv_queue } => write!(
                 f,

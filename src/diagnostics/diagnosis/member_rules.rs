@@ -246,6 +246,7 @@ fn classify_primary(snapshot: &ClusterSnapshot, observation: &Observation, wsrep
         WsrepLocalState::Joined => MemberFinding::JoiningCatchingUp,
         // Donor and Desynced are the same local state; `wsrep_desync` shows whether it was set manually.
         WsrepLocalState::Donor if wsrep.desync => MemberFinding::ManuallyDesynced,
+        WsrepLocalState::Donor if observation.is_donor_without_transfer() => MemberFinding::DonorStuckWithoutTransfer,
         WsrepLocalState::Donor => donor_stall(observation)
             .map_or_else(|| classify_donor(snapshot, observation, wsrep), MemberFinding::DonorStuck),
         WsrepLocalState::Initialized | WsrepLocalState::Inconsistent => {

@@ -24,6 +24,7 @@ impl SupervisorRuntime {
         } else {
             None
         };
+        running.state.record_donor_sample(sample.is_some(), || self.datadir.inspect(), now);
         if sample.is_none() {
             running.donated_sst_bytes = Arc::default();
         }

@@ -179,6 +179,7 @@ fn member_codes_when_running() {
         (donor.clone(), Donor, "donor"),
         (donor_stalled_for(59), Donor, "donor stalled for less than half of the timeout (T8)"),
         (donor_stalled_for(60), DonorStuck, "donor stalled for half of the timeout (T8)"),
+        (donor.clone().with_wsrep(|w| (w.ready, w.desync_count) = (false, 1)), DonorStuck, "donor without a transfer"),
         (
             state(WsrepClusterStatus::NonPrimary, WsrepLocalState::Joining),
             Joining,

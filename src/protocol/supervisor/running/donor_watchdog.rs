@@ -1,12 +1,44 @@
 //! Detects a stalled outgoing state transfer, which keeps the donor desynced. A live joiner aborts the transfer itself,
 //! which also ends the donor's script. If the joiner's VM disappears, TCP takes about 15 minutes to notice.
+//!
+//! Also detects a donor that stays desynced after its transfer has ended: see [`is_donor_without_transfer`].
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use galera::wsrep::{WsrepLocalState, WsrepStatus};
+
 use super::startup_watchdog::StartupTimeouts;
-use crate::types::observation::TransferStall;
+use crate::types::datadir::DatadirState;
+use crate::types::observation::{Observation, TransferStall};
 use crate::types::process_and_crashes::ProcessId;
+
+/// Returns whether a member is Donor/Desynced and rejects clients, and nothing is left that would end that state.
+///
+/// Galera drops the result of an SST script that exits while the donor has no quorum (`sst_sent` in
+/// `galera/src/replicator_smm.cpp`). The next primary view restores the Donor state, and only a restart ends it.
+/// `wsrep_ready` stays OFF from the loss of quorum until Synced, so that restart interrupts no client.
+///
+/// Every other cause of the Donor state is ruled out:
+///
+/// - An SST or IST donor runs the SST script. Once it has exited, `wsrep_desync_count` drops at once, even if the
+///   Donor state lasts until the receive queue is applied.
+/// - A backup, `FLUSH TABLES WITH READ LOCK` and a rolling schema upgrade pause Galera, which puts the seqno into
+///   `grastate.dat` for that time. They may first have to wait for a DDL, during which the file has no state UUID.
+/// - A manual desync sets `wsrep_desync`.
+pub fn is_donor_without_transfer(wsrep: &WsrepStatus, has_sst_script: bool, disk: &DatadirState) -> bool {
+    let is_desynced = wsrep.is_primary() && wsrep.local_state == WsrepLocalState::Donor && wsrep.desync_count > 0;
+    let is_unpaused = disk.grastate.content().is_some_and(|grastate| grastate.seqno < 0) && !disk.is_ddl_in_progress();
+    is_desynced && !wsrep.ready && !wsrep.desync && !has_sst_script && is_unpaused
+}
+
+impl Observation {
+    /// Applies [`is_donor_without_transfer`] to this member.
+    pub fn is_donor_without_transfer(&self) -> bool {
+        let has_sst_script = self.process.as_ref().is_some_and(|process| process.has_sst_script);
+        self.wsrep.as_ref().is_some_and(|wsrep| is_donor_without_transfer(wsrep, has_sst_script, &self.disk))
+    }
+}
 
 /// One measurement of an outgoing state transfer on the donor.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -69,6 +101,36 @@ mod tests {
     use galera::table_test::check_all_rows;
 
     use super::*;
+
+    // Covers: T8
+    #[test]
+    fn donor_without_transfer_is_told_apart_from_other_desyncs() {
+        use galera::uuid::Uuid;
+
+        use crate::fixtures::{STATE_UUID, donor_without_transfer};
+        use crate::types::datadir::FileState;
+
+        let stuck = || donor_without_transfer(0, 9, &[0]);
+        let with_grastate = |uuid, seqno| {
+            stuck().with(|o| {
+                let FileState::Present(grastate) = &mut o.disk.grastate else { unreachable!() };
+                (grastate.uuid, grastate.seqno) = (uuid, seqno);
+            })
+        };
+        let rows = [
+            (stuck(), true, "the script exited without quorum"),
+            (stuck().with(|o| o.process.as_mut().unwrap().has_sst_script = true), false, "SST or IST donor"),
+            (stuck().with_wsrep(|w| w.desync_count = 0), false, "applies its queue after a transfer"),
+            (stuck().with_wsrep(|w| w.desync = true), false, "wsrep_desync = ON"),
+            (with_grastate(STATE_UUID, 9), false, "backup or global read lock"),
+            (with_grastate(Uuid::NIL, -1), false, "the lock waits for a DDL"),
+            (stuck().with(|o| o.disk.grastate = FileState::Absent), false, "no evidence against a lock"),
+            (stuck().with_wsrep(|w| w.ready = true), false, "serves clients"),
+        ];
+        check_all_rows(rows, |(member, expected, case)| {
+            assert_eq!(member.is_donor_without_transfer(), expected, "{case}")
+        });
+    }
 
     // Covers: T8
     #[test]

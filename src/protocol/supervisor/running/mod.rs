@@ -152,6 +152,8 @@ pub struct RunningState {
     view_changed_at: Instant,
     /// Start of the current period with `wsrep_cluster_status = Disconnected`.
     disconnected_since: Option<Instant>,
+    /// Start of the current period as a [donor without a transfer](donor_watchdog::is_donor_without_transfer).
+    donor_without_transfer_since: Option<Instant>,
     /// Number of consecutive peer polls that showed that PC recovery cannot complete.
     blocked_pc_recovery_polls: u32,
     promotion: Option<PendingPromotion>,
@@ -174,6 +176,7 @@ impl RunningState {
             last_wsrep: None,
             view_changed_at: now,
             disconnected_since: None,
+            donor_without_transfer_since: None,
             blocked_pc_recovery_polls: 0,
             promotion: None,
             sql_probe_timer: RecurringTaskTimer::starting_at(now),

@@ -1,23 +1,28 @@
 //! Decides when a running `mariadbd` will never serve clients and must be restarted. Galera can leave a process
-//! waiting forever, or disconnected from any group.
+//! waiting forever, disconnected from any group, or desynced for a transfer that has ended.
 
 use std::time::{Duration, Instant};
 
 use galera::log_markers::{
     find_fatal_gcomm_error, find_quorum_failure, find_restart_required_error, is_in_primary_component, was_ever_primary,
 };
-use galera::wsrep::WsrepStatus;
+use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
+use super::donor_watchdog::is_donor_without_transfer;
 use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupTimeouts};
 use super::{RunningContext, RunningState};
 use crate::rules::leave::is_primary_with_complete_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
 use crate::state::MemberState;
+use crate::types::datadir::DatadirState;
 use crate::types::observation::{Observation, PeerStatus, StartMode, TransferStall};
 
 /// Time after which a Disconnected `mariadbd` is assumed not to reconnect, and is restarted.
 pub(super) const DISCONNECTED_TIMEOUT: Duration = Duration::from_secs(15);
+/// Time for which a member must be a donor without a transfer before it is restarted. The wsrep status, the process
+/// list and `grastate.dat` are not read at the same instant.
+const DONOR_WITHOUT_TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 /// Number of consecutive peer polls that must show PC recovery as blocked before it is aborted. A single one-second
 /// poll can miss an answer from a member of a view that is about to become primary.
 const MAX_BLOCKED_PC_RECOVERY_POLLS: u32 = 3;
@@ -43,7 +48,8 @@ impl RunningState {
                 .then_some(StartupAbortReason::Disconnected);
         }
         if !self.is_starting() {
-            return None;
+            let is_overdue = |since: &Instant| now > *since + DONOR_WITHOUT_TRANSFER_TIMEOUT;
+            return self.donor_without_transfer_since.filter(is_overdue).map(|_| StartupAbortReason::DonorWithoutTransfer);
         }
         if let Some(line) = find_restart_required_error(&log()) {
             return Some(StartupAbortReason::FatalLogLine(line.to_owned()));
@@ -56,6 +62,13 @@ impl RunningState {
             context.timeouts
         };
         self.startup_watchdog.abort_reason(self.start_mode, timeouts, now)
+    }
+
+    /// Tracks for how long this member has been a donor without a transfer. `disk` is called only on a donor.
+    pub fn record_donor_sample(&mut self, has_sst_script: bool, disk: impl FnOnce() -> DatadirState, now: Instant) {
+        let donor = self.last_wsrep().filter(|wsrep| wsrep.local_state == WsrepLocalState::Donor);
+        let is_stuck = donor.is_some_and(|wsrep| is_donor_without_transfer(wsrep, has_sst_script, &disk()));
+        self.donor_without_transfer_since = is_stuck.then(|| self.donor_without_transfer_since.unwrap_or(now));
     }
 
     /// Returns whether this process has never been in a primary component. A missing or corrupt `gvwstate.dat`

@@ -38,6 +38,8 @@ pub enum StartupAbortReason {
     IsolatedForShutdown,
     /// The server is disconnected from its Galera group.
     Disconnected,
+    /// The server stays Donor/Desynced although its state transfer has ended.
+    DonorWithoutTransfer,
     /// Galera logged this line, which means that the process cannot continue.
     FatalLogLine(String),
     /// PC recovery of the saved view cannot complete.
@@ -67,6 +69,9 @@ impl fmt::Display for StartupAbortReason {
             }
             StartupAbortReason::Disconnected => {
                 f.write_str("mariadbd is running but disconnected from its Galera group")
+            }
+            StartupAbortReason::DonorWithoutTransfer => {
+                f.write_str("mariadbd is still Donor/Desynced although its state transfer has ended")
             }
             StartupAbortReason::FatalLogLine(line) => f.write_str(line),
             StartupAbortReason::PcRecoveryBlocked(reason) => reason.fmt(f),

@@ -361,6 +361,20 @@ fn position_is_saved_only_when_durable_and_in_a_recorded_view() {
     }
 }
 
+// Covers: T8
+#[test]
+fn donor_without_transfer_is_restarted_after_ten_seconds() {
+    let (stuck, member_state) = (crate::fixtures::donor_without_transfer(0, 9, &[0]), MemberState::default());
+    for (script_at, from) in [(None, Some(11)), (Some(1), Some(13)), (Some(2), None)] {
+        let mut server = state_after(Join, &[SqlProbed(true, stuck.wsrep.clone().map(Box::new))]);
+        for second in 0..3_u32 {
+            server.record_donor_sample(script_at == Some(second), || stuck.disk.clone(), instant_at_secs(second));
+        }
+        let reason = |now| server.abort_reason(String::new, &run_context(&member_state, false), now);
+        assert_eq!(first_second_when(|now| reason(now) == Some(StartupAbortReason::DonorWithoutTransfer)), from);
+    }
+}
+
 #[test]
 fn activity_reflects_server_state() {
     let rows = [

@@ -134,6 +134,29 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
   end
 
   # Covers: T7
+  it 'times out behind a DDL that waits for a lock, and then uses only a donor that is not blocked' do
+    write(0, 'before a blocked DDL')
+    rows(0, 'CREATE OR REPLACE TABLE ledger.locked (a INT PRIMARY KEY)')
+    lab.stop(2)
+    holders = [0, 1].to_h do |i|
+      client = Lab::PersistentClient.new(lab.vm(i), Lab::SOCKET_CLIENT)
+      expect(client.query_once('LOCK TABLES ledger.locked READ')).not_to be_nil
+      [i, client]
+    end
+    ddl = Thread.new { lab.sql(0, 'ALTER TABLE ledger.locked ADD b INT', limit: 300) }
+    wait('both members to be in the DDL') { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
+    before = log(2).size
+    lab.start(2, await: false)
+    wait_detail(2, %r{no member can be a donor: mysql/0: writes are stalled.*; mysql/1: writes are stalled}, 50)
+    holders[0].close
+    wait('mysql/2 to join') { synced?(2) }
+    expect(log(2)[before..]).to match(%r{state transfer has received no data.*donor.chosen [^\n]*from=mysql/0$}m)
+  ensure
+    holders&.each_value(&:close)
+    ddl&.join
+  end
+
+  # Covers: T7
   it 'aborts and retries an IST that receives nothing' do
     lab.stop(2)
     write(0, 'mysql/2 does not have this')

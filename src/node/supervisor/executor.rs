@@ -207,7 +207,7 @@ impl SupervisorRuntime {
     fn log_donor_choice(&self, donors: &DonorSelection) {
         let name_list = |names: &[String]| join_names(names.iter().map(String::as_str));
         match donors {
-            DonorSelection::Any => {}
+            DonorSelection::Any | DonorSelection::AllBlocked(_) => {}
             DonorSelection::Preferred(names) => log::info("donor.preferred", &[("from", &name_list(names))]),
             DonorSelection::Only(names) => log::warn("donor.chosen", &[("from", &name_list(names))]),
             DonorSelection::AllMissingTables(lacking) => {

@@ -3,10 +3,17 @@
 //! An SST from a member with a missing table file succeeds and spreads the loss, so such a member is avoided if another
 //! has all its tables. A member on a newer MariaDB series is not used as a donor, because data files cannot be
 //! downgraded.
+//!
+//! A blocked member is not used either. Galera still takes it for Synced, but it sends nothing until it has applied all
+//! earlier write sets. Galera ignores the list of donors if only an unlisted member can send an IST
+//! (`group_find_ist_donor` in `gcs/src/gcs_group.cpp`), so a join does not start until a listed donor is Synced.
+
+use std::fmt;
 
 use galera::release_series::ReleaseSeries;
 
-use crate::types::observation::{Observation, PeerStatus};
+use super::health::{HealthState, write_impairment};
+use crate::types::observation::{Observation, PeerStatus, SqlProbe};
 
 /// Restriction on the donors of a state transfer. Members are identified by their Galera node names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,10 +22,37 @@ pub enum DonorSelection {
     Any,
     /// Try the listed donors first, because some other member is not known to have all its tables.
     Preferred(Vec<String>),
-    /// Use only the listed donors, because some other member is missing tables or runs a newer MariaDB series.
+    /// Use only the listed donors, because some other member is blocked, is missing tables or runs a newer MariaDB
+    /// series.
     Only(Vec<String>),
     /// Every usable donor is missing tables. Holds each such member's name and its missing tables.
     AllMissingTables(Vec<(String, Vec<String>)>),
+    /// Every suitable member that is Synced is blocked, so the joiner has to wait.
+    AllBlocked(BlockedDonors),
+}
+
+/// The names of the members that cannot send a state transfer, each with the reason.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BlockedDonors(Vec<(String, String)>);
+
+impl fmt::Display for BlockedDonors {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let reasons: Vec<String> = self.0.iter().map(|(name, reason)| format!("{name}: {reason}")).collect();
+        write!(f, "no member can be a donor: {}", reasons.join("; "))
+    }
+}
+
+/// Returns why a running member could not send a state transfer, or `None` if it is not blocked. A statement that is
+/// merely slow does not block a member. The text has no durations, because each new wait reason is logged.
+pub fn donor_block_reason(observation: &Observation) -> Option<String> {
+    observation.process.as_ref().filter(|process| !process.is_offline_run)?;
+    match write_impairment(observation) {
+        Some(HealthState::WritesStalled(stall)) => Some(format!("writes are stalled: {}", stall.blocked_statement)),
+        Some(_) => Some("its disk takes no writes".into()),
+        None if observation.host.logdir_write_error.is_some() => Some("its log directory takes no writes".into()),
+        None if observation.is_donor_without_transfer() => Some("it is stuck in Donor/Desynced".into()),
+        None => (observation.sql == SqlProbe::TimedOut).then(|| "mariadbd is not responding".into()),
+    }
 }
 
 /// Splits the members of the primary component into those on a newer MariaDB series than the joiner, and the rest.
@@ -42,6 +76,28 @@ pub fn series_required_by_donors(joiner_series: Option<ReleaseSeries>, peers: &[
 
 /// Selects donors among the reachable members of the primary component.
 pub fn select_donors(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> DonorSelection {
+    let selection = select_donors_by_data(joiner_series, peers);
+    let reachable = || peers.iter().filter_map(PeerStatus::observation);
+    let blocked: Vec<_> = reachable().filter_map(|o| Some((o.member.name.clone(), donor_block_reason(o)?))).collect();
+    if blocked.is_empty() {
+        return selection;
+    }
+    let mut donors: Vec<&Observation> = partition_by_newer_series(joiner_series, peers).1;
+    donors.retain(|o| donor_block_reason(o).is_none());
+    match &selection {
+        DonorSelection::Only(names) => donors.retain(|o| names.contains(&o.member.name)),
+        DonorSelection::Preferred(names) => donors.sort_by_key(|o| !names.contains(&o.member.name)),
+        _ => {}
+    }
+    if donors.iter().any(|o| o.wsrep.as_ref().is_some_and(|w| w.is_synced())) {
+        DonorSelection::Only(donors.iter().map(|o| o.member.name.clone()).collect())
+    } else {
+        DonorSelection::AllBlocked(BlockedDonors(blocked))
+    }
+}
+
+/// Selects donors by their MariaDB series and their tables.
+fn select_donors_by_data(joiner_series: Option<ReleaseSeries>, peers: &[PeerStatus]) -> DonorSelection {
     let (newer, candidates) = partition_by_newer_series(joiner_series, peers);
     let (incomplete, complete): (Vec<_>, Vec<_>) =
         candidates.iter().copied().partition(|o| !o.missing_tables.is_empty());
@@ -79,7 +135,38 @@ mod tests {
 
     use super::*;
     use crate::fixtures::*;
-    use crate::types::observation::SupervisorPollResult;
+    use crate::types::observation::{SupervisorPollResult, WriteStall};
+
+    #[test]
+    fn blocked_member_is_never_a_donor() {
+        let synced = |n| primary_member(n, 9, &[0, 1, 2]);
+        let stalled = |running_statement: Option<&str>| {
+            let running_statement = running_statement.map(str::to_owned);
+            synced(0).with(|o| o.write_stall = Some(WriteStall { running_statement, ..WriteStall::default() }))
+        };
+        let disk_fault = |o: &mut Observation| {
+            (o.host.datadir_write_error, o.host.datadir_write_error_secs) = (Some("disk full".into()), 30)
+        };
+        let busy = synced(1).with_wsrep_state(WsrepClusterStatus::Primary, WsrepLocalState::Donor);
+        let missing_table = synced(1).with(|o| o.missing_tables = vec!["ledger/entries".into()]);
+        let only = r#"Only(["mysql/1"])"#;
+        let rows = [
+            (stalled(None), synced(1), only, "waits for a lock"),
+            (stalled(Some("ALTER TABLE")), synced(1), "Preferred", "runs a long statement"),
+            (synced(0).with(disk_fault), synced(1), only, "full disk"),
+            (synced(0).with(|o| o.host.logdir_write_error = Some("full".into())), synced(1), only, "cannot log"),
+            (running(0, 9).with(|o| o.sql = SqlProbe::TimedOut), synced(1), only, "hung"),
+            (donor_without_transfer(0, 9, &[0, 1, 2]), synced(1), only, "stuck donor"),
+            (down_member(0, 9).with(disk_fault), synced(1), "Preferred", "is not in the group"),
+            (stalled(None), synced(1).with(disk_fault), "AllBlocked", "both are blocked"),
+            (stalled(None), busy, "AllBlocked", "Galera would take an IST from the blocked member"),
+            (stalled(None), missing_table, "AllBlocked", "the other would spread the loss of a table"),
+        ];
+        check_all_rows(rows, |(first, second, expected, case)| {
+            let selection = format!("{:?}", select_donors(None, &[reachable(first), reachable(second)]));
+            assert!(selection.starts_with(expected), "{case}: {selection}");
+        });
+    }
 
     // Covers: T14
     #[test]

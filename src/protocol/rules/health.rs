@@ -303,7 +303,7 @@ fn serving_state(wsrep: &WsrepStatus, sql: &SqlProbe, policy: HealthPolicy) -> H
 
 /// Returns the disk fault or write stall that justifies moving clients to another member. Ignores a stall behind a
 /// statement that is still running, which resolves on its own.
-fn write_impairment(observation: &Observation) -> Option<HealthState> {
+pub fn write_impairment(observation: &Observation) -> Option<HealthState> {
     /// Disk write errors that last less than this are treated as transient.
     const DISK_FAULT_THRESHOLD_SECS: u64 = 30;
     let host = &observation.host;

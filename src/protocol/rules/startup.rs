@@ -40,7 +40,7 @@ use galera::release_series::ReleaseSeries;
 
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
-use super::donor_selection::series_required_by_donors;
+use super::donor_selection::{BlockedDonors, DonorSelection, select_donors, series_required_by_donors};
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
@@ -127,6 +127,7 @@ pub enum WaitReason {
     NoSyncedMember(Vec<String>),
     /// Every possible donor runs this MariaDB series, which is newer than the joiner's.
     DonorsOnNewerSeries(ReleaseSeries),
+    DonorsBlocked(BlockedDonors),
     QuorumAtRisk(QuorumAtRisk),
     /// The primary component is at exactly this member's seqno, so Galera would send no IST and no certification index.
     NoCertIndex(Vec<String>),
@@ -286,6 +287,7 @@ impl fmt::Display for WaitReason {
                 "all donors run MariaDB {series}, but this member runs an older series and cannot use their data. \
                  Deploy MariaDB {series} to this member too"
             ),
+            WaitReason::DonorsBlocked(blocked) => blocked.fmt(f),
             WaitReason::QuorumAtRisk(at_risk) => at_risk.fmt(f),
             WaitReason::NoCertIndex(members) => write!(
                 f,
@@ -332,6 +334,16 @@ pub fn decide_start(
     }
 }
 
+/// Returns a reason to wait if no member of the primary component can be this member's donor.
+fn donor_wait_reason(own: &Observation, others: &[PeerStatus]) -> Option<WaitReason> {
+    let series = own.member.mariadb_series;
+    match (series_required_by_donors(series, others), select_donors(series, others)) {
+        (Some(required), _) => Some(WaitReason::DonorsOnNewerSeries(required)),
+        (None, DonorSelection::AllBlocked(blocked)) => Some(WaitReason::DonorsBlocked(blocked)),
+        (None, _) => None,
+    }
+}
+
 /// Evaluates the start options in the order given in the module documentation, and returns the first that applies.
 fn decide_start_ignoring_maintenance(
     cluster: &ClusterTopology,
@@ -359,8 +371,8 @@ fn decide_start_ignoring_maintenance(
                 Ok(JoinAllowed::Behind { position }) if primary.would_skip_cert_index(position) => {
                     StartDecision::Wait(WaitReason::NoCertIndex(primary.members))
                 }
-                Ok(reason) => match series_required_by_donors(own.member.mariadb_series, others) {
-                    Some(series) => StartDecision::Wait(WaitReason::DonorsOnNewerSeries(series)),
+                Ok(reason) => match donor_wait_reason(own, others) {
+                    Some(wait) => StartDecision::Wait(wait),
                     None => StartDecision::Join {
                         reason,
                         members: primary.members,
@@ -599,6 +611,16 @@ mod tests {
                 vec![reachable(primary_member(0, 9, &[0]).with_mariadb_11_8()), unreachable_peer(2)],
                 "wait: all donors run MariaDB 11.8",
                 "every donor runs a newer series",
+            ),
+            (
+                1,
+                down_member(1, 9),
+                vec![
+                    reachable(primary_member(0, 9, &[0]).with(|o| o.write_stall = Some(Default::default()))),
+                    unreachable_peer(2),
+                ],
+                "wait: no member can be a donor: mysql/0: writes are stalled",
+                "the only donor is blocked",
             ),
             (
                 1,

@@ -11,6 +11,7 @@ use galera::wsrep::{WsrepLocalState, WsrepStatus};
 use super::donor_watchdog::is_donor_without_transfer;
 use super::startup_watchdog::{JoinTargetStatus, StartupAbortReason, StartupTimeouts};
 use super::{RunningContext, RunningState};
+use crate::rules::health::write_impairment;
 use crate::rules::leave::is_primary_with_complete_data;
 use crate::rules::pc_recovery::pc_recovery_abort_reason;
 use crate::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -49,7 +50,10 @@ impl RunningState {
         }
         if !self.is_starting() {
             let is_overdue = |since: &Instant| now > *since + DONOR_WITHOUT_TRANSFER_TIMEOUT;
-            return self.donor_without_transfer_since.filter(is_overdue).map(|_| StartupAbortReason::DonorWithoutTransfer);
+            return self
+                .donor_without_transfer_since
+                .filter(is_overdue)
+                .map(|_| StartupAbortReason::DonorWithoutTransfer);
         }
         if let Some(line) = find_restart_required_error(&log()) {
             return Some(StartupAbortReason::FatalLogLine(line.to_owned()));
@@ -89,7 +93,10 @@ impl RunningState {
             observation.wsrep.as_ref().is_some_and(WsrepStatus::is_primary) && observation.disk.is_ddl_in_progress()
         };
         self.startup_watchdog.sst_total_bytes = children().find_map(|child| child.donor_sst_bytes);
-        self.startup_watchdog.peer_is_running_ddl = reachable().any(runs_ddl);
+        // Every member applies a DDL, but one that is paused by another's flow control does not report its own stall.
+        let is_blocked =
+            |observation: &Observation| observation.wsrep.is_some() && write_impairment(observation).is_some();
+        self.startup_watchdog.peer_is_running_ddl = reachable().any(runs_ddl) && !reachable().any(is_blocked);
         self.startup_watchdog.peer_is_donating =
             children().any(|child| child.donor_stall.as_ref().is_some_and(is_sending));
     }

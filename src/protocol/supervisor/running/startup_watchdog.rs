@@ -169,7 +169,8 @@ pub struct StartupWatchdog {
     /// Whether another member is a donor in a state transfer that has not timed out.
     pub peer_is_donating: bool,
     /// Whether a member of the primary component is applying a DDL statement. A donor sends nothing until it has
-    /// applied all write sets ordered before the request, which can take hours for a large `ALTER TABLE`.
+    /// applied all write sets ordered before the request, which can take hours for a large `ALTER TABLE`. A DDL that
+    /// waits for a lock or for disk space does not count.
     pub peer_is_running_ddl: bool,
     /// Counter that grows with each sample that shows progress.
     pub progress_count: u64,

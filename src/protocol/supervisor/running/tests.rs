@@ -504,6 +504,18 @@ fn joiner_learns_why_its_donor_is_busy() {
     let rows = [
         (donor(), (false, false, None), "idle donor"),
         (donor().with(run_ddl), (true, false, None), "running a DDL"),
+        (
+            donor().with(run_ddl).with(|o| o.write_stall = Some(Default::default())),
+            (false, false, None),
+            "the DDL waits for a lock",
+        ),
+        (
+            donor()
+                .with(run_ddl)
+                .with(|o| (o.host.tmpdir_write_error, o.host.tmpdir_write_error_secs) = (Some("disk full".into()), 30)),
+            (false, false, None),
+            "the DDL waits for disk space",
+        ),
         (down_member(1, 9).with(run_ddl), (false, false, None), "crashed during a DDL"),
         (donating(599), (false, true, Some(99)), "sending an SST"),
         (donating(600), (false, false, Some(99)), "a stalled SST does not count as donating"),

@@ -96,6 +96,8 @@ impl Transitions<'_> {
             // A trailing empty name in `wsrep_sst_donor` lets Galera fall back to any donor.
             DonorSelection::Preferred(names) => names.iter().cloned().chain([String::new()]).collect(),
             DonorSelection::Only(names) => names.clone(),
+            // The start decision waits in this case.
+            DonorSelection::AllBlocked(_) => return Vec::new(),
         };
         if donors != DonorSelection::Any {
             builder.push(Effect::Log(TransitionLogEvent::DonorsRestricted(donors)));

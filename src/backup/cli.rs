@@ -24,6 +24,9 @@ use crate::restore::RestoreArgs;
 use crate::restore_point::RestorePointArgs;
 use crate::{create, daemon, extract, list_and_remove, verify};
 
+/// Time allowed for `--stop`.
+const STOP_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// Takes, verifies and restores backups of the cluster, with point-in-time recovery.
 ///
 /// Without a command, takes a backup if this member is the selected backup source. This is safe to run on all members
@@ -112,18 +115,30 @@ pub fn main() -> ExitCode {
     )
 }
 
+fn load_configs(file: &Path) -> Result<(BackupConfig, MemberConfig), ConfigError> {
+    let config: BackupConfig = config::load(file)?;
+    let member = config::load(&config.member)?;
+    Ok((config, member))
+}
+
 fn run(arguments: &Args) -> Result<ProgramExit> {
     let DaemonArgs { config: file, detach, stop, check_config, .. } = &arguments.daemon;
-    let config: BackupConfig = config::load(file)?;
     if *check_config {
+        config::load::<BackupConfig>(file)?;
         return Ok(ProgramExit::Done);
     }
-    let member: MemberConfig = config::load(&config.member)?;
+    let (config, member) = match load_configs(file) {
+        Err(error) if *stop => {
+            arguments.daemon.enter_unconfigured_job(error)?.stop_daemon("galera-backup", STOP_TIMEOUT)?;
+            return Ok(ProgramExit::Done);
+        }
+        loaded => loaded?,
+    };
     log::set_instance(&member.instance);
     let daemon = Daemon::new("galera-backup", &config.run_dir, &config.log_dir).with_single_malloc_arena();
     if *stop {
         startup_setup::drop_privileges(&member.mariadb.user)?;
-        return daemon.stop(Duration::from_secs(20)).map(|()| ProgramExit::Done);
+        return daemon.stop(STOP_TIMEOUT).map(|()| ProgramExit::Done);
     }
     if let Some(BackupSubcommand::RestoreErrand { file: errand_file }) = &arguments.command {
         return run_restore_errand(file, &config::load(errand_file)?, &member);

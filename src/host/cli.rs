@@ -14,6 +14,7 @@ use protocol::terminal_text::{sanitize_for_terminal, wrap_indented, wrap_long_li
 use crate::config::ConfigError;
 use crate::daemon::Daemon;
 use crate::startup_failure_log;
+use crate::unconfigured_job::UnconfiguredJob;
 
 /// Prints a line for the operator to stdout, sanitized for the terminal. Unlike `println!`, it ignores write errors, so
 /// a closed pipe (`| head`) cannot panic or interrupt a running operation.
@@ -43,6 +44,13 @@ pub struct DaemonArgs {
     /// Validate the configuration and exit
     #[arg(long, group = "action")]
     pub check_config: bool,
+}
+
+impl DaemonArgs {
+    /// Prepares to stop the daemon although its configuration failed to load. See [`UnconfiguredJob::enter`].
+    pub fn enter_unconfigured_job(&self, error: ConfigError) -> anyhow::Result<UnconfiguredJob> {
+        UnconfiguredJob::enter(&self.config, self.log.as_deref(), error)
+    }
 }
 
 /// Implements `main`: parses the arguments, calls `run`, and converts its result to an exit code.

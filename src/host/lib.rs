@@ -1,7 +1,7 @@
 //! I/O on the local VM and with other members' agents. The `protocol` crate makes the decisions; this crate gathers
 //! their inputs and performs their effects.
 //!
-//! - Program setup: [`cli`], [`config`], [`daemon`], [`log`], [`startup_setup`], [`signals`].
+//! - Program setup: [`cli`], [`config`], [`daemon`], [`log`], [`startup_setup`], [`signals`], [`unconfigured_job`].
 //! - Persistent state: [`datadir_and_galera_files`], [`state_store`], [`journal`], built on [`files`] and
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
@@ -46,6 +46,7 @@ pub mod startup_failure_log;
 pub mod startup_setup;
 pub mod state_store;
 pub mod supervisor_poller;
+pub mod unconfigured_job;
 pub mod unix_connect;
 pub mod unsupported_tables;
 pub mod version_checks_and_upgrade;

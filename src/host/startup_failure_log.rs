@@ -33,6 +33,14 @@ pub fn log_startup_failure(program: &str, log: &Path, reason: &str) {
     }
 }
 
+/// Logs that a job is being stopped without its configuration, to `log` or else to stderr.
+pub fn log_unusable_config(log: Option<&Path>, reason: &str) {
+    let line = log::format_line_now(LogLevel::Warn, "config.unusable", &[("reason", &reason)]);
+    if log.is_none_or(|log| append_line(log, &line).is_err()) {
+        eprint!("{line}");
+    }
+}
+
 fn append_line(path: &Path, line: &str) -> Result<()> {
     let mut file = if Uid::effective().is_root() {
         open_log_as_root(path)?

@@ -37,7 +37,13 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
-    let config: AgentConfig = config::load(&arguments.daemon.config)?;
+    let config: AgentConfig = match config::load(&arguments.daemon.config) {
+        Err(error) if arguments.daemon.stop => {
+            arguments.daemon.enter_unconfigured_job(error)?.stop_daemon("galera-agent", STOP_TIMEOUT)?;
+            return Ok(ProgramExit::Done);
+        }
+        loaded => loaded?,
+    };
     if arguments.daemon.check_config {
         return Ok(ProgramExit::Done);
     }

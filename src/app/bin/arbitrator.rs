@@ -18,6 +18,9 @@ use protocol::types::arbitrator::ArbitratorStatus;
 use crate::arbitrator::config::ArbitratorConfig;
 use crate::arbitrator::{api, supervisor};
 
+/// Time allowed for a stop if the configured timeouts are unavailable. Just below the 60 s that monit allows.
+const UNCONFIGURED_STOP_TIMEOUT: Duration = Duration::from_secs(55);
+
 /// Runs garbd, which votes in a Galera cluster without storing data, so that a cluster with an even number of members
 /// keeps quorum when it loses one.
 ///
@@ -43,7 +46,13 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
-    let config: ArbitratorConfig = config::load(&arguments.daemon.config)?;
+    let config: ArbitratorConfig = match config::load(&arguments.daemon.config) {
+        Err(error) if arguments.daemon.stop || arguments.drain => {
+            let job = arguments.daemon.enter_unconfigured_job(error)?;
+            return stop(arguments, &job.daemon("galera-arbitrator"), UNCONFIGURED_STOP_TIMEOUT);
+        }
+        loaded => loaded?,
+    };
     if !arguments.drain && !arguments.hook_args.is_empty() {
         return Err(
             ConfigError::in_config_file(format!("unexpected arguments: {}", arguments.hook_args.join(" "))).into()
@@ -58,11 +67,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         // Drop root first: the lock file that names the process to stop is in a directory that this user can modify.
         startup_setup::drop_privileges(&config.user)?;
         // Allow for a member poll in progress, followed by garbd's own stop timeout.
-        daemon.stop(config.agent_timeout + config.stop_timeout + Duration::from_secs(15))?;
-        if arguments.drain {
-            println!("0");
-        }
-        return Ok(ProgramExit::Done);
+        return stop(arguments, &daemon, config.agent_timeout + config.stop_timeout + Duration::from_secs(15));
     }
     Daemon::reset_priority_and_session();
     let required_paths = PathsToPrepare {
@@ -76,6 +81,14 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         return Ok(ProgramExit::Done);
     }
     daemon.run_exclusively("arbitrator", || run_arbitrator(config).map(|()| ProgramExit::Done))
+}
+
+fn stop(arguments: &Args, daemon: &Daemon, timeout: Duration) -> Result<ProgramExit> {
+    daemon.stop(timeout)?;
+    if arguments.drain {
+        println!("0");
+    }
+    Ok(ProgramExit::Done)
 }
 
 fn run_arbitrator(config: ArbitratorConfig) -> Result<()> {

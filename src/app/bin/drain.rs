@@ -7,8 +7,9 @@ use anyhow::Result;
 use clap::Parser;
 use host::config::{self, MemberConfig};
 use host::startup_setup::{self, PathsToPrepare};
+use host::unconfigured_job::UnconfiguredJob;
 use host::{cli, log, startup_failure_log};
-use node::bosh_hooks::drain;
+use node::bosh_hooks::{drain, unconfigured};
 use protocol::exit_codes::ProgramExit;
 
 /// BOSH drain hook: checks that the cluster can do without this member, asks galera-start to stop mariadbd gracefully,
@@ -38,11 +39,19 @@ pub fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
-    let config = load_config_and_drop_root(&arguments);
-    if let (Err(error), Some(log)) = (&config, &arguments.log) {
-        startup_failure_log::log_startup_failure("galera-drain", log, &format!("{error:#}"));
-    }
-    let result = config.and_then(|config| drain::run_drain(&config, &arguments.hook_args));
+    let log_failure = |error: &anyhow::Error| {
+        if let Some(log) = &arguments.log {
+            startup_failure_log::log_startup_failure("galera-drain", log, &format!("{error:#}"));
+        }
+    };
+    let result = match config::load(&arguments.config) {
+        Ok(config) => {
+            drop_root(&config).inspect_err(log_failure).and_then(|()| drain::run_drain(&config, &arguments.hook_args))
+        }
+        Err(error) => UnconfiguredJob::enter(&arguments.config, arguments.log.as_deref(), error)
+            .and_then(|job| unconfigured::ensure_may_leave(&job))
+            .inspect_err(log_failure),
+    };
     if let Ok(ProgramExit::Done) = result {
         // Print this last, and only on success: BOSH treats an integer on stdout as success, whatever the exit code.
         println!("0");
@@ -50,12 +59,10 @@ pub fn main() -> ExitCode {
     cli::print_error_and_get_exit_code("galera-drain", result)
 }
 
-fn load_config_and_drop_root(arguments: &Args) -> Result<MemberConfig> {
-    let config: MemberConfig = config::load(&arguments.config)?;
+fn drop_root(config: &MemberConfig) -> Result<()> {
     log::set_instance(&config.instance);
     // Run as the MariaDB user: the admin account uses unix_socket authentication, and that user owns the log directory.
     let required_paths =
         PathsToPrepare { directories: vec![&config.paths.log_dir, &config.paths.run_dir], ..PathsToPrepare::default() };
-    startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &[required_paths])?;
-    Ok(config)
+    startup_setup::prepare_and_drop_privileges(&config.mariadb.user, &[required_paths])
 }

@@ -8,9 +8,11 @@ use clap::{Parser, Subcommand};
 use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::{self, MemberConfig, SeedConfig};
 use host::mariadbd::CancellableJobProgress;
+use host::startup_setup::PathsToPrepare;
+use host::unconfigured_job::UnconfiguredJob;
 use host::{cli, log, print_line, startup_setup, version_checks_and_upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
-use node::bosh_hooks::{leave_refusal, post_start, post_stop};
+use node::bosh_hooks::{leave_refusal, post_start, post_stop, unconfigured};
 use node::supervisor;
 use protocol::exit_codes::ProgramExit;
 
@@ -49,11 +51,20 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
-    let config: MemberConfig = config::load(&arguments.config)?;
+    let enter_job = |error| UnconfiguredJob::enter(&arguments.config, None, error);
+    let config: MemberConfig = match (config::load(&arguments.config), &arguments.hook) {
+        (Err(error), BoshHook::PreStop) => return unconfigured::ensure_may_leave(&enter_job(error)?),
+        (Err(error), BoshHook::PostStop) => return unconfigured::run_post_stop(&enter_job(error)?),
+        (loaded, _) => loaded?,
+    };
     let required_paths = match arguments.hook {
         BoshHook::PreStart => {
             config::load::<SeedConfig>(&config.paths.seed_file)?;
             vec![startup_setup::member_paths_to_prepare(&config, &[&arguments.config])?]
+        }
+        // A reboot removes the run directory, and a start that fails early does not create it again.
+        BoshHook::PreStop => {
+            vec![PathsToPrepare { directories: vec![&config.paths.run_dir], ..PathsToPrepare::default() }]
         }
         _ => Vec::new(),
     };

@@ -7,7 +7,9 @@ use anyhow::Result;
 use clap::Parser;
 use host::cli::{self, DaemonArgs};
 use host::daemon::Daemon;
+use host::processes::find_top_level_process;
 use host::startup_setup::{self, PathsToPrepare};
+use host::unconfigured_job::UnconfiguredJob;
 use host::{config, log, open_file_limit};
 use protocol::exit_codes::ProgramExit;
 
@@ -55,7 +57,12 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
-    let config: ProxyConfig = config::load(&arguments.daemon.config)?;
+    let config: ProxyConfig = match config::load(&arguments.daemon.config) {
+        Err(error) if arguments.daemon.stop || arguments.drain => {
+            return stop_unconfigured(arguments, &arguments.daemon.enter_unconfigured_job(error)?);
+        }
+        loaded => loaded?,
+    };
     if arguments.daemon.check_config {
         return Ok(ProgramExit::Done);
     }
@@ -113,6 +120,18 @@ fn stop(config: &ProxyConfig, daemon: &Daemon) -> Result<ProgramExit> {
         Some(master) => supervisor::stop_haproxy(master),
         None => Ok(ProgramExit::Done),
     }
+}
+
+/// Stops the proxy at once, also in a drain: the times that clients get to disconnect are in the configuration.
+fn stop_unconfigured(arguments: &Args, job: &UnconfiguredJob) -> Result<ProgramExit> {
+    job.stop_daemon("galera-proxy", STOP_TIMEOUT)?;
+    if let Some(master) = find_top_level_process("haproxy", &job.config_file("haproxy.cfg")) {
+        supervisor::stop_haproxy(master)?;
+    }
+    if arguments.drain {
+        println!("0");
+    }
+    Ok(ProgramExit::Done)
 }
 
 fn drain(config: &ProxyConfig, hook_args: &[String]) -> Result<ProgramExit> {

@@ -8,6 +8,7 @@ use host::cli::{self, DaemonArgs};
 use host::config::{self, MemberConfig, SeedConfig};
 use host::daemon::Daemon;
 use host::{log, open_file_limit, startup_setup};
+use node::bosh_hooks::unconfigured;
 use node::supervisor;
 use protocol::exit_codes::ProgramExit;
 use report::pre_bootstrap_recorder::FullReportRecorder;
@@ -32,11 +33,12 @@ pub fn main() -> ExitCode {
 }
 
 fn run(arguments: &Args) -> Result<ProgramExit> {
-    let config: MemberConfig = config::load(&arguments.daemon.config)?;
-    config::load::<SeedConfig>(&config.paths.seed_file)?;
-    if arguments.daemon.check_config {
-        return Ok(ProgramExit::Done);
-    }
+    let config: MemberConfig = match config::load(&arguments.daemon.config) {
+        Err(error) if arguments.daemon.stop => {
+            return unconfigured::stop_member(&arguments.daemon.enter_unconfigured_job(error)?);
+        }
+        loaded => loaded?,
+    };
     log::set_instance(&config.instance);
     let daemon = Daemon::new("galera-start", &config.paths.run_dir, &config.paths.log_dir);
     if arguments.daemon.stop {
@@ -44,6 +46,10 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         startup_setup::drop_privileges(&config.mariadb.user)?;
         // Allow for the supervisor's own timeouts, plus a margin for the steps before and after them.
         daemon.stop(config.timeouts.drain_grace + config.timeouts.stop + std::time::Duration::from_secs(15))?;
+        return Ok(ProgramExit::Done);
+    }
+    config::load::<SeedConfig>(&config.paths.seed_file)?;
+    if arguments.daemon.check_config {
         return Ok(ProgramExit::Done);
     }
     Daemon::reset_priority_and_session();

@@ -5,6 +5,7 @@
 //! - [`drain`]: stops the member.
 //! - [`post_stop`]: verifies that no process is left.
 //! - [`post_start`]: waits until the member serves clients.
+//! - [`unconfigured`]: replaces the stop hooks if the configuration cannot be loaded.
 //! - [`leave_refusal`]: the refusal message of `pre-stop` and drain.
 
 pub mod drain;
@@ -12,6 +13,7 @@ pub mod leave_gate;
 pub mod leave_refusal;
 pub mod post_start;
 pub mod post_stop;
+pub mod unconfigured;
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

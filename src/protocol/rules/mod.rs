@@ -10,6 +10,7 @@
 //! - [`primary_component`]: groups observations into primary components.
 //! - [`join`]: whether a member can join without losing commits.
 //! - [`leave`]: whether a member can stop without endangering quorum or the only copy of some data.
+//! - [`unconfigured_leave`]: the same question for a member whose configuration cannot be loaded.
 //! - [`pc_recovery`]: whether stopped members can restart from their saved view (`gvwstate.dat`).
 //! - [`bootstrap`]: which member can be bootstrapped, and on what proof.
 //! - [`startup`]: the start decision, which combines the join, PC recovery and bootstrap rules.
@@ -43,4 +44,5 @@ pub mod sst_oom_detector;
 pub mod stall_damping;
 pub mod startup;
 pub mod switchover;
+pub mod unconfigured_leave;
 pub mod upgrade_check;

@@ -1,0 +1,64 @@
+# frozen_string_literal: true
+
+require_relative 'support/backup_helpers'
+
+# The lab has every job that monit runs: two members with a proxy and the backup job each, and an arbitrator.
+RSpec.describe 'configuration errors and failed starts', :aggregate_failures, type: :cluster do
+  include BackupHelpers
+
+  ops = BackupHelpers::OPS + %w[arbitrator colocated-proxy].map { |name| File.join(RELEASE_DIR, "templates/ops/#{name}.yml") }
+  properties = { 'backup.schedule' => '', 'backup.verify_schedule' => '' }
+  ClusterSpec.with_lab(self, 'config', rebuild_on_failure: false, ops: ops, properties: properties)
+
+  define_method(:deploy) { |changes = {}, options = {}| lab.deploy(properties: properties.merge(changes), **options) }
+  def sh(instance, script) = lab.exec(instance, 'sh', '-ec', script)
+  def running_programs(instance) = lab.exec(instance, 'pgrep', '-l', '^(galera-|mariadbd|haproxy|garbd)').out
+
+  # Every example ends with the corrected deploy, which must go through.
+  after do
+    deploy
+    wait_healthy
+  end
+
+  describe 'with unusable configuration files' do
+    def with_files_broken(instance, files, command)
+      sh(instance, "for file in /var/vcap/jobs/#{files}; do cp -p $file $file.good; #{command} $file; done")
+      yield
+    ensure
+      sh(instance, 'for file in /var/vcap/jobs/*/config/*.good; do mv $file ${file%.good}; done')
+    end
+
+    it 'refuses to drain a running member, stops it gracefully with --skip-drain, and then passes every stop hook' do
+      pid = lab.mariadbd(1)
+      with_files_broken(1, '*/config/*.yml', 'echo { >') do
+        expect { lab.stop(1) }.to raise_error(Lab::Error, /pre-stop.*member.yml: is not YAML.*--skip-drain/m)
+        drain = lab.exec(1, '/var/vcap/jobs/mariadb/bin/drain', 'job_changed', 'hash_changed')
+        expect([drain.ok?, drain.out, log(1, 'mariadb/drain.log')]).to match([false, '', /--skip-drain/])
+        expect(lab.mariadbd(1)).to eq(pid)
+        lab.stop(1, skip_drain: true)
+        expect([running_programs(1), grastate(1)['seqno']]).to match(['', /\A\d+\z/])
+        lab.stop(1)
+        deleting = { 'BOSH_INSTANCE_NEXT_STATE' => 'delete', 'BOSH_DEPLOYMENT_NEXT_STATE' => 'keep' }
+        refused = lab.exec(1, '/var/vcap/jobs/mariadb/bin/pre-stop', env: deleting)
+        expect([refused.ok?, refused.err]).to match([false, /last copy.*--skip-drain/])
+      end
+      # After a reboot, the run directories do not exist until a start succeeds.
+      with_files_broken(1, 'mariadb/config/seed.yml', 'echo { >') do
+        sh(1, 'rm -r /var/vcap/sys/run/mariadb')
+        lab.stop(1)
+      end
+    ensure
+      lab.start(1)
+    end
+
+    it 'drains a running proxy and arbitrator' do
+      { 'arbitrator/0' => 'arbitrator', 'mysql/1' => 'proxy' }.each do |instance, job|
+        with_files_broken(instance, "#{job}/config/*.yml", 'rm') do
+          expect(lab.exec(instance, "/var/vcap/jobs/#{job}/bin/drain", 'job_changed', 'hash_changed').out).to eq("0\n")
+          expect(running_programs(instance)).not_to match(/proxy|arbitr|garbd/)
+        end
+        wait("monit to restart the #{job}") { running_programs(instance).match?(/haproxy|garbd/) }
+      end
+    end
+  end
+end

@@ -3,7 +3,7 @@
 //! - Basic types: [`uuid`], [`position`], [`timestamp`], [`release_series`].
 //! - Files: [`grastate`], [`gvwstate`], [`binlog`], and [`removed_options`] for `my.cnf`.
 //! - SQL status: [`wsrep`], [`global_status`].
-//! - The error log: [`log_markers`], [`log_events`], [`log_node_ids`], [`untrusted_log_text`].
+//! - The error log: [`log_markers`], [`log_events`], [`log_node_ids`], [`server_errors`], [`untrusted_log_text`].
 //! - Output of other programs: [`wsrep_recover_and_gcache`], [`garbd_log`], [`mariabackup_log`],
 //!   [`mbstream_repair`].
 #![cfg_attr(test, allow(clippy::disallowed_methods, clippy::disallowed_macros))]
@@ -23,6 +23,7 @@ pub mod mbstream_repair;
 pub mod position;
 pub mod release_series;
 pub mod removed_options;
+pub mod server_errors;
 #[cfg(any(test, feature = "testing"))]
 pub mod table_test;
 pub mod timestamp;

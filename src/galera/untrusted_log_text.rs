@@ -78,6 +78,11 @@ pub fn copy_with_client_text_masked(log: &str) -> String {
     masked_to_string(&bytes)
 }
 
+/// Returns whether `line` starts a log message that contains client text.
+pub(crate) fn is_client_echo(line: &str) -> bool {
+    find_client_echo(line.as_bytes()).is_some()
+}
+
 fn mask_if_equal(byte: &mut u8, needle: u8) {
     if *byte == needle {
         *byte = MASK_BYTE;

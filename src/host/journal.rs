@@ -56,7 +56,7 @@ impl Journal {
                     let last_was_sigkill = event.pointer("/details/killed") == Some(&Value::Bool(true));
                     crash_stats = CrashStats {
                         consecutive: crash_stats.consecutive + 1,
-                        last_exit: status(),
+                        last_exit: describe_crash(&event),
                         last_was_sigkill,
                         ..crash_stats
                     };
@@ -146,6 +146,15 @@ impl Journal {
             .context("could not open the journal")?;
         file.write_all(line.as_bytes()).and_then(|()| file.sync_data()).context("could not write to the journal")
     }
+}
+
+/// Describes a `mariadbd.crashed` event by its exit status and, for a failed start, the error that caused it.
+fn describe_crash(event: &Value) -> Option<String> {
+    let status = event.pointer("/details/status")?.as_str()?;
+    Some(match event.pointer("/details/start_error").and_then(Value::as_str) {
+        Some(error) => format!("{status} (first error: {error})"),
+        None => status.to_owned(),
+    })
 }
 
 #[cfg(test)]

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, bail, ensure};
 use galera::log_markers::{LogMarker, has_received_sst, log_markers_of_last_run, parse_startup_pid};
 use galera::position::Position;
+use galera::server_errors::error_messages;
 use galera::untrusted_log_text;
 use galera::wsrep_recover_and_gcache::{RecoveredPosition, parse_recovered_position};
 use nix::sys::signal::{Signal, killpg};
@@ -216,8 +217,7 @@ fn run_wsrep_recover(config: &MemberConfig, progress: &CancellableJobProgress) -
             Ok(WsrepRecoverOutcome::Completed(recovered))
         }
         _ => {
-            let errors: Vec<&str> = output.lines().filter(|l| l.contains("[ERROR]")).collect();
-            let message = errors.first().or(output.lines().collect::<Vec<_>>().last()).copied().unwrap_or("no output");
+            let message = error_messages(&output).next().unwrap_or_else(|| "no error was logged".into());
             bail!(
                 "mariadbd --wsrep-recover ended with {status} and reported no position: {message} (full log: {})",
                 output_path.display()
@@ -394,14 +394,9 @@ pub fn last_run_log_markers(config: &MemberConfig) -> Vec<LogMarker> {
     log_markers_of_last_run(&read_error_log_from(config, 0))
 }
 
-/// Returns the error log lines after `offset` that explain a server exit: the last three errors, preceded by any "No
-/// space left on device" line that an SST script logged without the `[ERROR]` tag.
-pub fn last_error_lines(config: &MemberConfig, offset: u64) -> Vec<String> {
-    let text = read_error_log_from(config, offset);
-    let cause = text.lines().find(|l| l.contains("No space left on device") && !l.contains("[ERROR]"));
-    let mut errors: Vec<&str> = text.lines().rev().filter(|l| l.contains("[ERROR]")).take(3).collect();
-    errors.extend(cause);
-    errors.into_iter().rev().map(str::to_owned).collect()
+/// Returns the error messages that were logged after `offset`, oldest first, without secrets and client text.
+pub fn error_messages_from(config: &MemberConfig, offset: u64) -> Vec<String> {
+    error_messages(&read_error_log_from(config, offset)).collect()
 }
 
 #[cfg(test)]

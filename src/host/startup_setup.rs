@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, bail, ensure};
+use galera::server_errors::error_messages;
 use nix::fcntl::OFlag;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Gid, Uid, User, fchown};
@@ -251,7 +252,8 @@ pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &Cancellable
             .context("could not read the output of mariadb-install-db")?;
         let captured = String::from_utf8_lossy(&captured);
         let lines = || captured.lines().map(str::trim).filter(|l| !l.is_empty());
-        let reason = lines().find(|l| l.contains("ERROR")).or(lines().next_back()).unwrap_or("no output");
+        let script_error = lines().find(|l| l.contains("ERROR")).or(lines().next_back()).unwrap_or("no output");
+        let reason = error_messages(&captured).next().unwrap_or_else(|| script_error.to_owned());
         bail!("{} ended with {}: {reason}", config.mariadb.install_program.display(), status);
     }
     // `mariadb-install-db` does not fsync the `.frm` files.

@@ -24,6 +24,7 @@ use serde_json::json;
 use super::child::ChildExit;
 use super::executor::log_persist_failure;
 use super::isolate_before_stop::{PreStopProbeAndIsolation, PreStopProbeFlags};
+use super::running::RunningServer;
 use super::{StoppingServer, SupervisorEvent, SupervisorRuntime, SupervisorStage};
 
 const CLIENT_POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -360,21 +361,7 @@ impl SupervisorRuntime {
         match std::mem::replace(&mut self.stage, SupervisorStage::PreparingDatadir) {
             SupervisorStage::Stopping(stopping) => self.on_requested_stop_finished(&stopping, child_exit),
             SupervisorStage::Running(running) => {
-                let errors = mariadbd::last_error_lines(&self.config, running.log_offset).join(" | ");
-                let mode = format!("{:?}", running.state.start_mode);
-                log::error(
-                    "mariadbd.crashed",
-                    &[("status", &child_exit.description), ("mode", &mode), ("errors", &errors)],
-                );
-                self.journal.record_event(
-                    "mariadbd.crashed",
-                    json!({
-                        "status": child_exit.description,
-                        "killed": child_exit.was_killed(),
-                        "mode": running.state.start_mode,
-                        "errors": errors,
-                    }),
-                );
+                self.log_unrequested_exit(&running, child_exit);
                 self.kill_orphaned_transfers();
                 // Galera zeroes grastate.dat if the member was ahead of the cluster, just as an interrupted SST does.
                 // Record the difference for the next start.
@@ -398,6 +385,28 @@ impl SupervisorRuntime {
                 Ok(None)
             }
         }
+    }
+
+    /// Logs and journals an exit of `mariadbd` that the supervisor did not request.
+    fn log_unrequested_exit(&self, running: &RunningServer, child_exit: &ChildExit) {
+        /// Number of errors to report for a server that had started. Its earlier errors may be months old.
+        const RECENT_ERROR_COUNT: usize = 3;
+        let messages = mariadbd::error_messages_from(&self.config, running.log_offset);
+        let start_error = messages.first().filter(|_| !running.state.sql_was_open);
+        let recent = messages.get(messages.len().saturating_sub(RECENT_ERROR_COUNT)..).unwrap_or_default();
+        let errors = start_error.cloned().unwrap_or_else(|| recent.join(" | "));
+        let mode = format!("{:?}", running.state.start_mode);
+        log::error("mariadbd.crashed", &[("status", &child_exit.description), ("mode", &mode), ("errors", &errors)]);
+        self.journal.record_event(
+            "mariadbd.crashed",
+            json!({
+                "status": child_exit.description,
+                "killed": child_exit.was_killed(),
+                "mode": running.state.start_mode,
+                "errors": errors,
+                "start_error": start_error,
+            }),
+        );
     }
 
     fn on_requested_stop_finished(

@@ -27,7 +27,7 @@ pub struct ServerProcess {
 pub struct CrashStats {
     /// Number of crashes since the member was last Synced or deliberately stopped.
     pub consecutive: u32,
-    /// Human-readable description of the last exit.
+    /// Human-readable description of the last crash: the exit status and, for a failed start, its first error.
     pub last_exit: Option<String>,
     #[serde(default)]
     pub last_was_sigkill: bool,

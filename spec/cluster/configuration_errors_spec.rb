@@ -72,4 +72,14 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     sh(1, 'pkill -x socat')
     lab.restart(1)
   end
+
+  it 'does not count or show a clean shutdown as a crash' do
+    crashes = -> { observation(0)['crashes'].slice('last_hour_count', 'last_exit') }
+    before, pid = crashes.call, lab.mariadbd(0)
+    rows(0, 'SHUTDOWN')
+    wait('a new mariadbd') { ![nil, pid].include?(lab.mariadbd(0)) }
+    wait_healthy
+    expect(crashes.call).to eq(before)
+    expect(before['last_exit']).to be_nil
+  end
 end

@@ -47,10 +47,9 @@ impl Journal {
         const HOUR: Duration = Duration::from_secs(3600);
         let (mut crash_stats, mut crash_times) = (CrashStats::default(), Vec::new());
         let is_relevant =
-            |line: &&str| ["\"mariadbd.", "\"view.changed\"", "\"leave\""].iter().any(|e| line.contains(e));
+            |line: &&str| ["\"mariadbd.crashed\"", "\"view.changed\"", "\"leave\""].iter().any(|e| line.contains(e));
         for line in self.read_last_events().unwrap_or_default().lines().filter(is_relevant) {
             let Ok(event) = serde_json::from_str::<Value>(line) else { continue };
-            let status = || event.pointer("/details/status").and_then(Value::as_str).map(str::to_owned);
             match event.get("event").and_then(Value::as_str) {
                 Some("mariadbd.crashed") => {
                     let last_was_sigkill = event.pointer("/details/killed") == Some(&Value::Bool(true));
@@ -62,7 +61,6 @@ impl Journal {
                     };
                     crash_times.extend(event.get("at").and_then(Value::as_str).and_then(Timestamp::parse));
                 }
-                Some("mariadbd.stopped") => crash_stats.last_exit = status(),
                 // A requested stop resets the count, because an operator or BOSH has intervened.
                 Some("leave") => crash_stats.consecutive = 0,
                 Some("view.changed") if event.pointer("/details/state").is_some_and(|s| s == "Synced") => {
@@ -191,7 +189,9 @@ mod tests {
         assert_eq!(crash_stats().consecutive, 2);
         assert_eq!(crash_stats().last_exit, Some("signal 6".into()));
         journal.record_event("leave", json!({}));
+        journal.record_event("mariadbd.stopped", json!({ "status": "exit status: 0" }));
         assert_eq!((crash_stats().consecutive, crash_stats().last_was_sigkill), (0, false));
+        assert_eq!(crash_stats().last_exit, Some("signal 6".into()), "a clean stop is not the last crash");
         journal.record_event("mariadbd.crashed", json!({ "killed": true }));
         assert!(crash_stats().last_was_sigkill);
     }

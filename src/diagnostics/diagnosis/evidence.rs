@@ -121,7 +121,7 @@ pub enum MemberEvidence {
     Position(PositionStatus),
     /// The status message of the member's supervisor.
     SupervisorDetail(String),
-    /// The exit status of the member's last `mariadbd` process.
+    /// The exit status of the member's last `mariadbd` process that crashed.
     LastExit(String),
     /// A notable error log line and its number of occurrences.
     ErrorLogLine(String, u32),
@@ -143,7 +143,7 @@ impl fmt::Display for MemberEvidence {
         match self {
             MemberEvidence::Position(position_status) => write!(f, "at position {position_status}"),
             MemberEvidence::SupervisorDetail(detail) => write!(f, "galera-start: {detail}"),
-            MemberEvidence::LastExit(end) => write!(f, "last mariadbd exit: {end}"),
+            MemberEvidence::LastExit(end) => write!(f, "last mariadbd crash: {end}"),
             MemberEvidence::ErrorLogLine(line, 1) => write!(f, "log: {line}"),
             MemberEvidence::ErrorLogLine(line, times) => write!(f, "log, {times} times: {line}"),
             MemberEvidence::Unreachable(reason) => f.write_str(reason),

@@ -16,6 +16,8 @@ use super::SupervisorEvent;
 pub(super) struct ChildExit {
     /// Exit code for the supervisor to pass on to monit; 1 if the real status is unavailable.
     pub(super) code: u8,
+    /// Whether the process is known to have exited with status 0.
+    pub(super) succeeded: bool,
     /// Human-readable exit status, for the log.
     pub(super) description: String,
 }
@@ -40,8 +42,12 @@ impl ChildHandle {
         let process = ProcessHandle::from_pid(pid);
         std::thread::Builder::new().name("child".into()).spawn(move || {
             let exit = match child.wait() {
-                Ok(status) => ChildExit { code: to_failure_exit_code(status), description: status.to_string() },
-                Err(e) => ChildExit { code: 1, description: format!("unknown status: {e}") },
+                Ok(status) => ChildExit {
+                    code: to_failure_exit_code(status),
+                    succeeded: status.success(),
+                    description: status.to_string(),
+                },
+                Err(e) => ChildExit { code: 1, succeeded: false, description: format!("unknown status: {e}") },
             };
             let _ = events.send(SupervisorEvent::ServerExited(exit));
         })?;
@@ -57,6 +63,7 @@ impl ChildHandle {
             }
             let _ = events.send(SupervisorEvent::ServerExited(ChildExit {
                 code: 1,
+                succeeded: false,
                 description: "exit status unknown (adopted process)".into(),
             }));
         })?;

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use galera::log_markers::{LogMarkerKind, is_in_primary_component, log_markers_of_last_run};
+use galera::position::Position;
 use galera::wsrep::WsrepStatus;
 use host::agent_api::client::AgentClient;
 use host::agent_api::routes::{self, PeerDepartedBody};
@@ -391,6 +392,12 @@ impl SupervisorRuntime {
     fn log_unrequested_exit(&self, running: &RunningServer, child_exit: &ChildExit) {
         /// Number of errors to report for a server that had started. Its earlier errors may be months old.
         const RECENT_ERROR_COUNT: usize = 3;
+        // An SQL SHUTDOWN, or a SIGTERM from an operator or a VM shutdown, is not a crash.
+        let clean = self.datadir.inspect().grastate.content().and_then(|g| g.clean_shutdown_position());
+        if clean.is_some() && child_exit.succeeded && running.state.sql_was_open {
+            self.log_server_stopped(child_exit, clean);
+            return;
+        }
         let messages = mariadbd::error_messages_from(&self.config, running.log_offset);
         let start_error = messages.first().filter(|_| !running.state.sql_was_open);
         let recent = messages.get(messages.len().saturating_sub(RECENT_ERROR_COUNT)..).unwrap_or_default();
@@ -409,6 +416,14 @@ impl SupervisorRuntime {
         );
     }
 
+    /// Logs and journals a stop. `clean` is the position in `grastate.dat`, if the shutdown wrote one.
+    fn log_server_stopped(&self, child_exit: &ChildExit, clean: Option<Position>) {
+        let position = clean.map_or_else(|| "not clean".to_owned(), |p| p.to_string());
+        log::info("mariadbd.stopped", &[("status", &child_exit.description), ("grastate", &position)]);
+        self.journal
+            .record_event("mariadbd.stopped", json!({ "status": child_exit.description, "grastate": position }));
+    }
+
     fn on_requested_stop_finished(
         &mut self,
         stopping: &StoppingServer,
@@ -419,10 +434,7 @@ impl SupervisorRuntime {
             self.datadir.write_gvwstate_text(view).unwrap_or_else(log_persist_failure);
         }
         let clean = self.datadir.inspect().grastate.content().and_then(|g| g.clean_shutdown_position());
-        let position = clean.map_or_else(|| "not clean".to_owned(), |p| p.to_string());
-        log::info("mariadbd.stopped", &[("status", &child_exit.description), ("grastate", &position)]);
-        self.journal
-            .record_event("mariadbd.stopped", json!({ "status": child_exit.description, "grastate": position }));
+        self.log_server_stopped(child_exit, clean);
         let exited_cleanly = child_exit.code == 0 && !stopping.watchdog.killed;
         let clean_shutdown = clean.map(|position| CleanShutdown {
             position,

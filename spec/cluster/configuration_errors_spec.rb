@@ -82,4 +82,18 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     expect(crashes.call).to eq(before)
     expect(before['last_exit']).to be_nil
   end
+
+  it 'refuses an unknown option or an invalid value in pre-start, and names its property but not its value' do
+    starts = log(0).scan('mariadbd.started').size
+    {
+      { 'additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timout' => 'hunter2' } } } => 'no such option.* additional_my_cnf.mysqld.innodb_lock_wait_timout,',
+      { 'additional_my_cnf' => { 'mariadb' => { 'innodb_flush_method' => 'hunter2' } } } => 'value is invalid.* additional_my_cnf.mariadb.innodb_flush_method,',
+      { 'character_set_server' => 'utf9', 'collation_server' => 'utf9_bin' } => 'value is invalid.* property character_set_server,',
+      { 'provider_options' => { 'gcs.fc_limt' => 5 } } => 'no such option.* provider_options.gcs.fc_limt,'
+    }.each do |changes, message|
+      expect { deploy(changes.transform_keys { |name| "mariadb.#{name}" }) }.to raise_error(Lab::Error, /pre-start scripts failed.*#{message}/m)
+    end
+    expect(log(0).scan('mariadbd.started').size).to eq(starts)
+    expect(lab.exec(0, 'grep', '-rl', 'hunter2', '/var/vcap/sys/log/').out).to eq('')
+  end
 end

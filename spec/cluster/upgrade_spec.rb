@@ -14,7 +14,7 @@ RSpec.describe 'the upgrade from MariaDB 10.11 to 11.8', :mariadb_11_8, :aggrega
   it 'reports blockers, and rejects an unsupported option before 11.8 opens the data' do
     wait('upgrade-check to report ready') { check(1) in [0, /Ready for MariaDB 11.8/] }
     with = ->(option) { lab.properties.merge('mariadb.additional_my_cnf' => { 'mysqld' => option }) }
-    expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }.to raise_error(/pre-start.*rejects the option innodb_change_buffer_max or its value/m)
+    expect { lab.deploy(series: '11.8', properties: with.('innodb_change_buffer_max' => 5)) }.to raise_error(/pre-start.*rejects the option innodb_change_buffer_max: there is no such option/m)
     expect { lab.deploy(series: '11.8', properties: with.('max_tmp_tables' => 5)) }.to raise_error(/pre-start.*does not start with the option max_tmp_tables/m)
     expect(files).not_to include('opened-by')
     expect(check(0)).to match([3, /does not start with the option max_tmp_tables. Remove it/])

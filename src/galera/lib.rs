@@ -1,7 +1,7 @@
 //! Parsers for the files, status variables and logs of Galera and MariaDB. This crate does no I/O.
 //!
 //! - Basic types: [`uuid`], [`position`], [`timestamp`], [`release_series`].
-//! - Files: [`grastate`], [`gvwstate`], [`binlog`], and [`removed_options`] for `my.cnf`.
+//! - Files: [`grastate`], [`gvwstate`], [`binlog`], and [`removed_options`] and [`rejected_options`] for `my.cnf`.
 //! - SQL status: [`wsrep`], [`global_status`].
 //! - The error log: [`log_markers`], [`log_events`], [`log_node_ids`], [`server_errors`], [`untrusted_log_text`].
 //! - Output of other programs: [`wsrep_recover_and_gcache`], [`garbd_log`], [`mariabackup_log`],
@@ -21,6 +21,7 @@ pub mod log_node_ids;
 pub mod mariabackup_log;
 pub mod mbstream_repair;
 pub mod position;
+pub mod rejected_options;
 pub mod release_series;
 pub mod removed_options;
 pub mod server_errors;

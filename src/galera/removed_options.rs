@@ -51,41 +51,25 @@ pub fn find_removed_options(my_cnf: &str) -> Vec<(&'static str, RemovedOptionEff
     found
 }
 
-fn classify_option(raw_name: &str) -> Option<(&'static str, RemovedOptionEffect)> {
-    let raw_name = raw_name.replace('-', "_");
+/// Returns the name of the server variable that a `my.cnf` option sets: in lowercase, with underscores, and without
+/// prefixes such as `loose_`.
+pub(crate) fn normalize_option_name(raw_name: &str) -> String {
+    let name = raw_name.to_ascii_lowercase().replace('-', "_");
     let prefixes = ["loose_", "skip_", "disable_", "enable_", "maximum_", "autoset_"];
-    let name = prefixes.iter().fold(raw_name.as_str(), |name, prefix| name.trim_start_matches(prefix));
-    let option = FATAL_OPTIONS.into_iter().chain(IGNORED_OPTIONS).find(|option| *option == name)?;
-    let is_fatal = FATAL_OPTIONS.contains(&option) && !raw_name.starts_with("loose_");
-    Some((option, if is_fatal { RemovedOptionEffect::FailsStartup } else { RemovedOptionEffect::Ignored }))
+    prefixes.iter().fold(name.as_str(), |name, prefix| name.trim_start_matches(prefix)).to_owned()
 }
 
-/// Returns the name of the option that `mariadbd` rejected in `output`, without its value, which may be a secret.
-/// The exit status is not enough: for an InnoDB option with an invalid value, `--help` logs an error but exits with 0.
-pub fn find_rejected_option(output: &str) -> Option<&str> {
-    output.lines().filter(|line| line.contains("[ERROR]")).find_map(|line| {
-        let unknown = ["unknown variable '", "unknown option '--"].iter().find_map(|marker| line.split_once(marker));
-        let bad_value = || line.rsplit_once("' to '").filter(|_| line.contains("Error while setting value"));
-        unknown.or_else(bad_value)?.1.split(['=', '\'']).next()
-    })
+fn classify_option(raw_name: &str) -> Option<(&'static str, RemovedOptionEffect)> {
+    let name = normalize_option_name(raw_name);
+    let option = FATAL_OPTIONS.into_iter().chain(IGNORED_OPTIONS).find(|option| *option == name)?;
+    let is_fatal = FATAL_OPTIONS.contains(&option) && !raw_name.starts_with("loose");
+    Some((option, if is_fatal { RemovedOptionEffect::FailsStartup } else { RemovedOptionEffect::Ignored }))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::table_test::check_all_rows;
-
-    #[test]
-    fn rejected_option_is_parsed_from_server_output() {
-        let rows = [
-            ("0 [ERROR] /usr/sbin/mariadbd: unknown variable 'nonsense=secret'", Some("nonsense")),
-            ("0 [ERROR] mariadbd: unknown option '--nonsense'", Some("nonsense")),
-            ("0 [ERROR] mariadbd: Error while setting value 'x' to 'innodb-flush-method'", Some("innodb-flush-method")),
-            ("0 [Warning] mariadbd: unknown variable 'loose_nonsense=1'", None),
-            ("0 [ERROR] Failed to rename 'a' to 'b'", None),
-        ];
-        check_all_rows(rows, |(output, expected)| assert_eq!(find_rejected_option(output), expected, "{output}"));
-    }
 
     #[test]
     fn removed_options_are_found_using_server_syntax_rules() {

@@ -2,7 +2,7 @@
 //!
 //! Callers must first mask client-controlled text with [`crate::untrusted_log_text`].
 
-use crate::removed_options::find_rejected_option;
+use crate::rejected_options::parse_rejected_option_name;
 use crate::untrusted_log_text::is_client_echo;
 
 const MAX_MESSAGE_CHARS: usize = 300;
@@ -15,7 +15,7 @@ const SECRET_WORDS: [&str; 4] = ["password", "passwd", "secret", "identified"];
 pub fn error_messages(output: &str) -> impl Iterator<Item = String> {
     output.lines().filter_map(|line| {
         let message = parse_error_line(line)?;
-        Some(match find_rejected_option(line) {
+        Some(match parse_rejected_option_name(message) {
             Some(option) => format!("unknown option or invalid value: {option}"),
             None => redact_and_truncate(message),
         })

@@ -5,7 +5,7 @@
 //! - Persistent state: [`datadir_and_galera_files`], [`state_store`], [`journal`], built on [`files`] and
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
-//!   [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
+//!   [`option_check`], [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
 //! - Monitoring: [`observe`], [`disk_probe`], [`write_stalls`] and the `*_monitor` modules.
 //! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
 
@@ -32,6 +32,7 @@ pub mod offline_position;
 pub mod oom_and_swap;
 pub mod open_file_limit;
 pub mod operator_hooks;
+pub mod option_check;
 pub mod ports;
 pub mod processes;
 pub mod random;

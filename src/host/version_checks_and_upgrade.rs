@@ -7,18 +7,16 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use galera::release_series::ReleaseSeries;
-use galera::removed_options::{RemovedOptionEffect, find_rejected_option, find_removed_options};
+use galera::removed_options::{RemovedOptionEffect, find_removed_options};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use protocol::rules::upgrade_check::UpgradeBlocker;
 
 use crate::config::MemberConfig;
 use crate::datadir_and_galera_files::DataDir;
-use crate::mariadbd::{
-    CancellableJobProgress, path_env_with_mariadbd_dir, read_server_version, wait_with_stall_timeout,
-};
+use crate::mariadbd::{path_env_with_mariadbd_dir, read_server_version};
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
 use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::{log, processes};
@@ -79,39 +77,7 @@ pub fn ensure_my_cnf_valid_for_11_8(config: &MemberConfig) -> Result<()> {
     {
         bail!(UpgradeBlocker::RemovedOption(option, effect));
     }
-    // Do the dry run only before the upgrade to 11.8: without the data, plugins added by `INSTALL SONAME` are unknown.
-    if DataDir::new(&config.mariadb.data_dir)
-        .newest_series_that_opened_data()?
-        .is_some_and(|data| data < ReleaseSeries::V11_8)
-    {
-        let (succeeded, stderr) =
-            dry_run_server_options(config).context("could not check the options with mariadbd --help")?;
-        let option = find_rejected_option(&stderr).map(str::to_owned);
-        ensure!(succeeded && option.is_none(), UpgradeBlocker::ConfigRejected(option));
-    }
     Ok(())
-}
-
-/// Makes `mariadbd` parse its options against an empty data directory. Returns whether it succeeded, and its stderr.
-fn dry_run_server_options(config: &MemberConfig) -> Result<(bool, String)> {
-    let empty = tempfile::tempdir_in(&config.paths.tmp_dir)?;
-    let stderr_path = empty.path().join("stderr");
-    let mut child = Command::new(&config.mariadb.program)
-        .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
-        .arg(format!("--datadir={}", empty.path().display()))
-        .args(["--help", "--verbose"])
-        .env("PATH", path_env_with_mariadbd_dir(config))
-        .stdin(Stdio::null())
-        .stdout(Stdio::null())
-        .stderr(File::create(&stderr_path)?)
-        .spawn()?;
-    let status = wait_with_stall_timeout(
-        &mut child,
-        "mariadbd --help",
-        config.timeouts.wsrep_recover_stall,
-        &CancellableJobProgress::default(),
-    )?;
-    Ok((status.success(), String::from_utf8_lossy(&fs::read(stderr_path)?).into_owned()))
 }
 
 /// Runs `mariadb-upgrade`, which exits immediately if the data directory is already at this version. Each member runs

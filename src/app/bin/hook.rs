@@ -10,7 +10,7 @@ use host::config::{self, MemberConfig, SeedConfig};
 use host::mariadbd::CancellableJobProgress;
 use host::startup_setup::PathsToPrepare;
 use host::unconfigured_job::UnconfiguredJob;
-use host::{cli, log, print_line, startup_setup, version_checks_and_upgrade};
+use host::{cli, log, option_check, print_line, startup_setup, version_checks_and_upgrade};
 use node::bosh_hooks::leave_gate::LeaveGate;
 use node::bosh_hooks::{leave_refusal, post_start, post_stop, unconfigured};
 use node::supervisor;
@@ -34,7 +34,7 @@ struct Args {
 
 #[derive(Subcommand)]
 enum BoshHook {
-    /// Create directories, set ownership and initialize an empty data directory; never waits for the cluster
+    /// Check the configuration, create directories and initialize an empty data directory; never waits for the cluster
     PreStart,
     /// Wait until this member can serve clients, for as long as its startup makes progress
     PostStart,
@@ -74,6 +74,7 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             startup_setup::ensure_sst_programs_installed(&config)?;
             version_checks_and_upgrade::ensure_no_downgrade(&config)?;
             version_checks_and_upgrade::ensure_my_cnf_valid_for_11_8(&config)?;
+            option_check::ensure_options_accepted(&config)?;
             startup_setup::ensure_space_for_new_datadir(&config)?;
             startup_setup::initialize_datadir_if_empty(&config, &CancellableJobProgress::default())?;
             supervisor::write_bosh_start_marker(&config.paths.run_dir)?;

@@ -44,8 +44,6 @@ pub enum UpgradeBlocker {
     UnsafeFastShutdown,
     /// `my.cnf` sets an option that was removed in 11.8.
     RemovedOption(&'static str, RemovedOptionEffect),
-    /// MariaDB 11.8 rejects `my.cnf`. Holds the offending option, if the error names one.
-    ConfigRejected(Option<String>),
     /// An account (first field) uses an authentication plugin (second field) that the 11.8 package lacks.
     UnsupportedAuthPlugin(String, String),
     /// System-versioned tables exist. The end timestamp of their current rows is in 2038 on 10.11, but in 2106 on 11.8.
@@ -76,14 +74,6 @@ impl fmt::Display for UpgradeBlocker {
             ),
             UpgradeBlocker::UnsafeFastShutdown => f.write_str(
                 "innodb_fast_shutdown is 2, so a stop would require crash recovery. Set it to 1 on each member",
-            ),
-            UpgradeBlocker::ConfigRejected(Some(option)) => write!(
-                f,
-                "MariaDB 11.8 rejects the option {option} or its value. Correct it, or prefix it with loose_ if it \
-                 belongs to a plugin"
-            ),
-            UpgradeBlocker::ConfigRejected(None) => f.write_str(
-                "MariaDB 11.8 does not start with this my.cnf. Check additional_my_cnf and the character set settings",
             ),
             UpgradeBlocker::RemovedOption(option, fate) => {
                 let effect = if *fate == RemovedOptionEffect::FailsStartup { "does not start with" } else { "ignores" };

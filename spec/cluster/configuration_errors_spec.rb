@@ -96,4 +96,17 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     expect(log(0).scan('mariadbd.started').size).to eq(starts)
     expect(lab.exec(0, 'grep', '-rl', 'hunter2', '/var/vcap/sys/log/').out).to eq('')
   end
+
+  it 'refuses a new cluster_name in pre-start while the cluster runs, and accepts it after a stop' do
+    write(0, 'before the rename')
+    renamed = { 'mariadb.cluster_name' => 'renamed' }
+    expect { deploy(renamed) }.to raise_error(Lab::Error, %r{pre-start scripts failed.*mysql/1 is running in the cluster "galera".*bosh stop}m)
+    lab.stop
+    deploy(renamed)
+    lab.start
+    # Later deploys keep the new name, which saves a second restart of the cluster.
+    properties.update(renamed)
+    expect(value(1, 'SELECT @@wsrep_cluster_name')).to eq('renamed')
+    expect_nothing_lost
+  end
 end

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 
 use anyhow::{Result, bail};
 use clap::{Parser, Subcommand};
+use host::agent_api::client::AgentClient;
 use host::bosh_delete_intent::BoshDeleteIntent;
 use host::config::{self, MemberConfig, SeedConfig};
 use host::mariadbd::CancellableJobProgress;
@@ -15,6 +16,7 @@ use node::bosh_hooks::leave_gate::LeaveGate;
 use node::bosh_hooks::{leave_refusal, post_start, post_stop, unconfigured};
 use node::supervisor;
 use protocol::exit_codes::ProgramExit;
+use protocol::rules::cluster_rename::check_cluster_name;
 
 use crate::post_deploy;
 
@@ -75,6 +77,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
             version_checks_and_upgrade::ensure_no_downgrade(&config)?;
             version_checks_and_upgrade::ensure_my_cnf_valid_for_11_8(&config)?;
             option_check::ensure_options_accepted(&config)?;
+            if let Err(refusal) = check_cluster_name(&config.cluster.name, &AgentClient::poll_peers(&config, false)) {
+                bail!("{refusal}");
+            }
             startup_setup::ensure_space_for_new_datadir(&config)?;
             startup_setup::initialize_datadir_if_empty(&config, &CancellableJobProgress::default())?;
             supervisor::write_bosh_start_marker(&config.paths.run_dir)?;

@@ -20,12 +20,13 @@
 //!
 //! Rules for client traffic: [`health`], [`stall_damping`], [`switchover`], [`lock_holder_kill`].
 //!
-//! Checks around planned work: [`post_start`], [`rolling_work_precheck`], [`upgrade_check`].
+//! Checks around planned work: [`cluster_rename`], [`post_start`], [`rolling_work_precheck`], [`upgrade_check`].
 //!
 //! Monitoring: [`sst_oom_detector`], [`schema_comparison`].
 
 pub mod arbitrator;
 pub mod bootstrap;
+pub mod cluster_rename;
 pub mod donor_selection;
 pub mod force_advice;
 pub mod health;

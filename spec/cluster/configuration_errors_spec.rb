@@ -109,4 +109,11 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     expect(value(1, 'SELECT @@wsrep_cluster_name')).to eq('renamed')
     expect_nothing_lost
   end
+
+  it 'keeps only the newest 100 of the GRA log files that failed DDL statements leave' do
+    lab.exec(0, *Lab::SOCKET_CLIENT, '--force', stdin: "CREATE DATABASE twice;\n" * 111)
+    rows(1, 'SET wsrep_sync_wait = 1; SELECT 1')
+    count = -> { lab.exec(1, 'ls', data_path(1)).out.scan(/^GRA_/).size }
+    wait("100 files to remain of #{count.call}", 15) { count.call == 100 }
+  end
 end

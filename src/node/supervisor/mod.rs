@@ -27,7 +27,7 @@
 //!   `executor` applies the effects of the pure transitions.
 //! - Probes: `startup_probe`, `abort_stalled_donation`, `isolate_before_stop`.
 //! - Control socket: `request_handoff` queues requests, and `control_request_handlers` handles them.
-//! - Data directory: `quarantine_before_sst`, `abandon_or_restore_data`, `sst_fsync`.
+//! - Data directory: `quarantine_before_sst`, `abandon_or_restore_data`, `sst_fsync`, `gra_log_cleanup`.
 //! - Other duties: `auto_bootstrap`, `maintenance`, `cert_reload`.
 
 mod abandon_or_restore_data;
@@ -37,6 +37,7 @@ mod cert_reload;
 mod child;
 mod control_request_handlers;
 mod executor;
+mod gra_log_cleanup;
 mod isolate_before_stop;
 mod maintenance;
 mod post_sync;
@@ -267,6 +268,7 @@ impl SupervisorRuntime {
     fn run_event_loop(&mut self, inbox: &Receiver<SupervisorEvent>) -> Result<ProgramExit> {
         let existing_server = find_mariadbd(&self.config.mariadb.defaults_file).filter(|(_, p)| !p.is_offline_run);
         cert_reload::spawn_certificate_reloader(Arc::clone(&self.config), existing_server.is_some())?;
+        gra_log_cleanup::spawn_gra_log_cleanup(self.config.mariadb.data_dir.clone())?;
         match existing_server {
             Some((handle, process)) => self.adopt_running_server(handle, &process)?,
             None => self.start_datadir_preparation(),

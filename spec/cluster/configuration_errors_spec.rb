@@ -116,4 +116,15 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     count = -> { lab.exec(1, 'ls', data_path(1)).out.scan(/^GRA_/).size }
     wait("100 files to remain of #{count.call}", 15) { count.call == 100 }
   end
+
+  it 'times out the system table upgrade and a backup with their own properties' do
+    deploy({ 'mariadb.upgrade_stall_timeout' => '3s', 'backup.stall_timeout' => '4s' }, first: 1, start: false)
+    with_program_wrapper(0, 'mariadb-upgrade', 'sleep 60') do
+      lab.start(0, await: false)
+      wait('the upgrade to time out', 20) { log(0).match?(/upgrade.failed .*no progress for \d s/) }
+    end
+    with_program_wrapper(0, 'mariadb-backup', 'sleep 60') do
+      expect(status_and_error(backup(0, 'take', limit: 15))).to match([1, /no progress for 4 s/])
+    end
+  end
 end

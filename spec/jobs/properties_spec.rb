@@ -55,7 +55,7 @@ RSpec.describe 'properties', type: :rendering do
     'stop_timeout' => ['9s', %w[timeouts stop]], 'drain.timeout' => ['1h', %w[timeouts drain]], 'bootstrap_stall_timeout' => ['3m', %w[timeouts bootstrap_stall]],
     'drain.grace' => ['0s', %w[timeouts drain_grace]], 'drain.unhealthy_peer_timeout' => ['1m', %w[timeouts drain_unhealthy_peer]],
     'post_start_timeout' => ['5h', %w[timeouts post_start]], 'post_deploy_timeout' => ['6m', %w[timeouts post_deploy]],
-    'join_stall_timeout' => ['4m', %w[timeouts join_stall]], 'auto_recovery' => ['errand', %w[auto_recovery]]
+    'join_stall_timeout' => ['4m', %w[timeouts join_stall]], 'upgrade_stall_timeout' => ['5m', %w[timeouts upgrade_stall]], 'auto_recovery' => ['errand', %w[auto_recovery]]
   }.each do |property, (value, path)|
     # Covers: H6
     it "#{property} of mariadb becomes #{path.join('.')} of member.yml" do

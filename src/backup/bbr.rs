@@ -18,6 +18,10 @@ use crate::create;
 use crate::restore::{print_refusal, restore_cluster};
 use crate::restore_point::RestorePointArgs;
 
+/// Time that the lock and unlock scripts wait for the acting member to be Synced. Enough for a member that has just
+/// finished a backup or an IST; after an SST, BBR must be run again.
+const SYNCED_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// The name of a BOSH Backup and Restore script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub enum BbrScript {
@@ -65,7 +69,7 @@ pub fn run_bbr_script(context: &BackupContext, script: BbrScript) -> Result<Prog
             restore_cluster(context, &RestorePointArgs::default().resolve(&context.repository)?, &consent)
         }
         BbrScript::PreBackupLock | BbrScript::PostBackupUnlock | BbrScript::PostRestoreUnlock => {
-            let (started_at, timeout) = (Instant::now(), context.member.timeouts.drain_unhealthy_peer);
+            let (started_at, timeout) = (Instant::now(), SYNCED_TIMEOUT);
             while !context.poll_members().iter().any(|peer| peer.member.name == *acting_member && is_synced(peer)) {
                 ensure!(started_at.elapsed() < timeout, "{acting_member} is not Synced after {} s", timeout.as_secs());
                 std::thread::sleep(Duration::from_millis(500));

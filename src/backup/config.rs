@@ -27,6 +27,9 @@ pub struct BackupConfig {
     /// Timeout for one storage operation: a request, or the next chunk of a stream.
     #[serde(deserialize_with = "host::config::deserialize_duration")]
     pub store_timeout: Duration,
+    /// Maximum time that a step of a backup, verification or restore may make no progress.
+    #[serde(deserialize_with = "host::config::deserialize_duration")]
+    pub stall_timeout: Duration,
     /// The age public keys to which backups are encrypted. Empty disables encryption.
     pub recipients: Vec<String>,
     /// The age private keys for decrypting backups, one per line.

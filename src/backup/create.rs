@@ -185,7 +185,7 @@ fn query_with_timeout<T: Send + 'static>(
     context: &BackupContext,
     query: impl FnOnce(&BackupContext, &mut Conn) -> Result<T> + Send + 'static,
 ) -> Result<T> {
-    let (stall_timeout, context) = (context.member.timeouts.join_stall, context.clone());
+    let (stall_timeout, context) = (context.config.stall_timeout, context.clone());
     run_with_stall_timeout(
         "the server",
         stall_timeout,
@@ -269,8 +269,12 @@ fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSumm
         repository
             .write_object(&key, expected, |writer| sst_compress_and_repair::repair_dropped_databases(throttled, writer))
     };
-    let stored =
-        run_with_stall_timeout("the backup", member.timeouts.join_stall, || bytes_read.load(Ordering::Relaxed), store);
+    let stored = run_with_stall_timeout(
+        "the backup",
+        context.config.stall_timeout,
+        || bytes_read.load(Ordering::Relaxed),
+        store,
+    );
     if stored.as_ref().is_err_and(|e| e.is::<TruncatedStream>()) {
         // mariadb-backup exited early. Prefer the error from its log.
         wait_for_mariabackup(context, &mut child, &log_path)?;

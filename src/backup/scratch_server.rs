@@ -119,7 +119,7 @@ impl<'a> ScratchServer<'a> {
             }
             self.process.io_progress()
         };
-        let done = run_with_stall_timeout(description, self.context.member.timeouts.join_stall, progress, work);
+        let done = run_with_stall_timeout(description, self.context.config.stall_timeout, progress, work);
         disk_check.and(done)
     }
 
@@ -145,7 +145,7 @@ impl<'a> ScratchServer<'a> {
     pub fn stop(mut self) -> Result<()> {
         // The server may close the connection before it responds.
         let _ = self.with_connection(|server| Ok(server.query_drop("SHUTDOWN")?));
-        let stall_timeout = self.context.member.timeouts.wsrep_recover_stall;
+        let stall_timeout = self.context.config.stall_timeout;
         let status = wait_with_stall_timeout(
             &mut self.process.0,
             "the temporary server",

@@ -110,13 +110,13 @@ pub(crate) fn ensure_same_release_series(context: &BackupContext, backup: &Backu
 
 /// Returns the version of the installed `mariadbd`, in the form with which `SELECT VERSION()` begins.
 pub(crate) fn installed_server_version(context: &BackupContext) -> Result<String> {
-    let output = mariadbd::read_server_version(&context.member, context.member.timeouts.wsrep_recover_stall)?;
+    let output = mariadbd::read_server_version(&context.member, context.config.stall_timeout)?;
     let version = output.split_whitespace().find(|word| word.starts_with(|c: char| c.is_ascii_digit()));
     Ok(version.context("mariadbd reported no version")?.to_owned())
 }
 
 fn extract_mbstream(context: &BackupContext, backup: &BackupManifest, destination: &Path) -> Result<()> {
-    let stall_timeout = context.member.timeouts.wsrep_recover_stall;
+    let stall_timeout = context.config.stall_timeout;
     let mut unpacker = KillOnDropChild::spawn(
         context.mariadb_tool_command("mbstream").args(["-x", "-C"]).arg(destination).stdin(Stdio::piped()),
     )?;
@@ -175,7 +175,7 @@ pub(crate) fn wait_for_mariabackup(
     child: &mut KillOnDropChild,
     log_path: &Path,
 ) -> Result<MariabackupSummary> {
-    let stall_timeout = context.member.timeouts.wsrep_recover_stall;
+    let stall_timeout = context.config.stall_timeout;
     let status =
         wait_with_stall_timeout(&mut child.0, "mariadb-backup", stall_timeout, &CancellableJobProgress::default())?;
     let tool_log = parse_summary(&String::from_utf8_lossy(

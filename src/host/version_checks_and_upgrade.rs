@@ -88,7 +88,7 @@ pub fn ensure_my_cnf_valid_for_11_8(config: &MemberConfig) -> Result<()> {
 /// does not abort sessions with `wsrep_on=OFF`, so flow control would then stop writes on all members. The server rolls
 /// the statement back when its client disconnects, and completed steps are not repeated.
 ///
-/// `progress_count` is incremented while the upgrade advances. The upgrade fails after `timeouts.join_stall` without
+/// `progress_count` is incremented while the upgrade advances. The upgrade fails after `timeouts.upgrade_stall` without
 /// progress. There is no overall timeout, because it checks every table and rewrites those that need it.
 pub fn upgrade_system_tables(config: &MemberConfig, progress_count: &AtomicU64) -> Result<()> {
     let started_at = Instant::now();
@@ -168,7 +168,7 @@ fn run_mariadb_upgrade(
                 let error = format!("mariadb-upgrade ended with {status}; see {}", path.display());
                 return Ok(UpgradeAttemptOutcome::Failed(error));
             }
-            None if last_progress_at.elapsed() >= config.timeouts.join_stall => {
+            None if last_progress_at.elapsed() >= config.timeouts.upgrade_stall => {
                 kill_and_restore_log_settings(&mut child, config, log_settings);
                 let seconds = last_progress_at.elapsed().as_secs();
                 bail!("mariadb-upgrade made no progress for {seconds} s; see {}", path.display())

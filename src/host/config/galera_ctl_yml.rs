@@ -120,6 +120,7 @@ const DEFAULT_TIMEOUTS: MemberTimeouts = MemberTimeouts {
     pc_recovery: Duration::from_secs(60),
     bootstrap_stall: Duration::from_secs(600),
     join_stall: Duration::from_secs(600),
+    upgrade_stall: Duration::from_secs(600),
     stop: Duration::from_secs(240),
     drain: Duration::from_secs(600),
     drain_grace: Duration::from_secs(10),

@@ -303,6 +303,9 @@ pub struct MemberTimeouts {
     /// Maximum time without progress for a joiner during cluster recovery, and for any SST that receives no data.
     #[serde(deserialize_with = "deserialize_duration")]
     pub join_stall: Duration,
+    /// Maximum time that `mariadb-upgrade` may make no progress.
+    #[serde(deserialize_with = "deserialize_duration")]
+    pub upgrade_stall: Duration,
     /// Time between sending SIGTERM and SIGKILL to `mariadbd`.
     #[serde(deserialize_with = "deserialize_duration")]
     pub stop: Duration,

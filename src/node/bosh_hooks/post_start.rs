@@ -1,6 +1,6 @@
 //! BOSH's `post-start` hook: keeps a deploy from moving on to the next instance until this member serves clients.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use host::agent_api::client::AgentClient;
@@ -10,7 +10,8 @@ use protocol::exit_codes::ProgramExit;
 use protocol::rules::post_start::{
     PostStartDecision, check_post_start, peers_at_previous_address, startup_progress_marker,
 };
-use protocol::types::observation::PeerStatus;
+use protocol::supervisor::activity_text::PendingPostSyncStep;
+use protocol::types::observation::{Observation, PeerStatus};
 
 use super::{ClusterJoinProgressTracker, POLL_INTERVAL, ThrottledWaitLogger};
 
@@ -33,7 +34,7 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
         let moved = peers_at_previous_address(&own, &others);
         let moved = AgentClient::from_config(config).poll_members(&moved.iter().collect::<Vec<_>>());
         let name = &config.instance;
-        match check_post_start(&own, &others, &moved, changed_at.elapsed(), config.timeouts.join_stall) {
+        match check_post_start(&own, &others, &moved, changed_at.elapsed(), stall_timeout(config, &own)) {
             PostStartDecision::Ready => {
                 print_line!(
                     "{} {name} is serving after {:.1} s",
@@ -61,5 +62,15 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
             PostStartDecision::Wait(reason) => logger.log_throttled(name, format!("waiting: {reason}")),
         }
         std::thread::sleep(POLL_INTERVAL);
+    }
+}
+
+/// Returns the stall timeout of the work that `post-start` is waiting for.
+fn stall_timeout(config: &MemberConfig, own: &Observation) -> Duration {
+    let pending_step = own.supervisor.status().and_then(|status| status.pending_post_sync.as_ref());
+    if pending_step == Some(&PendingPostSyncStep::UpgradeSystemTables.to_string()) {
+        config.timeouts.upgrade_stall
+    } else {
+        config.timeouts.join_stall
     }
 }

@@ -88,7 +88,7 @@ impl<'a> RollingMemberOperation<'a> {
     }
 
     /// Waits until the preconditions for rolling work hold again. Fails if the member crashes or makes no progress for
-    /// `timeouts.drain`.
+    /// `timeouts.join_stall`.
     fn wait_until_healthy(&self) -> Result<()> {
         let (started_at, name) = (Instant::now(), &self.member.name);
         let (mut progress, mut initial_crashes, mut last_reported) =
@@ -112,7 +112,7 @@ impl<'a> RollingMemberOperation<'a> {
                 return Ok(());
             };
             ensure!(
-                started_at.elapsed().saturating_sub(progress.last_progress_at()) < self.config.timeouts.drain,
+                started_at.elapsed().saturating_sub(progress.last_progress_at()) < self.config.timeouts.join_stall,
                 "{blocker}"
             );
             if last_reported.as_ref() != Some(&blocker) {

@@ -121,8 +121,13 @@ module Chaos
       index = item.on.first
       library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise Lab::Error, 'faketime is not installed'
       restart_with = ->(env) { sh(index, "pkill -TERM -x galera-start; for i in $(seq 300); do pgrep -x galera-start >/dev/null || break; sleep 0.1; done; #{env} /var/vcap/jobs/mariadb/bin/start") }
-      restart_with.call("LD_PRELOAD=#{library} FAKETIME=#{item.how}")
-      yield
+      return yield unless up?(index)
+      shifted = "LD_PRELOAD=#{library} FAKETIME=#{item.how}"
+      # mariadbd does not inherit the supervisor's environment.
+      @lab.with_program_wrapper(member_name(index), 'mariadbd', "export #{shifted}") do
+        restart_with.call(shifted)
+        yield
+      end
       restart_with.call('')
     end
 

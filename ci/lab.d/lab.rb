@@ -181,6 +181,22 @@ class Lab
     vm(instance).exec('kill', "-#{signal}", pid.to_s)
   end
 
+  # While the block runs, wraps a MariaDB program on this VM so that `commands` run before each start of it.
+  def with_program_wrapper(instance, name, commands)
+    program = series.program(name)
+    folder = "/tmp/#{SecureRandom.hex(4)}"
+    original = "#{folder}/#{name}"
+    script = "#!/bin/bash\n#{commands}\nexec -a \"$0\" #{original} \"$@\"\n"
+    # The SST scripts load wsrep_sst_common from their own directory.
+    mounts = "mkdir #{folder}; cd #{folder}; ln -s #{series.program('wsrep_sst_common')}; cat >before; chmod 755 . before; touch #{original}; " \
+             "mount --bind #{program} #{original}; mount --bind before #{program}"
+    mounted = exec(instance, 'sh', '-ec', mounts, stdin: script)
+    raise Error, "cannot wrap #{name} on #{vm(instance).name}: #{mounted}" unless mounted.ok?
+    yield
+  ensure
+    exec(instance, 'umount', '--lazy', program) if vm(instance).up?
+  end
+
   def status
     vms.map do |v|
       next [v.name, @network.address(v.instance['number']), 'off', '-', '-', '-'] unless v.up?

@@ -182,11 +182,16 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     lab.exec(1, 'sh', '-c', 'cat > /var/vcap/store/mariadb/galera/member-state.json', stdin: kept)
   end
 
-  # Starts the supervisor, and with it mariadbd, under faketime.
+  # Starts the supervisor and mariadbd under faketime, and waits for a healthy cluster.
   def start_with_clock_offset(instance, offset)
     library = Dir['/usr/lib/*/faketime/libfaketime.so.1'].first or raise 'faketime is not installed'
-    started = lab.exec(instance, 'env', "LD_PRELOAD=#{library}", "FAKETIME=#{offset}", '/var/vcap/jobs/mariadb/bin/start')
-    expect(started).to be_ok, started.to_s
+    shifted = ["LD_PRELOAD=#{library}", "FAKETIME=#{offset}"]
+    # mariadbd does not inherit the supervisor's environment.
+    with_program_wrapper(instance, 'mariadbd', "export #{shifted.join(' ')}") do
+      started = lab.exec(instance, 'env', *shifted, '/var/vcap/jobs/mariadb/bin/start')
+      expect(started).to be_ok, started.to_s
+      wait_healthy
+    end
   end
 
   it 'bootstraps only through the errand when all member state files are lost' do
@@ -208,12 +213,11 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
       lab.drain(1)
       lab.monit(1, 'start', 'galera-agent')
       start_with_clock_offset(1, offset)
-      wait_healthy
       expect(log(1).lines.last).not_to start_with(Time.now.utc.strftime('%Y-%m-%d')), 'the clock did not jump'
       crash_all
       remove_saved_views
-      lab.instances.each { |i| i == 'mysql/1' ? start_with_clock_offset(i, offset) : lab.monit(i, 'start', 'mariadb') }
-      wait_healthy
+      start_all([0, 2])
+      start_with_clock_offset(1, offset)
       expect_nothing_lost
     end
   end

@@ -137,10 +137,17 @@ RSpec.describe 'The release', type: :rendering do
     end
 
     it 'put the programs that SST scripts call on the PATH of mariadbd' do
-      directories = read('jobs/mariadb/templates/bin/start')[/PATH=(\S+):"\$PATH"/, 1].split(':')
+      directories = read('src/host/child_command.rs')[/SST_TOOL_PATH: .*/].scan(/"(.*?)"/).flatten
       expect(directories).to eq(%w[/var/vcap/packages/socat/bin /var/vcap/packages/rsync/bin])
       %w[socat rsync].each { |name| expect(read('packages', name, 'packaging')).to include(%("$BOSH_INSTALL_TARGET/bin/#{name}")) }
     end
+  end
+
+  it 'defines the environment of child processes in one place, and creates no temporary file in TMPDIR' do
+    sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR).grep_v(%r{tests(/|\.rs)|^src/model/})
+    using = ->(pattern) { sources.select { |path| read(path).split(/^#\[cfg\(test\)\]\nmod tests \{/).first.match?(pattern) } }
+    expect(using.(/\bCommand::new\b/)).to eq(['src/host/child_command.rs'])
+    expect(using.(/\b(tempdir|tempfile|temp_dir|NamedTempFile::new|TempDir::new)\(\)/)).to eq([])
   end
 
   it 'has the Apache License 2.0, a release name and a blobs file' do

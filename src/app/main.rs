@@ -3,9 +3,10 @@
 
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use app::bin::{agent, arbitrator, bootstrap, ctl, drain, hook, manuals, proxy, smoke, start, stream};
+use host::child_command::own_program_command;
 use host::{cli, print_line};
 
 type ProgramMain = fn() -> ExitCode;
@@ -35,7 +36,7 @@ fn main() -> ExitCode {
         if program == "manuals" {
             return manuals::main();
         }
-        let error = Command::new("/proc/self/exe").arg0(program).args(args).exec();
+        let error = own_program_command("/proc/self/exe").arg0(program).args(args).exec();
         return cli::print_error_and_get_exit_code(env!("CARGO_PKG_NAME"), Err(error.into()));
     }
     // Without arguments, list the program names. packages/mariadb-galera/packaging and the test lab create the links

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use host::agent_api::client::AgentClient;
+use host::child_command::external_command;
 use host::config::MemberConfig;
 use host::daemon::Daemon;
 use host::files::{remove_durably, write_atomically};
@@ -75,7 +76,7 @@ impl BackupContext {
     /// Builds a command for a tool that is installed next to `mariadbd`. The tool is killed if the calling thread
     /// exits.
     pub(crate) fn mariadb_tool_command(&self, name: &str) -> Command {
-        command_killed_with_parent(&self.member.mariadb.program.with_file_name(name))
+        command_killed_with_parent(&self.member.mariadb.program.with_file_name(name), external_command)
     }
 
     /// Creates or truncates the log file for a MariaDB tool. The file is in the job's log directory, because the backup

@@ -59,11 +59,12 @@ pub(crate) fn enlarge_pipe_buffer(pipe: impl std::os::fd::AsFd) {
 }
 
 /// Builds a command for `program`, which the kernel kills when the spawning thread exits. Callers append the arguments.
+/// `new_command` is the constructor from [`host::child_command`] that defines its environment.
 ///
 /// The program has no controlling terminal, because the terminal may be root's and the program reads files that an
 /// unprivileged user can modify.
-pub(crate) fn command_killed_with_parent(program: &Path) -> Command {
-    let mut command = Command::new("setsid");
+pub(crate) fn command_killed_with_parent(program: &Path, new_command: fn(&'static str) -> Command) -> Command {
+    let mut command = new_command("setsid");
     command.args(["setpriv", "--pdeathsig", "KILL", "--"]).arg(program).stdin(Stdio::null());
     command
 }

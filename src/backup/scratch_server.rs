@@ -8,6 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, bail, ensure};
 use galera::grastate::{self, Grastate};
 use galera::position::Position;
+use host::child_command::external_command;
 use host::datadir_and_galera_files::DataDir;
 use host::files::{remove_durably, write_atomically};
 use host::log;
@@ -72,7 +73,7 @@ impl<'a> ScratchServer<'a> {
             ("pid-file", &socket.with_extension("pid")),
         ];
         let process = KillOnDropChild::spawn(
-            command_killed_with_parent(program)
+            command_killed_with_parent(program, external_command)
                 .arg("--no-defaults")
                 .args(paths.map(|(name, path)| format!("--{name}={}", path.display())))
                 .args(["--skip-networking", "--skip-slave-start", "--skip-symbolic-links", "--max-allowed-packet=1G"])

@@ -7,7 +7,7 @@ use std::fs::{self, File, OpenOptions};
 use std::io::{Read, Seek, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{self, Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
@@ -18,6 +18,7 @@ use nix::sys::signal::Signal;
 use protocol::exit_codes::ProgramExit;
 use rustix::process::{getpriority_process, setpriority_process};
 
+use crate::child_command::own_program_command;
 use crate::files::write_atomically;
 use crate::log;
 use crate::processes::ProcessHandle;
@@ -75,8 +76,7 @@ impl Daemon {
     }
 
     /// Reduces the daemon's memory use with `MALLOC_ARENA_MAX=1`. By default glibc keeps an arena per concurrent
-    /// thread. Do not use this for a daemon that starts `mariadbd`, which would inherit the setting and needs its
-    /// arenas.
+    /// thread.
     pub fn with_single_malloc_arena(self) -> Daemon {
         Daemon { single_malloc_arena: true, ..self }
     }
@@ -156,7 +156,7 @@ impl Daemon {
         // Reuse argv[0], because the multi-call executable selects the program by that name.
         let name = args.next().context("could not determine the path of this program")?;
         let program = if Path::new(&name).components().count() > 1 { path::absolute(&name)? } else { name.into() };
-        let mut child = Command::new(program)
+        let mut child = own_program_command(program)
             .args(args.filter(|a| a != "--detach"))
             .env(DETACHED_ENV_VAR, "1")
             .envs(self.single_malloc_arena.then_some(("MALLOC_ARENA_MAX", "1")))

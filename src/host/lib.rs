@@ -1,7 +1,8 @@
 //! I/O on the local VM and with other members' agents. The `protocol` crate makes the decisions; this crate gathers
 //! their inputs and performs their effects.
 //!
-//! - Program setup: [`cli`], [`config`], [`daemon`], [`log`], [`startup_setup`], [`signals`], [`unconfigured_job`].
+//! - Program setup: [`child_command`], [`cli`], [`config`], [`daemon`], [`log`], [`startup_setup`], [`signals`],
+//!   [`unconfigured_job`].
 //! - Persistent state: [`datadir_and_galera_files`], [`state_store`], [`journal`], built on [`files`] and
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
@@ -13,6 +14,7 @@ pub mod agent_api;
 pub mod backup_status_file;
 pub mod bosh_delete_intent;
 pub mod cert_reload;
+pub mod child_command;
 pub mod cli;
 pub mod clock;
 pub mod config;

@@ -19,6 +19,7 @@ use nix::unistd::Pid;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::types::observation::StartMode;
 
+use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
 use crate::datadir_and_galera_files::DataDir;
 use crate::files::remove_durably;
@@ -66,11 +67,9 @@ fn server_command(config: &MemberConfig) -> Result<Command> {
         DataDir::new(&config.mariadb.data_dir).write_release_series_marker(series)?;
     }
     let error_log = open_error_log(config)?;
-    let mut command = Command::new(&config.mariadb.program);
+    let mut command = mariadb_command(&config.mariadb.program);
     command
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
-        // SST scripts are looked up in PATH, and may be installed next to the server.
-        .env("PATH", path_env_with_mariadbd_dir(config))
         // Tags every descendant, so that it can be found even after it changes its process group or parent.
         .env(DATADIR_TAG_ENV_VAR, &config.mariadb.data_dir)
         .current_dir(&config.mariadb.data_dir)
@@ -79,15 +78,6 @@ fn server_command(config: &MemberConfig) -> Result<Command> {
         .stderr(error_log)
         .process_group(0);
     Ok(command)
-}
-
-/// Returns `PATH` with the directory of `mariadbd` prepended.
-pub(crate) fn path_env_with_mariadbd_dir(config: &MemberConfig) -> String {
-    let system = std::env::var("PATH").unwrap_or_else(|_| "/usr/sbin:/usr/bin:/sbin:/bin".into());
-    match config.mariadb.program.parent() {
-        Some(bin) => format!("{}:{system}", bin.display()),
-        None => system,
-    }
 }
 
 fn open_error_log(config: &MemberConfig) -> Result<File> {
@@ -127,7 +117,7 @@ impl CancellableJobProgress {
 pub fn read_server_version(config: &MemberConfig, stall_timeout: Duration) -> Result<String> {
     let program = &config.mariadb.program;
     let description = format!("{} --version", program.display());
-    let mut command = Command::new(program);
+    let mut command = mariadb_command(program);
     command.args(["--no-defaults", "--version"]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn().with_context(|| format!("could not run {description}"))?;
     wait_with_stall_timeout(&mut child, &description, stall_timeout, &CancellableJobProgress::default())?;

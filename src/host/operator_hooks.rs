@@ -6,7 +6,7 @@ use std::io::{Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
 use std::sync::mpsc::channel;
 use std::time::{Duration, Instant};
 
@@ -15,6 +15,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use serde_json::Value;
 
+use crate::child_command::external_command;
 use crate::config::OperatorHooksConfig;
 use crate::{log, safe_path};
 
@@ -118,8 +119,8 @@ fn sorted_dir_entries(hook_dir: &Path) -> Vec<PathBuf> {
 
 fn spawn_hook(hook: &Path, kind: OperatorHookKind, payload: &Value) -> Result<Child> {
     // Refuse a hook that another user could modify or replace, because it would run with our privileges.
-    let mut command = Command::new(safe_path::resolve_trusted_path(hook)?);
-    command.env_clear().env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin").env("GALERA_EVENT", kind.dir_name());
+    let mut command = external_command(safe_path::resolve_trusted_path(hook)?);
+    command.env("GALERA_EVENT", kind.dir_name());
     for (name, value) in payload.as_object().into_iter().flatten() {
         let value = match value {
             Value::String(text) => text.replace('\0', ""),

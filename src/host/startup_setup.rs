@@ -8,7 +8,7 @@ use std::io::{Read, Seek};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use anyhow::{Context, Result, bail, ensure};
 use galera::server_errors::error_messages;
@@ -16,10 +16,11 @@ use nix::fcntl::OFlag;
 use nix::sys::stat::{Mode, fchmod, fstat};
 use nix::unistd::{Gid, Uid, User, fchown};
 
+use crate::child_command::{mariadb_command, mariadb_search_path};
 use crate::config::MemberConfig;
 use crate::files::{rename_durably, sync_filesystem};
 use crate::log;
-use crate::mariadbd::{CancellableJobProgress, path_env_with_mariadbd_dir, wait_with_stall_timeout};
+use crate::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use crate::observe::free_disk_bytes;
 use crate::safe_path::{self, SafeDirLookup};
 
@@ -175,8 +176,8 @@ pub fn ensure_disk_mounted(disk: &Path) -> Result<()> {
 
 /// Fails if an external program that SST requires is not installed.
 pub fn ensure_sst_programs_installed(config: &MemberConfig) -> Result<()> {
-    let path = path_env_with_mariadbd_dir(config);
-    let is_installed = |program: &String| path.split(':').any(|dir| Path::new(dir).join(program).is_file());
+    let path = mariadb_search_path(&config.mariadb.program);
+    let is_installed = |program: &String| path.iter().any(|dir| dir.join(program).is_file());
     match config.sst_programs.iter().find(|program| !is_installed(program)) {
         None => Ok(()),
         Some(program) => bail!(
@@ -231,7 +232,7 @@ pub fn initialize_datadir_if_empty(config: &MemberConfig, progress: &Cancellable
         .with_context(|| format!("could not create {}", staging_dir.display()))?;
     let mut output = tempfile::tempfile_in(&staging_dir).context("could not create a temporary file")?;
     let captured = || output.try_clone().map(Stdio::from).context("could not duplicate a temporary file's descriptor");
-    let mut child = Command::new(&config.mariadb.install_program)
+    let mut child = mariadb_command(&config.mariadb.install_program)
         .arg(format!("--defaults-file={}", config.mariadb.defaults_file.display()))
         .arg(format!("--datadir={}", staging_dir.display()))
         .args(["--auth-root-authentication-method=socket", "--skip-test-db", "--skip-name-resolve"])

@@ -3,7 +3,7 @@
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
@@ -14,9 +14,10 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use protocol::rules::upgrade_check::UpgradeBlocker;
 
+use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
 use crate::datadir_and_galera_files::DataDir;
-use crate::mariadbd::{path_env_with_mariadbd_dir, read_server_version};
+use crate::mariadbd::read_server_version;
 use crate::sql::{self, QueryLogSettings, SqlProberWithFallbackConnection};
 use crate::write_stalls::{ProcesslistSession, find_blocked_applier, is_user_session_progressing};
 use crate::{log, processes};
@@ -143,13 +144,12 @@ fn run_mariadb_upgrade(
 ) -> Result<UpgradeAttemptOutcome> {
     let path = config.paths.log_dir.join("mariadb-upgrade.log");
     let output = open_log_file(&path)?;
-    let mut child = Command::new(&config.mariadb.upgrade_program)
+    let mut child = mariadb_command(&config.mariadb.upgrade_program)
         .arg("--no-defaults")
         // Since 11.4 the client requires TLS even on the Unix socket, and the operator may have disabled TLS.
         .arg("--skip-ssl")
         .arg(format!("--socket={}", config.mariadb.socket.display()))
         .arg(format!("--user={}", config.mariadb.admin_user))
-        .env("PATH", path_env_with_mariadbd_dir(config))
         .current_dir(&config.mariadb.data_dir)
         // Child processes do the actual work, and must be killed together with it.
         .process_group(0)

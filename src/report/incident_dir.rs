@@ -3,11 +3,12 @@
 use std::fs;
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, bail};
 use galera::timestamp::Timestamp;
+use host::child_command::external_command;
 use host::observe::free_disk_bytes;
 use host::random::random_uuid;
 
@@ -73,7 +74,7 @@ pub fn pack_bundle_and_delete_originals(dir: &Path, keep_unpacked: &[&str]) -> R
     let bundle = dir.join("bundle.tar.gz");
     // `create_new` refuses to overwrite a file or follow a symlink that another user put there.
     let file = fs::OpenOptions::new().write(true).create_new(true).mode(0o640).open(&temp_path);
-    let output = Command::new("tar")
+    let output = external_command("tar")
         .args(["--create", "--gzip", "--owner=0", "--group=0", "--directory"])
         .arg(parent)
         .arg(name)
@@ -160,7 +161,7 @@ mod tests {
         restrict_access_and_prune_old_reports(&dir).unwrap();
         assert!(bundle.exists() && dir.join("report.txt").exists() && !dir.join("mysql-0").exists());
         assert_eq!(fs::metadata(&bundle).unwrap().permissions().mode() & 0o777, 0o640);
-        let packed = Command::new("tar").arg("tzf").arg(&bundle).output().unwrap();
+        let packed = external_command("tar").arg("tzf").arg(&bundle).output().unwrap();
         let packed = String::from_utf8(packed.stdout).unwrap();
         assert!(packed.contains("/mysql-0/x.log") && packed.contains("/report.txt") && !packed.contains("unfinished"));
         let remaining = list_report_dirs(&parent);

@@ -219,20 +219,7 @@ module ClusterSpec
     open_group_port(1)
   end
 
-  # While the block runs, wraps a MariaDB program on this VM so that `commands` run before each start of it.
-  def with_program_wrapper(instance, name, commands)
-    program = lab.series.program(name)
-    folder = "/tmp/#{SecureRandom.hex(4)}"
-    original = "#{folder}/#{name}"
-    script = "#!/bin/bash\n#{commands}\nexec -a \"$0\" #{original} \"$@\"\n"
-    # The SST scripts load wsrep_sst_common from their own directory.
-    mounts = "mkdir #{folder}; cd #{folder}; ln -s #{lab.series.program('wsrep_sst_common')}; cat >before; chmod 755 . before; touch #{original}; " \
-             "mount --bind #{program} #{original}; mount --bind before #{program}"
-    expect(lab.exec(instance, 'sh', '-ec', mounts, stdin: script)).to be_ok
-    yield
-  ensure
-    lab.exec(instance, 'umount', '--lazy', program)
-  end
+  def with_program_wrapper(...) = lab.with_program_wrapper(...)
 
   # Waits until `text` appears in `log`, then suspends mariadb-backup on this VM while the block runs.
   def with_mariadb_backup_paused(instance, log, text)

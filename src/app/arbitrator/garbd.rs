@@ -4,12 +4,13 @@ use std::fs::OpenOptions;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use galera::garbd_log::{GarbdComponent, find_fatal_error};
 use galera::log_markers::{is_only_member_with_state, last_shift_has_complete_state};
+use host::child_command::external_command;
 use host::files::read_tail;
 use host::mariadbd::wait_for_exit;
 use host::ports::listening_tcp_ports;
@@ -70,7 +71,7 @@ impl GarbdProcess {
         let log = log.with_context(|| format!("could not open {}", path.display()))?;
         let start_offset = log.metadata().map(|m| m.len()).unwrap_or_default();
         let members = config.cluster.members.iter().map(|m| format!("{}:{}", m.address, config.garbd.galera_port));
-        let child = Command::new(&config.garbd.program)
+        let child = external_command(&config.garbd.program)
             .arg(format!("--address=gcomm://{}", members.collect::<Vec<_>>().join(",")))
             .arg(format!("--group={group}"))
             .arg(format!("--name={}", config.instance))

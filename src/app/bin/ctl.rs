@@ -2,10 +2,11 @@
 
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::process::ExitCode;
 
 use anyhow::{Context, Result};
 use clap::{Parser, Subcommand};
+use host::child_command::own_program_command;
 use host::cli;
 use host::config::{MemberConfig, galera_ctl_yml};
 use host::startup_setup::{self, PathsToPrepare};
@@ -93,7 +94,7 @@ fn run(arguments: Args) -> Result<ProgramExit> {
         return args.run();
     }
     if let CtlSubcommand::Restore { args } = &arguments.command {
-        return Err(Command::new(shell_commands::BACKUP_COMMAND).arg("restore").args(args).exec())
+        return Err(own_program_command(shell_commands::BACKUP_COMMAND).arg("restore").args(args).exec())
             .context("could not run the backup job");
     }
     let ctl_config = galera_ctl_yml::load_ctl_config(&arguments.config)?;

@@ -5,10 +5,11 @@
 use std::fs::{File, OpenOptions};
 use std::io::{Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use host::child_command::external_command;
 use host::processes::{ProcessHandle, find_top_level_process};
 use host::unix_connect::connect_with_timeout;
 
@@ -24,7 +25,7 @@ pub fn find_master_process(config: &ProxyConfig) -> Option<ProcessHandle> {
 
 /// Validates the configuration with `haproxy -c`. The error contains HAProxy's first alert.
 pub fn validate_config(config: &ProxyConfig) -> Result<()> {
-    let output = Command::new(&config.program)
+    let output = external_command(&config.program)
         .args(["-c", "-f"])
         .arg(&config.haproxy_config)
         .stdin(Stdio::null())
@@ -41,7 +42,7 @@ pub fn validate_config(config: &ProxyConfig) -> Result<()> {
 /// Starts the HAProxy master. Server and client events go to `haproxy.log`; `haproxy.err.log` gets those too, along
 /// with HAProxy's own warnings and errors.
 pub fn start_master(config: &ProxyConfig) -> Result<ProcessHandle> {
-    let child = Command::new(&config.program)
+    let child = external_command(&config.program)
         .args(["-W", "-db", "-f"])
         .arg(&config.haproxy_config)
         .current_dir("/")

@@ -7,6 +7,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result};
 use host::agent_api::proxy_drain::is_local_member_proxy_writer;
+use host::child_command::own_program_command;
 use host::{clock, log};
 use protocol::backup::manifest_and_retention::StoredBackup;
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
@@ -129,7 +130,7 @@ impl BackupDaemon<'_> {
 /// Starts a backup or verification in a child process, so that hung threads and memory are released when it exits.
 fn spawn_task(config: &Path, task: BackupTask) -> Result<KillOnDropChild> {
     let program = std::env::args_os().next().context("could not determine the path of this program")?;
-    let mut run = command_killed_with_parent(Path::new(&program));
+    let mut run = command_killed_with_parent(Path::new(&program), own_program_command);
     run.arg("--config").arg(config).arg(if task == BackupTask::Take { "take" } else { "verify" });
     KillOnDropChild::spawn(run.env_remove("MALLOC_ARENA_MAX").stdout(Stdio::null()).stderr(Stdio::null()))
 }

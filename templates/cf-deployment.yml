@@ -49,8 +49,6 @@
       drain: {delay: 30s}
   - {name: bootstrap, release: mariadb-galera}
   - {name: diagnose, release: mariadb-galera}
-  - {name: maintenance, release: mariadb-galera}
-  - {name: rejoin, release: mariadb-galera}
   - {name: forecast, release: mariadb-galera}
   - {name: report, release: mariadb-galera}
 - type: replace

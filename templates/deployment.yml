@@ -79,12 +79,6 @@ instance_groups:
   - name: forecast
     release: mariadb-galera
     properties: {}
-  - name: maintenance
-    release: mariadb-galera
-    properties: {}
-  - name: rejoin
-    release: mariadb-galera
-    properties: {}
   - name: report
     release: mariadb-galera
     properties: {}

@@ -391,15 +391,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
   end
 
   # Covers: Q11
-  it 'changes nothing in the rejoin errand unless the instance and the position to abandon are named' do
-    results = lab.run_errand('rejoin')
-    expect(results.values.map { |r| [r.status, r.out] }).to all(match([0, a_string_including('there is nothing to rejoin')])), errand_output(results)
-    path = '/var/vcap/jobs/rejoin/config/decision.yml'
-    decision = JSON.dump(delete: false, instance: 'mysql/1', abandon_data: '746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
-    lab.exec(1, 'sh', '-c', "cp #{path} /tmp/decision && cat >#{path}", stdin: decision)
-    refused = lab.run_errand('rejoin', instance: 1).values.first
-    expect([refused.status, refused.text]).to match([3, a_string_matching(%r{Refused: .*mysql/1 is now at.*decide again})])
-  ensure
-    lab.exec(1, 'sh', '-c', "[ ! -f /tmp/decision ] || cat /tmp/decision >#{path}")
+  it 'changes nothing in galera-ctl rejoin on a healthy member, or if the given position is not its own' do
+    expect(ctl(1, 'rejoin')).to have_attributes(status: 0, out: include('there is nothing to rejoin'))
+    refused = ctl(1, 'rejoin', '--abandon-data=746e46f3-8f76-11e7-9c1c-a220eabab4ba:1')
+    expect([refused.status, refused.text]).to match([3, a_string_matching(%r{Refused: mysql/1 is at .*meant for another member})])
   end
 end

@@ -8,7 +8,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
 
   # Runs the command as an operator would over `bosh ssh`, and joins the line-wrapped output into one line.
   def maintenance(*arguments, on: 0)
-    result = lab.exec(on, '/var/vcap/jobs/maintenance/bin/run', *arguments, limit: 60)
+    result = ctl(on, 'maintenance', *arguments, limit: 60)
     Lab::Result.new(result.out.gsub(/\s+/, ' '), result.err, result.status)
   end
 
@@ -39,14 +39,6 @@ RSpec.describe 'maintenance mode', type: :cluster do
   end
 
   def be_refused_for_maintenance = match([409, a_string_including('maintenance of the whole cluster is on')])
-
-  # Writes the errand's configuration as a deploy with these properties would.
-  def deploy_errand(**changes)
-    config = { mode: 'on', reason: 'r', owner: 'the errand', for: '1h', force: false, replace: false }.merge(changes)
-    lab.instances.each do |i|
-      lab.exec(i, 'sh', '-c', 'cat > /var/vcap/jobs/maintenance/config/maintenance.yml', stdin: JSON.dump(config))
-    end
-  end
 
   # Expects no mariadbd start during the block or for several monit cycles and peer polls after it. Counts journal events, because
   # the process list would also show a mariadbd that only runs position recovery.
@@ -110,7 +102,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
       expect(supervisor(2).dig('maintenance_gate', 'override_owner')).to be_nil
       # The health check reports the real state, and adds that maintenance is on.
       wait('the health check to report stopped and maintenance') { http(2, '/') in [503, /\Astopped: .*; maintenance is on\z/] }
-      expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', '/var/vcap/jobs/maintenance/bin/run start --member mysql/2', 'warning Maintenance:')
+      expect(status).to include('Degraded:', 'Maintenance is on, so nothing is started or recovered automatically', '/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance start --member mysql/2', 'warning Maintenance:')
       expect(errand('mysql/0')['mysql/0']).to have_attributes(status: 3, out: a_string_including('Refused: maintenance of the whole cluster is on'))
     end
 
@@ -206,7 +198,7 @@ RSpec.describe 'maintenance mode', type: :cluster do
         lab.kill(1)
         wait_detail('mysql/1', %r{maintenance of mysql/1 is on, by alice})
       end
-      expect_result(maintenance('off'), 0, 'nothing to end', '/var/vcap/jobs/maintenance/bin/run off --member mysql/1')
+      expect_result(maintenance('off'), 0, 'nothing to end', '/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance off --member mysql/1')
       refused = maintenance('off', '--member', 'mysql/1')
       expect_result(refused, 3, 'mysql/1 would join', 'mysql/1: MemberDown')
       switch_off('--member', 'mysql/1', '--force')
@@ -266,16 +258,11 @@ RSpec.describe 'maintenance mode', type: :cluster do
     end
 
     # Covers: H3
-    it 'is switched by the errand on all instances at once, as its properties say' do
-      results = lab.run_errand('maintenance')
-      expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-      deploy_errand(mode: 'on')
-      results = lab.run_errand('maintenance')
-      expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
-      expect(results.values.map(&:out)).to all(include('is on, by the errand: r'))
-      deploy_errand(mode: 'off')
-      results = lab.run_errand('maintenance')
-      expect(results.values.map(&:status)).to eq([0, 0, 0]), errand_output(results)
+    it 'can be switched on all instances at once' do
+      on_all = ->(*arguments) { lab.instances.map { |i| Thread.new { maintenance(*arguments, on: i) } }.map(&:value) }
+      expect(on_all.call).to all(be_ok)
+      expect(on_all.call(*%w[on --owner alice --reason r])).to all(have_attributes(status: 0, out: include('is on, by alice: r')))
+      expect(on_all.call('off')).to all(be_ok)
       expect(lab.instances.map { |i| maintenance_states(i)['cluster'] }).to all(eq('off'))
     end
 

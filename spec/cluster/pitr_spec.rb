@@ -171,20 +171,17 @@ RSpec.describe 'point-in-time recovery from encrypted backups and binlogs in S3'
     expect(ctl(0, 'report').text).to include("The newest verified backup is #{backup_names.last}", "- #{backup_names[-2]}")
   end
 
-  it 'restores into a new deployment with another name after a total loss, and refuses to run the errand twice' do
+  it 'restores into a new deployment with another name after a total loss' do
     write(0, 'on the last day')
     wait_archived
     name, deployment = backup_names.last, store.keys.first[%r{[^/]+}]
     lab.vms.each { |vm| vm.remove.then { vm.remove_disk } }
     File.write(other = File.join(lab.dir, 'other.yml'), [{ 'type' => 'replace', 'path' => '/name', 'value' => 'other' }].to_yaml)
-    properties = lab.properties.merge('mariadb.cluster_name' => 'anew', 'backup.schedule' => '', 'restore.from_deployment' => deployment, 'restore.to_end' => true)
+    properties = lab.properties.merge('mariadb.cluster_name' => 'anew', 'backup.schedule' => '')
     lab.deploy(nodes: 1, ops: [*BackupHelpers::OPS, other], properties: properties)
-    plan = expect_success(lab.run_errand('restore').values.last).text
-    expect(plan).to include(name, 'ALL its data', 'Nothing was changed')
-    confirmation = { 'restore.discard_newer_data' => 'anew', 'restore.only_state_uuid' => plan[/Cluster anew, state UUID (\S+)/, 1] }
-    lab.deploy(properties: properties.merge(confirmation, 'restore.backup' => name, 'restore.stop_the_cluster' => true))
-    expect_success(lab.run_errand('restore').values.last)
+    plan = backup(0, 'restore', '--from-deployment', deployment, '--to-end')
+    expect(plan.text).to include(name, 'ALL its data', 'Nothing was changed')
+    expect_success(backup(0, *command_from_plan(plan)))
     expect_ledger(ledger.dup)
-    expect(lab.run_errand('restore').values.last.then { |it| [it.status, it.text] }).to match([3, /may already have run/])
   end
 end

@@ -2,7 +2,7 @@
 
 require_relative 'support/rendering'
 
-RSpec.describe 'jobs backup and restore', type: :rendering do
+RSpec.describe 'job backup', type: :rendering do
   def check_backup_config(properties)
     _, stderr, status = check_config('galera-backup', render('backup', 'config/galera-backup.yml', properties: properties))
     [status.exitstatus, stderr]
@@ -20,21 +20,16 @@ RSpec.describe 'jobs backup and restore', type: :rendering do
     { 'encryption' => { 'identity' => identity } } => 'nothing would be encrypted',
     { 'encryption' => { 'recipients' => [recipient] }, 'verify_schedule' => '0 5 * * *' } => 'needs encryption.identity'
   }.each do |properties, message|
-    it("reject an invalid configuration with: #{message}", :executables) { expect(check_backup_config(properties)).to match([2, include(message).and(satisfy { |stderr| !stderr.include?('KEY-1') })]) }
+    it("rejects an invalid configuration with: #{message}", :executables) { expect(check_backup_config(properties)).to match([2, include(message).and(satisfy { |stderr| !stderr.include?('KEY-1') })]) }
   end
 
-  it 'accept the properties from backup-s3.yml', :executables do
+  it 'accepts the properties from backup-s3.yml', :executables do
     given = Hash.new('x').merge('s3_endpoint' => 'https://s3.example.com', 'public_key' => recipient, 'private_key' => identity)
     ops = YAML.safe_load(File.read(File.join(RELEASE_DIR, 'templates/backup-s3.yml')).gsub(/\(\(backup_(\w+)\)\)/) { given[Regexp.last_match(1)].to_json })
     expect(check_backup_config(ops.to_h { |op| [op['path'][%r{name=backup/properties/(\w+)}, 1], op['value']] })).to eq([0, ''])
   end
 
-  it 'let pre-stop succeed with an unusable configuration, so that a deploy can fix it', :executables do
+  it 'lets pre-stop succeed with an unusable configuration, so that a deploy can fix it', :executables do
     expect(Open3.capture2e(Rendering.program('galera-backup'), '--config', '/nonexistent.yml', 'pre-stop').last).to be_success
-  end
-
-  it 'pass each accept_missing member as an argument' do
-    decision = JSON.parse(render('restore', 'config/decision.yml', properties: { 'accept_missing' => %w[mysql/0 mysql/1] }))
-    expect(decision['args']).to eq(%w[--accept-missing=mysql/0 --accept-missing=mysql/1])
   end
 end

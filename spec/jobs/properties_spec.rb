@@ -5,8 +5,8 @@ require_relative 'support/rendering'
 RSpec.describe 'properties', type: :rendering do
   jobs = Dir.children(File.join(RELEASE_DIR, 'jobs')).sort
   required = { 'mariadb' => {}, 'galera-agent' => { 'password' => 'x' }, 'bootstrap' => {}, 'forecast' => {},
-             'proxy' => { 'stats' => { 'password' => 'x' } }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'rejoin' => {}, 'arbitrator' => {}, 'report' => {},
-             'maintenance' => { 'mode' => 'on', 'reason' => 'r' }, 'backup' => {} }
+             'proxy' => { 'stats' => { 'password' => 'x' } }, 'smoke-tests' => { 'password' => 'x' }, 'diagnose' => {}, 'arbitrator' => {}, 'report' => {},
+             'backup' => {} }
   tls = { 'replication' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' }, 'server' => { 'ca' => 'CA', 'certificate' => 'C', 'private_key' => 'K' } }
   agent_tls = { 'ca' => 'CA', 'server' => { 'certificate' => 'C', 'private_key' => 'K' }, 'client' => { 'certificate' => 'C', 'private_key' => 'K' } }
   # Other properties that must be set for a property to take effect.
@@ -14,16 +14,14 @@ RSpec.describe 'properties', type: :rendering do
     next { 'stats' => { 'password' => 'x', 'tls' => { 'certificate' => 'C', 'private_key' => 'K' } } } if property.start_with?('stats.tls.')
     next { 'binlog' => { 'enabled' => true } } if %w[binlog.expire_days binlog.gtid_mode].include?(property)
     next { 's3' => { 'bucket' => 'b' } } if property.start_with?('s3.')
-    next { 'backup' => 'b', 'only_state_uuid' => 'h' } if property == 'discard_newer_data'
     next { 'audit_log' => { 'enabled' => true } } if property.start_with?('audit_log.') && property != 'audit_log.enabled'
-    next { 'rejoin' => { 'instance' => 'mysql/1' } } if property == 'rejoin.abandon_data'
     next { 'hooks' => { 'directory' => '/hooks' } } if property == 'hooks.timeout'
     next {} unless property.start_with?('tls.') && property != 'tls.server_name'
     { 'tls' => job == 'mariadb' ? tls : agent_tls }
   end
   values = {
     'gcache_size' => '1G', 'sst_threads' => 4, 'innodb_buffer_pool_size_percent' => 50, 'innodb_log_file_size' => '1G',
-    'series' => '11.8', 'mode' => 'off', 'tls.mode' => 'used',
+    'series' => '11.8', 'tls.mode' => 'used',
     'auto_recovery' => 'errand', 'sst_method' => 'rsync', 'innodb_flush_log_at_trx_commit' => 2, 'seeded_databases' => ['shop'], 'provider_options' => { 'gcs.fc_limit' => 5 },
     'hooks.directory' => '/hooks', 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'x' } }, 'additional_my_cnf' => { 'mysqld' => { 'max_allowed_packet' => 1 } }
   }

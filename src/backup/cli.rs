@@ -12,14 +12,12 @@ use host::config::{self, ConfigError, MemberConfig, Secret};
 use host::daemon::Daemon;
 use host::startup_setup::{self, PathsToPrepare};
 use host::{log, open_file_limit};
-use protocol::backup::member_status::BackupTask;
 use protocol::exit_codes::ProgramExit;
 
 use crate::bbr::{self, BbrScript};
 use crate::compress_and_encrypt::EncryptionKeys;
-use crate::config::{BackupConfig, RestoreErrandConfig};
+use crate::config::BackupConfig;
 use crate::context_and_task_lock::BackupContext;
-use crate::output::print_task_assigned_to_other_member;
 use crate::restore::RestoreArgs;
 use crate::restore_point::RestorePointArgs;
 use crate::{create, daemon, extract, list_and_remove, verify};
@@ -90,8 +88,6 @@ enum BackupSubcommand {
         /// Name of the backup
         backup: String,
     },
-    /// Run the restore described in a configuration file (used by the restore errand)
-    RestoreErrand { file: PathBuf },
     /// Run scheduled backups and verifications, and archive binlogs (used by monit)
     Daemon,
     /// Wait for a backup or restore that is running on this VM (used by BOSH)
@@ -140,9 +136,6 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         startup_setup::drop_privileges(&member.mariadb.user)?;
         return daemon.stop(STOP_TIMEOUT).map(|()| ProgramExit::Done);
     }
-    if let Some(BackupSubcommand::RestoreErrand { file: errand_file }) = &arguments.command {
-        return run_restore_errand(file, &config::load(errand_file)?, &member);
-    }
     let context = prepare_context(arguments, config, member)?;
     match &arguments.command {
         None => create::create_backup_if_assigned(&context),
@@ -169,23 +162,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         Some(BackupSubcommand::Remove { backup }) => list_and_remove::remove_backup(&context, backup),
         Some(BackupSubcommand::Daemon) if *detach => daemon.spawn_detached().map(|()| ProgramExit::Done),
         Some(BackupSubcommand::Daemon) => daemon.run_exclusively("backup", || daemon::run_daemon(&context, file)),
-        // Handled above, because its file must be read as root.
-        Some(BackupSubcommand::RestoreErrand { .. }) => Ok(ProgramExit::Done),
         Some(BackupSubcommand::PreStop) => Ok(context.wait_for_backup_or_restore()),
         Some(BackupSubcommand::Bbr { script }) => bbr::run_bbr_script(&context, *script),
     }
-}
-
-/// Runs the restore errand. BOSH runs an errand on all instances, so all but the configured member do nothing.
-fn run_restore_errand(config: &Path, errand: &RestoreErrandConfig, member: &MemberConfig) -> Result<ProgramExit> {
-    let chosen = errand.instance.as_ref().map_or(member.cluster.members.last(), |name| member.cluster.member(name));
-    let chosen = chosen.ok_or_else(|| ConfigError::new("instance: expected the name of a member, such as mysql/0"))?;
-    if chosen.name != member.instance {
-        print_task_assigned_to_other_member(&chosen.name, BackupTask::Restore);
-        return Ok(ProgramExit::Done);
-    }
-    let base_args = ["galera-backup".into(), format!("--config={}", config.display()), "restore".into()];
-    run(&Args::try_parse_from(base_args.iter().chain(&errand.args)).map_err(|e| ConfigError::new(e.to_string()))?)
 }
 
 /// Reads the files that need root, creates the job's directories, and drops root privileges.

@@ -1,4 +1,4 @@
-//! Configuration files of the `backup` job (`galera-backup.yml`) and of the `restore` errand.
+//! Configuration file of the `backup` job, `galera-backup.yml`.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -140,23 +140,6 @@ impl Config for BackupConfig {
         } else {
             EncryptionKeys::new(&self.recipients, self.identity.as_ref().map(Secret::reveal)).err()?.to_string()
         })
-    }
-}
-
-/// Configuration file of the `restore` errand. BOSH errands take no arguments, so the request comes from job
-/// properties.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct RestoreErrandConfig {
-    /// Name of the member that performs the restore; defaults to the last member.
-    pub instance: Option<String>,
-    /// Command-line arguments for `galera-backup restore`.
-    pub args: Vec<String>,
-}
-
-impl Config for RestoreErrandConfig {
-    fn validation_error(&self) -> Option<String> {
-        None
     }
 }
 

@@ -5,7 +5,6 @@
 
 use anyhow::Result;
 use clap::Args;
-use galera::uuid::Uuid;
 use host::datadir_and_galera_files::DataDir;
 use host::files::sync_filesystem;
 use host::print_line;
@@ -38,9 +37,6 @@ pub struct RestoreArgs {
     /// Restore without this unreachable or removed member; repeat for each one
     #[arg(long, value_name = "INSTANCE")]
     accept_missing: Vec<String>,
-    /// Restore only if the cluster has this state UUID; a restore changes the UUID, so it runs only once
-    #[arg(long, value_name = "UUID", value_parser = |text: &str| text.parse::<Uuid>().map_err(|_| "expected a UUID"))]
-    only_state_uuid: Option<Uuid>,
 }
 
 impl RestoreArgs {
@@ -72,7 +68,6 @@ impl RestoreArgs {
                     &RestoreConsent {
                         stop_cluster: self.stop_the_cluster,
                         accept_missing,
-                        only_state_uuid: self.only_state_uuid,
                     },
                 )
             }

@@ -16,3 +16,6 @@ pub const REJOIN_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-c
 
 /// The path at which an operator runs the backup tool on a VM.
 pub const BACKUP_COMMAND: &str = "/var/vcap/jobs/backup/bin/run";
+
+/// The command that turns maintenance mode on or off, given a subcommand.
+pub const MAINTENANCE_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance";

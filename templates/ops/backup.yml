@@ -1,5 +1,5 @@
 ---
-# Nightly backups and verification, and the backup, verify and restore errands (docs/backups.md). Backups are stored on a
+# Nightly backups and verification, and the backup and verify errands (docs/backups.md). Backups are stored on a
 # member's own disk unless you set `directory` to a share or apply templates/backup-s3.yml.
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
@@ -12,6 +12,3 @@
 - type: replace
   path: /instance_groups/name=mysql/jobs/-
   value: {name: verify, release: mariadb-galera, properties: {}}
-- type: replace
-  path: /instance_groups/name=mysql/jobs/-
-  value: {name: restore, release: mariadb-galera, properties: {}}

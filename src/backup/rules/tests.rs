@@ -464,12 +464,6 @@ fn restore_is_refused_without_consent_members_or_space() {
     let rows = [
         (all_members(|n| down_member(n, 9)), nothing(), Ok(())),
         (all_members(synced), nothing(), Err(ClusterServing((0..3).map(|n| member(n).name).collect()))),
-        (all_members(synced), RestoreConsent { only_state_uuid: Some(STATE_UUID), ..stop() }, Ok(())),
-        (
-            all_members(synced),
-            RestoreConsent { only_state_uuid: Some(Uuid::NIL), ..stop() },
-            Err(StateUuidChanged(STATE_UUID)),
-        ),
         (
             vec![
                 reachable(down_member(0, 9)),

@@ -11,7 +11,7 @@ use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefus
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
-use protocol::shell_commands::{ABANDON_DATA_COMMAND, REJOIN_COMMAND, ShellCommand};
+use protocol::shell_commands::{ABANDON_DATA_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand};
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
 
@@ -291,7 +291,7 @@ impl OperatorStep {
                 .map(|scope| ShellCommand { member: None, command_line: scope.maintenance_off_command() })
                 .collect(),
             OperatorStep::OverrideMaintenance(names) => {
-                let start = |name: &String| format!("/var/vcap/jobs/maintenance/bin/run start --member {name}");
+                let start = |name: &String| format!("{MAINTENANCE_COMMAND} start --member {name}");
                 names.iter().map(|name| ShellCommand { member: None, command_line: start(name) }).collect()
             }
             OperatorStep::BootstrapDuringMaintenance => {

@@ -28,16 +28,11 @@ pub struct RestoreConsent {
     pub stop_cluster: bool,
     /// Unreachable or removed members that the restore may leave out.
     pub accept_missing: Vec<String>,
-    /// Allows the restore only while the cluster has this state UUID. A restore assigns a new UUID, so a request that
-    /// is left in a BOSH manifest runs only once.
-    pub only_state_uuid: Option<Uuid>,
 }
 
 /// The reason why a cluster restore is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum RestoreRefused {
-    /// The restore was requested for a different state UUID. Holds the cluster's current one.
-    StateUuidChanged(Uuid),
     Maintenance(Box<ActiveMaintenanceReason>),
     /// The named member may be running `mariadbd`, and its supervisor cannot be reached to stop it.
     MemberMayBeRunning(String),
@@ -54,13 +49,6 @@ pub enum RestoreRefused {
 impl Display for RestoreRefused {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::StateUuidChanged(current_uuid) => {
-                write!(
-                    f,
-                    "the restore was requested for a different state UUID and may already have run. The cluster's \
-                     state UUID is {current_uuid}"
-                )
-            }
             Self::Maintenance(reason) => reason.fmt(f),
             Self::MemberMayBeRunning(name) => {
                 write!(
@@ -71,8 +59,8 @@ impl Display for RestoreRefused {
             }
             Self::MembersUnreachable(members) => write!(
                 f,
-                "galera-start or galera-agent does not answer on {}. Start the jobs there: `monit start all`. On the \
-                 command line, --accept-missing can exclude any member except this one",
+                "galera-start or galera-agent does not answer on {}. Start the jobs there: `monit start all`. \
+                 --accept-missing can exclude any member except this one",
                 format_names(members)
             ),
             Self::MembersRemoved(members) => write!(
@@ -171,9 +159,6 @@ pub fn check_restore(
     consent: &RestoreConsent,
     bytes: u64,
 ) -> Result<(), RestoreRefused> {
-    if consent.only_state_uuid.is_some_and(|expected_uuid| expected_uuid != cluster_state_uuid(peers)) {
-        return Err(RestoreRefused::StateUuidChanged(cluster_state_uuid(peers)));
-    }
     let maintenance = ClusterMaintenance::from_observations(peers.iter().filter_map(PeerStatus::observation));
     check_maintenance_allows_action(MaintenanceGatedAction::Bootstrap, ActionInitiator::Automatic, "", &maintenance)
         .map_err(|reason| RestoreRefused::Maintenance(Box::new(reason)))?;

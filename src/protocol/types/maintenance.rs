@@ -6,6 +6,8 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
+use crate::shell_commands::MAINTENANCE_COMMAND;
+
 /// The furthest in the future that the end of a maintenance period may be set.
 pub const MAX_MAINTENANCE_SECS: u64 = 31 * 24 * 3600;
 /// Upper limit for revisions, unreachable in normal use. Without it, a record with the largest revision could never be
@@ -30,8 +32,8 @@ impl MaintenanceScope {
     /// Returns the shell command that turns maintenance mode off for this scope.
     pub fn maintenance_off_command(&self) -> String {
         match self {
-            MaintenanceScope::Cluster => "/var/vcap/jobs/maintenance/bin/run off".into(),
-            MaintenanceScope::Member(name) => format!("/var/vcap/jobs/maintenance/bin/run off --member {name}"),
+            MaintenanceScope::Cluster => format!("{MAINTENANCE_COMMAND} off"),
+            MaintenanceScope::Member(name) => format!("{MAINTENANCE_COMMAND} off --member {name}"),
         }
     }
 }

@@ -1,13 +1,12 @@
-//! `galera-ctl maintenance`, also run by the `maintenance` errand: turns maintenance mode on or off on all members, and
-//! shows its status. [`protocol::maintenance`] decides which actions are allowed while it is on.
+//! `galera-ctl maintenance`: turns maintenance mode on or off on all members, and shows its status.
+//! [`protocol::maintenance`] decides which actions are allowed while it is on.
 //!
-//! BOSH runs an errand on all instances at once, so the commands are idempotent: a later run finds the first run's
-//! record and resends it, and simultaneous runs write equivalent records.
+//! The commands are idempotent: a later run finds the first run's record and resends it, and simultaneous runs write
+//! equivalent records.
 
 mod controller;
 pub mod output;
 
-use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::Result;
@@ -15,12 +14,11 @@ use clap::{Args, Subcommand};
 use galera::timestamp::Timestamp;
 use host::cli::{self, print_error};
 use host::clock::unix_time_secs;
-use host::config::{self, Config, MemberConfig};
+use host::config::MemberConfig;
 use host::print_line;
 use protocol::exit_codes::ProgramExit;
 use protocol::format;
 use protocol::types::maintenance::MaintenanceScope;
-use serde::Deserialize;
 
 use self::controller::{EnableMaintenanceRequest, MaintenanceController};
 
@@ -33,9 +31,6 @@ const DEFAULT_DURATION: Duration = Duration::from_secs(2 * 3600);
 /// keep running, and BOSH stop and drain still work.
 #[derive(Args)]
 pub struct MaintenanceArgs {
-    /// The maintenance errand's maintenance.yml, which selects the action if no subcommand is given
-    #[arg(long, value_name = "FILE")]
-    properties: Option<PathBuf>,
     #[command(subcommand)]
     command: Option<MaintenanceSubcommand>,
 }
@@ -103,71 +98,11 @@ struct MaintenanceStartArgs {
     owner: Option<String>,
 }
 
-/// The contents of `maintenance.yml`, which replaces command-line arguments because BOSH passes none to an errand.
-#[derive(Debug, Clone, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct MaintenanceErrandConfig {
-    mode: MaintenanceErrandMode,
-    #[serde(default)]
-    member: Option<String>,
-    #[serde(default)]
-    reason: Option<String>,
-    owner: String,
-    #[serde(rename = "for")]
-    duration: String,
-    force: bool,
-    replace: bool,
-}
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum MaintenanceErrandMode {
-    On,
-    Off,
-    Status,
-}
-
-impl Config for MaintenanceErrandConfig {
-    fn validation_error(&self) -> Option<String> {
-        if let Err(e) = humantime::parse_duration(&self.duration) {
-            return Some(format!("for: expected a duration such as 30m or 2h, found {:?}: {e}", self.duration));
-        }
-        (self.mode == MaintenanceErrandMode::On && self.reason.is_none())
-            .then(|| "reason: required if mode is on".into())
-    }
-}
-
-impl MaintenanceErrandConfig {
-    fn into_subcommand(self) -> MaintenanceSubcommand {
-        let (member, owner) = (self.member, Some(self.owner));
-        match self.mode {
-            MaintenanceErrandMode::Status => MaintenanceSubcommand::Status,
-            MaintenanceErrandMode::Off => {
-                MaintenanceSubcommand::Off(MaintenanceOffArgs { member, owner, force: self.force })
-            }
-            MaintenanceErrandMode::On => MaintenanceSubcommand::On(MaintenanceOnArgs {
-                member,
-                reason: self.reason.unwrap_or_default(),
-                owner,
-                duration: humantime::parse_duration(&self.duration).ok(),
-                until: None,
-                force: self.force,
-                replace: self.replace,
-            }),
-        }
-    }
-}
-
 impl MaintenanceArgs {
     pub fn run(self, config: &MemberConfig) -> Result<ProgramExit> {
-        let command = match (self.command, self.properties) {
-            (Some(command), _) => command,
-            (None, Some(file)) => config::load::<MaintenanceErrandConfig>(&file)?.into_subcommand(),
-            (None, None) => MaintenanceSubcommand::Status,
-        };
         let controller = MaintenanceController::new(config);
         let scope = |member: Option<String>| member.map_or(MaintenanceScope::Cluster, MaintenanceScope::Member);
-        match command {
+        match self.command.unwrap_or(MaintenanceSubcommand::Status) {
             MaintenanceSubcommand::Status => Ok(controller.print_status()),
             MaintenanceSubcommand::Off(off) => {
                 controller.disable(scope(off.member), &owner_or_current_user(off.owner), off.force)
@@ -211,30 +146,4 @@ fn print_refusal(reason: &impl std::fmt::Display) -> ProgramExit {
 fn print_usage_error(reason: &str) -> ProgramExit {
     print_error("galera-ctl", reason);
     ProgramExit::Usage
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn errand_config_is_parsed_and_validated() {
-        let parse = |text: &str| -> Result<MaintenanceErrandConfig, String> {
-            let file = tempfile::NamedTempFile::new().map_err(|e| e.to_string())?;
-            std::fs::write(file.path(), text).map_err(|e| e.to_string())?;
-            config::load(file.path()).map_err(|e| e.to_string())
-        };
-        let good = "{mode: 'on', reason: r, owner: o, for: 2h, force: false, replace: false}";
-        assert!(
-            matches!(parse(good).map(MaintenanceErrandConfig::into_subcommand), Ok(MaintenanceSubcommand::On(on)) if on.duration == Some(DEFAULT_DURATION))
-        );
-        for (text, expected) in [
-            (good.replace("reason: r, ", ""), "reason"),
-            (good.replace("2h", "2"), "for"),
-            (good.replace("'on'", "open"), "mode"),
-            (good.replace("owner", "onwer"), "onwer"),
-        ] {
-            assert!(parse(&text).is_err_and(|e| e.contains(expected)), "{text}");
-        }
-    }
 }

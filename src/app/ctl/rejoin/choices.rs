@@ -12,8 +12,6 @@ pub struct RejoinChoices<'a> {
     pub local_member: &'a str,
     /// Identifies the member's data in `--abandon-data`; normally its position.
     pub data_id: &'a str,
-    /// Whether the command runs as a BOSH errand, which takes manifest properties instead of arguments.
-    pub from_errand: bool,
     /// Whether Galera's inconsistency voting evicted this member.
     pub inconsistent: bool,
     /// Whether this member lost the vote over a write set that succeeded here and failed on the other members.
@@ -29,14 +27,6 @@ impl fmt::Display for RejoinChoices<'_> {
         let stop: Vec<String> = others().map(|name| format!("bosh stop --skip-drain {name}")).collect();
         writeln!(f, "An operator must choose; nothing is done automatically:")?;
         writeln!(f, "1. Abandon and quarantine this member's data. The member rejoins by SST:")?;
-        if self.from_errand {
-            writeln!(
-                f,
-                "     rejoin.instance: {local_name}\n     rejoin.abandon_data: {data_id}\n     \
-                 (set these properties, deploy, and run this errand again)"
-            )?;
-            writeln!(f, "   or on that VM:")?;
-        }
         writeln!(f, "     {REJOIN_COMMAND} \\\n       --abandon-data={data_id}")?;
         writeln!(f, "2. Salvage the data that only this member has: do 1, dump the quarantined")?;
         writeln!(f, "   copy, and reapply the missing changes. To dump it, run as root on its VM:")?;

@@ -5,7 +5,6 @@ mod choices;
 pub mod refusals;
 
 use std::fmt::Display;
-use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::{Result, bail};
@@ -13,7 +12,7 @@ use clap::Args;
 use diagnostics::backup_summary;
 use galera::log_markers::LogMarker;
 use host::agent_api::client::AgentClient;
-use host::config::{self, Config, MemberConfig};
+use host::config::MemberConfig;
 use host::control_socket::{ControlReply, ControlRequest, send_request};
 use host::datadir_and_galera_files::DataDir;
 use host::mariadbd::last_run_log_markers;
@@ -27,7 +26,6 @@ use protocol::shell_commands::ABANDON_DATA_COMMAND;
 use protocol::terminal_text::wrap_indented;
 use protocol::types::observation::{HostStatus, Observation, PeerStatus};
 use protocol::types::position_status::{PositionStatus, UnknownPositionReason};
-use serde::Deserialize;
 
 use self::choices::{QuarantineDumpInstructions, RejoinChoices};
 use self::refusals::RejoinRefused;
@@ -46,41 +44,6 @@ pub struct RejoinArgs {
     /// Use this if the disk has no room for both the old data and the copy that the SST brings
     #[arg(long, requires = "abandon_data")]
     delete: bool,
-    /// The rejoin errand's decision.yml, which names the instance and position to abandon; ignored with --abandon-data
-    #[arg(long, value_name = "FILE")]
-    decision: Option<PathBuf>,
-}
-
-/// The contents of the `rejoin` errand's `decision.yml`.
-///
-/// Errands take no arguments, and their properties stay in the manifest. The decision therefore names both the instance
-/// and the position to abandon, so that it has no effect once that data is gone.
-#[derive(Debug, Clone, Default, Deserialize)]
-#[serde(deny_unknown_fields)]
-struct RejoinErrandConfig {
-    #[serde(default)]
-    instance: Option<String>,
-    #[serde(default)]
-    abandon_data: Option<String>,
-    delete: bool,
-}
-
-impl Config for RejoinErrandConfig {
-    fn validation_error(&self) -> Option<String> {
-        (self.abandon_data.is_some() && self.instance.is_none())
-            .then(|| "abandon_data: instance must also be set".into())
-    }
-}
-
-/// The action that `galera-ctl rejoin` takes on this member.
-#[derive(Debug, PartialEq, Eq)]
-enum RejoinAction {
-    /// Only print the operator's options.
-    ShowChoices,
-    Abandon {
-        /// Delete the data instead of quarantining it.
-        delete: bool,
-    },
 }
 
 impl RejoinArgs {
@@ -88,24 +51,9 @@ impl RejoinArgs {
     pub fn run(&self, config: &MemberConfig) -> Result<ProgramExit> {
         let observation = observe::observe_local_member(config)?;
         let data_id = local_data_id(&observation);
-        let action = match (&self.abandon_data, &self.decision) {
-            (Some(given), _) if given.is_empty() || *given == data_id => RejoinAction::Abandon { delete: self.delete },
-            (Some(given), _) => {
-                let name = &config.instance;
-                return Ok(print_refusal(&RejoinRefused::PositionMismatch(name, &data_id, given)));
-            }
-            (None, None) => RejoinAction::ShowChoices,
-            (None, Some(file)) => match action_from_errand_config(
-                &config::load(file)?,
-                &config.instance,
-                &observation.member.id,
-                &data_id,
-            ) {
-                Ok(action) => action,
-                Err(reason) => return Ok(print_refusal(&reason)),
-            },
-        };
-        let from_errand = self.decision.is_some() && self.abandon_data.is_none();
+        if let Some(given) = self.abandon_data.as_ref().filter(|given| !given.is_empty() && **given != data_id) {
+            return Ok(print_refusal(&RejoinRefused::PositionMismatch(&config.instance, &data_id, given)));
+        }
         if observation.wsrep.as_ref().is_some_and(|w| w.is_primary()) {
             print_line!("{} is in the primary component; there is nothing to rejoin.", config.instance);
             if let Some(quarantine_dir) = observation.quarantined_dirs.last() {
@@ -117,11 +65,6 @@ impl RejoinArgs {
         let primaries = find_primary_components(others.iter().filter_map(|v| v.observation()));
         let loss = match check_abandon_data(&observation, &primaries) {
             Ok(loss) => loss,
-            // The errand runs on every instance, so this is not a failure unless the decision names this one.
-            Err(reason) if from_errand && action == RejoinAction::ShowChoices => {
-                print_wrapped(&format!("{} cannot rejoin now: {reason}.", config.instance));
-                return Ok(ProgramExit::Done);
-            }
             Err(reason) => return Ok(print_refusal(&reason)),
         };
         print_wrapped(&format!("Position of {}: {}.", config.instance, observation.position_status));
@@ -130,7 +73,7 @@ impl RejoinArgs {
             return Ok(ProgramExit::Done);
         }
         print_wrapped(&format!("At stake: {loss}."));
-        if action == RejoinAction::ShowChoices && can_join_automatically(&observation, &primaries) {
+        if self.abandon_data.is_none() && can_join_automatically(&observation, &primaries) {
             print_wrapped(&if observation.crashes.is_crash_loop() {
                 format!(
                     "mariadbd crashes at every start. If its data is the cause, replace the data by SST: \
@@ -151,19 +94,14 @@ impl RejoinArgs {
             PeerStatus::from_observation(config.self_and_peers()?.0, Observation { host, ..observation.clone() });
         print_wrapped(&backup_summary::backup_summary_before_abandon(&[others.as_slice(), &[local]].concat()));
         let has_space = report_and_check_disk_space(config)?;
-        match action {
-            RejoinAction::ShowChoices => {
-                print_choices(config, from_errand, &data_id, &observation);
-                Ok(ProgramExit::Done)
-            }
-            RejoinAction::Abandon { delete: true } if from_errand && data_id == UNKNOWN_DATA_ID => {
-                Ok(print_refusal(&RejoinRefused::UnidentifiedData(&data_id)))
-            }
-            RejoinAction::Abandon { delete } if !has_space && !delete => {
-                Ok(print_refusal(&RejoinRefused::NoSpaceToQuarantine(&data_id, from_errand)))
-            }
-            RejoinAction::Abandon { delete } => abandon_data(config, &observation, !delete),
+        if self.abandon_data.is_none() {
+            print_choices(config, &data_id, &observation);
+            return Ok(ProgramExit::Done);
         }
+        if !has_space && !self.delete {
+            return Ok(print_refusal(&RejoinRefused::NoSpaceToQuarantine(&data_id)));
+        }
+        abandon_data(config, &observation, !self.delete)
     }
 }
 
@@ -173,7 +111,7 @@ const UNKNOWN_DATA_ID: &str = "unknown";
 /// Returns the ID by which an operator names the data to abandon: the member's position.
 ///
 /// If the position is unknown, the ID uses the member's gcomm UUID in its last primary view. That UUID changes when the
-/// member rejoins, so a decision left in the manifest never matches later data.
+/// member rejoins, so a command that is repeated by mistake never matches later data.
 fn local_data_id(observation: &Observation) -> String {
     match (observation.position_status.position(), observation.last_primary_view()) {
         (Some(position), _) => position.to_string(),
@@ -192,22 +130,6 @@ fn can_join_automatically(observation: &Observation, primaries: &PrimaryComponen
     matches!(primaries, PrimaryComponents::One(primary) if check_join(&observation.position_status, &observation.member_state, primary).is_ok())
 }
 
-/// Returns the action that the errand's decision implies for this instance. Fails if the decision names this instance
-/// but a different position.
-fn action_from_errand_config(
-    decision: &RejoinErrandConfig,
-    name: &str,
-    id: &str,
-    data_id: &str,
-) -> Result<RejoinAction, String> {
-    let is_this_instance = decision.instance.as_ref().is_some_and(|given| given == name || given == id);
-    match &decision.abandon_data {
-        Some(given) if is_this_instance && given == data_id => Ok(RejoinAction::Abandon { delete: decision.delete }),
-        Some(given) if is_this_instance => Err(RejoinRefused::StaleDecision(name, data_id, given).to_string()),
-        Some(_) | None => Ok(RejoinAction::ShowChoices),
-    }
-}
-
 /// Prints the data size and the free space. Returns whether an SST fits next to the quarantined data.
 fn report_and_check_disk_space(config: &MemberConfig) -> Result<bool> {
     let (size, free) = (
@@ -219,7 +141,7 @@ fn report_and_check_disk_space(config: &MemberConfig) -> Result<bool> {
     Ok(free > size + size / 10)
 }
 
-fn print_choices(config: &MemberConfig, from_errand: bool, data_id: &str, observation: &Observation) {
+fn print_choices(config: &MemberConfig, data_id: &str, observation: &Observation) {
     let quarantine_dir = config.mariadb.data_dir.with_extension("abandoned-TIME").display().to_string();
     let inconsistent = is_inconsistent(observation);
     let applied_failed_writeset =
@@ -231,7 +153,6 @@ fn print_choices(config: &MemberConfig, from_errand: bool, data_id: &str, observ
             cluster,
             local_member: local_name,
             data_id,
-            from_errand,
             inconsistent,
             applied_failed_writeset,
             salvage: salvage_instructions(config, &quarantine_dir)
@@ -287,33 +208,4 @@ fn print_wrapped(message: &impl ToString) {
 fn print_refusal(reason: &impl Display) -> ProgramExit {
     print_line!("{}", format::refusal_message(reason));
     ProgramExit::Refused
-}
-
-#[cfg(test)]
-mod tests {
-    use galera::table_test::check_all_rows;
-
-    use super::*;
-
-    // Covers: Q11
-    #[test]
-    fn errand_decision_applies_only_to_the_named_instance_and_position() {
-        let decision = |instance: Option<&str>, position: Option<&str>| RejoinErrandConfig {
-            instance: instance.map(str::to_owned),
-            abandon_data: position.map(str::to_owned),
-            delete: false,
-        };
-        let abandoned = Some(RejoinAction::Abandon { delete: false });
-        let rows = [
-            (decision(None, None), Some(RejoinAction::ShowChoices), "no decision"),
-            (decision(Some("mysql/2"), None), Some(RejoinAction::ShowChoices), "instance without a position"),
-            (decision(Some("mysql/1"), Some("u:9")), Some(RejoinAction::ShowChoices), "decision for another instance"),
-            (decision(Some("mysql/2"), Some("u:9")), abandoned, "this instance at its current position"),
-            (decision(Some("id-2"), Some("u:8")), None, "stale position is refused"),
-        ];
-        check_all_rows(rows, |(given, expected, case)| {
-            assert_eq!(action_from_errand_config(&given, "mysql/2", "id-2", "u:9").ok(), expected, "{case}");
-        });
-        assert!(decision(None, Some("u:9")).validation_error().is_some());
-    }
 }

@@ -8,12 +8,8 @@ use protocol::shell_commands::ABANDON_DATA_COMMAND;
 pub enum RejoinRefused<'a> {
     /// `--abandon-data` names a different position. Fields: member, actual position, given position.
     PositionMismatch(&'a str, &'a str, &'a str),
-    /// The manifest's `rejoin.abandon_data` is out of date. Fields: member, actual position, given position.
-    StaleDecision(&'a str, &'a str, &'a str),
-    /// The errand will not delete data that has no identifier beyond `unknown`, the value of this field.
-    UnidentifiedData(&'a str),
-    /// The disk cannot hold both the quarantined data and an SST. Fields: position, and whether run as an errand.
-    NoSpaceToQuarantine(&'a str, bool),
+    /// The disk cannot hold both the quarantined data and an SST. Holds the member's position.
+    NoSpaceToQuarantine(&'a str),
 }
 
 impl fmt::Display for RejoinRefused<'_> {
@@ -22,24 +18,11 @@ impl fmt::Display for RejoinRefused<'_> {
             Self::PositionMismatch(name, position, given) => {
                 write!(f, "{name} is at {position}, not {given}; is this command meant for another member?")
             }
-            Self::StaleDecision(name, position, given) => write!(
+            Self::NoSpaceToQuarantine(position) => write!(
                 f,
-                "rejoin.abandon_data is {given}, but {name} is now at {position}; review its data and decide \
-                 again"
+                "not enough disk space to quarantine the data; free some space, or delete it: \
+                 `{ABANDON_DATA_COMMAND}={position} --delete`"
             ),
-            Self::UnidentifiedData(position) => write!(
-                f,
-                "this data has no known position, so the decision in the manifest may be stale. Delete the data on \
-                 the member's VM: `{ABANDON_DATA_COMMAND}={position} --delete`"
-            ),
-            Self::NoSpaceToQuarantine(position, errand) => {
-                let remedy = if *errand {
-                    "rejoin.delete: true".into()
-                } else {
-                    format!("`{ABANDON_DATA_COMMAND}={position} --delete`")
-                };
-                write!(f, "not enough disk space to quarantine the data; free some space, or delete it: {remedy}")
-            }
         }
     }
 }

@@ -158,7 +158,7 @@ fn advice_in_maintenance_names_commands_that_work_during_it() {
         ]
     };
     let unreadable = |n| primary_of_two(n).with(|o| o.maintenance.read_error = Some("torn".into()));
-    let run = |args: &str| format!("/var/vcap/jobs/maintenance/bin/run {args}");
+    let run = |args: &str| format!("/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance {args}");
     let bootstrap_command = "/var/vcap/jobs/bootstrap/bin/run --node INSTANCE --during-maintenance".to_owned();
     let rows = [
         (

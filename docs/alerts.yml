@@ -131,7 +131,7 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: There is no recent verified backup
-      description: Run `bosh run-errand backup`, then `bosh run-errand verify`.
+      description: Run `bosh run-errand backup --instance mysql/N`, then `bosh run-errand verify --instance mysql/N`, where N is the index of a running member.
 
   - alert: GaleraBackupFailing
     expr: mariadb_galera_backup_failing == 1

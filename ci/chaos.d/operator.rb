@@ -59,7 +59,7 @@ module Chaos
         force = commands.find { |c| c['last_resort'] }
         return [:forced, *force['command'].match(FORCED_BOOTSTRAP).captures] if diagnosis['class'] == 'down_needs_operator' && force
         advised = commands.find { |c| c['command'].start_with?('bosh run-errand bootstrap') }
-        return [:errand, advised['command'][/--instance (\S+)/, 1] || @lab.members.find { |m| @lab.vm(m).up? && !@lab.vm(m).stopped? }] if advised
+        return [:errand, advised['command'][/--instance (\S+)/, 1]] if advised
       end
       member = diagnosis['members'].find { |m| REJOIN_CODES.include?(m['code']) }
       return [:rejoin, member['name'], member['message'].match?(INCONSISTENT)] if member && diagnosis['class'] == 'degraded'

@@ -199,7 +199,7 @@ RSpec.describe 'corrupt and misleading on-disk state', type: :cluster do
     remove_saved_views
     lab.instances.each { |i| lab.exec(i, 'rm', '/var/vcap/store/mariadb/galera/member-state.json') }
     start_all
-    wait_detail('mysql/0', /has data but no epoch history.*bosh run-errand bootstrap \(EveryMemberSeen/)
+    wait_detail('mysql/0', /has data but no epoch history.*bosh run-errand bootstrap --instance mysql.\d \(EveryMemberSeen/)
     sleep 2
     expect(lab.instances.map { |i| lab.mariadbd(i) }).to eq([nil, nil, nil])
     results = errand

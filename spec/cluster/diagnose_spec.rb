@@ -370,10 +370,11 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     total_outage
     status, text, codes = wait_diagnosis('AllDownCrashed')
     expect([status, codes['mysql/2'], text]).to match([11, 'StaleMember', a_string_matching(%r{Run the errand: mysql/[01] is bootstrapped.*bosh run-errand bootstrap .*behind, in transactions: mysql/2 by \d+}i)])
-    expect(ctl(0, 'diagnose').out).to match(/^ +bosh run-errand bootstrap$/)
+    expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     # Every member of the last view is reachable, so the missing member cannot be ahead.
     lab.power_off(2)
     expect(wait_diagnosis('NoPrimaryReachable').first(2)).to match([11, a_string_including('LastViewComplete')])
+    expect(ctl(0, 'diagnose').out).to match(%r{^ +bosh run-errand bootstrap --instance mysql/[01]$})
     lab.power_on(2)
     # monit may not have persisted that it monitors the job again before the power loss.
     lab.monit(2, 'start', 'mariadb')

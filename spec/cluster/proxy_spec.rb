@@ -240,7 +240,7 @@ RSpec.describe 'the proxy', type: :cluster do
     result = lab.run_errand('smoke-tests', instance: current_writer).values.first
     expect(result.status).to eq(1)
     expect(result.out).to match(/#{gone} \(.*\): FAILED: could not connect/).and match(%r{^proxy/1 \(.*\): FAILED: could not connect}).and include("proxy/0 (#{lab.address('proxy/0')}:3306): test row written")
-    expect(result.err).to match(/5 of 8 checks failed.*bosh run-errand diagnose/)
+    expect(result.err).to match(/5 of 8 checks failed.*bosh run-errand diagnose --instance #{current_writer}/)
     lab.monit('proxy/1', 'start', 'proxy')
     start_all([gone])
     wait_healthy

@@ -39,6 +39,12 @@ RSpec.describe 'References in documents and messages', type: :rendering do
     expect(errands.values.flatten.uniq.reject { |job| scripts(job).include?('bin/run') }).to eq([])
   end
 
+  # Without --instance an errand fails while any instance is stopped or gone, and mysql/0 may be that instance.
+  it 'advise errands and bosh ssh only on a running instance' do
+    advice = sources.grep_v(/tests/) + Dir.glob('{jobs/*/spec,docs/{runbook,operations,backups,forecast}.md,docs/alerts.yml}', base: RELEASE_DIR)
+    expect(scan_files(%r{bosh run-errand [a-z-]++(?! --instance mysql/[N1-9]).*|bosh ssh mysql/0}, advice)).to eq({})
+  end
+
   it 'use only galera-ctl commands and options that exist', :executables do
     commands = scan_files(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*)+)((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
     known = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten

@@ -12,6 +12,7 @@ use protocol::exit_codes::ProgramExit;
 use protocol::member_table;
 use protocol::rules::leave::PeersByAvailability;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
+use protocol::shell_commands::errand_command;
 use protocol::types::observation::PeerStatus;
 
 /// Waits until every member that was not stopped gracefully can serve clients, then checks that a write replicates to
@@ -50,11 +51,12 @@ pub fn run_post_deploy(config: &MemberConfig) -> Result<ProgramExit> {
 /// Checks that there is exactly one primary component, that its members share a state UUID, and that a test write
 /// reaches all of its Synced members.
 fn verify_cluster(config: &MemberConfig, client: &AgentClient, peers: &[PeerStatus]) -> Result<()> {
+    let diagnose = errand_command("diagnose", &config.instance);
     let PrimaryComponents::One(primary) = find_primary_components(peers.iter().filter_map(PeerStatus::observation))
     else {
-        bail!("there is not exactly one primary component; for advice: bosh run-errand diagnose");
+        bail!("there is not exactly one primary component; for advice: {diagnose}");
     };
-    primary.state_uuid.context("the members have different state UUIDs; for advice: bosh run-errand diagnose")?;
+    primary.state_uuid.with_context(|| format!("the members have different state UUIDs; for advice: {diagnose}"))?;
     // Only the first Synced member writes. Concurrent checks would overwrite each other's token.
     if primary.synced_members.first() == Some(&config.instance) {
         let members: Vec<_> = primary.synced_members.iter().filter_map(|name| config.cluster.member(name)).collect();

@@ -19,3 +19,9 @@ pub const BACKUP_COMMAND: &str = "/var/vcap/jobs/backup/bin/run";
 
 /// The command that turns maintenance mode on or off, given a subcommand.
 pub const MAINTENANCE_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl maintenance";
+
+/// Returns the command that runs `errand` on `instance`, which must be running. Without `--instance`, the director
+/// contacts every instance of the deployment, and fails if one is stopped or its VM is gone.
+pub fn errand_command(errand: &str, instance: &str) -> String {
+    format!("bosh run-errand {errand} --instance {instance}")
+}

@@ -10,6 +10,7 @@ use anyhow::{Result, bail, ensure};
 use host::print_line;
 use host::random::random_uuid;
 use protocol::exit_codes::ProgramExit;
+use protocol::shell_commands::errand_command;
 use protocol::terminal_text::wrap_long_lines;
 
 use self::client::SmokeSession;
@@ -17,9 +18,10 @@ use self::config::{SmokeConfig, SqlEndpoint};
 
 /// Checks every endpoint and prints one line per check. Returns an error if any check failed.
 pub fn run_smoke_test(config: &SmokeConfig) -> Result<ProgramExit> {
-    let (mut written, mut failures) = (0, 0);
+    let (mut written, mut failures, mut serving_member) = (0, 0, None);
     for endpoint in &config.endpoints {
-        let (lines, failed) = check_endpoint(config, endpoint);
+        let (lines, failed, served_by) = check_endpoint(config, endpoint);
+        serving_member = serving_member.or(served_by);
         lines.iter().for_each(|line| print_line!("{}", wrap_long_lines(line)));
         written += usize::from(failed == 0);
         failures += failed;
@@ -27,7 +29,8 @@ pub fn run_smoke_test(config: &SmokeConfig) -> Result<ProgramExit> {
     let (endpoints, members) = (config.endpoints.len(), config.members.len());
     if failures > 0 {
         let total = endpoints * (members + 1);
-        bail!("{failures} of {total} checks failed. For the cluster's diagnosis: bosh run-errand diagnose");
+        let diagnose = errand_command("diagnose", serving_member.as_deref().unwrap_or("RUNNING_INSTANCE"));
+        bail!("{failures} of {total} checks failed. For the cluster's diagnosis: {diagnose}");
     }
     let summary = format!(
         "The cluster is serving: wrote through {written} of {endpoints} endpoints, and read each write on {members} \
@@ -37,13 +40,13 @@ pub fn run_smoke_test(config: &SmokeConfig) -> Result<ProgramExit> {
     Ok(ProgramExit::Done)
 }
 
-/// Writes a token through `endpoint` and reads it on each member. Returns the output lines and the number of failed
-/// checks.
-fn check_endpoint(config: &SmokeConfig, endpoint: &SqlEndpoint) -> (Vec<String>, usize) {
+/// Writes a token through `endpoint` and reads it on each member. Returns the output lines, the number of failed
+/// checks, and the member that accepted the write.
+fn check_endpoint(config: &SmokeConfig, endpoint: &SqlEndpoint) -> (Vec<String>, usize, Option<String>) {
     let started_at = Instant::now();
     let mut session = match write_token_through(config, endpoint) {
         Ok(session) => session,
-        Err(e) => return (vec![failure_line(endpoint, &e)], 1 + config.members.len()),
+        Err(e) => return (vec![failure_line(endpoint, &e)], 1 + config.members.len(), None),
     };
     let (served_by, elapsed_ms) = (session.node_name.clone(), started_at.elapsed().as_millis());
     let mut lines = vec![format!("{endpoint}: test row written and read back on {served_by} in {elapsed_ms} ms")];
@@ -61,7 +64,7 @@ fn check_endpoint(config: &SmokeConfig, endpoint: &SqlEndpoint) -> (Vec<String>,
         failed += 1;
         lines.push(failure_line(endpoint, &e));
     }
-    (lines, failed)
+    (lines, failed, Some(served_by))
 }
 
 fn failure_line(endpoint: &SqlEndpoint, error: &anyhow::Error) -> String {

@@ -11,7 +11,7 @@ use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefus
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
-use protocol::shell_commands::{ABANDON_DATA_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand};
+use protocol::shell_commands::{ABANDON_DATA_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand, errand_command};
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
 
@@ -242,8 +242,8 @@ pub enum OperatorStep {
     /// Start the `mariadb` monit job on these members.
     StartJobs(Vec<String>),
     StartAllJobs,
-    /// Run the bootstrap errand. Holds the member that it would bootstrap, if known.
-    RunBootstrapErrand(Option<String>),
+    /// Run the bootstrap errand. Holds the member that it would bootstrap, which is reachable and so can run it.
+    RunBootstrapErrand(String),
     /// Resolve the cause given in [`OperatorAdvice::blocked_by`].
     RemoveBlocker,
     FinishRestore(InterruptedRestore),
@@ -271,7 +271,7 @@ impl OperatorStep {
             command_lines.iter().flat_map(|command_line| on_each(names, command_line)).collect()
         };
         match self {
-            OperatorStep::RunBootstrapErrand(_) => anywhere("bosh run-errand bootstrap"),
+            OperatorStep::RunBootstrapErrand(member) => anywhere(&errand_command("bootstrap", member)),
             OperatorStep::StartAllJobs => anywhere("bosh start"),
             OperatorStep::StopStaleMembers(names) => all_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
             OperatorStep::StartJobs(names) | OperatorStep::FixMembers { names, unsupervised: true, .. } => {
@@ -338,8 +338,7 @@ impl fmt::Display for OperatorStep {
             OperatorStep::StartAllJobs => {
                 f.write_str("start the jobs, either with the BOSH CLI or with `monit start all` as root on each VM")
             }
-            OperatorStep::RunBootstrapErrand(None) => f.write_str("run the errand"),
-            OperatorStep::RunBootstrapErrand(Some(member)) => {
+            OperatorStep::RunBootstrapErrand(member) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
             OperatorStep::RemoveBlocker => f.write_str("fix what blocks automatic recovery (see Automatic above)"),
@@ -414,11 +413,7 @@ pub(super) fn default_advice(code: ClusterCode) -> OperatorAdvice {
     OperatorAdvice {
         automatic_action: AutomaticAction::DefaultForCode(code),
         blocked_by: None,
-        steps: vec![if code.is_recoverable_by_errand() {
-            OperatorStep::RunBootstrapErrand(None)
-        } else {
-            OperatorStep::DefaultForCode(code)
-        }],
+        steps: vec![OperatorStep::DefaultForCode(code)],
         last_resort: None,
         prohibition: ProhibitedAction::DefaultForCode(code),
     }

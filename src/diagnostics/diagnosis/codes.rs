@@ -61,22 +61,6 @@ pub enum ClusterCode {
     Unknown,
 }
 
-impl ClusterCode {
-    /// Returns true if running the bootstrap errand is normally enough to recover from this state.
-    pub fn is_recoverable_by_errand(self) -> bool {
-        matches!(
-            self,
-            ClusterCode::AllDownClean
-                | ClusterCode::AllDownCrashed
-                | ClusterCode::AllDownMixed
-                | ClusterCode::AllNonPrimaryConnected
-                | ClusterCode::AllStuckAtStartup
-                | ClusterCode::SurvivorNonPrimary
-                | ClusterCode::NonPrimaryMixed
-        )
-    }
-}
-
 impl fmt::Display for ClusterCode {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)

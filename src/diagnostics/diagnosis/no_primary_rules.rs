@@ -45,13 +45,13 @@ pub(super) fn advice_from_bootstrap_plan(snapshot: &ClusterSnapshot) -> Operator
                 None => OperatorAdvice {
                     steps: vec![
                         OperatorStep::WaitFor(AwaitedRecoveryEvent::Bootstrap),
-                        OperatorStep::RunBootstrapErrand(None),
+                        OperatorStep::RunBootstrapErrand(proof.member().to_owned()),
                     ],
                     automatic_action: AutomaticAction::Bootstrap(proof),
                     ..defaults
                 },
                 Some(reason) => OperatorAdvice {
-                    steps: vec![OperatorStep::RunBootstrapErrand(Some(proof.member().to_owned()))],
+                    steps: vec![OperatorStep::RunBootstrapErrand(proof.member().to_owned())],
                     blocked_by: Some(AutomationBlocker::OperatorDecides(reason)),
                     ..defaults
                 },

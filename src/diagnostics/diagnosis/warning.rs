@@ -4,6 +4,7 @@ use std::fmt;
 
 use protocol::backup::member_status::{BackupTaskFailure, BinlogArchiveState};
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
+use protocol::shell_commands::errand_command;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::process_and_crashes::CrashStats;
@@ -98,8 +99,9 @@ pub enum ClusterWarning {
     PeerLinksDown(Vec<BrokenPeerLink>),
     PcIgnoreSbSet(Vec<String>),
     PcIgnoreQuorumSet(Vec<String>),
-    /// No verified backup is recent enough. Holds the age of the newest one in seconds, or `None` if there is none.
-    NoVerifiedBackup(Option<u64>),
+    /// No verified backup is recent enough. Holds the age of the newest one in seconds (`None` if there is none), and a
+    /// member that can run the errands.
+    NoVerifiedBackup(Option<u64>, String),
     BackupFailing(Vec<(String, BackupTaskFailure)>),
     /// Seconds since binlogs were last archived, and each member's archiver state.
     BinlogArchivingBehind(u64, Vec<(String, BinlogArchiveState)>),
@@ -390,14 +392,13 @@ impl fmt::Display for ClusterWarning {
                     format_names(members)
                 )
             }
-            ClusterWarning::NoVerifiedBackup(seconds) => {
+            ClusterWarning::NoVerifiedBackup(seconds, member) => {
                 match seconds {
                     Some(seconds) => write!(f, "the newest verified backup is {} old", format_age(*seconds))?,
                     None => f.write_str("no backup of this cluster's data has been verified by a test restore")?,
                 }
-                f.write_str(
-                    ". If no schedule is configured, run `bosh run-errand backup`, then `bosh run-errand verify`",
-                )
+                let [backup, verify] = ["backup", "verify"].map(|errand| errand_command(errand, member));
+                write!(f, ". If no schedule is configured, run `{backup}`, then `{verify}`")
             }
             ClusterWarning::BackupFailing(items) => f.write_str(&format_grouped_by_message(items)),
             ClusterWarning::BinlogArchivingBehind(seconds, items) => {

@@ -259,10 +259,15 @@ fn backup_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
         snapshot.primary_component().and_then(|primary| status.newest_backup_with_unknown_state_uuid(&primary.epochs));
     let ahead =
         || status.backup_ahead_of_cluster().map(|entry| ClusterWarning::BackupOfUnknownDataAhead(entry.name.clone()));
+    // The last healthy member is the usual backup source.
+    let errand_member = statuses()
+        .map(|(name, _)| name)
+        .max_by_key(|name| super::is_member_healthy(&snapshot.member_diagnoses, name))
+        .unwrap_or_default();
     let warnings = [
         unknown.map(|entry| ClusterWarning::BackupOfUnknownData(entry.name.clone())).or_else(ahead),
         (!status.has_recent_verified_backup())
-            .then(|| ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs())),
+            .then(|| ClusterWarning::NoVerifiedBackup(status.verified_backup_age_secs(), errand_member)),
         (!failures.is_empty()).then_some(ClusterWarning::BackupFailing(failures)),
         status.archive_age_secs_if_overdue().map(|seconds| ClusterWarning::BinlogArchivingBehind(seconds, archiving)),
     ];

@@ -76,7 +76,7 @@ impl fmt::Display for RecoveryObstacle {
                 f.write_str("The supervisor (galera-start) is not running on a member, so recovery is not automatic.")
             }
             RecoveryObstacle::Maintenance => f.write_str("Maintenance is on. Nothing starts automatically."),
-            RecoveryObstacle::ErrandRequired => f.write_str("An operator must run `bosh run-errand bootstrap`."),
+            RecoveryObstacle::ErrandRequired => f.write_str("An operator must run the bootstrap errand."),
             RecoveryObstacle::BootstrapRefused(
                 BootstrapRefused::Unreachable(members) | BootstrapRefused::NotCaughtUp(members),
             ) => {

@@ -1,6 +1,7 @@
 //! The message with which `pre-stop` and drain refuse to stop a member.
 
 use protocol::rules::leave::LeaveRefused;
+use protocol::shell_commands::errand_command;
 
 /// Formats the refusal to let `instance` leave the cluster, with the operator's options.
 pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
@@ -14,10 +15,10 @@ pub fn leave_refusal_message(instance: &str, refusal: &LeaveRefused) -> String {
         LeaveRefused::OnlyArbitratorRemains => {
             "Stop the arbitrator with `bosh stop --no-converge`, try again, and then start the arbitrator"
         }
-        LeaveRefused::PeersNotReady(_) => {
-            "Fix that first (bosh run-errand diagnose). To stop it anyway, use --skip-drain, which still stops \
-             mariadbd gracefully"
-        }
+        LeaveRefused::PeersNotReady(_) | LeaveRefused::JoinerVoteNeeded(_) => &format!(
+            "Fix that first ({}). To stop it anyway, use --skip-drain, which still stops mariadbd gracefully",
+            errand_command("diagnose", instance)
+        ),
     };
     format!("{instance} cannot leave: {refusal}. {remedy}")
 }

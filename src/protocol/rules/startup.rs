@@ -49,6 +49,7 @@ use crate::maintenance::{
     BlockedByMaintenance, MaintenanceGatedAction, copy_peers_with_maintenance_off, copy_with_maintenance_off,
     maintenance_block_reason,
 };
+use crate::shell_commands::errand_command;
 use crate::state::BootstrapIntent;
 use crate::types::auto_recovery_property::AutoRecovery;
 use crate::types::cluster_topology::{ClusterTopology, Member};
@@ -181,7 +182,8 @@ impl fmt::Display for NoPrimaryReason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             NoPrimaryReason::NeedsOperator(reason, proof) => {
-                write!(f, "{reason}, so an operator must start the bootstrap: bosh run-errand bootstrap ({proof})")
+                let command = errand_command("bootstrap", proof.member());
+                write!(f, "{reason}, so an operator must start the bootstrap: {command} ({proof})")
             }
             NoPrimaryReason::PeerBootstraps(proof) => {
                 write!(f, "{} will bootstrap the cluster ({proof})", proof.member())
@@ -817,7 +819,7 @@ mod tests {
         let actual =
             decide_start(&cluster_of_size(3), AutoRecovery::Errand, &member(1), &known(1, 9), &others).to_string();
         assert!(
-            actual.starts_with("wait") && actual.contains("bosh run-errand bootstrap (EveryMemberSeen"),
+            actual.starts_with("wait") && actual.contains("bosh run-errand bootstrap --instance mysql/1 (EveryMemberSeen"),
             "{actual}"
         );
     }

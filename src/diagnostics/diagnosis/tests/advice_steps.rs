@@ -57,9 +57,14 @@ fn donor_is_not_advised_to_rejoin() {
 }
 
 #[test]
-fn errand_is_advised_only_if_it_is_sufficient() {
-    let advised = |code| advice::default_advice(code).steps == [OperatorStep::RunBootstrapErrand(None)];
-    assert_eq!([AllDownCrashed, SplitBrain, NoPrimaryReachable].map(advised), [true, false, false]);
+fn errand_is_advised_on_a_reachable_instance() {
+    let advice = diagnose_peers(&[
+        unreachable_peer(0),
+        reachable(down_member(1, 9).safe_to_bootstrap()),
+        reachable(down_member(2, 8).stopped_cleanly()),
+    ])
+    .advice;
+    assert!(advice.first_steps_text().ends_with("`bosh run-errand bootstrap --instance mysql/1`"), "{advice}");
 }
 
 #[test]

@@ -63,7 +63,7 @@ fn errand_is_advised_when_auto_recovery_is_errand() {
     );
     assert_eq!(diagnosis.code, ClusterCode::AllDownCrashed, "{diagnosis}");
     assert!(
-        diagnosis.advice.steps == [OperatorStep::RunBootstrapErrand(Some("mysql/1".into()))]
+        diagnosis.advice.steps == [OperatorStep::RunBootstrapErrand("mysql/1".into())]
             && diagnosis.advice.automatic_action_text() == "nothing",
         "{diagnosis}"
     );

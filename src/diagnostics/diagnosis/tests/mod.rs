@@ -603,7 +603,7 @@ fn advice_states_how_the_cluster_recovers() {
         ),
         (
             all_reachable([errand(down_member(0, 9)), down_member(1, 9), down_member(2, 9)]),
-            "mysql/0 is bootstrapped, and the others join it: `bosh run-errand bootstrap`",
+            "mysql/0 is bootstrapped, and the others join it: `bosh run-errand bootstrap --instance mysql/0`",
             "auto_recovery is errand: the errand is advised (H16)",
         ),
         (

@@ -16,6 +16,7 @@ use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
 
 use super::MemberDiagnosis;
+use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
 use super::member_finding::MemberFinding;
 
@@ -233,6 +234,8 @@ pub enum OperatorStep {
         /// True if the supervisor is not running on these members and must be started first.
         unsupervised: bool,
     },
+    /// Correct the settings of agents that are running, but whose responses cannot be used.
+    FixAgentSettings(Vec<String>),
     /// Wait for an operation in progress, then run the diagnosis again.
     DiagnoseAgain,
     /// Wait for an event that usually resolves the problem. The following steps apply only if it does not.
@@ -303,6 +306,7 @@ impl OperatorStep {
             }
             OperatorStep::FinishRestore(_) | OperatorStep::UndoRestore(_) => Vec::new(),
             OperatorStep::DefaultForCode(_)
+            | OperatorStep::FixAgentSettings(_)
             | OperatorStep::DiagnoseAgain
             | OperatorStep::WaitFor(_)
             | OperatorStep::RemoveBlocker
@@ -321,6 +325,13 @@ impl fmt::Display for OperatorStep {
             OperatorStep::FixMembers { names: members, code, .. } => {
                 write!(f, "{}: {}", format_names(members), member_advice(*code))
             }
+            OperatorStep::FixAgentSettings(members) => write!(
+                f,
+                "{}: the agent is running, but its response cannot be used. If tls.mode, the certificates or the \
+                 password of job galera-agent differ between members, finish the deploy or deploy the last successful \
+                 manifest. Otherwise read galera-agent.log there",
+                format_names(members)
+            ),
             OperatorStep::DiagnoseAgain => f.write_str("wait, then check again"),
             OperatorStep::WaitFor(AwaitedRecoveryEvent::Bootstrap) => f.write_str("wait a minute, then check again"),
             OperatorStep::WaitFor(AwaitedRecoveryEvent::ComponentMerge) => {
@@ -460,6 +471,33 @@ pub(super) fn steps_for_unhealthy_members<'a>(members: impl Iterator<Item = &'a 
         }
     }
     steps
+}
+
+/// Puts [`OperatorStep::FixAgentSettings`] first for the members whose agents return invalid responses. Their VMs and
+/// jobs are running, so the steps that bring back unreachable members remain only for other members.
+pub(super) fn adjust_advice_for_invalid_responses(snapshot: &ClusterSnapshot, advice: OperatorAdvice) -> OperatorAdvice {
+    let invalid = snapshot.member_diagnoses.iter().filter(|m| m.finding == MemberFinding::AgentUnreachableBadResponse);
+    let invalid: Vec<String> = invalid.map(|m| m.name.clone()).collect();
+    // If no agent is usable, the fault is probably on the observer's side, and the standard advice says so.
+    if invalid.is_empty() || snapshot.observations.is_empty() {
+        return advice;
+    }
+    let has_other_unreachable = invalid.len() < snapshot.unreachable.len();
+    let mut steps = advice.steps;
+    steps.retain_mut(|step| match step {
+        OperatorStep::FixMembers { names, .. } => {
+            names.retain(|name| !invalid.contains(name));
+            !names.is_empty()
+        }
+        OperatorStep::DefaultForCode(ClusterCode::NoPrimaryReachable | ClusterCode::AgentsUnreachable) => {
+            has_other_unreachable
+        }
+        _ => true,
+    });
+    // During a split brain, redirecting the clients is more urgent.
+    let position = usize::from(steps.first() == Some(&OperatorStep::DefaultForCode(ClusterCode::SplitBrain)));
+    steps.insert(position, OperatorStep::FixAgentSettings(invalid));
+    OperatorAdvice { steps, ..advice }
 }
 
 /// Returns true if a member with this diagnosis code cannot become healthy without operator action.

@@ -174,6 +174,8 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
         snapshot.has_diverged = true;
         snapshot.member_diagnoses = diagnose_members(&snapshot);
     }
+    let advice = matched.advice.unwrap_or_else(|| advice::default_advice(code));
+    let advice = advice::adjust_advice_for_invalid_responses(&snapshot, advice);
     Diagnosis {
         code,
         class: health_class::classify_health(code, &snapshot),
@@ -182,7 +184,7 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
         advice: maintenance::adjust_advice_for_maintenance(
             &snapshot,
             code,
-            matched.advice.unwrap_or_else(|| advice::default_advice(code)),
+            advice,
         ),
         evidence: matched.evidence,
         needs_second_poll: condition_age::needs_second_poll(&snapshot, code, &snapshot.member_diagnoses),

@@ -68,6 +68,24 @@ fn errand_is_advised_on_a_reachable_instance() {
 }
 
 #[test]
+fn running_agent_with_other_settings_is_not_advised_to_start() {
+    let fix = |indexes: &[u32]| OperatorStep::FixAgentSettings(member_names(indexes));
+    let down = || reachable(down_member(0, 9));
+    let rows = [
+        (two_primaries_and(unauthorized_agent(2)), vec![fix(&[2])], "the cluster is serving"),
+        (vec![down(), unauthorized_agent(1), unauthorized_agent(2)], vec![fix(&[1, 2])], "the cluster is down"),
+        (
+            vec![down(), unauthorized_agent(1), unreachable_peer(2)],
+            vec![fix(&[1]), OperatorStep::DefaultForCode(NoPrimaryReachable)],
+            "another member's VM is gone",
+        ),
+    ];
+    check_all_rows(rows, |(peers, steps, description)| {
+        assert_eq!(diagnose_peers(&peers).advice.steps, steps, "{description}")
+    });
+}
+
+#[test]
 fn fix_commands_target_the_affected_member() {
     check_all_rows([MemberCode::AheadOfCluster, MemberCode::TableMissing, MemberCode::MemberCrashLoop], |code| {
         let commands =

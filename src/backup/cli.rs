@@ -27,8 +27,8 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Takes, verifies and restores backups of the cluster, with point-in-time recovery.
 ///
-/// Without a command, takes a backup if this member is the selected backup source. This is safe to run on all members
-/// at once.
+/// Without a command, takes one backup, even if it runs on all members at once: the other members wait for the selected
+/// one, and take the backup themselves only if that member does not start.
 ///
 /// Exit codes: 0 done; 1 failed; 2 wrong arguments or configuration; 3 refused, nothing was changed.
 #[derive(Parser)]
@@ -64,9 +64,9 @@ enum BackupSubcommand {
     Verify {
         /// Name of the backup; defaults to the newest
         backup: Option<String>,
-        /// Do nothing unless this member is the one selected for verification
+        /// Wait for the selected member's result if it is verifying too (used by the verify errand)
         #[arg(long, conflicts_with = "backup")]
-        if_assigned: bool,
+        errand: bool,
     },
     /// Restore the whole cluster; without confirmation, only shows the plan and the data that would be discarded
     Restore(RestoreArgs),
@@ -138,13 +138,13 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
     }
     let context = prepare_context(arguments, config, member)?;
     match &arguments.command {
-        None => create::create_backup_if_assigned(&context),
+        None => create::run_backup_errand(&context),
         Some(BackupSubcommand::Take) => create::create_backup_and_prune(&context),
         Some(BackupSubcommand::List) => list_and_remove::list_backups(&context),
         Some(BackupSubcommand::Transactions { backup, since }) => {
             list_and_remove::list_transactions(&context, backup.as_deref(), *since)
         }
-        Some(BackupSubcommand::Verify { if_assigned: true, .. }) => verify::verify_backup_if_assigned(&context),
+        Some(BackupSubcommand::Verify { errand: true, .. }) => verify::run_verify_errand(&context),
         Some(BackupSubcommand::Verify { backup, .. }) => verify::verify_backup_locally(&context, backup.as_deref()),
         Some(BackupSubcommand::Restore(restore)) => {
             let identity = arguments.identity.iter().map(|file| format!("--identity {}", file.display()));

@@ -28,23 +28,19 @@ use protocol::exit_codes::ProgramExit;
 use protocol::format::{format_bytes, format_names};
 
 use crate::context_and_task_lock::BackupContext;
+use crate::errand::run_or_follow_task;
 use crate::io_guards_and_hashing::{KillOnDropChild, enlarge_pipe_buffer, run_with_stall_timeout};
 use crate::local_binlog::{BinlogFilesSnapshot, BinlogRange};
-use crate::output::{print_backup_removed, print_task_assigned_to_other_member, print_wrapped};
+use crate::output::{print_backup_removed, print_wrapped};
 use crate::repository::data_object_key;
 use crate::rules::task_assignment_and_schedule::{NoBackupSourceReason, is_restore_running, select_backup_source};
 use crate::table_checksums::TableChecksumSample;
 use crate::unpack_and_prepare::wait_for_mariabackup;
 
-/// Takes a backup if this member is the selected backup source. The errand runs on all instances, which all select the
-/// same member.
-pub fn create_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
+/// Implements the `backup` errand. Succeeds only if this member or the selected backup source has taken a backup.
+pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {
     match select_backup_source(&context.poll_members()) {
-        Ok(chosen) if chosen == context.member.instance => create_backup_and_prune(context),
-        Ok(other) => {
-            print_task_assigned_to_other_member(other, BackupTask::Take);
-            Ok(ProgramExit::Done)
-        }
+        Ok(source) => run_or_follow_task(context, BackupTask::Take, source, || create_backup_and_prune(context)),
         Err(reason) => {
             let reason = match reason {
                 NoBackupSourceReason::NoPrimary => "there is no primary component".into(),

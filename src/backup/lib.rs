@@ -3,7 +3,7 @@
 //!
 //! | Area | Modules |
 //! |---|---|
-//! | Entry points | [`cli`], [`daemon`] (monit), [`bbr`] (BOSH Backup and Restore) |
+//! | Entry points | [`cli`], [`daemon`] (monit), `errand`, [`bbr`] (BOSH Backup and Restore) |
 //! | Commands | [`create`], [`list_and_remove`], [`verify`], [`extract`], [`restore`] |
 //! | Storage | [`repository`], [`compress_and_encrypt`], `storage` |
 //! | Binlog archiving | `binlog_archive`, `local_binlog`, `binlog_reader` |
@@ -20,6 +20,7 @@ pub mod config;
 pub mod context_and_task_lock;
 pub mod create;
 pub mod daemon;
+mod errand;
 pub mod extract;
 mod io_guards_and_hashing;
 pub mod list_and_remove;

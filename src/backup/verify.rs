@@ -13,7 +13,8 @@ use protocol::exit_codes::ProgramExit;
 
 use crate::binlog_replay::replay_binlogs;
 use crate::context_and_task_lock::BackupContext;
-use crate::output::{format_gtid_and_time, print_task_assigned_to_other_member, print_wrapped};
+use crate::errand::run_or_follow_task;
+use crate::output::{format_gtid_and_time, print_wrapped};
 use crate::repository::CorruptBackupError;
 use crate::restore_point::{RestorePoint, select_backup};
 use crate::rules::recovery_target::RecoveryTarget;
@@ -22,16 +23,12 @@ use crate::scratch_server::ScratchServer;
 use crate::table_checksums::checksum_table;
 use crate::unpack_and_prepare::prepare_datadir;
 
-/// Verifies the newest backup if this member is the selected verifier. The errand runs on all instances.
-pub fn verify_backup_if_assigned(context: &BackupContext) -> Result<ProgramExit> {
+/// Implements the `verify` errand. Succeeds only if this member or the selected verifier has verified a backup.
+pub fn run_verify_errand(context: &BackupContext) -> Result<ProgramExit> {
     let bytes = context.repository.inventory()?.backups.last().map_or(0, |newest| newest.manifest.data_bytes);
-    match select_verifier(&context.poll_members(), bytes).filter(|chosen| *chosen != context.member.instance) {
-        Some(other) => {
-            print_task_assigned_to_other_member(other, BackupTask::Verify);
-            Ok(ProgramExit::Done)
-        }
-        None => verify_backup_locally(context, None),
-    }
+    let peers = context.poll_members();
+    let verifier = select_verifier(&peers, bytes).unwrap_or(&context.member.instance);
+    run_or_follow_task(context, BackupTask::Verify, verifier, || verify_backup_locally(context, None))
 }
 
 /// Verifies the backup called `name`, or else the newest, and records the result in the repository.

@@ -6,7 +6,6 @@ use galera::binlog::{BinlogCommitId, BinlogTransaction};
 use galera::uuid::Uuid;
 use host::print_line;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRecord, VerificationResult};
-use protocol::backup::member_status::BackupTask;
 use protocol::format::format_bytes;
 use protocol::terminal_text::{wrap_after_prefix, wrap_indented};
 
@@ -15,10 +14,6 @@ use crate::rules::recovery_target::ReplayPlan;
 /// Prints a message to standard output, wrapped to the terminal width.
 pub(crate) fn print_wrapped(message: &str) {
     print_line!("{}", wrap_indented("", message));
-}
-
-pub(crate) fn print_task_assigned_to_other_member(member: &str, task: BackupTask) {
-    print_wrapped(&format!("{member} is assigned to {task}. Nothing to do on this member."));
 }
 
 pub(crate) fn print_backup_removed(name: &str) {

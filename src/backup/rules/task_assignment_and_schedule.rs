@@ -6,7 +6,7 @@ use std::time::Duration;
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
-use protocol::backup::member_status::{BackupTask, BinlogArchiveState, MemberBackupStatus};
+use protocol::backup::member_status::{BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
 use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -76,6 +76,43 @@ pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
     };
     select_member(observations().filter(has_space), BackupTask::Verify)
         .or_else(|| select_member(observations(), BackupTask::Verify))
+}
+
+/// How long an errand waits for a sign that the assigned member runs the task. BOSH starts an errand on all instances
+/// within a few seconds.
+const ASSIGNED_TASK_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The state of a task that is assigned to another member.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum AssignedTaskProgress<'a> {
+    /// The task may still start, or the member's status is briefly missing.
+    Unknown,
+    Running,
+    Succeeded,
+    Failed(&'a BackupTaskFailure),
+    /// The member has not started the task in time, or has stopped reporting.
+    NotRunning,
+}
+
+/// Derives the state of `task` from the assigned member's `status`. `has_started` says whether an earlier poll found the
+/// task running, and `idle_for` is the time since that poll, or else since the errand started.
+pub fn assigned_task_progress(
+    task: BackupTask,
+    status: Option<&MemberBackupStatus>,
+    has_started: bool,
+    idle_for: Duration,
+) -> AssignedTaskProgress<'_> {
+    match status {
+        Some(status) if status.running_task == Some(task) => AssignedTaskProgress::Running,
+        // Checked before success: a member that was unreachable may have rebooted, which erases its recorded failures.
+        _ if idle_for >= ASSIGNED_TASK_TIMEOUT => AssignedTaskProgress::NotRunning,
+        Some(status) if has_started => status
+            .failures
+            .iter()
+            .find(|failure| failure.task == task)
+            .map_or(AssignedTaskProgress::Succeeded, AssignedTaskProgress::Failed),
+        _ => AssignedTaskProgress::Unknown,
+    }
 }
 
 /// Returns whether any member is restoring a backup. Expired backups are not deleted during a restore.

@@ -31,7 +31,7 @@ use protocol::types::position_status::UnknownPositionReason;
 
 use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
 use super::task_assignment_and_schedule::{
-    DueTaskInputs, NoBackupSourceReason, due_tasks, is_restore_running, select_backup_source, select_verifier,
+    AssignedTaskProgress, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks, is_restore_running, select_backup_source, select_verifier,
     should_archive_binlogs,
 };
 
@@ -356,6 +356,32 @@ fn backup_source_is_the_last_healthy_idle_member() {
         ),
     ];
     check_all_rows(rows, |(peers, expected, case)| assert_eq!(select_backup_source(&peers), expected, "{case}"));
+}
+
+#[test]
+fn errand_succeeds_only_after_the_assigned_member_has_run_the_task() {
+    use AssignedTaskProgress::{Failed, NotRunning, Running, Succeeded, Unknown};
+    let failure = BackupTaskFailure { task: BackupTask::Take, failed_at: time(5), reason: "full".into() };
+    let idle = MemberBackupStatus::default();
+    let running = |task| MemberBackupStatus { running_task: Some(task), ..idle.clone() };
+    let (taking, verifying) = (running(BackupTask::Take), running(BackupTask::Verify));
+    let failed = MemberBackupStatus { failures: vec![failure.clone()], ..idle.clone() };
+    let rows = [
+        (Some(&idle), false, 9, Unknown, "the errand may still start there"),
+        (Some(&idle), false, 10, NotRunning, "the errand runs only on this instance"),
+        (Some(&verifying), false, 10, NotRunning, "another task is running"),
+        (Some(&failed), false, 1, Unknown, "the failure is from an earlier run"),
+        (Some(&taking), false, 11, Running, "the task has started"),
+        (Some(&idle), true, 1, Succeeded, "the task has ended"),
+        (Some(&failed), true, 1, Failed(&failure), "the task has failed"),
+        (None, true, 9, Unknown, "one poll failed"),
+        (None, true, 10, NotRunning, "the member is gone"),
+        (Some(&idle), true, 60, NotRunning, "the member may have rebooted"),
+    ];
+    check_all_rows(rows, |(status, has_started, secs, expected, case)| {
+        let progress = assigned_task_progress(BackupTask::Take, status, has_started, Duration::from_secs(secs));
+        assert_eq!(progress, expected, "{case}");
+    });
 }
 
 #[test]

@@ -1,0 +1,52 @@
+//! Runs the task of the `backup` or `verify` errand once, whether BOSH runs the errand on all instances or on one.
+//!
+//! An errand cannot tell which of the two is the case. A member that is not assigned to the task therefore follows the
+//! assigned member, and runs the task itself if that member does not start it.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, bail};
+use host::agent_api::client::AgentClient;
+use protocol::backup::member_status::BackupTask;
+use protocol::exit_codes::ProgramExit;
+
+use crate::context_and_task_lock::BackupContext;
+use crate::output::print_wrapped;
+use crate::rules::task_assignment_and_schedule::{AssignedTaskProgress, assigned_task_progress};
+
+/// Shorter than the interval at which a member publishes its backup status, so that no update is missed.
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// Calls `run_locally` if this member is `assigned`, or if that member does not run `task`. Otherwise returns that
+/// member's result. The wait ends with the task, which has its own stall timeouts.
+pub(crate) fn run_or_follow_task(
+    context: &BackupContext,
+    task: BackupTask,
+    assigned: &str,
+    run_locally: impl FnOnce() -> Result<ProgramExit>,
+) -> Result<ProgramExit> {
+    if assigned == context.member.instance {
+        return run_locally();
+    }
+    let member = context.member.cluster.member(assigned).with_context(|| format!("there is no member {assigned}"))?;
+    print_wrapped(&format!("{assigned} is assigned to {task}. Waiting for it."));
+    let (client, mut idle_since, mut has_started) = (AgentClient::from_config(&context.member), Instant::now(), false);
+    loop {
+        let peers = client.poll_members(&[member]);
+        let status = peers.first().and_then(|peer| peer.observation()?.host.backup_status.as_deref());
+        match assigned_task_progress(task, status, has_started, idle_since.elapsed()) {
+            AssignedTaskProgress::Running => (idle_since, has_started) = (Instant::now(), true),
+            AssignedTaskProgress::Unknown => {}
+            AssignedTaskProgress::Succeeded => {
+                print_wrapped(&format!("{assigned} has finished."));
+                return Ok(ProgramExit::Done);
+            }
+            AssignedTaskProgress::Failed(failure) => bail!("{assigned} {failure}"),
+            AssignedTaskProgress::NotRunning => {
+                print_wrapped(&format!("{assigned} is not running the task, so this member runs it."));
+                return run_locally();
+            }
+        }
+        std::thread::sleep(POLL_INTERVAL);
+    }
+}

@@ -46,6 +46,14 @@ pub struct Args {
     command: Option<BackupSubcommand>,
 }
 
+impl Args {
+    /// Returns whether the command reads backups and leaves the repository unchanged.
+    fn only_reads_backups(&self) -> bool {
+        use BackupSubcommand::{Dump, List, Restore, Transactions, Unpack};
+        matches!(self.command, Some(List | Transactions { .. } | Restore(_) | Dump { .. } | Unpack(_)))
+    }
+}
+
 #[derive(Subcommand)]
 enum BackupSubcommand {
     /// Take a backup from this member
@@ -137,6 +145,9 @@ fn run(arguments: &Args) -> Result<ProgramExit> {
         return daemon.stop(STOP_TIMEOUT).map(|()| ProgramExit::Done);
     }
     let context = prepare_context(arguments, config, member)?;
+    if arguments.only_reads_backups() && context.config.s3.is_none() && arguments.from_deployment.is_none() {
+        list_and_remove::warn_about_backups_on_other_members(&context)?;
+    }
     match &arguments.command {
         None => create::run_backup_errand(&context),
         Some(BackupSubcommand::Take) => create::create_backup_and_prune(&context),
@@ -177,16 +188,7 @@ fn prepare_context(arguments: &Args, mut config: BackupConfig, member: MemberCon
     let (user, mut artifact) = (&member.mariadb.user, None);
     let mut work_dir = PathBuf::from("/");
     match (&arguments.command, &arguments.from_deployment) {
-        (
-            Some(
-                BackupSubcommand::List
-                | BackupSubcommand::Transactions { .. }
-                | BackupSubcommand::Restore(_)
-                | BackupSubcommand::Dump { .. }
-                | BackupSubcommand::Unpack(_),
-            ),
-            deployment,
-        ) => {
+        (_, deployment) if arguments.only_reads_backups() => {
             config.deployment = deployment.clone().unwrap_or(config.deployment);
         }
         (_, Some(_)) => {

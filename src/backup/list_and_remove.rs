@@ -2,8 +2,9 @@
 
 use anyhow::{Result, ensure};
 use galera::timestamp::Timestamp;
-use host::print_line;
+use host::{cli, print_line};
 use protocol::backup::binlog_chain::segments_to_replay;
+use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest_and_retention::StoredBackup;
 use protocol::backup::restore_rules::current_state_uuid_candidates;
 use protocol::exit_codes::ProgramExit;
@@ -14,6 +15,26 @@ use crate::context_and_task_lock::BackupContext;
 use crate::output::{print_backup_removed, print_wrapped, render_backup_entry};
 use crate::restore_point::{RestorePoint, select_backup};
 use crate::rules::recovery_target::RecoveryTarget;
+
+/// Warns on stderr if another member reports a backup that this member cannot read. By default, each member stores
+/// backups on its own disk.
+pub(crate) fn warn_about_backups_on_other_members(context: &BackupContext) -> Result<()> {
+    let (local, mut peers) = (context.repository.inventory()?.backups, context.poll_members());
+    peers.retain(|peer| peer.member.name != context.member.instance);
+    let elsewhere = ClusterBackupStatus::from_observations(peers.iter().filter_map(PeerStatus::observation))
+        .and_then(|status| status.newest_matching(|backup| local.iter().all(|own| own.manifest.name != backup.name)));
+    if let Some((member, backup)) = elsewhere {
+        cli::print_error(
+            "warning",
+            format!(
+                "{member} has backup {}, which is not in {} on this VM. To use it, run this command there: \
+                 `bosh ssh {member}`",
+                backup.name, context.repository
+            ),
+        );
+    }
+    Ok(())
+}
 
 /// Prints all backups in the repository, newest first.
 pub fn list_backups(context: &BackupContext) -> Result<ProgramExit> {

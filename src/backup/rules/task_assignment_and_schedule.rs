@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
+use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
 use protocol::backup::member_status::{BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
 use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
@@ -62,10 +63,17 @@ pub fn select_backup_source(peers: &[PeerStatus]) -> Result<&str, NoBackupSource
     }
 }
 
-/// Returns the member that should verify a backup with `bytes` of data, preferring one with enough disk space. If no
-/// member has enough, one is still selected so that it reports the error.
+/// Returns the member that should verify the newest backup, which has `bytes` of data. Only members that report this
+/// backup qualify, because the repository may be each member's own disk. Among them it prefers one with enough disk
+/// space. If none has enough, one is still selected so that it reports the error.
 pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
-    let observations = || peers.iter().filter_map(PeerStatus::observation);
+    let newest = ClusterBackupStatus::from_observations(peers.iter().filter_map(PeerStatus::observation))
+        .and_then(|status| status.newest_matching(|_| true));
+    let has_newest = |observation: &&Observation| {
+        let mut reported = observation.host.backup_status.iter().flat_map(|status| &status.backups);
+        newest.is_none_or(|(_, newest)| reported.any(|backup| backup.name == newest.name))
+    };
+    let observations = || peers.iter().filter_map(PeerStatus::observation).filter(has_newest);
     let has_space = |observation: &&Observation| {
         let is_verifying = observation
             .host

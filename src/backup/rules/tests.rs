@@ -388,9 +388,18 @@ fn errand_succeeds_only_after_the_assigned_member_has_run_the_task() {
 fn verifier_needs_space_and_archiver_needs_quorum() {
     let short = |observation: Observation| observation.with(|observation| observation.host.free_bytes = Some(110));
     let archiver = || with_backup_status(2, |item| item.archive_state = BinlogArchiveState::Archiving);
+    let own_backup = |n: u32| BackupSummary {
+        name: n.to_string(),
+        position: position_at(5),
+        age_secs: n.into(),
+        verified: false,
+        has_chain_position: false,
+    };
     let rows = [
         (cluster_with_third(archiver()), "mysql/2", [false, false, true]),
         (cluster_with_third(short(synced(2))), "mysql/1", [true, true, true]),
+        // Each member has one backup on its own disk, and that of mysql/0 is the newest.
+        (all_members(|n| with_backup_status(n, |item| item.backups = vec![own_backup(n)])), "mysql/0", [true; 3]),
         (
             cluster_with_third(short(with_backup_status(2, |item| item.running_task = Some(BackupTask::Verify)))),
             "mysql/2",

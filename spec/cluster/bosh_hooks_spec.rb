@@ -209,6 +209,44 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     end
   end
 
+  describe 'the runbook' do
+    # Expects the block to fail with an error that the runbook lists. Returns where the runbook says the reason is.
+    def runbook_source_for(&task)
+      shown = nil
+      expect(&task).to raise_error(Lab::TaskError) { |error| shown = error.task_output }
+      table = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'))[/^## When a BOSH task fails.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
+      table.find { |text, _| shown.include?(text) }&.last or raise "the runbook does not list: #{shown}"
+    end
+
+    def logged_reason(instance, hook)
+      file = runbook_source_for { hook == 'drain' ? lab.drain(instance) : lab.agent(instance).run_script(hook) }
+      lab.exec(instance, 'tail', '-n', '1', file).out
+    end
+
+    it "lists BOSH's error texts, and the log that has the reason for each" do
+      config = '/var/vcap/jobs/mariadb/config/member.yml'
+      expect(lab.exec(2, 'sed', '-E', '-i.saved', 's/"(post_start|post_deploy)":"[^"]*"/"\1":"2s"/g', config)).to be_ok
+      expect(logged_reason(2, 'post-stop')).to include('still running on mysql/2')
+      lab.stop(2)
+      expect(runbook_source_for { lab.run_errand('diagnose') }).to eq('bosh instances')
+      expect(logged_reason(2, 'post-start')).to match(%r{mysql/2 (cannot start|did not start serving)})
+      expect(logged_reason(2, 'post-deploy')).to include('the cluster is incomplete')
+      lab.exec(2, 'mv', "#{config}.saved", config)
+      lab.exec(2, 'umount', '/var/vcap/store')
+      expect(logged_reason(2, 'pre-start')).to include('no disk is mounted')
+      lab.exec(2, 'mount', '--bind', lab.vm(2).vcap('store'), '/var/vcap/store')
+      lab.start(2)
+      wait_healthy
+      lab.power_off(2)
+      wait_healthy_among([0, 1])
+      expect(runbook_source_for { lab.run_errand('diagnose') }).to eq('bosh instances')
+      reasons = %w[pre-stop drain].map { |hook| logged_reason(1, hook) }
+      expect(reasons).to all(include('mysql/1 cannot leave'))
+      expect(lab.run_errand('diagnose', instance: reasons.first[/run-errand diagnose --instance ([^)]+)/, 1]).values.map(&:status)).to eq([10])
+      expect(lab.monit(1, 'monitor', 'all')).to be_ok
+    end
+  end
+
   it 'fails post-stop while the server runs, so that BOSH does not detach the disk' do
     alive = hook(2, 'post-stop')
     expect([alive.status, alive.err]).to match([1, %r{still running on mysql/2: galera-start \(process \d+\) and mariadbd \(process \d+\)\. The disk must not be detached}])

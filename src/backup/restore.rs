@@ -65,10 +65,7 @@ impl RestoreArgs {
                 restore_cluster(
                     context,
                     &point,
-                    &RestoreConsent {
-                        stop_cluster: self.stop_the_cluster,
-                        accept_missing,
-                    },
+                    &RestoreConsent { stop_cluster: self.stop_the_cluster, accept_missing },
                 )
             }
         }

@@ -77,8 +77,7 @@ pub fn deliver_abandon_request(world: &mut SimWorld) {
 pub fn restore_backup(rules: &OverridableRules, world: &mut SimWorld, i: usize) {
     let (statuses, local_member) =
         (observe::poll_all_members(world, i), &OverridableRules::cluster_for(world).members[i].name);
-    let consent =
-        RestoreConsent { stop_cluster: true, accept_missing: uncontrollable_members(&statuses) };
+    let consent = RestoreConsent { stop_cluster: true, accept_missing: uncontrollable_members(&statuses) };
     let mut fenced: Vec<usize> = world.member_range().filter(|j| can_reach_agent(world, i, *j)).collect();
     if check_restore(&statuses, local_member, &consent, 0).is_err()
         || fenced.iter().any(|j| world.nodes[*j].fence.is_some())

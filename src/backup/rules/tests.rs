@@ -31,8 +31,8 @@ use protocol::types::position_status::UnknownPositionReason;
 
 use super::recovery_target::{RecoveryTarget, ReplayPlanner, TargetUnreachable};
 use super::task_assignment_and_schedule::{
-    AssignedTaskProgress, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks, is_restore_running, select_backup_source, select_verifier,
-    should_archive_binlogs,
+    AssignedTaskProgress, DueTaskInputs, NoBackupSourceReason, assigned_task_progress, due_tasks, is_restore_running,
+    select_backup_source, select_verifier, should_archive_binlogs,
 };
 
 /// Returns the timestamp of transaction `n`. In these tests, `n` is also its GTID sequence number and its seqno.

@@ -11,7 +11,9 @@ use protocol::rules::bootstrap::{BootstrapMethod, BootstrapProof, BootstrapRefus
 use protocol::rules::force_advice::ForcedBootstrapAdvice;
 use protocol::rules::join::JoinRefused;
 use protocol::rules::startup::OperatorRequiredReason;
-use protocol::shell_commands::{ABANDON_DATA_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand, errand_command};
+use protocol::shell_commands::{
+    ABANDON_DATA_COMMAND, MAINTENANCE_COMMAND, REJOIN_COMMAND, ShellCommand, errand_command,
+};
 use protocol::types::epoch::{ExcludedMember, format_excluded};
 use protocol::types::maintenance::MaintenanceScope;
 
@@ -475,7 +477,10 @@ pub(super) fn steps_for_unhealthy_members<'a>(members: impl Iterator<Item = &'a 
 
 /// Puts [`OperatorStep::FixAgentSettings`] first for the members whose agents return invalid responses. Their VMs and
 /// jobs are running, so the steps that bring back unreachable members remain only for other members.
-pub(super) fn adjust_advice_for_invalid_responses(snapshot: &ClusterSnapshot, advice: OperatorAdvice) -> OperatorAdvice {
+pub(super) fn adjust_advice_for_invalid_responses(
+    snapshot: &ClusterSnapshot,
+    advice: OperatorAdvice,
+) -> OperatorAdvice {
     let invalid = snapshot.member_diagnoses.iter().filter(|m| m.finding == MemberFinding::AgentUnreachableBadResponse);
     let invalid: Vec<String> = invalid.map(|m| m.name.clone()).collect();
     // If no agent is usable, the fault is probably on the observer's side, and the standard advice says so.

@@ -181,11 +181,7 @@ pub fn diagnose(cluster: &ClusterTopology, peers: &[PeerStatus]) -> Diagnosis {
         class: health_class::classify_health(code, &snapshot),
         finding: matched.finding,
         age_secs: condition_age::cluster_condition_age_secs(&snapshot, code),
-        advice: maintenance::adjust_advice_for_maintenance(
-            &snapshot,
-            code,
-            advice,
-        ),
+        advice: maintenance::adjust_advice_for_maintenance(&snapshot, code, advice),
         evidence: matched.evidence,
         needs_second_poll: condition_age::needs_second_poll(&snapshot, code, &snapshot.member_diagnoses),
         confidence: matched.confidence.unwrap_or_else(|| snapshot.confidence()),

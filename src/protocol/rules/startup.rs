@@ -819,7 +819,8 @@ mod tests {
         let actual =
             decide_start(&cluster_of_size(3), AutoRecovery::Errand, &member(1), &known(1, 9), &others).to_string();
         assert!(
-            actual.starts_with("wait") && actual.contains("bosh run-errand bootstrap --instance mysql/1 (EveryMemberSeen"),
+            actual.starts_with("wait")
+                && actual.contains("bosh run-errand bootstrap --instance mysql/1 (EveryMemberSeen"),
             "{actual}"
         );
     }

@@ -16,7 +16,7 @@ paths:
       summary: Check whether this member can take clients
       description: >
         The body is a health code. If the request has valid credentials and there is more detail, the body is
-        `code: message`.
+        `code: message`. The header X-Galera-Instance-Id holds the member's BOSH instance ID.
       security: []
       parameters:
       - name: current

@@ -267,5 +267,27 @@ RSpec.describe 'the proxy', type: :cluster do
     RSpec.configuration.reporter.message("  #{ledger.size} writes were acknowledged in total, 0 of them lost") if expect_nothing_lost
   end
 
+  # Runs last, because it replaces the cluster.
+  it 'does not route to another cluster that has taken over the address of a member' do
+    address = lab.address('mysql/0')
+    lab.members.each { |i| lab.vm(i).remove.then { lab.vm(i).remove_disk } }
+    lab.change_instances { |all| all.reject { |it| it['group'] == 'mysql' } }
+    # The new cluster even has the same passwords. The deploy ends before it updates the proxies.
+    lab.deploy(nodes: 1, first: 1)
+    wait('the new member to be healthy') { http(0, '/', auth: false).first == 200 }
+    expect(lab.address('mysql/0')).to eq(address)
+    last_checks = -> { haproxy('proxy/0', 'show stat').lines.grep(/\A(mariadb|readers),mysql-0,/).map { |line| line.split(',').values_at(17, 36, 37) } }
+    wait('proxy/0 to check the new member') { last_checks.call.all? { |status, check, code| status == 'UP' || (code == '200' && check.end_with?('L7RSP')) } }
+    expect([3306, 3307, 3308].map { |port| new_client('proxy/0', port).out }).to all(eq(''))
+    expect([health('proxy/0'), dns_healthy('proxy/0', 'proxy').status]).to eq(['no healthy member 503', 1])
+
+    lab.restart('proxy/0', skip_drain: true)
+    expect(new_client('proxy/0').out).to eq('')
+    expect(log('proxy/0', 'proxy/haproxy.log')).to include('another instance answers at this address')
+    lab.stop('proxy/0', skip_drain: true, hard: true)
+    lab.start('proxy/0')
+    wait('the updated proxy to serve') { new_client('proxy/0').out == "mysql/0\n" }
+  end
+
   def members_except(member) = lab.members - [member]
 end

@@ -70,6 +70,13 @@ RSpec.describe 'job proxy', type: :rendering do
     end
   end
 
+  it 'verifies the instance ID in every health check, with or without TLS' do
+    [links, links(agent: agent_tls)].each do |given|
+      checking = haproxy({ 'inactive_port' => 3307, 'reader_port' => 3308 }, links: given).split(/^(?=\w)/).grep(/^  server .* check /)
+      expect(checking).to match([/\Abackend mariadb$/, /\Abackend readers$/]).and all(match(/http-check expect .* hdr name x-galera-instance-id /))
+    end
+  end
+
   it 'fails the HAProxy check if the configuration has an error' do
     path = install_job
     File.write(path, File.read(path).sub('use-server mysql-0', 'use-server mysql-9'))
@@ -96,7 +103,7 @@ RSpec.describe 'job proxy', type: :rendering do
   end
 
   it 'identifies the other proxies by instance ID, not by address' do
-    expect(galera_proxy['other_proxies']).to eq([{ 'name' => 'proxy/1', 'address' => '10.0.0.21' }])
+    expect(galera_proxy['other_proxies']).to eq([{ 'name' => 'proxy/1', 'id' => proxy_link(2)['instances'].last['id'], 'address' => '10.0.0.21' }])
     expect(haproxy).to include("localpeer proxy-0\n", "server proxy-0\n", "server proxy-1 10.0.0.21:9210\n")
     expect { haproxy(spec: { 'name' => 'proxy', 'index' => 0, 'id' => 'elsewhere' }) }.to raise_error(/instance elsewhere is not in the proxy link/)
   end

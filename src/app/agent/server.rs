@@ -86,6 +86,7 @@ pub(super) struct AgentState {
     pub(super) config_dirs: Vec<PathBuf>,
     pub(super) maintenance: Arc<MaintenanceManager>,
     pub(super) client_drain: ProxyStatusAndDrainTracker,
+    instance_id: String,
     credentials: BasicAuthCredentials,
     wake_observer: SyncSender<()>,
     snapshot: watch::Receiver<Option<Arc<ObservationSnapshot>>>,
@@ -174,6 +175,7 @@ async fn require_credentials(State(agent): State<Arc<AgentState>>, request: Requ
 
 impl AgentState {
     fn start(config: &AgentConfig, member_config: MemberConfig, config_dirs: Vec<PathBuf>) -> Result<Arc<AgentState>> {
+        let instance_id = member_config.self_and_peers()?.0.id.clone();
         let observer = MemberObserver::from_config(member_config.clone())?;
         let maintenance = MaintenanceManager::spawn(&member_config)?;
         let (wake_observer, wakeups) = sync_channel::<()>(1);
@@ -245,6 +247,7 @@ impl AgentState {
             config_dirs,
             maintenance,
             client_drain,
+            instance_id,
             credentials,
             wake_observer,
             snapshot,
@@ -338,17 +341,18 @@ async fn handle_health(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
+    let identity = [(routes::INSTANCE_ID_HEADER, agent.instance_id.as_str())];
     let health = match agent.latest_snapshot().filter(|_| query.as_deref() == Some(routes::QUERY_CURRENT)) {
         Some(snapshot) => agent.health().unhealthy_if_lagging(snapshot.observation.wsrep.as_ref()),
         None => agent.health(),
     };
     // With `http-check disable-on-404`, HAProxy keeps existing connections and sends no new ones.
     if agent.client_drain.on_health_check(&headers, &agent.credentials, health.healthy) {
-        return (StatusCode::NOT_FOUND, "draining").into_response();
+        return (StatusCode::NOT_FOUND, identity, "draining").into_response();
     }
     let status = if health.healthy { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     if !agent.credentials.matches_headers(&headers) {
-        return (status, health.state.code()).into_response();
+        return (status, identity, health.state.code()).into_response();
     }
     // Maintenance mode does not change the health code. It is only mentioned if the member is unhealthy.
     let message = if health.healthy || !agent.is_in_maintenance() {
@@ -356,7 +360,7 @@ async fn handle_health(
     } else {
         format!("{health}; maintenance is on")
     };
-    (status, message).into_response()
+    (status, identity, message).into_response()
 }
 
 async fn handle_observation(State(agent): State<Arc<AgentState>>, RawQuery(query): RawQuery) -> Response {

@@ -53,6 +53,8 @@ pub struct BackendMember {
 #[serde(deny_unknown_fields)]
 pub struct PeerProxy {
     pub name: String,
+    /// BOSH instance ID.
+    pub id: String,
     /// IP address or DNS name.
     pub address: String,
 }

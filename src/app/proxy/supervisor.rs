@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use futures_util::future::join_all;
+use host::agent_api::routes::INSTANCE_ID_HEADER;
 use host::agent_api::tls::install_crypto_provider;
 use host::cert_reload::CertificateWatcher;
 use host::files::{read_if_exists, write_atomically};
@@ -206,14 +207,20 @@ impl HaproxyMonitor<'_> {
     }
 }
 
-/// Returns the writers' server IDs as reported by the other proxies, skipping those that time out or have no writer.
+/// Returns the writers' server IDs as reported by the other proxies. Skips a proxy that times out or has no writer,
+/// and any other instance that answers at its address.
 fn query_peer_writers(peers: &[PeerProxy], port: u16) -> Result<Vec<u32>> {
     install_crypto_provider();
     let client = reqwest::Client::builder().timeout(PEER_QUERY_TIMEOUT).no_proxy().tls_certs_only([]).build()?;
     let query = |peer: &PeerProxy| {
         let host = if peer.address.contains(':') { format!("[{}]", peer.address) } else { peer.address.clone() };
         let request = client.get(format!("http://{host}:{port}/writer"));
-        async move { request.send().await.ok()?.text().await.ok()?.trim().parse().ok().filter(|n| *n != 0) }
+        let id = peer.id.clone();
+        async move {
+            let response = request.send().await.ok()?;
+            response.headers().get(INSTANCE_ID_HEADER).filter(|found| found.as_bytes() == id.as_bytes())?;
+            response.text().await.ok()?.trim().parse().ok().filter(|n| *n != 0)
+        }
     };
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
@@ -234,12 +241,15 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || {
-            let (mut stream, _) = listener.accept().unwrap();
-            let _ = stream.read(&mut [0; 1024]);
-            let _ = stream.write_all(b"HTTP/1.1 200 OK\r\ncontent-length: 1\r\n\r\n3");
+            for mut stream in listener.incoming().flatten() {
+                let _ = stream.read(&mut [0; 1024]);
+                let _ = stream.write_all(b"HTTP/1.0 200 OK\r\nx-galera-instance-id: a\r\ncontent-length: 1\r\n\r\n3");
+            }
         });
-        let peer = |address: &str| PeerProxy { name: "proxy/1".into(), address: address.into() };
+        let peer =
+            |id: &str, address: &str| PeerProxy { name: "proxy/1".into(), id: id.into(), address: address.into() };
         // Nothing listens on the second address.
-        assert_eq!(query_peer_writers(&[peer("127.0.0.1"), peer("127.0.0.2")], port).unwrap(), [3]);
+        assert_eq!(query_peer_writers(&[peer("a", "127.0.0.1"), peer("a", "127.0.0.2")], port).unwrap(), [3]);
+        assert!(query_peer_writers(&[peer("b", "127.0.0.1")], port).unwrap().is_empty(), "another instance answers");
     }
 }

@@ -15,6 +15,9 @@ pub const ARBITRATOR: &str = "/v1/arbitrator";
 /// Load balancer health check: 200 or 503. The body is a short health code, or a full message for authenticated
 /// callers.
 pub const HEALTH: &str = "/";
+/// Response header with the responder's BOSH instance ID, on an agent's [`HEALTH`] route and a proxy's `/writer`. The
+/// proxies verify it, because BOSH can give a deleted instance's address to another deployment.
+pub const INSTANCE_ID_HEADER: &str = "x-galera-instance-id";
 /// Returns the agent's full observation of its member.
 pub const OBSERVATION: &str = "/v1/observation";
 /// Query flag for [`OBSERVATION`]: return the cached observation, at most a few seconds old, instead of waiting for a

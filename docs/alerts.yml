@@ -174,7 +174,7 @@ groups:
       description: Run the forecast errand for details. See CommitsNotSynced in the runbook.
 
   - alert: GaleraLowMemoryOrDisk
-    expr: max by (job, code) (mariadb_galera_warning{code=~"OutOfMemory|ServerInSwap|EphemeralDiskNearlyFull"}) == 1
+    expr: max by (job, code) (mariadb_galera_warning{code=~"OutOfMemory|ServerInSwap|DiskNearlyFull|EphemeralDiskNearlyFull"}) == 1
     for: 5m
     labels: {severity: warning}
     annotations:

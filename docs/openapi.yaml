@@ -125,7 +125,7 @@ paths:
                   host:
                     type: object
                     description: "The health of the VM: disks, swap, clock and load"
-                    required: [free_bytes, free_inodes, write_latency_ms, datadir_write_error, datadir_write_error_secs, tmpdir_write_error, tmpdir_write_error_secs, logdir_write_error, ephemeral_free_bytes, swapped_bytes, clock_unix_secs, load_average]
+                    required: [free_bytes, total_bytes, disk_usage, free_inodes, write_latency_ms, datadir_write_error, datadir_write_error_secs, tmpdir_write_error, tmpdir_write_error_secs, logdir_write_error, ephemeral_free_bytes, swapped_bytes, clock_unix_secs, load_average]
                   capacity:
                     type: object
                     description: Settings and sizes that the failure forecast uses

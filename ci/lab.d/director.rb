@@ -9,8 +9,8 @@ class Lab
   # Simulates the BOSH director: renders job templates and drives the agents through the documented job lifecycle.
   class Director
     # The BOSH_*_NEXT_STATE variables that pre-stop receives, by the reason for the stop.
-    NEXT_STATE_ENV = { update: %w[keep keep keep], stop: %w[keep keep keep], recreate: %w[delete keep keep],
-                       scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
+    NEXT_STATE_ENV = { update: %w[keep keep keep], stop: %w[keep keep keep], migrate_disk: %w[keep keep keep],
+                       recreate: %w[delete keep keep], scale_in: %w[delete delete keep], delete: %w[delete delete delete] }
                      .transform_values { |states| %w[VM INSTANCE DEPLOYMENT].map { |n| "BOSH_#{n}_NEXT_STATE" }.zip(states).to_h }.freeze
 
     def initialize(lab, state)
@@ -154,9 +154,11 @@ class Lab
       return if vm.stopped? && !vm.up?
       recreate = !created && (recreate || instance.key?('next_number'))
       agent = BoshAgent.new(vm)
-      return if !force && !recreate && agent.applied?(rendered) && agent.running?
+      migrate = vm.disk_size != instance['disk'] && !vm.disk_size.nil?
+      return if !force && !recreate && !migrate && agent.applied?(rendered) && agent.running?
       stopped = vm.stopped?
-      stop_instance(vm, reason: recreate ? :recreate : :update) unless created || stopped
+      stop_instance(vm, reason: (:recreate if recreate) || (migrate ? :migrate_disk : :update)) unless created || stopped
+      vm.migrate_disk(instance['disk']) if migrate
       vm = replace_vm(vm) if recreate || instance.key?('next_number')
       BoshAgent.new(vm).apply(rendered)
       start_instance(vm, rendered: nil) if start && !stopped
@@ -206,7 +208,7 @@ class Lab
     def spec(instance)
       instance.slice('deployment', 'index', 'bootstrap', 'id', 'az')
               .merge('name' => instance['group'], 'job' => { 'name' => instance['group'] }, 'address' => address(instance), 'ip' => ip(instance),
-                     'networks' => {}, 'persistent_disk' => 1024)
+                     'networks' => {}, 'persistent_disk' => instance['disk'] || 1024)
     end
 
     # Resolves the links that a job consumes. A link carries only the properties that its provider declares.

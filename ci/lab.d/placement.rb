@@ -16,14 +16,14 @@ class Lab
       @taken = existing.map { |i| i['number'] }
     end
 
-    # Returns the `count` instances of a manifest's instance group, by index. `disk` is the image size for new ones.
+    # Returns the `count` instances of a manifest's instance group, by index. `disk` is their disk image size in MiB.
     def instances(group, count, disk: nil)
       azs = group['azs'] || ['z1']
       current = @existing.select { |i| i['group'] == group['name'] }.sort_by { |i| i['index'] }
       kept, open_azs = match_azs(current, Array.new(count) { |n| azs[n % azs.size] })
       indexes = (0..).lazy.reject { |n| current.any? { |i| i['index'] == n } }.first(open_azs.size)
       created = open_azs.zip(indexes).map { |az, index| new_instance(group, az, index, disk) }
-      all = (kept.map { |i| with_next_number(i) } + created).sort_by { |i| i['index'] }
+      all = (kept.map { |i| with_next_number(i).merge('disk' => disk) } + created).sort_by { |i| i['index'] }
       # The bootstrap flag stays with its instance. If that instance goes, the lowest index gets it.
       bootstrap = all.find { |i| i['bootstrap'] } || all.first
       all.map { |i| i.merge('bootstrap' => i.equal?(bootstrap), 'jobs' => group['jobs'].map { |job| job['name'] }) }

@@ -26,7 +26,7 @@ class Lab
     def boot
       return if up?
       make_directories
-      make_disk if instance['disk'] && !File.exist?(disk)
+      make_disk(disk, instance['disk']) if instance['disk'] && !File.exist?(disk)
       @network.attach(instance['number'])
       @network.set_link(instance['number'], true)
       command = ['ip', 'netns', 'exec', @network.namespace(instance['number']), 'unshare', '--pid', '--fork', '--mount', '--uts',
@@ -126,6 +126,27 @@ class Lab
     # Path of the disk image. It does not exist if the persistent disk is a directory.
     def disk = File.join(root, 'disk.img')
 
+    # Size of the disk image in MiB, or nil if the persistent disk is a directory.
+    def disk_size = File.size?(disk)&.then { |bytes| bytes >> 20 }
+
+    # Moves the persistent disk's files to a new image of `mib` MiB, with the same steps as bosh-agent. The jobs must be
+    # stopped.
+    def migrate_disk(mib)
+      make_disk("#{disk}.new", mib)
+      migrated = exec('bash', '-euo', 'pipefail', '-c', <<~SCRIPT, "#{disk}.new")
+        target=/var/vcap/store_migration_target
+        mkdir -p $target
+        mount -o remount,ro /var/vcap/store
+        mount -o loop,errors=remount-ro "$0" $target
+        tar -C /var/vcap/store --xattrs --sparse -cf - . | tar -C $target --xattrs -xpf -
+        umount /var/vcap/store
+        mount --move $target /var/vcap/store
+        sync -f /var/vcap/store
+      SCRIPT
+      raise Error, "#{name}: cannot migrate the persistent disk: #{migrated}" unless migrated.ok?
+      File.rename("#{disk}.new", disk)
+    end
+
     # Deletes the persistent disk's contents and keeps the mount point.
     def remove_disk
       FileUtils.rm_f(disk)
@@ -163,9 +184,9 @@ class Lab
     end
 
     # Creates a sparse image with no blocks reserved for root.
-    def make_disk
-      File.open(disk, 'w') { |f| f.truncate(Integer(instance['disk']) << 20) }
-      Lab.run!('mkfs.ext4', '-q', '-m', '0', '-F', disk)
+    def make_disk(image, mib)
+      File.open(image, 'w') { |f| f.truncate(Integer(mib) << 20) }
+      Lab.run!('mkfs.ext4', '-q', '-m', '0', '-F', image)
     end
 
     def make_directories

@@ -30,7 +30,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
       'innodb_buffer_pool_size' => ['48G', 'innodb_buffer_pool_size' => '48G'],
       'innodb_log_file_size' => ['2G', 'innodb_log_file_size' => '2G'],
       'innodb_flush_log_at_trx_commit' => [2, 'innodb_flush_log_at_trx_commit' => '2'],
-      'max_connections' => [2000, 'max_connections' => '2000'],
+      'max_connections' => [2000, 'max_connections' => '2000', 'extra_max_connections' => '2000'],
       'max_open_files' => [100_000, 'open_files_limit' => '100000'],
       'character_set_server' => ['latin1', 'character_set_server' => 'latin1'],
       'collation_server' => ['latin1_swedish_ci', 'collation_server' => 'latin1_swedish_ci'],
@@ -44,7 +44,7 @@ RSpec.describe 'job mariadb: my.cnf', type: :rendering do
                               'server_audit_file_rotate_size' => '100000000', 'server_audit_file_rotations' => '9'],
       'slow_query_log.enabled' => [false, 'slow_query_log' => 'OFF'],
       'slow_query_log.seconds' => [0.5, 'long_query_time' => '0.5'],
-      'additional_my_cnf' => [{ 'mysqld' => { 'max_connections' => 7 } }, 'max_connections' => '7']
+      'additional_my_cnf' => [{ 'mysqld' => { 'wait_timeout' => 7 } }, 'wait_timeout' => '7']
     }.each do |property, (value, expected)|
       it "#{property} = #{value.inspect} becomes #{expected.map { |k, v| "#{k}=#{v}" }.join(', ')}" do
         defaults = mysqld

@@ -12,7 +12,7 @@ RSpec.describe 'properties', type: :rendering do
   # Other properties that must be set for a property to take effect.
   prerequisites = lambda do |job, property|
     next { 'stats' => { 'password' => 'x', 'tls' => { 'certificate' => 'C', 'private_key' => 'K' } } } if property.start_with?('stats.tls.')
-    next { 'binlog' => { 'enabled' => true } } if %w[binlog.expire_days binlog.gtid_mode].include?(property)
+    next { 'binlog' => { 'enabled' => true } } if %w[binlog.expire_days binlog.gtid_mode binlog.max_disk_percent].include?(property)
     next { 's3' => { 'bucket' => 'b' } } if property.start_with?('s3.')
     next { 'audit_log' => { 'enabled' => true } } if property.start_with?('audit_log.') && property != 'audit_log.enabled'
     next { 'hooks' => { 'directory' => '/hooks' } } if property == 'hooks.timeout'

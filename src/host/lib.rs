@@ -7,7 +7,7 @@
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
 //!   [`option_check`], [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
-//! - Monitoring: [`observe`], [`disk_probe`], [`write_stalls`] and the `*_monitor` modules.
+//! - Monitoring: [`observe`], [`disk_probe`], [`disk_usage`], [`write_stalls`] and the `*_monitor` modules.
 //! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
 
 pub mod agent_api;
@@ -22,6 +22,7 @@ pub mod control_socket;
 pub mod daemon;
 pub mod datadir_and_galera_files;
 pub mod disk_probe;
+pub mod disk_usage;
 pub mod dns;
 pub mod files;
 pub mod journal;

@@ -19,6 +19,7 @@ use crate::clock::{self, boot_id, boot_uuid, unix_time_secs};
 use crate::config::MemberConfig;
 use crate::control_socket::{ControlReply, ControlRequest, send_request};
 use crate::datadir_and_galera_files::DataDir;
+use crate::disk_usage::observe_disk_space;
 use crate::journal::Journal;
 use crate::processes::find_mariadbd;
 use crate::state_store::StateStore;
@@ -103,7 +104,12 @@ pub fn observe_local_member(config: &MemberConfig) -> Result<Observation> {
     let own_member = config.self_and_peers()?.0;
     let sql_probe = sql::probe_server(&config.mariadb.socket, &config.mariadb.admin_user);
     let crashes = Journal::in_dir(&config.paths.state_dir).crash_history(clock::now()).0;
-    Ok(Observation { crashes, ..observe_files_and_processes(config, own_member, poll_supervisor(config), sql_probe) })
+    let host = observe_disk_space(&config.paths.state_dir);
+    Ok(Observation {
+        crashes,
+        host,
+        ..observe_files_and_processes(config, own_member, poll_supervisor(config), sql_probe)
+    })
 }
 
 fn process_age_secs(process: &ServerProcess) -> Option<u64> {
@@ -116,8 +122,7 @@ fn process_age_secs(process: &ServerProcess) -> Option<u64> {
 
 /// Returns the bytes available to unprivileged users on the file system that contains `dir`.
 pub fn free_disk_bytes(dir: &Path) -> Option<u64> {
-    let space = nix::sys::statvfs::statvfs(dir).ok()?;
-    Some(space.blocks_available().saturating_mul(space.fragment_size()))
+    observe_disk_space(dir).free_bytes
 }
 
 /// Polls the local supervisor's status. A timeout is reported as [`SupervisorPollResult::Absent`].

@@ -4,13 +4,14 @@
 
 use std::fs::{self, File};
 use std::path::Path;
-use std::process::{Command, ExitStatus, Stdio};
+use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use galera::rejected_options::{find_provider_options, find_rejected_provider_option, find_rejected_server_option};
 use galera::server_errors::error_messages;
 
+use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
 use crate::mariadbd::{CancellableJobProgress, path_env_with_mariadbd_dir, wait_with_stall_timeout};
 use crate::version_checks_and_upgrade::read_my_cnf;
@@ -52,7 +53,7 @@ fn dry_run(
     let (defaults_file, stderr_path) = (scratch_dir.join("dry-run.cnf"), scratch_dir.join("stderr"));
     let run = || -> Result<(ExitStatus, String)> {
         fs::write(&defaults_file, my_cnf)?;
-        let mut child = Command::new(&config.mariadb.program)
+        let mut child = mariadb_command(&config.mariadb.program)
             .arg(format!("--defaults-file={}", defaults_file.display()))
             .arg(format!("--datadir={}", scratch_dir.display()))
             .args(arguments)

@@ -108,8 +108,8 @@ pub fn probe_server(socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>
     SqlProberWithFallbackConnection::default().probe_server(socket, user)
 }
 
-/// Runs recurring queries, and keeps the previous connection open as a fallback. If clients exhaust `max_connections`
-/// (error 1040), monitoring and administrative statements continue on that connection.
+/// Runs recurring queries, and keeps the previous connection open as a fallback. If the server rejects new connections
+/// (error 1040 or 1045), monitoring and administrative statements continue on that connection.
 #[derive(Debug, Default)]
 pub struct SqlProberWithFallbackConnection {
     fallback_connection: Mutex<Option<Conn>>,
@@ -193,14 +193,15 @@ impl SqlProberWithFallbackConnection {
     }
 }
 
-/// Returns the wsrep status, and whether clients have exhausted `max_connections`. MariaDB reserves one extra
+/// Returns the wsrep status, and whether clients have exhausted their connections. MariaDB reserves one extra
 /// connection for administrators, so a successful admin connection does not show that clients can connect.
 fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatus>, bool)> {
     // SHOW statements work without quorum, whereas a table query fails with error 1047.
-    let rows: Vec<(String, String)> = connection
-        .query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name = 'Threads_connected'")?;
+    let rows: Vec<(String, String)> =
+        connection.query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name LIKE '%connect%'")?;
     let variables: Vec<(String, String)> = connection.query(
-        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' OR Variable_name IN ('read_only', 'max_connections')",
+        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' \
+         OR Variable_name IN ('read_only', 'max_connections', 'port', 'extra_max_connections')",
     )?;
     // If a name is both a variable and a status value, the status value wins.
     let rows: BTreeMap<String, String> = variables.into_iter().chain(rows).collect();
@@ -209,8 +210,25 @@ fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatu
     let at_connection_limit = number("Threads_connected")
         .zip(number("max_connections"))
         .is_some_and(|(connected, max_connections)| connected > max_connections);
+    // Listing the sessions is more expensive, and unnecessary if the limit has never been reached.
+    let tcp_limit = number("extra_max_connections")
+        .filter(|limit| number("port") == Some(0) && number("Max_used_connections") >= Some(*limit));
+    let at_tcp_limit = match tcp_limit {
+        Some(limit) => count_tcp_sessions(connection)? >= limit,
+        None => false,
+    };
     let read_only = rows.get("read_only").is_some_and(|value| value == "ON");
-    Ok((WsrepStatus::from_rows(&rows, read_only), at_connection_limit))
+    Ok((WsrepStatus::from_rows(&rows, read_only), at_connection_limit || at_tcp_limit))
+}
+
+/// Counts the sessions that came in over TCP. The supervisor serves them on MariaDB's extra port (see
+/// [`crate::mariadbd::spawn_server`]), which `Threads_connected` does not count.
+fn count_tcp_sessions(connection: &mut Conn) -> mysql::Result<u64> {
+    // Unlike `information_schema.PROCESSLIST`, this statement needs no temporary file.
+    connection.query_fold("SHOW PROCESSLIST", 0, |count, row: mysql::Row| {
+        let has_port = matches!(row.get_opt::<Vec<u8>, _>("Host"), Some(Ok(host)) if host.contains(&b':'));
+        count + u64::from(has_port)
+    })
 }
 
 fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
@@ -221,7 +239,18 @@ fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
         )
     };
     let (status, variables) = (show("STATUS", STATUS_NAMES)?, show("VARIABLES", VARIABLE_NAMES)?);
-    Ok(GlobalStatus::from_rows(variables.into_iter().chain(status)))
+    let ports = show("VARIABLES", &["port", "extra_max_connections"])?;
+    let number = |rows: &[(String, String)], name: &str| {
+        rows.iter().find(|(key, _)| key == name).and_then(|(_, value)| value.parse::<u64>().ok())
+    };
+    // Report the clients of the extra port under the names that dashboards expect. Later rows win.
+    let mut corrected = Vec::new();
+    if let (Some(0), Some(limit)) = (number(&ports, "port"), number(&ports, "extra_max_connections")) {
+        let connected = number(&status, "Threads_connected").unwrap_or_default() + count_tcp_sessions(connection)?;
+        corrected.push(("threads_connected".to_owned(), connected.to_string()));
+        corrected.push(("max_connections".to_owned(), limit.to_string()));
+    }
+    Ok(GlobalStatus::from_rows(variables.into_iter().chain(status).chain(corrected)))
 }
 
 /// Runs a statement that returns name and value columns, such as `SHOW STATUS`.

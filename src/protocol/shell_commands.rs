@@ -14,6 +14,9 @@ pub struct ShellCommand {
 /// The command that shows how a member that refuses to join can rejoin, and which data that would discard.
 pub const REJOIN_COMMAND: &str = "/var/vcap/packages/mariadb-galera/bin/galera-ctl rejoin";
 
+/// The SQL client for root on a member's VM.
+pub const SQL_CLIENT_COMMAND: &str = "/var/vcap/packages/mariadb/bin/mariadb -S /var/vcap/sys/run/mariadb/mysqld.sock";
+
 /// The path at which an operator runs the backup tool on a VM.
 pub const BACKUP_COMMAND: &str = "/var/vcap/jobs/backup/bin/run";
 

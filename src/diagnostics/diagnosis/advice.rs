@@ -20,6 +20,7 @@ use protocol::types::maintenance::MaintenanceScope;
 use super::MemberDiagnosis;
 use super::cluster_snapshot::ClusterSnapshot;
 use super::codes::{ClusterCode, MemberCode};
+use super::full_disk_advice::DiskSpaceRemedy;
 use super::member_finding::MemberFinding;
 
 /// Recommended response to a diagnosis: automatic action, manual steps, last resort and the action to avoid.
@@ -123,6 +124,8 @@ pub enum AutomaticAction {
     Nothing,
     /// Nothing happens until the BOSH jobs are started.
     NothingUntilJobsStart,
+    /// Writes resume once there is disk space.
+    ResumeWithDiskSpace,
     /// A recovery is already running and continues.
     RecoveryInProgress(BootstrapWaitReason),
     /// The member named in the proof is bootstrapped, and the others join it.
@@ -152,6 +155,7 @@ impl AutomaticAction {
             }
             AutomaticAction::Nothing => return None,
             AutomaticAction::NothingUntilJobsStart => "nothing until the jobs are started".into(),
+            AutomaticAction::ResumeWithDiskSpace => "writes resume within a minute after space is freed".into(),
             AutomaticAction::RecoveryInProgress(action @ BootstrapWaitReason::MembersBusy(_)) => {
                 format!("the members re-evaluate when this finishes: {action}")
             }
@@ -249,6 +253,7 @@ pub enum OperatorStep {
     StartAllJobs,
     /// Run the bootstrap errand. Holds the member that it would bootstrap, which is reachable and so can run it.
     RunBootstrapErrand(String),
+    FreeDiskSpace(DiskSpaceRemedy),
     /// Resolve the cause given in [`OperatorAdvice::blocked_by`].
     RemoveBlocker,
     FinishRestore(InterruptedRestore),
@@ -278,6 +283,7 @@ impl OperatorStep {
         match self {
             OperatorStep::RunBootstrapErrand(member) => anywhere(&errand_command("bootstrap", member)),
             OperatorStep::StartAllJobs => anywhere("bosh start"),
+            OperatorStep::FreeDiskSpace(remedy) => remedy.shell_commands(),
             OperatorStep::StopStaleMembers(names) => all_on_each(names, &DISCARD_GVWSTATE_COMMANDS),
             OperatorStep::StartJobs(names) | OperatorStep::FixMembers { names, unsupervised: true, .. } => {
                 on_each(names, MONIT_START_COMMAND)
@@ -351,6 +357,7 @@ impl fmt::Display for OperatorStep {
             OperatorStep::StartAllJobs => {
                 f.write_str("start the jobs, either with the BOSH CLI or with `monit start all` as root on each VM")
             }
+            OperatorStep::FreeDiskSpace(remedy) => remedy.fmt(f),
             OperatorStep::RunBootstrapErrand(member) => {
                 write!(f, "run the errand: {member} is bootstrapped, and the others join it")
             }
@@ -402,6 +409,7 @@ pub enum ProhibitedAction {
     /// The standard prohibition for this diagnosis code.
     DefaultForCode(ClusterCode),
     BootstrapBeforeAllJobsRun,
+    DeleteDataFiles,
     /// Bootstrapping manually, or sending SIGTERM to a `mariadbd` that is waiting for a primary component at startup.
     ManualBootstrapOrSigterm,
 }
@@ -413,6 +421,7 @@ impl ProhibitedAction {
             ProhibitedAction::BootstrapBeforeAllJobsRun => {
                 "Do not bootstrap before all jobs run: with all members reachable, no guess is needed"
             }
+            ProhibitedAction::DeleteDataFiles => "Do not delete files in the data directory, and do not bootstrap",
             ProhibitedAction::ManualBootstrapOrSigterm => {
                 "Do not bootstrap a member manually (--wsrep-new-cluster). Do not send SIGTERM: mariadbd ignores it \
                  while waiting, then obeys it in the middle of the recovery"

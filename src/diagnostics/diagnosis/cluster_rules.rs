@@ -14,6 +14,7 @@ use super::cluster_snapshot::{
 };
 use super::codes::{ClusterCode, DiagnosisConfidence, MemberCode};
 use super::evidence::{ClusterEvidence, MemberConfigMismatch};
+use super::full_disk_advice::full_disk_advice;
 use super::{MemberDiagnosis, no_primary_rules};
 
 /// Result of a cluster diagnosis rule that matched.
@@ -289,7 +290,10 @@ fn check_writes_stalled(snapshot: &ClusterSnapshot) -> Option<ClusterRuleMatch> 
         _ => return None,
     };
     let matched = ClusterRuleMatch::new(ClusterFinding::PrimaryWritesStalled(cause), unhealthy_evidence(snapshot));
-    Some(ClusterRuleMatch { confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
+    let (out_of_space, with_space): (Vec<&Observation>, Vec<&Observation>) =
+        snapshot.observations.iter().copied().filter(|o| is_in_primary(o)).partition(|o| o.host.is_disk_full());
+    let advice = (!out_of_space.is_empty()).then(|| full_disk_advice(&out_of_space, with_space.len()));
+    Some(ClusterRuleMatch { advice, confidence: (!is_certain).then_some(DiagnosisConfidence::Unconfirmed), ..matched })
 }
 
 /// Matches if the primary component is complete and healthy, and only some agents are unreachable.

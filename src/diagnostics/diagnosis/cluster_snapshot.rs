@@ -5,6 +5,7 @@ use galera::uuid::Uuid;
 use galera::wsrep::{WsrepClusterStatus, WsrepLocalState, WsrepStatus};
 use protocol::rules::primary_component::{PrimaryComponent, PrimaryComponents, find_primary_components};
 use protocol::types::cluster_topology::ClusterTopology;
+use protocol::types::disk_usage::DiskSpace;
 use protocol::types::observation::{Observation, PeerPortProbes, PeerStatus, PortProbe, SqlProbe, SupervisorPhase};
 
 use super::MemberDiagnosis;
@@ -280,15 +281,11 @@ pub(super) fn accepts_clients(wsrep: &WsrepStatus) -> bool {
 
 /// Returns the fault if the persistent disk is full or not writable, which can stall the whole cluster.
 pub(super) fn datadir_full_or_write_fault(observation: &Observation) -> Option<DiskFault> {
-    /// A disk with less free space counts as full, because Galera's next gcache page would not fit.
-    const MIN_FREE_BYTES: u64 = 32 * 1024 * 1024;
-    let full = observation.host.free_bytes.filter(|free| *free < MIN_FREE_BYTES);
-    observation
-        .host
-        .datadir_write_error
-        .clone()
-        .map(DiskFault::DatadirNotWritable)
-        .or_else(|| full.map(DiskFault::DatadirFull))
+    let host = &observation.host;
+    match host.free_bytes.filter(|_| host.is_disk_full()) {
+        Some(free_bytes) => Some(DiskFault::DatadirFull(DiskSpace { free_bytes, usage: host.disk_usage })),
+        None => host.datadir_write_error.clone().map(DiskFault::DatadirNotWritable),
+    }
 }
 
 /// Returns the fault if the temporary or log directory is not writable. Replication continues in that case.

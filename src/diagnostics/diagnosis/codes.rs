@@ -177,9 +177,9 @@ pub enum WarningCode {
     MembersInOneAz,
     /// Several members are unreachable, and all of them are in the same availability zone.
     AzUnreachable,
-    /// The disks of several members are full at once, which suggests a common cause such as shared storage.
+    /// The persistent disks of several members are full or not writable at once.
     SeveralDisksFull,
-    /// A member's persistent disk has less than 512 MiB free.
+    /// Less than a tenth of a member's persistent disk is free (at least 512 MiB, at most 10 GiB).
     DiskNearlyFull,
     /// A small write and fsync takes a second or more on a member's disk, which can throttle the whole cluster.
     SlowDisk,

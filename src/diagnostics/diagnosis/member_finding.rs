@@ -5,6 +5,7 @@ use std::fmt;
 use protocol::format::format_names;
 use protocol::rules::join::{JoinRefused, join_refusal_message};
 use protocol::supervisor::activity_text::ServerActivity;
+use protocol::types::disk_usage::DiskSpace;
 use protocol::types::fence::Fence;
 use protocol::types::observation::{SstProgress, StartMode, TransferStall, WriteStall};
 use protocol::types::position_status::PositionStatus;
@@ -152,8 +153,7 @@ pub enum MemberFinding {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum DiskFault {
     DatadirNotWritable(String),
-    /// The persistent disk has only this many bytes free.
-    DatadirFull(u64),
+    DatadirFull(DiskSpace),
     TmpDirNotWritable(String),
     LogDirNotWritable(String),
 }
@@ -163,7 +163,7 @@ impl fmt::Display for DiskFault {
         const CLUSTER_HALT_NOTE: &str = "a member that cannot write can stall the whole cluster";
         match self {
             DiskFault::DatadirNotWritable(fault) => write!(f, "{fault}; {CLUSTER_HALT_NOTE}"),
-            DiskFault::DatadirFull(left) => write!(f, "the persistent disk has {left} bytes left; {CLUSTER_HALT_NOTE}"),
+            DiskFault::DatadirFull(space) => write!(f, "the persistent disk is full: {space}"),
             DiskFault::TmpDirNotWritable(fault) => {
                 write!(f, "{fault}; statements that need a temporary file fail")
             }

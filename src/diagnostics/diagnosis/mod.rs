@@ -24,6 +24,7 @@ mod cluster_snapshot;
 mod codes;
 mod condition_age;
 mod evidence;
+mod full_disk_advice;
 mod health_class;
 mod json;
 mod maintenance;

@@ -5,8 +5,9 @@ use protocol::types::schema_fingerprint::{TableCountWithExamples, UnsupportedTab
 
 use super::cluster_snapshot::{ClusterSnapshot, tmp_or_log_dir_fault};
 use super::warning::ClusterWarning;
-use super::warning_rules::LOW_DISK_BYTES;
 
+/// Free space below which the ephemeral disk counts as nearly full.
+const LOW_DISK_BYTES: u64 = 512 << 20;
 /// Clock difference that raises a warning. Allows for observations being up to 11 s old and taking seconds to arrive.
 const MAX_CLOCK_SKEW_SECS: u64 = 30;
 /// Swap usage of `mariadbd` that raises a warning. The kernel swaps out some idle pages even if memory is plentiful.

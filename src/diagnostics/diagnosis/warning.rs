@@ -5,6 +5,7 @@ use std::fmt;
 use protocol::backup::member_status::{BackupTaskFailure, BinlogArchiveState};
 use protocol::format::{format_approx_duration, format_bytes, format_names, group_by_key};
 use protocol::shell_commands::errand_command;
+use protocol::types::disk_usage::DiskSpace;
 use protocol::types::maintenance::{MaintenanceRecord, MaintenanceScope, UnfinishedOperation, format_unix_secs};
 use protocol::types::observation::{CertificateExpiry, PositionRegression};
 use protocol::types::process_and_crashes::CrashStats;
@@ -33,7 +34,7 @@ pub enum ClusterWarning {
     MembersInOneAz(String),
     MembershipConfigMismatch(Vec<MemberConfigMismatch>),
     SeveralDisksFull(Vec<String>),
-    DiskNearlyFull(Vec<String>),
+    DiskNearlyFull(Vec<(String, DiskSpace)>),
     /// Members with a slow disk, each with the latency of a small write and fsync in milliseconds.
     SlowDisk(Vec<(String, u64)>),
     CommitsNotSynced(Vec<String>),
@@ -229,13 +230,16 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::SeveralDisksFull(members) => {
                 write!(
                     f,
-                    "the disks of {} all have write faults: a common cause, such as shared storage, is likely",
+                    "the disks of {} are all full or not writable. Members store the same data and binary logs, and may \
+                     share storage",
                     format_names(members)
                 )
             }
-            ClusterWarning::DiskNearlyFull(members) => {
-                write!(f, "less than 512 MiB free on the data disk: {}", format_names(members))
-            }
+            ClusterWarning::DiskNearlyFull(items) => write!(
+                f,
+                "the persistent disk is nearly full, and a full disk stops all writes: {}",
+                join_formatted(items, |(name, space)| format!("{name} ({space})"))
+            ),
             ClusterWarning::SlowDisk(items) => write!(
                 f,
                 "slow write and fsync: {}; under load all members wait for the slowest",

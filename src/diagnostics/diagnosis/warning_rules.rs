@@ -10,6 +10,7 @@ use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::rules::schema_comparison;
 use protocol::types::arbitrator::ArbitratorPollResult;
 use protocol::types::datadir::{ABANDONED_PREFIX, FileState, QUARANTINE_PREFIX};
+use protocol::types::disk_usage::DiskSpace;
 use protocol::types::epoch::merge_epoch_histories;
 use protocol::types::observation::{Observation, PeerStatus};
 
@@ -82,17 +83,18 @@ fn vm_warnings(snapshot: &ClusterSnapshot) -> Vec<ClusterWarning> {
     let full = snapshot.member_names_where(|o| datadir_full_or_write_fault(o).is_some());
     warn_about(if full.len() > 1 { full } else { Vec::new() }, ClusterWarning::SeveralDisksFull);
     warn_about(
-        snapshot.member_names_where(|o| {
-            datadir_full_or_write_fault(o).is_none() && o.host.free_bytes.is_some_and(|free| free < LOW_DISK_BYTES)
-        }),
-        ClusterWarning::DiskNearlyFull,
-    );
-    warn_about(
         snapshot.member_names_where(|o| o.process.is_some() && o.supervisor.status().is_none()),
         ClusterWarning::SupervisorNotRunning,
     );
-    let slow = snapshot.observations.iter().filter(|o| datadir_full_or_write_fault(o).is_none());
-    let slow: Vec<(String, u64)> = slow.filter_map(|o| Some((o.member.name.clone(), slow_disk_write_ms(o)?))).collect();
+    let writable = || snapshot.observations.iter().filter(|o| datadir_full_or_write_fault(o).is_none());
+    let low_space = |o: &&Observation| {
+        let free_bytes = o.host.free_bytes.filter(|_| o.host.is_disk_nearly_full())?;
+        Some((o.member.name.clone(), DiskSpace { free_bytes, usage: o.host.disk_usage }))
+    };
+    let nearly_full: Vec<(String, DiskSpace)> = writable().filter_map(low_space).collect();
+    warnings.extend((!nearly_full.is_empty()).then_some(ClusterWarning::DiskNearlyFull(nearly_full)));
+    let slow: Vec<(String, u64)> =
+        writable().filter_map(|o| Some((o.member.name.clone(), slow_disk_write_ms(o)?))).collect();
     warnings.extend((!slow.is_empty()).then_some(ClusterWarning::SlowDisk(slow)));
     let expiring = |o: &&Observation| {
         o.host.next_expiring_certificate.clone().filter(|certificate| certificate.days_left < CERTIFICATE_WARNING_DAYS)
@@ -187,9 +189,6 @@ fn check_arbitrator_absent(snapshot: &ClusterSnapshot, name: &str) -> Option<Abs
     let reported = statuses().find_map(|w| Some(absence(true, &w.status.as_ref()?.detail)));
     reported.or_else(|| statuses().find_map(|w| Some(absence(false, w.unreachable_reason.as_ref()?))))
 }
-
-/// Free space below which a disk counts as nearly full.
-pub(super) const LOW_DISK_BYTES: u64 = 512 * 1024 * 1024;
 
 fn network_warnings(snapshot: &ClusterSnapshot, diagnosis: ClusterCode) -> Vec<ClusterWarning> {
     let mut warnings = Vec::new();

@@ -71,6 +71,9 @@ pub fn describe_journal_event(event: &str, details: &Value) -> String {
         }
         SST_MEASURED_EVENT => format!("the SST took {} s", field("/seconds")),
         OOM_KILLED_EVENT => "mariadbd was killed when the kernel ran out of memory".into(),
+        "binlog.purged_unarchived" => {
+            format!("purged unarchived binary logs before {}: {}", field("/before"), field("/reason"))
+        }
         "incident.saved" => format!("incident report saved in {}", field("/directory")),
         other => format!("{other} {}", truncated_json(details)),
     }

@@ -18,6 +18,7 @@ use super::port_probe::PeerPortProber;
 use crate::config::{ConfigError, MemberConfig};
 use crate::datadir_and_galera_files::DataDir;
 use crate::disk_probe::DiskWriteProbe;
+use crate::disk_usage::{DiskUsageMonitor, observe_disk_space};
 use crate::journal::Journal;
 use crate::journal_monitor::JournalMonitor;
 use crate::mariadbd::{error_log_size_bytes, read_error_log_from};
@@ -66,6 +67,7 @@ pub struct MemberObserver {
     ports: Mutex<Option<(Instant, ListeningPorts)>>,
     write_stalls: Mutex<WriteStallCache>,
     capacity_monitor: Mutex<WriteRateAndSizeMonitor>,
+    disk_usage_monitor: Mutex<DiskUsageMonitor>,
     journal_monitor: Mutex<JournalMonitor>,
     schema_monitor: Arc<SchemaChecksumMonitor>,
     /// Time of the last counted `mariadbd` crash, and the number of crashes since the observer was created.
@@ -90,6 +92,7 @@ impl MemberObserver {
             ports: Mutex::default(),
             write_stalls: Mutex::default(),
             capacity_monitor: Mutex::default(),
+            disk_usage_monitor: Mutex::default(),
             journal_monitor: Mutex::default(),
             schema_monitor: Arc::default(),
             crash_counter: Mutex::new((clock::now(), 0)),
@@ -229,14 +232,18 @@ impl MemberObserver {
 
     fn observe_host(&self, observation: &Observation) -> HostStatus {
         let dir = &self.config.paths.state_dir;
-        let space = nix::sys::statvfs::statvfs(dir.as_path()).ok();
+        let space = observe_disk_space(dir);
+        let usage_monitor = self.disk_usage_monitor.lock().ok().filter(|_| space.is_disk_nearly_full());
+        let disk_usage = usage_monitor.and_then(|mut monitor| monitor.poll(&self.config));
         let store = self.store_probe.poll(dir);
         let tmp = self.tmp_probe.poll(&self.config.paths.tmp_dir);
         let log = self.config.mariadb.error_log.parent().map(|dir| self.log_probe.poll(dir)).unwrap_or_default();
         let ephemeral = [Some(self.config.paths.tmp_dir.as_path()), self.config.mariadb.error_log.parent()];
         HostStatus {
-            free_bytes: free_disk_bytes(dir),
-            free_inodes: space.map(|s| s.files_available()),
+            free_bytes: space.free_bytes,
+            total_bytes: space.total_bytes,
+            disk_usage,
+            free_inodes: space.free_inodes,
             write_latency_ms: store.write_latency_ms,
             datadir_write_error: store.error,
             datadir_write_error_secs: store.failing_secs,

@@ -255,6 +255,7 @@ impl MinimalCtlConfig {
                 upgrade_program: "/usr/bin/mariadb-upgrade".into(),
                 initial_bytes: 0,
                 buffer_pool: None,
+                binlog_max_disk_percent: None,
                 series: None,
                 tls: Vec::new(),
                 program: server.program,

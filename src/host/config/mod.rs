@@ -243,6 +243,9 @@ pub struct MariaDbConfig {
     /// InnoDB buffer pool size as a share of the VM's memory; `None` uses the size in `my.cnf`.
     #[serde(default)]
     pub buffer_pool: Option<BufferPoolPercentAndMinimum>,
+    /// Share of the data directory's disk that binary logs may use; `None` if the server writes none.
+    #[serde(default)]
+    pub binlog_max_disk_percent: Option<u8>,
     pub socket: PathBuf,
     pub error_log: PathBuf,
     pub port: u16,

@@ -52,6 +52,15 @@ pub fn run_post_start(config: &MemberConfig) -> Result<ProgramExit> {
                 );
                 return Ok(ProgramExit::Done);
             }
+            PostStartDecision::DisksFull(full) => {
+                print_line!(
+                    "{} {name} is NOT SERVING YET: it waits for members whose persistent disk is full ({}). The \
+                     deployment continues so that BOSH can enlarge their disks; post-deploy checks the cluster.",
+                    log::now_rfc3339(),
+                    full.join(", ")
+                );
+                return Ok(ProgramExit::Done);
+            }
             PostStartDecision::Fail(reason) => anyhow::bail!("{name} cannot start: {reason}"),
             PostStartDecision::Wait(reason) if started_at.elapsed() >= config.timeouts.post_start => {
                 anyhow::bail!(

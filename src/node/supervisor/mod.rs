@@ -33,6 +33,7 @@
 mod abandon_or_restore_data;
 mod abort_stalled_donation;
 mod auto_bootstrap;
+mod binlog_limit;
 mod cert_reload;
 mod child;
 mod control_request_handlers;
@@ -269,6 +270,7 @@ impl SupervisorRuntime {
         let existing_server = find_mariadbd(&self.config.mariadb.defaults_file).filter(|(_, p)| !p.is_offline_run);
         cert_reload::spawn_certificate_reloader(Arc::clone(&self.config), existing_server.is_some())?;
         gra_log_cleanup::spawn_gra_log_cleanup(self.config.mariadb.data_dir.clone())?;
+        binlog_limit::spawn_binlog_purger(Arc::clone(&self.config))?;
         match existing_server {
             Some((handle, process)) => self.adopt_running_server(handle, &process)?,
             None => self.start_datadir_preparation(),

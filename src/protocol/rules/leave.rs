@@ -47,6 +47,7 @@ use std::fmt;
 use galera::gvwstate::SavedView;
 use galera::wsrep::{WsrepLocalState, WsrepStatus};
 
+use super::full_disks::may_stop_for_larger_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::format::format_names;
@@ -80,6 +81,8 @@ pub enum LeaveAllowed {
     Maintenance,
     /// There are two primary components, and the operator must be able to stop one of them.
     SplitBrain,
+    /// The member's disk is full, and no peer can accept writes. See [`super::full_disks`].
+    DiskFull,
     OnlyMember,
     /// The listed members keep serving, and they are enough to keep quorum.
     PeersServing(Vec<String>),
@@ -103,6 +106,9 @@ impl fmt::Display for LeaveAllowed {
             }
             LeaveAllowed::SplitBrain => {
                 f.write_str("there are two primary components, and one of them must be stopped")
+            }
+            LeaveAllowed::DiskFull => {
+                f.write_str("its disk is full, and every other member has a full disk too or is waiting for a donor")
             }
             LeaveAllowed::OnlyMember => f.write_str("this is the only member of the cluster"),
             LeaveAllowed::PeersServing(members) => write!(f, "{} will keep serving", format_names(members)),
@@ -340,6 +346,9 @@ pub fn check_leave(
     }
     if let Some(allowed) = allowed {
         return Ok(allowed);
+    }
+    if !intent.instance_deleted && may_stop_for_larger_disk(own, others) {
+        return Ok(LeaveAllowed::DiskFull);
     }
     let (peers, others) = (others, PeersByAvailability::from_peers(own, others));
     // Assume that unreachable peers have failed: the serving peers must be a majority without them and this member.

@@ -22,13 +22,17 @@
 //!
 //! Checks around planned work: [`cluster_rename`], [`post_start`], [`rolling_work_precheck`], [`upgrade_check`].
 //!
+//! Disk space: [`full_disks`], [`binlog_limit`].
+//!
 //! Monitoring: [`sst_oom_detector`], [`schema_comparison`].
 
 pub mod arbitrator;
+pub mod binlog_limit;
 pub mod bootstrap;
 pub mod cluster_rename;
 pub mod donor_selection;
 pub mod force_advice;
+pub mod full_disks;
 pub mod health;
 pub mod join;
 pub mod joint_bootstrap;

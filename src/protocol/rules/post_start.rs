@@ -11,6 +11,7 @@ use std::fmt;
 use std::time::Duration;
 
 use super::leave::is_primary_with_data;
+use super::full_disks::find_full_disks_that_delay_start;
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::format::format_names;
 use crate::types::cluster_topology::Member;
@@ -32,6 +33,8 @@ pub enum PostStartDecision {
     /// The member needs the listed peers, which BOSH has not started yet, so the deploy may continue. The second field
     /// is the supervisor's status message.
     ColdStart(Vec<String>, String),
+    /// The member has disk space and waits for the listed peers, whose disks are full, so the deploy may continue.
+    DisksFull(Vec<String>),
     Fail(NotReadyReason),
     Wait(NotReadyReason),
 }
@@ -144,6 +147,11 @@ pub fn check_post_start(
             own.crashes.consecutive,
             own.crashes.last_exit.clone(),
         ));
+    }
+    if supervisor.phase_elapsed_secs >= COLD_START_DELAY.as_secs()
+        && let Some(full) = find_full_disks_that_delay_start(own, others)
+    {
+        return PostStartDecision::DisksFull(full);
     }
     // A fence expires on its own, and its owner reports the operation's progress.
     if idle >= stall_timeout && supervisor.fence.is_none() {

@@ -41,6 +41,7 @@ use galera::release_series::ReleaseSeries;
 use super::bootstrap::plan::{BootstrapPlan, BootstrapWaitReason, plan_bootstrap};
 use super::bootstrap::{BootstrapProof, BootstrapRefused, prove_first_deploy};
 use super::donor_selection::{BlockedDonors, DonorSelection, select_donors, series_required_by_donors};
+use super::full_disks::find_donors_blocked_by_full_disk;
 use super::join::{JoinAllowed, JoinRefused, check_join};
 use super::pc_recovery::{PcRecoveryBlocked, PcRecoveryDecision, check_pc_recovery};
 use super::primary_component::{PrimaryComponent, PrimaryComponents, QuorumAtRisk, find_primary_components};
@@ -129,6 +130,8 @@ pub enum WaitReason {
     /// Every possible donor runs this MariaDB series, which is newer than the joiner's.
     DonorsOnNewerSeries(ReleaseSeries),
     DonorsBlocked(BlockedDonors),
+    /// Every possible donor is blocked by its full disk. See [`super::full_disks`].
+    DonorDisksFull(Vec<String>),
     QuorumAtRisk(QuorumAtRisk),
     /// The primary component is at exactly this member's seqno, so Galera would send no IST and no certification index.
     NoCertIndex(Vec<String>),
@@ -290,6 +293,11 @@ impl fmt::Display for WaitReason {
                  Deploy MariaDB {series} to this member too"
             ),
             WaitReason::DonorsBlocked(blocked) => blocked.fmt(f),
+            WaitReason::DonorDisksFull(members) => write!(
+                f,
+                "there is no donor, because the persistent disk of {} is full. Free space there, or deploy larger disks",
+                format_names(members)
+            ),
             WaitReason::QuorumAtRisk(at_risk) => at_risk.fmt(f),
             WaitReason::NoCertIndex(members) => write!(
                 f,
@@ -365,6 +373,9 @@ fn decide_start_ignoring_maintenance(
         PrimaryComponents::One(primary) => {
             if let Some(at_risk) = primary.quorum_at_risk(others, |name| cluster.member(name).is_some()) {
                 return StartDecision::Wait(WaitReason::QuorumAtRisk(at_risk));
+            }
+            if let Some(donors) = find_donors_blocked_by_full_disk(others) {
+                return StartDecision::Wait(WaitReason::DonorDisksFull(donors));
             }
             if primary.awaits_first_epoch {
                 return StartDecision::Wait(WaitReason::FirstEpochNotRecorded(primary.members));

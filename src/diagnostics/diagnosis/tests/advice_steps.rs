@@ -1,10 +1,12 @@
 //! Tests of the operator advice as values, independent of its wording.
 
+use protocol::types::disk_usage::DiskUsage;
 use protocol::types::maintenance::MaintenanceScope;
 
 use super::findings::{diagnose_peers, member_names, two_down_and};
 use super::*;
 use crate::diagnosis::advice::{AutomaticAction, AutomationBlocker, ProhibitedAction};
+use crate::diagnosis::full_disk_advice::DiskSpaceRemedy;
 
 #[test]
 fn each_step_appears_once_and_names_the_affected_members() {
@@ -37,6 +39,35 @@ fn each_step_appears_once_and_names_the_affected_members() {
     ];
     check_all_rows(rows, |(peers, steps, description)| {
         assert_eq!(diagnose_peers(&peers).advice.steps, steps, "{description}")
+    });
+}
+
+#[test]
+fn full_disk_advice_fits_the_files_that_use_the_space() {
+    use DiskSpaceRemedy::*;
+    let serves = |n| primary_member(n, 9, &[0, 1, 2]);
+    let full = |n, usage| serves(n).with(|o| (o.host.free_bytes, o.host.disk_usage) = (Some(0), Some(usage)));
+    let data = DiskUsage { data_bytes: 1 << 30, ..DiskUsage::default() };
+    let binlogs = DiskUsage { binlog_bytes: 1 << 30, ..data };
+    let leftovers = DiskUsage { quarantined_bytes: 1 << 30, backup_bytes: 1 << 30, gcache_page_bytes: 1 << 30, ..data };
+    let third = || member_names(&[2]);
+    let rows = [
+        ([0, 1, 2].map(|n| full(n, binlogs)), vec![PurgeBinlogs(member_names(&[0, 1, 2])), EnlargeDisks]),
+        ([0, 1, 2].map(|n| full(n, data)), vec![EnlargeDisks]),
+        (
+            [serves(0), serves(1), full(2, leftovers)],
+            vec![
+                DeleteQuarantinedData(third()),
+                RemoveBackups(third()),
+                AwaitGcachePageRemoval(third()),
+                EnlargeDisks,
+                StopMember("mysql/2".into()),
+            ],
+        ),
+    ];
+    check_all_rows(rows, |(members, remedies)| {
+        let expected: Vec<OperatorStep> = remedies.into_iter().map(OperatorStep::FreeDiskSpace).collect();
+        assert_eq!(diagnose_peers(&all_reachable(members)).advice.steps, expected);
     });
 }
 

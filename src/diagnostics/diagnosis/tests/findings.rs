@@ -260,6 +260,8 @@ fn donor_is_read_locked_only_if_no_joiner_can_exist() {
 
 #[test]
 fn startup_failure_causes_are_distinguished() {
+    use protocol::types::disk_usage::DiskSpace;
+
     use crate::diagnosis::member_finding::MemberFinding::DiskFull;
     use crate::diagnosis::member_finding::MemberFinding::MemberDown;
     use crate::diagnosis::member_finding::MemberFinding::StartingPositionRecovery;
@@ -298,7 +300,11 @@ fn startup_failure_causes_are_distinguished() {
             MemberDown(SupervisorPresence::Unsupervised("not there".into())),
             "the supervisor has not inspected the data yet",
         ),
-        (free((32 << 20) - 1), DiskFull(DiskFault::DatadirFull((32 << 20) - 1)), "free space just below the minimum"),
+        (
+            free((32 << 20) - 1),
+            DiskFull(DiskFault::DatadirFull(DiskSpace { free_bytes: (32 << 20) - 1, usage: None })),
+            "free space just below the minimum",
+        ),
         (free(32 << 20), MemberDown(SupervisorPresence::Supervised("waits".into())), "free space at the minimum"),
     ]);
 }

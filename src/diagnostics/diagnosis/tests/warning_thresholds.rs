@@ -3,6 +3,7 @@
 use galera::garbd_log::GarbdComponent;
 use protocol::types::arbitrator::{ArbitratorPollResult, ArbitratorStatus};
 use protocol::types::cluster_topology::Arbitrator;
+use protocol::types::disk_usage::DiskSpace;
 use protocol::types::observation::CertificateExpiry;
 
 use super::findings::{diagnose_peers, in_one_zone, member_names};
@@ -15,6 +16,12 @@ use crate::diagnosis::warning::AbsentArbitrator;
 fn warnings_start_at_thresholds_and_name_affected_members() {
     let third = |o| all_reachable([primary_of_three(0), primary_of_three(1), o]);
     let free = |bytes| third(primary_of_three(2).with(|o| o.host.free_bytes = Some(bytes)));
+    let free_of = |free, total| {
+        third(primary_of_three(2).with(|o| (o.host.free_bytes, o.host.total_bytes) = (Some(free), Some(total))))
+    };
+    let nearly_full = |free_bytes| {
+        vec![ClusterWarning::DiskNearlyFull(vec![("mysql/2".into(), DiskSpace { free_bytes, usage: None })])]
+    };
     let soon = CertificateExpiry { property: "tls.server.certificate".into(), days_left: 3 };
     let expiring = third(primary_of_three(2).with(|o| o.host.next_expiring_certificate = Some(soon.clone())));
     let refuses = |age| {
@@ -29,11 +36,10 @@ fn warnings_start_at_thresholds_and_name_affected_members() {
         in_one_zone(vec![reachable(primary_of_three(0)), reachable(primary_of_three(1)), unreachable_peer(2)]);
     let rows = [
         (free(0), vec![], "a single full disk is a member finding, not a warning"),
-        (
-            free((512 << 20) - 1),
-            vec![ClusterWarning::DiskNearlyFull(member_names(&[2]))],
-            "free space just below the threshold",
-        ),
+        (free((512 << 20) - 1), nearly_full((512 << 20) - 1), "free space just below the threshold"),
+        (free_of(4 << 30, 50 << 30), nearly_full(4 << 30), "less than a tenth of the disk"),
+        (free_of(5 << 30, 50 << 30), vec![], "a tenth of the disk"),
+        (free_of(10 << 30, 500 << 30), vec![], "the threshold is at most 10 GiB"),
         (free(512 << 20), vec![], "free space at the threshold"),
         (
             expiring,

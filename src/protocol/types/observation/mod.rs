@@ -20,6 +20,7 @@ pub use self::peer_status::{InstanceMismatch, PeerStatus, PollResult, SignOfLife
 use super::arbitrator::ArbitratorPollResult;
 use super::auto_recovery_property::AutoRecovery;
 use super::datadir::DatadirState;
+use super::disk_usage::DiskUsage;
 use super::fence::{Fence, OperationOutcome};
 use super::forecast_measurements::ForecastMeasurements;
 use super::journal_stats::JournalStats;
@@ -527,6 +528,12 @@ impl SqlProbe {
 pub struct HostStatus {
     /// Free bytes on the data directory's file system.
     pub free_bytes: Option<u64>,
+    /// Size in bytes of the data directory's file system.
+    #[serde(default)]
+    pub total_bytes: Option<u64>,
+    /// What uses the space on that file system. Measured only while it is nearly full.
+    #[serde(default)]
+    pub disk_usage: Option<DiskUsage>,
     /// Free inodes on the data directory's file system.
     pub free_inodes: Option<u64>,
     /// Duration of a small test write and fsync on the data disk; `None` while the write hangs.
@@ -562,6 +569,29 @@ pub struct HostStatus {
     pub next_expiring_certificate: Option<CertificateExpiry>,
     /// One-minute load average.
     pub load_average: Option<f64>,
+}
+
+impl HostStatus {
+    /// Returns whether the persistent disk has so little space that the next large write fails or blocks.
+    pub fn is_disk_full(&self) -> bool {
+        const MIN_FREE_BYTES: u64 = 32 << 20;
+        self.free_bytes.is_some_and(|free| free < MIN_FREE_BYTES)
+    }
+
+    /// Returns whether less than a tenth of the persistent disk is free. The threshold is at least 512 MiB and at most
+    /// 10 GiB. That is ten binary log files or more, because `my.cnf` limits a file to 1 % of the disk and to 1 GiB.
+    pub fn is_disk_nearly_full(&self) -> bool {
+        self.free_bytes.is_some_and(|free| free < self.low_space_bytes().max(512 << 20))
+    }
+
+    /// Returns whether half of the space that was left at the [`Self::is_disk_nearly_full`] warning is gone too.
+    pub fn is_disk_about_to_fill(&self) -> bool {
+        self.is_disk_full() || self.free_bytes.is_some_and(|free| free < self.low_space_bytes() / 2)
+    }
+
+    fn low_space_bytes(&self) -> u64 {
+        (self.total_bytes.unwrap_or_default() / 10).min(10 << 30)
+    }
 }
 
 /// The remaining validity of a configured TLS certificate.

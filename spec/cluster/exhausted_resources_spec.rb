@@ -1,0 +1,105 @@
+# frozen_string_literal: true
+
+require_relative 'support/cluster_helpers'
+require_relative '../../ci/lab.d/connection'
+
+RSpec.describe 'a cluster that runs out of disk space or connections', type: :cluster do
+  # A mariadbd that waits for disk space does not exit after SIGTERM. The short drain timeout has it killed sooner.
+  properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20, 'drain.timeout' => '20s',
+                 'drain.grace' => '1s', 'join_stall_timeout' => "#{30 * Lab::TIMEOUT_FACTOR}s",
+                 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'app' } } }
+  ClusterSpec.with_lab(self, 'exhaust', ops: ClusterSpec::SMALL, disk: 200, properties: properties.transform_keys { |name| "mariadb.#{name}" })
+
+  def binlog_mib(instance) = Dir[lab.vm(instance).path(data_path(instance, 'mysql-bin.0*'))].sum { |file| File.size?(file).to_i } >> 20
+  def status_text = ctl(0, 'status').out.split.join(' ')
+
+  # Each statement adds about twice `bytes` to the binary logs, and nothing to the table.
+  def rewrite_row(bytes) = "UPDATE ledger.filler SET content = REPEAT('#{SecureRandom.hex(5)}', #{bytes / 10})"
+
+  before do
+    write(0, "before the example #{SecureRandom.hex(4)}")
+    rows(0, "CREATE TABLE IF NOT EXISTS ledger.filler (id INT PRIMARY KEY, content LONGBLOB) IGNORE SELECT 1 AS id, '' AS content")
+  end
+
+  # Leaves each member the given KiB, and commits on mysql/0 until writes hang. Adds the acknowledged writes to the ledger.
+  def fill_disks_with_binlogs(free_kib)
+    lab.members.zip(free_kib) do |i, kib|
+      expect(lab.exec(i, 'sh', '-c', "fallocate -l $(($(df -k --output=avail /var/vcap/store | tail -1) - #{kib}))K /var/vcap/store/ballast")).to be_ok
+    end
+    notes = Array.new(200) { |n| "filling #{SecureRandom.hex(4)} #{n}" }
+    script = notes.map { |note| "BEGIN; #{rewrite_row(15_000)}; INSERT INTO ledger.entries VALUES ('#{note}'); COMMIT; SELECT '#{note}';\n" }
+    writer = Thread.new { lab.exec(0, *Lab::SOCKET_CLIENT, '--unbuffered', stdin: script.join, limit: 600) }
+    wait('all members to wait for disk space') { lab.members.all? { |i| observation(i).dig('host', 'datadir_write_error') } }
+    lab.exec(0, 'pkill', '-x', 'mariadb')
+    ledger.concat(writer.value.out.lines(chomp: true))
+  end
+
+  it 'purges the oldest binary logs beyond the size limit' do
+    rows(0, Array.new(14) { rewrite_row(500_000) }.join(';'))
+    wait('every member to purge binary logs', 20) { lab.members.all? { |i| binlog_mib(i).between?(5, 8) && log(i).include?('binlog.purged') } }
+  end
+
+  it 'shows what fills the disks, and resumes writes after the advised command' do
+    rows(0, Array.new(6) { rewrite_row(500_000) }.join(';') + ";#{rewrite_row(10)}")
+    fill_disks_with_binlogs([300, 300, 300])
+    text = wait('status to list the binary logs', 20) { status_text.then { |it| it if it.match?(/binary logs \d+ MiB/) } }
+    expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/other files \d+ MiB/)
+    expect(text).not_to include('Flow control', 'Stop it if')
+    command = ctl(0, 'status').out[/^ *(\S.*PURGE BINARY LOGS.*)/, 1]
+    lab.members.each { |i| expect(lab.exec(i, 'sh', '-c', command, limit: 20)).to be_ok }
+    # MariaDB retries a write that found no space once a minute.
+    expect(lab.sql(0, "INSERT INTO ledger.entries VALUES ('after the purge')", limit: 90)).to be_ok
+    expect_nothing_lost
+  ensure
+    lab.members.each { |i| lab.exec(i, 'rm', '/var/vcap/store/ballast') }
+  end
+
+  it 'gets a deploy with larger disks through while all disks are full' do
+    rows(0, rewrite_row(10))
+    # mysql/0 acknowledges commits that the others have no space to apply, and is stopped first.
+    fill_disks_with_binlogs([500, 300, 300])
+    expect(wsrep(0, 'last_committed').to_i).to be > wsrep(2, 'last_committed').to_i
+    lab.deploy(disk: 400)
+    expect(log(0, 'mariadb/post-start.stdout.log')).to include('members whose persistent disk is full (mysql/1, mysql/2)')
+    wait_healthy
+    write(2, 'on the larger disks')
+    expect_nothing_lost
+    expect(lab.members.flat_map { |i| observation(i)['quarantined_dirs'] }).to eq([])
+  end
+
+  # Takes every connection of every member, and each one that becomes free, while the block runs.
+  def with_leaking_clients
+    stopping, held = false, []
+    lab.client_namespace
+    leaks = lab.members.map do |i|
+      Thread.new(lab.address(i)) do |address|
+        until stopping
+          begin
+            held << Lab::Connection.new(lab, address, user: 'app', password: 'app', timeout: 5, connect_timeout: 1)
+          rescue Lab::Connection::Lost
+            sleep 0.02
+          end
+        end
+      end
+    end
+    wait('all connections to be taken') { lab.members.all? { |i| observation(i).dig('sql', 'type') == 'too_many_connections' } }
+    yield
+  ensure
+    stopping = true
+    leaks&.each(&:join)
+    held.each(&:close)
+  end
+
+  it 'lets operators, an SST and a deploy connect while clients take every connection' do
+    runbook_client = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'))[%r{^    (\S+/bin/mariadb --socket=\S+)$}, 1].split
+    with_leaking_clients do
+      operators = Array.new(3) { Thread.new { lab.exec(0, *runbook_client, '-e', 'DO SLEEP(2)') } }
+      expect(operators.map(&:value)).to all(be_ok)
+      expect(status_text).to include('TooManyConnections')
+      lab.recreate(2, lose_disk: true, drain: true)
+      lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 25))
+    end
+    expect(lab.members.map { |i| log(i) + log(i, 'mariadb/mariadb.err.log') }.join).not_to include('Too many connections')
+    expect_nothing_lost
+  end
+end

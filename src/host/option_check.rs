@@ -13,7 +13,7 @@ use galera::server_errors::error_messages;
 
 use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
-use crate::mariadbd::{CancellableJobProgress, path_env_with_mariadbd_dir, wait_with_stall_timeout};
+use crate::mariadbd::{CancellableJobProgress, wait_with_stall_timeout};
 use crate::version_checks_and_upgrade::read_my_cnf;
 
 const DRY_RUN_STALL_TIMEOUT: Duration = Duration::from_secs(60);
@@ -57,7 +57,6 @@ fn dry_run(
             .arg(format!("--defaults-file={}", defaults_file.display()))
             .arg(format!("--datadir={}", scratch_dir.display()))
             .args(arguments)
-            .env("PATH", path_env_with_mariadbd_dir(config))
             .stdin(Stdio::null())
             .stdout(Stdio::null())
             .stderr(File::create(&stderr_path)?)

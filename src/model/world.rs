@@ -8,7 +8,7 @@ use galera::gvwstate::SavedView;
 use galera::position::Position;
 use galera::uuid::Uuid;
 use protocol::coordinator::Coordinator;
-use protocol::fixtures::{STATE_UUID, epoch_history, gcomm_uuid, member};
+use protocol::fixtures::{STATE_UUID, epoch_history, gcomm_uuid};
 use protocol::rules::bootstrap::{ForcedBootstrap, ForcedBootstrapExpiry};
 use protocol::state::{MemberState, MemberStateFields};
 use protocol::supervisor::transitions::PcRecoveryBaseline;

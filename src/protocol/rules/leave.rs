@@ -53,8 +53,8 @@ use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::format::format_names;
 use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
-use crate::types::cluster_topology::Member;
 use crate::supervisor::running::joiner_leave::is_every_vote_needed;
+use crate::types::cluster_topology::Member;
 use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 

@@ -10,8 +10,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use super::leave::is_primary_with_data;
 use super::full_disks::find_full_disks_that_delay_start;
+use super::leave::is_primary_with_complete_data;
 use super::primary_component::{PrimaryComponents, find_primary_components};
 use crate::format::format_names;
 use crate::types::cluster_topology::Member;
@@ -121,7 +121,7 @@ pub fn peers_at_previous_address(own: &Observation, others: &[PeerStatus]) -> Ve
 
 /// Decides whether `post-start` passes, fails or keeps waiting.
 ///
-/// `moved` holds the results of polling [`peers_at_previous_address`]. `idle` is the time since [`progress_marker`] last
+/// `moved` holds the results of polling [`peers_at_previous_address`]. `idle` is the time since [`startup_progress_marker`] last
 /// changed, and `stall_timeout` is the limit for it.
 pub fn check_post_start(
     own: &Observation,
@@ -173,7 +173,7 @@ pub fn check_post_start(
     let no_primary =
         matches!(find_primary_components(others.iter().filter_map(PeerStatus::observation)), PrimaryComponents::None)
             && others.iter().all(|v| v.sign_of_life().is_none());
-    let serving_elsewhere = member_names(moved.iter().filter(|peer| is_primary_with_data(peer)));
+    let serving_elsewhere = member_names(moved.iter().filter(|peer| is_primary_with_complete_data(peer)));
     if is_waiting && no_primary && !serving_elsewhere.is_empty() {
         return PostStartDecision::Fail(NotReadyReason::PeersAtPreviousAddress(serving_elsewhere));
     }

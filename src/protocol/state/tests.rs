@@ -3,7 +3,9 @@
 use galera::table_test::check_all_rows;
 
 use super::*;
-use crate::fixtures::{self, OPERATION_ID, epoch_history, gcomm_uuid, member, position_at, running, state_with_epochs};
+use crate::fixtures::{
+    self, OPERATION_ID, epoch_history, gcomm_uuid, known_members, member, position_at, running, state_with_epochs,
+};
 use crate::types::joint_bootstrap_plan::JointViewMember;
 
 #[test]

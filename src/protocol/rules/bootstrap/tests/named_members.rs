@@ -5,7 +5,7 @@ use crate::rules::bootstrap::evidence_and_preconditions::{
     find_members_missing_from_config, members_with_unresolved_bootstrap_intent,
 };
 use crate::rules::bootstrap::refusal_and_proof_details::MemberBlockerOrLoss;
-use crate::state::BootstrapIntent;
+use crate::state::{BootstrapIntent, MemberNameAndInstanceId};
 
 /// Returns a forced bootstrap of `mysql/0` that accepts the loss of `mysql/2`.
 fn force_without_third() -> ForcedBootstrap {
@@ -14,7 +14,10 @@ fn force_without_third() -> ForcedBootstrap {
 
 /// Returns member `n` with a recorded intent that member `by` will bootstrap epoch 2.
 fn with_intent_from(n: u32, by: &str) -> Observation {
-    let (bootstrap_member, epoch_history) = (member_ids(&[by]).remove(0), epoch_history(&[(1, 0), (2, 9)]));
+    let (bootstrap_member, epoch_history) = (
+        MemberNameAndInstanceId { name: by.to_owned(), instance_id: by.replace("mysql/", "id-") },
+        epoch_history(&[(1, 0), (2, 9)]),
+    );
     let intent = BootstrapIntent {
         epoch_id: Uuid::from_u128(2),
         bootstrap_member,
@@ -62,7 +65,7 @@ fn removed_member_is_unaccounted_unless_it_left_gracefully() {
         ("mysql/7", Some(MemberBlockerOrLoss::NotConfigured), "expected by both members, reported once"),
     ];
     check_all_rows(rows, |(departed, expected, case)| {
-        let witness = down_member(1, 9).with(|o| o.member_state.record_peer_departure(departed));
+        let witness = down_member(1, 9).with(|o| o.member_state.record_peer_departure(departed, false));
         let found = find_members_missing_from_config(
             &[&down_member(0, 9), &witness],
             &[("mysql/0", "id-0"), ("mysql/1", "id-1")],

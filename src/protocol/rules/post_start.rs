@@ -121,8 +121,8 @@ pub fn peers_at_previous_address(own: &Observation, others: &[PeerStatus]) -> Ve
 
 /// Decides whether `post-start` passes, fails or keeps waiting.
 ///
-/// `moved` holds the results of polling [`peers_at_previous_address`]. `idle` is the time since [`startup_progress_marker`] last
-/// changed, and `stall_timeout` is the limit for it.
+/// `moved` holds the results of polling [`peers_at_previous_address`]. `idle` is the time since
+/// [`startup_progress_marker`] last changed, and `stall_timeout` is the limit for it.
 pub fn check_post_start(
     own: &Observation,
     others: &[PeerStatus],
@@ -357,6 +357,7 @@ mod tests {
             down_member(0, 9).stopped_cleanly().with(|o| {
                 o.member_state.last_known_members = known_members(&[0, 1, 2]);
                 o.member_state.left_gracefully = true;
+                o.member_state.last_to_leave_position = None;
             })
         };
         let left_second = left().with(|o| o.member_state.record_peer_departure("mysql/2", false));

@@ -51,7 +51,7 @@ RSpec.describe 'Property validation', type: :rendering do
         it "rejects wrong types for #{property}, with the expected form and a valid example" do
           wrong = [[['top-secret']], -1.5, "top\0secret"]
           wrong << { 'password' => 'top-secret' } unless definition['default'].is_a?(Hash)
-          wrong << true unless [true, false].include?(definition['default']) || [name, property] == %w[maintenance mode]
+          wrong << true unless [true, false].include?(definition['default'])
           messages = wrong.map { |value| errors(name, { property => value }).first }
           expect(messages).to all(match(/\A#{Regexp.escape(property)}(\[0\])?: expected .+, found .+\. Example: \S/)),
                               "#{property} needs a rule in src/job-templates/validation.erb; got #{messages}"
@@ -200,18 +200,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'encryption.identity' => identity }, /\Aencryption.identity: requires encryption.recipients/],
       [{ 'encryption.recipients' => [recipient], 'verify_schedule' => '0 5 * * *' }, /\Averify_schedule: requires encryption.identity/]
     ],
-    'maintenance' => [
-      [{ 'mode' => 'open' }, /\Amode: expected on, off or status, found "open"/],
-      [{ 'mode' => true, 'reason' => ' ' }, /\Areason: must be set for mode on/],
-      *["a\nb", "a\tb"].map { |text| [{ 'reason' => text }, /\Areason: expected one line/] },
-      [{ 'owner' => '' }, /\Aowner: expected one line/]
-    ],
-    'rejoin' => [[{ 'rejoin.abandon_data' => 'unknown-since-x' }, 'rejoin.abandon_data: requires rejoin.instance.']],
     'report' => [[{ 'last' => 'yesterday' }, /\Alast: expected a duration/], [{ 'max_mib' => 65 }, /\Amax_mib: expected a whole number of MiB from 1 to 64/]],
-    'restore' => [
-      [{ 'backup' => 'b', 'discard_newer_data' => 'galera' }, 'discard_newer_data: requires only_state_uuid and backup.'],
-      [{ 'to_gtid' => '0-1-2', 'to_end' => true }, /\Ato_end: must not be set together with to_gtid/]
-    ],
     'smoke-tests' => [
       *[nil, ''].map { |value| [{ 'password' => value }, /\Apassword: expected a non-empty string/] },
       [{ 'database' => '' }, /\Adatabase: expected a database name/],

@@ -24,7 +24,7 @@ module Chaos
     # Returns failure messages. Restores the oldest backup whose binlogs reach the present, because its replay spans the
     # most faults.
     def failures
-      @lab.sql(0, "CREATE TABLE chaos.#{@marker_table} (a SERIAL PRIMARY KEY)")
+      @lab.sql(member, "CREATE TABLE chaos.#{@marker_table} (a SERIAL PRIMARY KEY)")
       since = -> { backup_names.reverse.drop_while { |name| name != @first_backup } }
       Lab.wait('a backup whose binlogs reach the present', 150, pause: 2) { binlogs_complete?(since.call.last) }
       @from = since.call.find { |name| binlogs_complete?(name) }
@@ -37,14 +37,15 @@ module Chaos
 
     private
 
-    def run(*arguments) = @lab.exec(0, RUN, *arguments, limit: 180)
+    def member = @lab.members.first
+    def run(*arguments) = @lab.exec(member, RUN, *arguments, limit: 180)
     def backup_names = run('list').out.scan(/^\d{8}T\S+$/)
-    def live(table) = @lab.sql(0, "SELECT * FROM chaos.#{table}").out.tr("\t", ',').lines(chomp: true).sort
+    def live(table) = @lab.sql(member, "SELECT * FROM chaos.#{table}").out.tr("\t", ',').lines(chomp: true).sort
     def restored(dump, table) = dump.scan(/^INSERT INTO `#{table}` VALUES(.*?);$/m).join.delete("'").scan(/\((.*?)\)/).flatten.sort
 
     # True if the backup's binlogs include a write to the marker table, which was created after the workload stopped.
     def binlogs_complete?(name)
-      @lab.sql(0, "INSERT INTO chaos.#{@marker_table} VALUES ()")
+      @lab.sql(member, "INSERT INTO chaos.#{@marker_table} VALUES ()")
       run('transactions', name).out.include?("chaos.#{@marker_table}")
     end
   end

@@ -5,9 +5,7 @@ require 'open3'
 module Chaos
   # Injects faults into a member's persistent disk image: errors, hangs and rollbacks to a snapshot.
   class Disk
-    def initialize(lab, index)
-      @lab, @name = lab, lab.members[index]
-    end
+    def initialize(lab, name) = (@lab, @name = lab, name)
 
     # Triggers an ext4 error. The kernel remounts the file system read-only until it is checked.
     def break

@@ -25,8 +25,8 @@ module Chaos
 
     def initialize(lab, log)
       @lab, @log = lab, log
-      @disks = Hash.new { |h, i| h[i] = Disk.new(lab, i) }
-      lab.members.each_index { |i| @disks[i] }
+      @disks = Hash.new { |h, name| h[name] = Disk.new(lab, name) }
+      all.each { |i| disk(i) }
       @power = Hash.new { |h, k| h[k] = Mutex.new }
     end
 
@@ -43,6 +43,7 @@ module Chaos
     # Repairs whatever is still broken and starts whatever is stopped, in case a fault did not clean up after itself.
     def repair_all
       @lab.heal
+      heal_all_addresses
       @disks.each_value(&:thaw)
       @lab.vms.each_with_index.map { |_, i| Thread.new { repair_vm(i) } }.each(&:join)
       end_maintenance if in_maintenance?
@@ -52,17 +53,25 @@ module Chaos
     private
 
     def member_name(index) = @lab.members[index]
+    def disk(index) = @disks[member_name(index)]
     def up?(index) = @lab.vm(member_name(index)).up?
     def on_targets(item, &block) = item.on.map { |i| Thread.new { block.call(i) } }.each(&:join)
     def sh(index, script, limit: 60) = up?(index) ? @lab.exec(member_name(index), 'sh', '-c', script, limit: limit) : nil
+
+    # Includes the addresses that no instance has now, because a later deploy reuses them.
+    def heal_all_addresses
+      Dir.children('/run/netns').grep(/\Amg-#{@lab.name}-\d+\z/).each do |namespace|
+        Lab.run!('ip', 'netns', 'exec', namespace, 'sh', '-c', 'tc qdisc del dev eth0 root; nft "add table inet chaos; delete table inet chaos"')
+      end
+    end
 
     # `number` indexes all VMs, including proxies and arbitrators. Only members have a disk image.
     def repair_vm(number)
       vm = @lab.vms[number]
       member = @lab.members.index(vm.name)
       member ? power_on(member) : vm.boot
-      vm.exec('sh', '-c', 'pkill -CONT .; nft "add table inet chaos; delete table inet chaos"; tc qdisc del dev eth0 root 2>/dev/null; rm -f /var/vcap/store/chaos-filler')
-      if member && @disks[member].broken?
+      vm.exec('sh', '-c', 'pkill -CONT .; rm -f /var/vcap/store/chaos-filler')
+      if member && disk(member).broken?
         power_off(member)
         power_on(member)
       end
@@ -74,7 +83,7 @@ module Chaos
 
     # Ends cluster-wide and per-member maintenance.
     def end_maintenance
-      [[], *@lab.members.map { |m| ['--member', m] }].each { |of| @lab.exec(0, CTL, 'maintenance', 'off', '--force', *of, limit: 40) }
+      [[], *@lab.members.map { |m| ['--member', m] }].each { |of| @lab.exec(Invariants.new(@lab, nil).deployed.first, CTL, 'maintenance', 'off', '--force', *of, limit: 40) }
     end
 
     def in_maintenance? = @lab.vms.any? { |v| v.exec('sh', '-c', "cat #{STORE}/galera/maintenance.json 2>/dev/null").out.match?(/"(on|since|reason)"/) }
@@ -140,8 +149,8 @@ module Chaos
 
     # --- VMs
 
-    def power_on(index) = @power[index].synchronize { @disks[index].repair; @lab.vm(member_name(index)).boot }
-    def power_off(index) = @power[index].synchronize { @disks[index].thaw; @lab.vm(member_name(index)).power_off }
+    def power_on(index) = @power[index].synchronize { disk(index).repair; @lab.vm(member_name(index)).boot }
+    def power_off(index) = @power[index].synchronize { disk(index).thaw; @lab.vm(member_name(index)).power_off }
 
     def during_power(item)
       on_targets(item) { |i| power_off(i) }
@@ -229,24 +238,24 @@ module Chaos
 
     # An ext4 error makes the disk read-only. The repair is power off, fsck, power on.
     def during_disk_broken(item)
-      on_targets(item) { |i| @disks[i].break }
+      on_targets(item) { |i| disk(i).break }
       yield
       on_targets(item) { |i| power_off(i); power_on(i) }
     end
 
     def during_disk_hangs(item)
-      on_targets(item) { |i| @disks[i].freeze_for(item.for) if up?(i) }
+      on_targets(item) { |i| disk(i).freeze_for(item.for) if up?(i) }
       yield
-      on_targets(item) { |i| @disks[i].thaw }
+      on_targets(item) { |i| disk(i).thaw }
     end
 
     # Freezes the file system for 80 % of the time.
     def disk_slow(item)
       index, ends = item.on.first, Time.now + item.for
       while up?(index) && Time.now < ends
-        @disks[index].freeze_for(0.4)
+        disk(index).freeze_for(0.4)
         sleep 0.4
-        @disks[index].thaw
+        disk(index).thaw
         sleep 0.1
       end
     end
@@ -254,11 +263,11 @@ module Chaos
     def during_old_disk(item)
       index = item.on.first
       return unless up?(index)
-      @disks[index].take_snapshot
+      disk(index).take_snapshot
       yield
       power_off(index)
       # A rollback destroys commits that only this member has, which no guarantee covers.
-      another_member_synced?(index) ? @disks[index].restore_snapshot(item.how) : @log.call("#{member_name(index)}: snapshot not restored: no other member is Synced")
+      another_member_synced?(index) ? disk(index).restore_snapshot(item.how) : @log.call("#{member_name(index)}: snapshot not restored: no other member is Synced")
       power_on(index)
     end
 
@@ -315,11 +324,17 @@ module Chaos
     end
 
     # A deploy that hits another fault stays unfinished until Run#redeploy repeats it.
-    def deploy(item)
+    def run_deploy(**changes)
       @deploying = true
-      @lab.deploy(force: true)
+      @lab.deploy(**changes)
       @deploying = false
     end
+
+    def deploy(item) = run_deploy(force: true)
+    def readdress(item) = run_deploy(move: [member_name(item.on.first)])
+
+    # The new member has another name, so the indexes of later faults may then refer to other members.
+    def replace(item) = run_deploy(ops: Chaos.ops_with_azs(@lab, Chaos.azs_replacing(@lab, [member_name(item.on.first)])))
 
     def scale(item)
       @deploying = true

@@ -27,13 +27,20 @@ module Chaos
 
     # Runs all checks. The workload must have stopped. Lost writes are tolerated only if the operator abandoned data.
     def check(data_abandoned:)
-      lost = missing_writes
-      @lost = lost.size
-      fail_check("#{lost.size} acknowledged writes are missing on some member, although no data was abandoned: #{lost.first(10).join(', ')}") if lost.any? && !data_abandoned
+      check_ledger(data_abandoned: data_abandoned)
       check_tables_match
       check_balances
-      @workload.ledger.violations.first(5).each { |v| fail_check("reader: #{v}") } unless data_abandoned
       check_no_leftover_processes
+      self
+    end
+
+    # Checks for lost writes and read anomalies. The workload may be running.
+    def check_ledger(data_abandoned: false)
+      lost = missing_writes
+      @lost = lost.size
+      return self if data_abandoned
+      fail_check("#{lost.size} acknowledged writes are missing on some member, although no data was abandoned: #{lost.first(10).join(', ')}") if lost.any?
+      @workload.ledger.violations.first(5).each { |v| fail_check("reader: #{v}") }
       self
     end
 
@@ -51,11 +58,12 @@ module Chaos
 
     # Returns the acknowledged writes that any reachable member lacks. `check_tables_match` reports unreachable members.
     def missing_writes
+      written, transferred = @workload.ledger.entries.map { |e| "#{e.writer} #{e.number}" }, @workload.ledger.transfers.dup
       reachable = @lab.members.select { |m| @lab.sql(m, 'SELECT 1 FROM chaos.entries LIMIT 1').ok? }
       missing = reachable.map do |member|
         entries = rows(member, 'SELECT writer, n FROM chaos.entries').to_h { |w, n| ["#{w} #{n}", true] }
         transfers = rows(member, 'SELECT id FROM chaos.transfers').to_h { |id,| [id, true] }
-        @workload.ledger.entries.map { |e| "#{e.writer} #{e.number}" }.reject { |e| entries[e] } + @workload.ledger.transfers.reject { |t| transfers[t] }
+        written.reject { |e| entries[e] } + transferred.reject { |t| transfers[t] }
       end
       missing.reduce([], :|)
     end

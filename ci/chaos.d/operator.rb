@@ -25,7 +25,7 @@ module Chaos
     end
 
     def diagnose
-      vm = @lab.members.find { |m| @lab.vm(m).up? } or return nil
+      vm = @lab.members.find { |m| @lab.vm(m).up? && File.symlink?(@lab.vm(m).vcap('jobs', 'mariadb')) } or return nil
       result = @lab.exec(vm, Faults::CTL, 'diagnose', '--json', limit: 40)
       JSON.parse(result.out)['diagnosis']
     rescue JSON::ParserError

@@ -3,23 +3,27 @@
 module Chaos
   SEEDS_PER_CLUSTER = 5
   PASSWORD = 'chaos'
+  # First seed with a BOSH operation, DNS links and topology faults.
+  FIRST_OPERATION_SEED = 20_000
+  DNS_LINKS = File.join(__dir__, 'dns-links.yml')
 
   # The cluster configuration for a seed. Consecutive seeds share a configuration, and so a lab, because deploying takes
   # longer than most schedules.
-  Options = Struct.new(:members, :sst, :tls, :arbitrator, :proxy, :recovery, :extra_ops, :extra_properties, keyword_init: true) do
+  Options = Struct.new(:members, :sst, :tls, :arbitrator, :proxy, :recovery, :links, :extra_ops, :extra_properties, keyword_init: true) do
     # Command-line settings override the drawn ones.
-    def self.draw(seed, members: nil, ops: [], properties: {})
+    def self.draw(seed, members: nil, links: nil, ops: [], properties: {})
       random = Random.new(seed / SEEDS_PER_CLUSTER)
       count = members || [3, 3, 3, 3, 3, 2, 2, 4, 5].sample(random: random)
       tls = random.rand < 0.25
       new(members: count, sst: !tls && random.rand < 0.5 ? 'rsync' : 'mariabackup', tls: tls,
           arbitrator: random.rand < 0.5 && count == 2, proxy: random.rand < 0.25,
-          recovery: random.rand < 0.15 ? 'errand' : 'provable', extra_ops: ops, extra_properties: properties)
+          recovery: random.rand < 0.15 ? 'errand' : 'provable',
+          links: links || (seed >= FIRST_OPERATION_SEED && random.rand < 0.5 ? 'DNS' : 'IP'), extra_ops: ops, extra_properties: properties)
     end
 
     def ops
       names = [('rsync-sst' if sst == 'rsync'), ('arbitrator' if arbitrator)]
-      Lab::OpsFiles.minimal(*names.compact, tls: tls, proxy: proxy) + extra_ops
+      Lab::OpsFiles.minimal(*names.compact, tls: tls, proxy: proxy) + [*(DNS_LINKS if links == 'DNS')] + extra_ops
     end
 
     # Timeouts are shortened to match schedules that last seconds.
@@ -31,7 +35,7 @@ module Chaos
     end
 
     def to_s
-      ["#{members} members", sst, ('TLS' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy), "auto_recovery #{recovery}", *extra_ops, *extra_properties.map { |path, value| "#{path}=#{value}" }].compact.join(', ')
+      ["#{members} members", sst, "#{links} links", ('TLS' if tls), ('arbitrator' if arbitrator), ('proxy' if proxy), "auto_recovery #{recovery}", *extra_ops, *extra_properties.map { |path, value| "#{path}=#{value}" }].compact.join(', ')
     end
   end
 end

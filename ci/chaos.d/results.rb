@@ -34,6 +34,10 @@ module Chaos
         |---|---|---|---|---|
         #{recovery_times.map { |kind, seconds| "| #{kind} | #{seconds.size} | #{[0.5, 0.9, 1.0].map { |p| format('%.1f s', percentile(seconds, p)) }.join(' | ')} |" }.join("\n")}
 
+        | operation | outcome | schedules | median | longest outage |
+        |---|---|---|---|---|
+        #{operations.map { |(kind, outcome), runs| operation_row(kind, outcome, runs) }.join("\n")}
+
         | fault | injected | in schedules that failed |
         |---|---|---|
         #{faults.map { |name, (n, failed)| "| #{name} | #{n} | #{failed} |" }.join("\n")}
@@ -46,6 +50,12 @@ module Chaos
 
     def recovery_times = @records.select { |r| r['seconds'] }.group_by { |r| r['recovery'] }.transform_values { |rs| rs.map { |r| r['seconds'] }.sort }.sort_by { |_, s| -s.size }
     def percentile(sorted, part) = sorted[[(sorted.size * part).ceil - 1, 0].max]
+
+    def operations = @records.filter_map { |r| r['operation'] }.group_by { |o| o.values_at('kind', 'outcome') }.sort
+
+    def operation_row(kind, outcome, runs)
+      "| #{kind} | #{outcome} | #{runs.size} | #{percentile(runs.map { |o| o['seconds'].to_i }.sort, 0.5)} s | #{runs.map { |o| o['downtime'] }.max} s |"
+    end
 
     def faults
       @records.flat_map { |r| r['faults'].map { |f| [f, r['failures'].any?] } }.group_by(&:first).transform_values { |fs| [fs.size, fs.count(&:last)] }.sort

@@ -6,14 +6,15 @@ require_relative 'schedule'
 require_relative 'workload'
 require_relative 'faults'
 require_relative 'switchovers'
+require_relative 'operation'
 require_relative 'operator'
 require_relative 'invariants'
 require_relative 'backup_check'
 require_relative 'results'
 
 module Chaos
-  # Runs one seed: starts a workload on a healthy cluster, injects the scheduled faults, repairs them, waits for
-  # recovery and checks the invariants.
+  # Runs one seed: starts a workload on a healthy cluster, performs a BOSH operation, injects the scheduled faults,
+  # repairs them, waits for recovery and checks the invariants.
   class Run
     # Seconds that a fault may overrun the schedule. FAULT_LIMIT covers a drain, stop or errand; DEPLOY_LIMIT a rolling
     # deploy.
@@ -22,11 +23,12 @@ module Chaos
 
     attr_reader :seed, :schedule, :failures
 
-    def initialize(lab, seed, schedule, options, within:, operator: true, out: $stdout)
+    def initialize(lab, seed, schedule, options, within:, operation: nil, operator: true, out: $stdout)
       @lab, @seed, @schedule, @options, @within, @use_operator, @out = lab, seed, schedule, options, within, operator, out
       @failures, @log, @started_at = [], [], Time.now
       # Set here because a run can fail before the checks start.
       @workload, @invariants, @operator = Workload.new(lab, "s#{seed}"), nil, Operator.new(lab, method(:log))
+      @operation = Operation.new(lab, operation, seed, method(:log)) if operation
     end
 
     def failed? = @failures.any?
@@ -34,15 +36,17 @@ module Chaos
     def call(backups: false, switchovers: false)
       await_health('the initial cluster to be healthy', 90)
       Workload.prepare(@lab)
-      @initial_epochs, @backup_check = epoch_history, (BackupCheck.new(@lab) if backups)
       @workload.start
       sleep 1
+      perform_operation if @operation
+      return self if failed?
+      @initial_epochs, @backup_check = epoch_history, (BackupCheck.new(@lab) if backups)
       inject_faults
       @invariants = Invariants.new(@lab, @workload)
       await_recovery
       redeploy if @failures.empty? && @faults.half_deployed?
       check_diagnosis if @failures.empty?
-      check_writes if @failures.empty?
+      check_writes(@repaired_at + @seconds) if @failures.empty?
       check_single_writer if switchovers && @failures.empty?
       @workload.stop
       @failures.concat(@invariants.check(data_abandoned: @operator.abandoned.any?).failures) if @seconds
@@ -74,6 +78,24 @@ module Chaos
       Lab.wait(what, limit, pause: 0.5) { invariants.healthy? }
     end
 
+    # The ledger is checked before the faults, because a later forced bootstrap would excuse lost writes.
+    def perform_operation
+      @operation.call
+      return @failures.concat(@operation.failures.map { |failure| "#{@operation.kind}: #{failure}" }) if @operation.failures.any?
+      @invariants = Invariants.new(@lab, @workload)
+      @failures << "#{@lab.members.size} members exist instead of #{@options.members}" unless @lab.members.size == @options.members
+      begin
+        await_health('all members to be Synced', @within)
+      rescue Lab::Error => e
+        @failures << "#{e.message}: #{diagnosis_summary}"
+      end
+      check_diagnosis if @failures.empty?
+      check_writes(Time.now) if @failures.empty?
+      @failures.concat(@invariants.check_ledger.failures)
+      @failures.map! { |failure| "after #{@operation.kind}: #{failure}" }
+      @operation.failures.concat(@failures)
+    end
+
     def inject_faults
       @faults, from = Faults.new(@lab, method(:log)), now
       threads = @schedule.items.map do |item|
@@ -88,7 +110,7 @@ module Chaos
       end
       ends = now + @schedule.items.map(&:ends).max
       threads.zip(@schedule.items).each do |thread, item|
-        limit = %w[deploy scale].include?(item.fault) ? DEPLOY_LIMIT : FAULT_LIMIT
+        limit = %w[deploy scale replace readdress].include?(item.fault) ? DEPLOY_LIMIT : FAULT_LIMIT
         next if thread.join([ends + limit - now, 0.1].max)
         thread.kill
         @failures << "#{item.fault} on #{item.on.join(',')} did not end within #{limit} s"
@@ -144,8 +166,8 @@ module Chaos
     end
 
     # Checks that every member acknowledges writes again.
-    def check_writes
-      Lab.wait('writes on every member to be acknowledged', 20, pause: 0.3) { @workload.served?(@repaired_at + (@seconds || 0)) }
+    def check_writes(since)
+      Lab.wait('writes on every member to be acknowledged', 20, pause: 0.3) { @workload.served?(since) }
     rescue Lab::Error => e
       @failures << "#{e.message} (#{@workload.ledger.connection_errors})"
     end
@@ -176,7 +198,8 @@ module Chaos
     end
 
     def record_result
-      Results.add('seed' => @seed, 'at' => @started_at.utc.strftime('%FT%TZ'), 'options' => @options.to_s, 'faults' => @schedule.items.map(&:fault),
+      Results.add('seed' => @seed, 'at' => @started_at.utc.strftime('%FT%TZ'), 'options' => @options.to_s, 'operation' => @operation&.to_h,
+                  'faults' => @faults ? @schedule.items.map(&:fault) : [],
                   'acknowledged' => ledger.entries.size, 'transfers' => ledger.transfers.size, 'reads' => ledger.reads, 'lost' => @invariants&.lost || 0,
                   'gap' => ledger.longest_gap.round(1), 'seconds' => @seconds, 'recovery' => recovery_method, 'operator' => @operator.actions,
                   'abandoned' => @operator.abandoned, 'failures' => @failures)
@@ -187,8 +210,8 @@ module Chaos
     public
 
     def to_s
-      return "seed #{@seed}: FAILED\n  #{@failures.join("\n  ")}\n  #{@options}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  logs: #{log_dir}" if failed?
-      "seed #{@seed}: ok, #{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery_method} in #{@seconds} s" \
+      return "seed #{@seed}: FAILED\n  #{@failures.join("\n  ")}\n  #{[@options.to_s, *@operation&.to_s].join("\n  ")}\n#{@schedule.to_s.gsub(/^/, '    ')}\n  logs: #{log_dir}" if failed?
+      "seed #{@seed}: ok, #{"#{@operation}, " if @operation}#{@schedule.items.size} faults, #{ledger.entries.size + ledger.transfers.size} writes, #{recovery_method} in #{@seconds} s" \
         "#{", lost in data that the operator abandoned: #{@invariants.lost}" if @invariants.lost.positive?}#{", #{@backup_check}" if @backup_check} (#{(Time.now - @started_at).round} s total)"
     end
 
@@ -199,11 +222,12 @@ module Chaos
       FileUtils.mkdir_p(log_dir)
       File.write(File.join(log_dir, 'schedule.json'), @schedule.dump)
       File.write(File.join(log_dir, 'chaos.log'), [@options.to_s, *@schedule.items, *@log, *@failures, *ledger.violations].join("\n"))
-      @lab.vms.each do |vm|
-        place = File.join(log_dir, vm.name.tr('/', '-'))
-        FileUtils.mkdir_p(place)
-        FileUtils.cp_r(Dir[vm.vcap('sys', 'log', '*')], place)
-        next unless vm.up?
+      # Includes the instances that a deploy has deleted.
+      Dir[File.join(@lab.dir, 'vm', '*')].each do |root|
+        FileUtils.cp_r(Dir["#{root}/vcap/sys/log/*"], FileUtils.mkdir_p(File.join(log_dir, File.basename(root))).first)
+      end
+      @lab.vms.select(&:up?).each do |vm|
+        place = File.join(log_dir, File.basename(vm.root))
         { 'diagnose' => "#{Faults::CTL} diagnose", 'processes' => 'ps axfo pid,ppid,stat,etime,wchan:20,args', 'sockets' => 'ss -tanp',
           'galera' => "cd #{Faults::STORE}; ls -la . data galera; cat data/grastate.dat data/gvwstate.dat galera/member-state.json", 'journal' => "cat #{Faults::STORE}/galera/journal.jsonl" }
           .each { |name, command| File.write(File.join(place, "#{name}.txt"), vm.exec('sh', '-c', command, limit: 40).to_s) }

@@ -57,9 +57,10 @@ module Chaos
     # First seed that can draw each newer fault, so that older seeds still reproduce what they found.
     FIRST_SEED = { 'out-of-memory' => 3000, 'triggered' => 17_000 }.freeze
     # Faults that take away a member's disk or VM. They must not overlap on one member.
-    EXCLUSIVE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all deploy scale].freeze
+    EXCLUSIVE = %w[power power-all disk-full disk-broken disk-hangs disk-slow old-disk new-disk clock stop restart-all deploy scale
+                   replace readdress].freeze
     # Faults that destroy data. At most one per schedule, because two could destroy every copy.
-    DESTRUCTIVE = %w[old-disk new-disk].freeze
+    DESTRUCTIVE = %w[old-disk new-disk replace].freeze
     MAX_CONCURRENT = 3
 
     attr_reader :items
@@ -79,6 +80,7 @@ module Chaos
         at = (at + [0.1, 0.3, 1.0, 2.5, 5.0].sample(random: random)).round(1)
       end
       items += triggered_outage(random, options.members, items.map(&:ends).max) if seed >= FIRST_SEED['triggered'] && random.rand < 0.75
+      items += topology_fault(random, options, items) if seed >= FIRST_OPERATION_SEED && random.rand < 0.3
       new(items)
     end
 
@@ -102,6 +104,15 @@ module Chaos
         on = targets(random, %i[one few all all].sample(random: random), members).sort
         [Item.new(at: at, fault: fault, on: on, how: how, for: 0),
          Item.new(at: (at + 0.3).round(1), fault: 'triggered', on: [*0...members], how: TriggeredFault::VARIANTS.sample(random: random), for: 15)]
+      end
+
+      # Returns at most one deploy that replaces a member or changes its address, starting just before another fault.
+      # Only clusters on which that deploy cannot be refused get one; Operation covers the refusals.
+      def topology_fault(random, options, items)
+        fault = [('replace' if options.members > 2), ('readdress' if options.links == 'DNS')].compact.sample(random: random) or return []
+        on = targets(random, :all, options.members)
+        candidates = items.map { |other| Item.new(at: (other.at - 0.5).round(1), fault: fault, on: on, for: 0) }
+        candidates.select { |item| fits?(item, items) }.sample(1, random: random)
       end
 
       def draw_fault(random, kinds)

@@ -22,7 +22,8 @@ module Chaos
     def longest_gap = @entries.map(&:at).sort.each_cons(2).map { |a, b| b - a }.max || 0.0
   end
 
-  # One writer per member and proxy, and two readers per member, one of them causal.
+  # One writer per member and proxy, and two readers per member, one of them causal. The clients follow deploys that
+  # add instances or change their addresses.
   class Workload
     QUERY_TIMEOUT = 8
     ACCOUNTS = 40
@@ -31,7 +32,7 @@ module Chaos
     attr_reader :ledger
 
     def initialize(lab, name)
-      @lab, @name, @ledger, @threads = lab, name, Ledger.new, []
+      @lab, @name, @ledger, @clients = lab, name, Ledger.new, {}
     end
 
     def self.prepare(lab)
@@ -49,26 +50,39 @@ module Chaos
 
     def start
       @lab.client_namespace
-      instances = @lab.members + @lab.instances_with_job('proxy')
-      # Look the addresses up now, because a scale-in may remove an instance temporarily.
-      @addresses = instances.to_h { |instance| [instance, @lab.address(instance)] }
-      @threads = instances.flat_map do |instance|
-        [client { writer(instance) }] + (@lab.members.include?(instance) ? [false, true].map { |causal| client { reader(instance, causal) } } : [])
+      @follower = Thread.new do
+        until @stopping
+          start_missing_clients
+          sleep 1
+        end
       end
     end
 
     def stop
       @stopping = true
-      @threads.each(&:join)
+      @follower&.join
+      @clients.values.flatten.each(&:join)
     end
 
-    # True if every member has acknowledged a write after `since`. Members added by an interrupted scale-out have no
-    # writer.
-    def served?(since) = (@lab.members & @addresses.keys).all? { |instance| @ledger.entries.reverse_each.take_while { |e| e.at > since }.any? { |e| e.writer == writer_name(instance) } }
+    # True if every member has acknowledged a write after `since`.
+    def served?(since) = @lab.members.all? { |instance| @ledger.entries.reverse_each.take_while { |e| e.at > since }.any? { |e| e.writer == writer_name(instance) } }
 
     private
 
     def writer_name(instance) = "#{@name}-#{instance}"
+
+    def start_missing_clients
+      @lab.members.each { |m| @clients[m] ||= [client { writer(m) }, *[false, true].map { |causal| client { reader(m, causal) } }] }
+      @lab.instances_with_job('proxy').each { |proxy| @clients[proxy] ||= [client { writer(proxy) }] }
+    end
+
+    # Waits while the instance does not exist. A later deploy may reuse its name.
+    def address(instance)
+      @lab.address(instance)
+    rescue Lab::Error
+      sleep 1
+      raise Lab::Connection::Lost, 'instance deleted'
+    end
 
     # Runs the block in a thread, reconnecting after errors until `stop`.
     def client
@@ -85,7 +99,7 @@ module Chaos
     end
 
     def with_session(instance)
-      session = Lab::Connection.new(@lab, @addresses.fetch(instance), user: 'chaos', password: PASSWORD, timeout: QUERY_TIMEOUT)
+      session = Lab::Connection.new(@lab, address(instance), user: 'chaos', password: PASSWORD, timeout: QUERY_TIMEOUT)
       yield session until @stopping
     ensure
       session&.close

@@ -1,0 +1,4 @@
+---
+- type: replace
+  path: /features/use_dns_addresses
+  value: true

@@ -95,6 +95,7 @@ module JobTemplates
     def initialize(release_dir, name)
       @dir = File.join(release_dir, 'jobs', name)
       @spec = YAML.load_file(File.join(@dir, 'spec'))
+      @compiled = {}
     end
 
     def destinations = @spec.fetch('templates', {}).values + ['monit']
@@ -118,8 +119,7 @@ module JobTemplates
       unknown = links.keys - (@spec['consumes'] || []).map { |c| c['name'] }
       raise ArgumentError, "not consumed by this job: #{unknown}" unless unknown.empty?
       source = destination == 'monit' ? File.join(@dir, 'monit') : File.join(@dir, 'templates', @spec['templates'].key(destination))
-      erb = ERB.new(File.read(source), trim_mode: '-')
-      erb.filename = source
+      erb = @compiled[source] ||= ERB.new(File.read(source), trim_mode: '-').tap { |template| template.filename = source }
       copy = Marshal.load(Marshal.dump([spec, effective(properties), links]))
       erb.result(Scope.new(*copy).get_binding)
     end

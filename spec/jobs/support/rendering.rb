@@ -13,7 +13,11 @@ module Rendering
   GOLDEN = File.join(RELEASE_DIR, 'spec', 'golden')
   SPECIAL_CHARS = %q(it's "q" \\ `b` #{x} <%= y %> : - # & * ! | > %s ; -- /* ü 😀) + "\t\u2028"
 
-  def job(name) = JobTemplates::Job.new(RELEASE_DIR, name)
+  # Properties of pxc-release that the mariadb job declares only to reject them.
+  REJECTED_PROPERTIES = %w[engine_config tls.galera].freeze
+  JOBS = Hash.new { |jobs, name| jobs[name] = JobTemplates::Job.new(RELEASE_DIR, name) }
+
+  def job(name) = JOBS[name]
 
   def members(count = 3)
     Array.new(count) do |n|

@@ -33,7 +33,7 @@ RSpec.describe 'properties', type: :rendering do
 
   jobs.each do |job|
     spec = YAML.load_file(File.join(RELEASE_DIR, 'jobs', job, 'spec'))
-    spec.fetch('properties').each do |property, definition|
+    spec.fetch('properties').except(*Rendering::REJECTED_PROPERTIES).each do |property, definition|
       it "#{property} of #{job} is used" do
         default = definition['default']
         other = values.fetch(property) { [true, false].include?(default) ? !default : default.is_a?(Integer) ? default + 1 : 'other' }

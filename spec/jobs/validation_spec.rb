@@ -47,7 +47,7 @@ RSpec.describe 'Property validation', type: :rendering do
         expect(File.read(source)[/^rules\['#{name}'\].*?^end/m].scan(/^ +property '(.+?)'/).flatten - spec['properties'].keys).to eq([])
       end
 
-      spec['properties'].each do |property, definition|
+      spec['properties'].except(*Rendering::REJECTED_PROPERTIES).each do |property, definition|
         it "rejects wrong types for #{property}, with the expected form and a valid example" do
           wrong = [[['top-secret']], -1.5, "top\0secret"]
           wrong << { 'password' => 'top-secret' } unless definition['default'].is_a?(Hash)
@@ -73,7 +73,11 @@ RSpec.describe 'Property validation', type: :rendering do
     'mariadb' => [
       [{ 'stop_timeout' => 300 }, 'stop_timeout: expected a duration from 1s to 279s with a unit (ms, s, m, h or d), found 300. Example: 240s'],
       [{ 'stop_timeout' => '120' }, /\Astop_timeout: .* For seconds, write 120s\./],
-      [{ 'stop_timeout' => '5m' }, /\Astop_timeout: expected a duration from 1s to 279s/],
+      [{ 'stop_timeout' => '5m' }, /\Astop_timeout: expected a duration from 1s to 279s.* monit waits 280s/],
+      [{ 'tls.galera' => cert }, /\Atls.galera: is a pxc-release property. Use tls.replication/],
+      [{ 'engine_config.max_connections' => 900 }, /\Aengine_config: is a pxc-release property/],
+      [{ 'provider_options' => { 'evs.suspect_timeout' => '5s' } }, /\Aprovider_options.evs.suspect_timeout: expected an ISO 8601 duration/],
+      [{ 'additional_my_cnf' => { 'mysqld' => { 'log-bin' => 'x' } } }, /sets log_bin itself. Use the property binlog.enabled/],
       [{ 'agent_timeout' => '0s' }, /\Aagent_timeout: expected a duration from 100ms/],
       [{ 'drain.grace' => 0 }, /\Adrain.grace: .* write 0s/],
       [{ 'join_stall_timeout' => '10M' }, /\Ajoin_stall_timeout: .* M means months/],
@@ -189,6 +193,7 @@ RSpec.describe 'Property validation', type: :rendering do
     'backup' => [
       [{ 'schedule' => 'at night' }, /\Aschedule: expected a cron expression/],
       [{ 'archive_binlogs' => true }, /\Aarchive_binlogs: requires binlog.enabled and binlog.gtid_mode in job mariadb/],
+      [{ 'keep_for' => 7 }, /\Akeep_for: .* For days, write 7d/],
       [{ 'keep' => 0 }, /\Akeep: expected a whole number from 1/],
       [{ 'interval' => '500ms' }, /\Ainterval: expected a duration from 1s/],
       [{ 'directory' => '/var/vcap/store2' }, /\Adirectory: must be below mounted_at/],

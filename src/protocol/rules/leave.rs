@@ -5,10 +5,10 @@
 //! 1. **Quorum.** A member does not leave a primary component if that would put the remaining members at risk of losing
 //!    quorum.
 //! 2. **Last copy.** A member's disk is not deleted unless a member that stays is known to have its data.
+//! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards. This
+//!    cannot cover `bosh recreate`, which looks the same to the hooks as `bosh stop --hard`.
 //!
-//! 3. **Availability.** The last serving member is not restarted if it could not bootstrap on its own afterwards.
-//!
-//! None applies if the whole deployment is being deleted, or if the cluster has only one member.
+//! None applies if the whole deployment is being deleted, or if only one member is configured.
 //!
 //! # The rule
 //!

@@ -26,7 +26,7 @@ module Chaos
     KINDS = %w[replace-one replace-all-but-one replace-all move-one move-all create-swap-delete rename-group stop-joiner
                invalid-property invalid-option].freeze
     # Seconds for the operation, including the deploys that follow a refusal.
-    LIMIT = 900
+    LIMIT = 900 * Lab::TIMEOUT_FACTOR
 
     attr_reader :kind, :failures
 

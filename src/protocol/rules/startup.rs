@@ -553,11 +553,22 @@ pub fn operator_required_reason(
     peers: &[PeerStatus],
     proof: &BootstrapProof,
 ) -> Option<OperatorRequiredReason> {
-    if auto_recovery == AutoRecovery::Errand {
+    if auto_recovery == AutoRecovery::Errand && !is_sole_member_restarting(peers, proof.member()) {
         return Some(OperatorRequiredReason::AutoRecoveryDisabled);
     }
     lacks_epoch_history(peers, proof.member())
         .then(|| OperatorRequiredReason::NoEpochHistory(proof.member().to_owned()))
+}
+
+/// Returns true if the named member stopped cleanly after all its peers were deleted. Drain lets BOSH restart such a
+/// member in the middle of a deploy, which blocks errands, so `auto_recovery: errand` must not keep it down.
+fn is_sole_member_restarting(peers: &[PeerStatus], name: &str) -> bool {
+    let configured: Vec<Member> = peers.iter().map(|peer| peer.member.clone()).collect();
+    peers.iter().filter_map(PeerStatus::observation).find(|o| o.member.name == name).is_some_and(|o| {
+        let state = &o.member_state;
+        state.last_to_leave_position.is_some_and(|position| o.position_status.position() == Some(position))
+            && state.has_no_remaining_peers(&o.member.id, &configured)
+    })
 }
 
 /// Returns true if the named member is reachable and has no epoch history, so it cannot tell whether it was in the
@@ -834,5 +845,28 @@ mod tests {
                 && actual.contains("bosh run-errand bootstrap --instance mysql/1 (EveryMemberSeen"),
             "{actual}"
         );
+    }
+
+    #[test]
+    fn sole_member_restarts_automatically_despite_auto_recovery_errand() {
+        let after_departure = |own: Observation, departed: [u32; 2], deleted| {
+            own.with(|o| {
+                o.member_state.last_known_members = known_members(&[0, departed[0], departed[1]]);
+                departed.iter().for_each(|n| o.member_state.record_peer_departure(&member(*n).name, deleted));
+            })
+        };
+        let stopped = || down_member(0, 9).safe_to_bootstrap();
+        let new_vms = || [refusing_peer(1), refusing_peer(2)];
+        let stopped_peers = || [reachable(down_member(1, 8)), reachable(down_member(2, 8))];
+        let crashed = down_member(0, 9).with_saved_view(saved_view(0, 7, &[0])).caught_up_with_view();
+        let rows = [
+            (after_departure(stopped(), [7, 8], true), new_vms(), true, "the peers were replaced"),
+            (after_departure(stopped(), [1, 2], false), stopped_peers(), false, "the peers are only stopped"),
+            (after_departure(crashed, [7, 8], true), new_vms(), false, "the sole member crashed"),
+        ];
+        check_all_rows(rows, |(own, others, expected, case)| {
+            let actual = decide_start(&cluster_of_size(3), AutoRecovery::Errand, &member(0), &own, &others);
+            assert_eq!(matches!(actual, StartDecision::Coordinate(_)), expected, "{case}: {actual}");
+        });
     }
 }

@@ -1,14 +1,17 @@
 # frozen_string_literal: true
 
-require_relative 'support/cluster_helpers'
+require_relative 'support/backup_helpers'
 require_relative '../../ci/lab.d/connection'
 
 RSpec.describe 'a cluster that runs out of disk space or connections', type: :cluster do
+  include BackupHelpers
   # A mariadbd that waits for disk space does not exit after SIGTERM. The short drain timeout has it killed sooner.
+  # The gcache holds all that the examples write, because a disk has no room for an overflow page of 128 MiB.
   properties = { 'binlog.enabled' => true, 'binlog.max_disk_percent' => 5, 'max_connections' => 20, 'drain.timeout' => '20s',
-                 'drain.grace' => '1s', 'join_stall_timeout' => "#{30 * Lab::TIMEOUT_FACTOR}s",
-                 'seeded_users' => { 'app' => { 'role' => 'minimal', 'password' => 'app' } } }
-  ClusterSpec.with_lab(self, 'exhaust', ops: ClusterSpec::SMALL, disk: 200, properties: properties.transform_keys { |name| "mariadb.#{name}" })
+                 'drain.grace' => '1s', 'gcache_size' => '32M', 'join_stall_timeout' => "#{30 * Lab::TIMEOUT_FACTOR}s",
+                 'seeded_users' => { 'app' => { 'role' => 'admin', 'password' => 'app' } } }
+  ClusterSpec.with_lab(self, 'exhaust', ops: Lab::OpsFiles.minimal('backup'), disk: 200,
+                                        properties: properties.transform_keys { |name| "mariadb.#{name}" }.merge('backup.schedule' => '', 'backup.verify_schedule' => ''))
 
   def binlog_mib(instance) = Dir[lab.vm(instance).path(data_path(instance, 'mysql-bin.0*'))].sum { |file| File.size?(file).to_i } >> 20
   def status_text = ctl(0, 'status').out.split.join(' ')
@@ -67,7 +70,8 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     expect(lab.members.flat_map { |i| observation(i)['quarantined_dirs'] }).to eq([])
   end
 
-  # Takes every connection of every member, and each one that becomes free, while the block runs.
+  # Takes every connection of every member, and each one that becomes free, while the block runs. The user is an
+  # administrator, and so also takes the one connection that MariaDB reserves.
   def with_leaking_clients
     stopping, held = false, []
     lab.client_namespace
@@ -90,16 +94,19 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
     held.each(&:close)
   end
 
-  it 'lets operators, an SST and a deploy connect while clients take every connection' do
-    runbook_client = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'))[%r{^    (\S+/bin/mariadb --socket=\S+)$}, 1].split
+  it 'lets operators, a backup and a deploy connect while clients take every connection' do
+    runbook_client = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'))[/^    (runuser .*mysqld\.admin\.cnf)$/, 1].split
+    query = "DO SLEEP(1); SELECT @@port; SHOW GLOBAL STATUS LIKE 'Threads_connected'"
     with_leaking_clients do
-      operators = Array.new(3) { Thread.new { lab.exec(0, *runbook_client, '-e', 'DO SLEEP(2)') } }
-      expect(operators.map(&:value)).to all(be_ok)
+      operators = Array.new(3) { Thread.new { lab.exec(0, *runbook_client, '-Ne', query) } }
+      expect(operators.map { |operator| operator.value.out.split }).to all(match(['3306', 'Threads_connected', /\A2[01]\z/]))
       expect(status_text).to include('TooManyConnections')
-      lab.recreate(2, lose_disk: true, drain: true)
+      take_backup(2)
+      lab.exec(1, 'sh', '-c', "echo 10.6.1-MariaDB >#{upgrade_info_file}")
       lab.deploy(properties: lab.properties.merge('mariadb.max_connections' => 25))
     end
-    expect(lab.members.map { |i| log(i) + log(i, 'mariadb/mariadb.err.log') }.join).not_to include('Too many connections')
+    expect(log(1, 'mariadb/mariadb-upgrade.log')).to include('Phase')
+    expect(lab.members.map { |i| log(i) }.join).not_to include('Too many connections', 'upgrade.failed')
     expect_nothing_lost
   end
 end

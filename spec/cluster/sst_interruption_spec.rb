@@ -308,17 +308,15 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
 
   # The server sometimes hangs at this point after a SIGTERM that arrived while it waited for its group.
   it 'aborts a start that reaches Synced and applies writes but never opens SQL (chaos seed 35001)' do
-    cnf = lab.vm(2).path(lab.exec(2, 'realpath', '/var/vcap/jobs/mariadb/config/my.cnf').out.chomp)
-    original = File.read(cnf)
     aborts = -> { log(2).scan('startup has made no progress for').size }
     before = aborts.call
     lab.stop(2)
     lab.exec(2, 'mkfifo', '-m', '644', '/var/vcap/sys/run/mariadb/hangs.sql')
-    File.write(cnf, "#{original}\n[mysqld]\ninit_file = /var/vcap/sys/run/mariadb/hangs.sql\n")
     under_load(0) do
-      lab.start(2, await: false)
-      wait('status to report SqlHung') { ctl(0, 'status').out.include?('SqlHung') }
-      File.write(cnf, original)
+      with_program_wrapper(2, 'mariadbd', '[[ $* == *--init-file* ]] && set -- "$@" --init-file=/var/vcap/sys/run/mariadb/hangs.sql') do
+        lab.start(2, await: false)
+        wait('status to report SqlHung') { ctl(0, 'status').out.include?('SqlHung') }
+      end
       wait('the start to be aborted', 60) { aborts.call > before }
     end
   end

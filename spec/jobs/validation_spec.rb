@@ -90,6 +90,8 @@ RSpec.describe 'Property validation', type: :rendering do
       [{ 'port' => '3306' }, /\Aport: .* Remove the quotes/],
       [{ 'port' => 80 }, /\Aport: expected a TCP port from 1024 to 65535/],
       [{ 'port' => 4568 }, /\Aport: 4568 is also the IST port/],
+      [{ 'admin_port' => 3306 }, /\Aadmin_port: 3306 is also the value of port/],
+      [{ 'admin_port' => 4444 }, /\Aadmin_port: 4444 is also the SST port/],
       [{ 'port' => 9200 }, /\Aport: 9200 is also the port of job galera-agent/],
       [{ 'galera_port' => 4443 }, /\Agalera_port: must not be 4443 or 4444/],
       [{ 'galera_port' => 9199 }, /\Agalera_port: .* galera-agent has port 9200/],
@@ -124,6 +126,7 @@ RSpec.describe 'Property validation', type: :rendering do
       [user.('role' => 'schema', 'databases' => 'cf'), /\Aseeded_users.app.databases: expected a list/],
       [user.('databases' => ['cf']), 'seeded_users.app.databases: requires role schema.'],
       [{ 'seeded_users.vcap' => { 'role' => 'admin', 'password' => 'x', 'host' => 'localhost' } }, /\Aseeded_users.vcap: vcap@localhost is a system account/],
+      [{ 'seeded_users.vcap' => { 'role' => 'admin', 'password' => 'x', 'host' => '127.0.0.1' } }, /\Aseeded_users.vcap: .* is the account for admin_port/],
       *%w[app root vcap mysql mariadb.sys].map { |name| [user.({}).merge('removed_users' => ['old', name]), /\Aremoved_users: "#{name}" is a system user or a seeded user/] },
 
       # Covers: H11, H12
@@ -243,6 +246,7 @@ RSpec.describe 'Property validation', type: :rendering do
   it 'rejects a port that another job uses on the same VM' do
     colocated = { spec: instance_spec(0), links: links.merge('proxy' => { 'instances' => members }) }
     expect(errors('proxy', {}, **colocated)).to match([/\Aport: 3306 is also the port of job mariadb on this VM/])
+    expect(errors('proxy', { 'port' => 3362 }, **colocated)).to match([/\Aport: 3362 is also the admin_port of job mariadb on this VM/])
     expect(errors('proxy', { 'port' => 4444 }, **colocated)).to match([/\Aport: 4444 is also the SST port/])
     expect(errors('proxy', { 'port' => 3316 }, **colocated)).to eq([])
   end

@@ -237,16 +237,20 @@ fn find_chain_position(log: &BinlogFilesSnapshot, from: &BinlogRange, chain: Str
 fn stream_backup(context: &BackupContext, name: &str) -> Result<(MariabackupSummary, u64, (u64, String))> {
     let (member, (log, log_path)) = (&context.member, context.create_tool_log("mariadb-backup")?);
     let expected = DataDir::new(&member.mariadb.data_dir).size_bytes()?;
+    let mut command = context.mariadb_tool_command("mariadb-backup");
+    match sql::usable_admin_option_file(&member.mariadb.socket) {
+        Some(file) => command.arg(format!("--defaults-file={}", file.display())),
+        None => command
+            .arg(format!("--defaults-file={}", member.mariadb.defaults_file.display()))
+            .arg(format!("--user={}", member.mariadb.admin_user))
+            .arg(format!("--socket={}", member.mariadb.socket.display())),
+    };
     // Kill mariadb-backup on any early return: while it holds the backup lock, the server cannot apply write sets.
     let mut child = KillOnDropChild::spawn(
-        context
-            .mariadb_tool_command("mariadb-backup")
-            .arg(format!("--defaults-file={}", member.mariadb.defaults_file.display()))
+        command
             .args(["--backup", "--stream=mbstream", "--galera-info"])
             // Nothing is written to the target directory when streaming.
             .arg(format!("--target-dir={}", member.paths.tmp_dir.display()))
-            .arg(format!("--user={}", member.mariadb.admin_user))
-            .arg(format!("--socket={}", member.mariadb.socket.display()))
             .stdout(Stdio::piped())
             .stderr(log),
     )?;

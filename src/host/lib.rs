@@ -6,10 +6,11 @@
 //! - Persistent state: [`datadir_and_galera_files`], [`state_store`], [`journal`], built on [`files`] and
 //!   [`safe_path`].
 //! - The MariaDB server: [`mariadbd`], [`offline_position`], [`processes`], [`sql`], [`seed_and_heartbeat`],
-//!   [`option_check`], [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
+//!   [`admin_port`], [`option_check`], [`version_checks_and_upgrade`], [`sst_compress_and_repair`].
 //! - Monitoring: [`observe`], [`disk_probe`], [`disk_usage`], [`write_stalls`] and the `*_monitor` modules.
 //! - Communication: [`agent_api`] between VMs, [`control_socket`] to the local supervisor.
 
+pub mod admin_port;
 pub mod agent_api;
 pub mod backup_status_file;
 pub mod bosh_delete_intent;

@@ -19,6 +19,7 @@ use nix::unistd::Pid;
 use protocol::supervisor::transitions::StartOptions;
 use protocol::types::observation::StartMode;
 
+use crate::admin_port;
 use crate::child_command::mariadb_command;
 use crate::config::MemberConfig;
 use crate::datadir_and_galera_files::DataDir;
@@ -28,16 +29,12 @@ use crate::processes::{DATADIR_TAG_ENV_VAR, ProcessHandle, find_mariadbd, kill_p
 
 /// Starts the `mariadbd` server in its own process group, so that it can be killed together with its SST scripts and
 /// does not receive terminal signals.
-///
-/// TCP clients are served on MariaDB's extra port, which has its own limit, `extra_max_connections`. They therefore
-/// cannot take the connections of the Unix socket, on which this release and the operator depend. The usual
-/// arrangement, with administrators on the extra port, would need a password and a second port on the network.
 pub fn spawn_server(config: &MemberConfig, options: &StartOptions) -> Result<Child> {
     let StartOptions { mode, position, group_name, donors, datadir_fingerprint: _ } = options;
     let mut command = server_command(config)?;
-    // `--port=0` selects the default port, from this variable. With 0 there too, the server opens no main port
-    // (`set_ports` and `network_init` in sql/mysqld.cc).
-    command.env("MYSQL_TCP_PORT", "0").arg("--port=0").arg(format!("--extra-port={}", config.mariadb.port));
+    if let Some(port) = config.mariadb.admin_port {
+        command.arg(format!("--init-file={}", admin_port::write_credentials(&config.mariadb, port)?.display()));
+    }
     if let Some(share) = config.mariadb.buffer_pool {
         // Computed here because the BOSH director, which renders the templates, does not know the VM's memory size.
         let memory = nix::sys::sysinfo::sysinfo().context("could not read the VM's memory size")?.ram_total();

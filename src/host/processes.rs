@@ -207,13 +207,15 @@ pub fn find_top_level_process(program: &str, file: &Path) -> Option<ProcessHandl
         .find_map(ProcessHandle::from_pid)
 }
 
-/// Kills every instance of `program` that was started with `--socket=<socket>`, and its process group. Returns whether
-/// any was found.
+/// Kills every instance of `program` that was started with `--socket=<socket>` or with the option file for that server's
+/// administrative port, and its process group. Returns whether any was found.
 pub fn kill_clients_of_socket(program: &Path, socket: &Path) -> bool {
-    let wanted = format!("--socket={}", socket.display());
+    let option_file = crate::admin_port::option_file_path(socket);
+    let wanted = [format!("--socket={}", socket.display()), format!("--defaults-file={}", option_file.display())];
     let uses_socket = |pid: &i32| {
-        read_cmdline(*pid)
-            .is_some_and(|a| a.first().is_some_and(|first| Path::new(first) == program) && a.contains(&wanted))
+        read_cmdline(*pid).is_some_and(|a| {
+            a.first().is_some_and(|first| Path::new(first) == program) && wanted.iter().any(|w| a.contains(w))
+        })
     };
     // The client leads its process group, so this also kills forked children that still have its arguments.
     let found: Vec<ProcessHandle> = all_pids().filter(uses_socket).filter_map(ProcessHandle::from_pid).collect();

@@ -13,10 +13,12 @@ use crate::sql;
 /// Marker file in the state directory. Exists while an operator has taken the member out of the proxies' rotation.
 const OUT_OF_ROTATION_FILE: &str = "out-of-rotation";
 /// Lists TCP client sessions (only their `HOST` has a port) and whether each is idle outside a transaction. Replicas
-/// are excluded: they are never idle and do not write. InnoDB refreshes `INNODB_TRX` only after 100 ms without a read.
+/// are excluded: they are never idle and do not write. So are the administrator's sessions on the administrative port.
+/// InnoDB refreshes `INNODB_TRX` only after 100 ms without a read.
 const CLIENT_SESSIONS_QUERY: &str = "SELECT ID, COMMAND = 'Sleep' \
     AND ID NOT IN (SELECT trx_mysql_thread_id FROM information_schema.INNODB_TRX), QUERY_ID \
-    FROM information_schema.PROCESSLIST WHERE HOST LIKE '%:%' AND COMMAND <> 'Binlog Dump'";
+    FROM information_schema.PROCESSLIST WHERE HOST LIKE '%:%' AND COMMAND <> 'Binlog Dump' \
+    AND USER <> SUBSTRING_INDEX(USER(), '@', 1)";
 /// Time limit for closing sessions in one request. Each kill scans the process list and the caller's timeout is short,
 /// so the remaining sessions are left for the next request.
 const CLOSE_TIME_BUDGET: Duration = Duration::from_secs(1);

@@ -173,7 +173,7 @@ fn seed_user(connection: &mut Conn, user: &SeedUser, already_applied: bool) -> R
 
 /// Computes the `mysql_native_password` hash: `*` followed by SHA1(SHA1(password)) in hex. An empty password has an
 /// empty hash.
-fn native_password_hash(password: &str) -> String {
+pub(crate) fn native_password_hash(password: &str) -> String {
     if password.is_empty() {
         return String::new();
     }

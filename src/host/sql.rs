@@ -1,4 +1,5 @@
-//! SQL access to the local server over its Unix socket. Each operation opens a new connection and has a timeout.
+//! SQL access to the local server over its Unix socket, or over the [`admin_port`] while clients hold all connections.
+//! Each operation opens a new connection and has a timeout.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
@@ -14,6 +15,7 @@ use mysql::prelude::{FromValue, Queryable};
 use mysql::{Conn, OptsBuilder};
 use protocol::types::observation::SqlProbe;
 
+use crate::admin_port;
 use crate::write_stalls::{MetadataLock, ProcesslistSession};
 
 /// Timeout for each read or write on a SQL connection.
@@ -21,6 +23,8 @@ pub const SQL_IO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Total timeout for establishing a SQL connection. Longer than `SQL_IO_TIMEOUT`, so that a late server response is
 /// still received.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(4);
+/// MariaDB's error "Too many connections".
+const ER_CON_COUNT_ERROR: u16 = 1040;
 
 /// A text column with client-controlled content, decoded lossily. MariaDB's UTF-8 allows surrogates, and the `mysql`
 /// crate panics when it converts those to a `String`.
@@ -37,24 +41,45 @@ impl FromValue for LossyUtf8Column {
     type Intermediate = Vec<u8>;
 }
 
-/// Connects as the local administrator, with a timeout.
+/// Connects as the local administrator, with a timeout. Uses the administrative port if the socket returns error 1040.
 ///
 /// The `mysql` crate sets its timeouts only after connecting, so it would block forever on the full accept queue of a
 /// stopped, frozen or core-dumping `mariadbd`. The connect therefore runs on a thread, which is abandoned on timeout.
 /// While that thread hangs, further connects to the socket fail immediately.
 pub fn connect(socket: &Path, user: &str) -> mysql::Result<Conn> {
-    connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT)
+    connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT).map(|(connection, _)| connection)
 }
 
 /// Connects with a 24-hour read timeout, for statements that can block, such as `CREATE USER` behind a long `ALTER
 /// TABLE`. With a short timeout, each retry would leave another session waiting on the server.
 pub fn connect_for_long_statements(socket: &Path, user: &str) -> mysql::Result<Conn> {
+    const READ_TIMEOUT: Duration = Duration::from_secs(24 * 3600);
     // Detect a hung server within seconds, before using the long timeout.
-    drop(connect(socket, user)?);
-    connect_with_read_timeout(socket, user, Duration::from_secs(24 * 3600))
+    let (mut first, route) = connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT)?;
+    // Do not occupy the one connection that MariaDB reserves for administrators on the socket.
+    let at_limit = route == Route::AdminPort || query_wsrep_status(&mut first).is_ok_and(|(_, at_limit)| at_limit);
+    drop(first);
+    if at_limit && let Some(connection) = connect_to_admin_port(socket, READ_TIMEOUT) {
+        return Ok(connection);
+    }
+    connect_with_read_timeout(socket, user, READ_TIMEOUT).map(|(connection, _)| connection)
 }
 
-fn connect_with_read_timeout(socket: &Path, user: &str, read_timeout: Duration) -> mysql::Result<Conn> {
+/// Returns the option file for the administrative port, if logging in there works. MariaDB's tools use that port
+/// whenever they can, because they open several connections over time and fail if one is refused.
+pub fn usable_admin_option_file(socket: &Path) -> Option<PathBuf> {
+    connect_to_admin_port(socket, SQL_IO_TIMEOUT).map(|_| admin_port::option_file_path(socket))
+}
+
+/// How a connection reached the server.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Route {
+    Socket,
+    /// The socket returned error 1040.
+    AdminPort,
+}
+
+fn connect_with_read_timeout(socket: &Path, user: &str, read_timeout: Duration) -> mysql::Result<(Conn, Route)> {
     let timed_out = || mysql::Error::IoError(ErrorKind::TimedOut.into());
     if hung_sockets().iter().any(|path| path == socket) {
         return Err(timed_out());
@@ -91,10 +116,23 @@ fn hung_sockets() -> MutexGuard<'static, Vec<PathBuf>> {
     HUNG_SOCKETS.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn connect_blocking(socket: &Path, user: &str, read_timeout: Duration) -> mysql::Result<Conn> {
-    let options = OptsBuilder::new()
-        .socket(Some(socket.to_string_lossy()))
-        .user(Some(user))
+fn connect_blocking(socket: &Path, user: &str, read_timeout: Duration) -> mysql::Result<(Conn, Route)> {
+    match open_connection(OptsBuilder::new().socket(Some(socket.to_string_lossy())).user(Some(user)), read_timeout) {
+        Ok(connection) => Ok((connection, Route::Socket)),
+        Err(error) if classify_error(&error) == SqlProbe::TooManyConnections => {
+            connect_to_admin_port(socket, read_timeout).map(|connection| (connection, Route::AdminPort)).ok_or(error)
+        }
+        Err(error) => Err(error),
+    }
+}
+
+fn connect_to_admin_port(socket: &Path, read_timeout: Duration) -> Option<Conn> {
+    let options = admin_port::read_connection_options(socket)?.tcp_connect_timeout(Some(SQL_IO_TIMEOUT));
+    open_connection(options, read_timeout).ok()
+}
+
+fn open_connection(options: OptsBuilder, read_timeout: Duration) -> mysql::Result<Conn> {
+    let options = options
         .read_timeout(Some(read_timeout))
         .write_timeout(Some(SQL_IO_TIMEOUT))
         // Set explicitly, so that the client does not query the server for it.
@@ -108,8 +146,9 @@ pub fn probe_server(socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>
     SqlProberWithFallbackConnection::default().probe_server(socket, user)
 }
 
-/// Runs recurring queries, and keeps the previous connection open as a fallback. If the server rejects new connections
-/// (error 1040 or 1045), monitoring and administrative statements continue on that connection.
+/// Runs recurring queries, and keeps the connection of the last successful probe open as a fallback. If the server
+/// rejects new connections (error 1045, or error 1040 without a working administrative port), monitoring and
+/// administrative statements continue on that connection.
 #[derive(Debug, Default)]
 pub struct SqlProberWithFallbackConnection {
     fallback_connection: Mutex<Option<Conn>>,
@@ -119,7 +158,8 @@ impl SqlProberWithFallbackConnection {
     /// Like [`probe_server`], but can still return the wsrep status if the server rejects new connections.
     pub fn probe_server(&self, socket: &Path, user: &str) -> (SqlProbe, Option<WsrepStatus>) {
         let started_at = Instant::now();
-        let (result, rejection) = self.run_query(socket, user, query_wsrep_status);
+        // A connection that was opened at the limit is the one that MariaDB reserves for administrators.
+        let (result, rejection) = self.run_and_keep(socket, user, query_wsrep_status, |(_, at_limit)| !at_limit);
         let sql = match (rejection, &result) {
             (Some(probe), _) => probe,
             (None, Ok((_, true))) => SqlProbe::TooManyConnections,
@@ -133,16 +173,16 @@ impl SqlProberWithFallbackConnection {
 
     /// Lists all other sessions from the process list, for [`crate::write_stalls`].
     pub fn list_sessions(&self, socket: &Path, user: &str) -> mysql::Result<Vec<ProcesslistSession>> {
-        self.run_query(socket, user, query_sessions).0
+        self.run_query(socket, user, query_sessions)
     }
 
     /// Lists the held table metadata locks. Empty if the `metadata_lock_info` plugin is not installed.
     pub fn list_metadata_locks(&self, socket: &Path, user: &str) -> mysql::Result<Vec<MetadataLock>> {
-        self.run_query(socket, user, query_metadata_locks).0
+        self.run_query(socket, user, query_metadata_locks)
     }
 
     pub fn fetch_global_status(&self, socket: &Path, user: &str) -> mysql::Result<GlobalStatus> {
-        self.run_query(socket, user, query_global_status).0
+        self.run_query(socket, user, query_global_status)
     }
 
     /// Makes this server's component primary with `pc.bootstrap`. Galera ignores this in a component that is already
@@ -154,7 +194,7 @@ impl SqlProberWithFallbackConnection {
     /// Sets a Galera provider option, given as `NAME=VALUE`. The option is in effect when this returns.
     pub fn set_provider_option(&self, socket: &Path, user: &str, option: &str) -> mysql::Result<()> {
         let statement = format!("SET GLOBAL wsrep_provider_options='{option}'");
-        self.run_query(socket, user, |connection| connection.query_drop(statement)).0
+        self.run_query(socket, user, |connection| connection.query_drop(statement))
     }
 
     /// Counts client connections, excluding those of the administrator `user` and the server's own threads.
@@ -162,46 +202,62 @@ impl SqlProberWithFallbackConnection {
         let statement = "SELECT COUNT(*) FROM information_schema.PROCESSLIST \
             WHERE USER NOT IN (?, 'system user', 'event_scheduler')";
         self.run_query(socket, user, |connection| connection.exec_first(statement, (user,)))
-            .0
             .map(Option::unwrap_or_default)
     }
 
-    /// Runs `query` on a new connection, or on the previous one if the server rejects the new one. The second value is
-    /// that rejection, if the fallback was used.
     fn run_query<T>(
         &self,
         socket: &Path,
         user: &str,
         query: impl FnOnce(&mut Conn) -> mysql::Result<T>,
+    ) -> mysql::Result<T> {
+        self.run_and_keep(socket, user, query, |_| false).0
+    }
+
+    /// Runs `query` on a new connection, or on the fallback connection if the server rejects the new one. The second
+    /// value is the socket's rejection, if the query ran nevertheless. A new socket connection becomes the fallback if
+    /// `should_keep` accepts the result.
+    fn run_and_keep<T>(
+        &self,
+        socket: &Path,
+        user: &str,
+        query: impl FnOnce(&mut Conn) -> mysql::Result<T>,
+        should_keep: impl FnOnce(&T) -> bool,
     ) -> (mysql::Result<T>, Option<SqlProbe>) {
-        let mut slot = self.fallback_connection.lock().unwrap_or_else(PoisonError::into_inner);
-        let previous = slot.take();
-        // Also fall back on access denied: dropping our account, or loading a dump over it, replicates to all members.
-        let server_is_alive = |probe: &SqlProbe| matches!(probe, SqlProbe::TooManyConnections | SqlProbe::AccessDenied);
-        let (mut connection, rejection) = match connect(socket, user) {
-            Ok(fresh) => (fresh, None),
-            Err(error) => match (previous, Some(classify_error(&error)).filter(server_is_alive)) {
-                (Some(previous), Some(probe)) => (previous, Some(probe)),
-                _ => return (Err(error), None),
-            },
+        let mut fallback = self.fallback_connection.lock().unwrap_or_else(PoisonError::into_inner);
+        let error = match connect_with_read_timeout(socket, user, SQL_IO_TIMEOUT) {
+            Ok((mut connection, Route::AdminPort)) => {
+                return (query(&mut connection), Some(SqlProbe::TooManyConnections));
+            }
+            Ok((mut connection, Route::Socket)) => {
+                let result = query(&mut connection);
+                if result.as_ref().is_ok_and(should_keep) {
+                    *fallback = Some(connection);
+                }
+                return (result, None);
+            }
+            Err(error) => error,
         };
-        let result = query(&mut connection);
-        if result.is_ok() {
-            *slot = Some(connection);
+        // Access is denied on all members at once if our account is dropped, or a dump is loaded over it.
+        match (fallback.take(), classify_error(&error)) {
+            (Some(mut connection), rejection @ (SqlProbe::TooManyConnections | SqlProbe::AccessDenied)) => {
+                let result = query(&mut connection);
+                *fallback = result.is_ok().then_some(connection);
+                (result, Some(rejection))
+            }
+            _ => (Err(error), None),
         }
-        (result, rejection)
     }
 }
 
-/// Returns the wsrep status, and whether clients have exhausted their connections. MariaDB reserves one extra
+/// Returns the wsrep status, and whether clients have exhausted `max_connections`. MariaDB reserves one extra
 /// connection for administrators, so a successful admin connection does not show that clients can connect.
 fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatus>, bool)> {
     // SHOW statements work without quorum, whereas a table query fails with error 1047.
-    let rows: Vec<(String, String)> =
-        connection.query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name LIKE '%connect%'")?;
+    let rows: Vec<(String, String)> = connection
+        .query("SHOW GLOBAL STATUS WHERE Variable_name LIKE 'wsrep%' OR Variable_name = 'Threads_connected'")?;
     let variables: Vec<(String, String)> = connection.query(
-        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' \
-         OR Variable_name IN ('read_only', 'max_connections', 'port', 'extra_max_connections')",
+        "SHOW GLOBAL VARIABLES WHERE Variable_name LIKE 'wsrep%' OR Variable_name IN ('read_only', 'max_connections')",
     )?;
     // If a name is both a variable and a status value, the status value wins.
     let rows: BTreeMap<String, String> = variables.into_iter().chain(rows).collect();
@@ -210,25 +266,8 @@ fn query_wsrep_status(connection: &mut Conn) -> mysql::Result<(Option<WsrepStatu
     let at_connection_limit = number("Threads_connected")
         .zip(number("max_connections"))
         .is_some_and(|(connected, max_connections)| connected > max_connections);
-    // Listing the sessions is more expensive, and unnecessary if the limit has never been reached.
-    let tcp_limit = number("extra_max_connections")
-        .filter(|limit| number("port") == Some(0) && number("Max_used_connections") >= Some(*limit));
-    let at_tcp_limit = match tcp_limit {
-        Some(limit) => count_tcp_sessions(connection)? >= limit,
-        None => false,
-    };
     let read_only = rows.get("read_only").is_some_and(|value| value == "ON");
-    Ok((WsrepStatus::from_rows(&rows, read_only), at_connection_limit || at_tcp_limit))
-}
-
-/// Counts the sessions that came in over TCP. The supervisor serves them on MariaDB's extra port (see
-/// [`crate::mariadbd::spawn_server`]), which `Threads_connected` does not count.
-fn count_tcp_sessions(connection: &mut Conn) -> mysql::Result<u64> {
-    // Unlike `information_schema.PROCESSLIST`, this statement needs no temporary file.
-    connection.query_fold("SHOW PROCESSLIST", 0, |count, row: mysql::Row| {
-        let has_port = matches!(row.get_opt::<Vec<u8>, _>("Host"), Some(Ok(host)) if host.contains(&b':'));
-        count + u64::from(has_port)
-    })
+    Ok((WsrepStatus::from_rows(&rows, read_only), at_connection_limit))
 }
 
 fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
@@ -239,18 +278,7 @@ fn query_global_status(connection: &mut Conn) -> mysql::Result<GlobalStatus> {
         )
     };
     let (status, variables) = (show("STATUS", STATUS_NAMES)?, show("VARIABLES", VARIABLE_NAMES)?);
-    let ports = show("VARIABLES", &["port", "extra_max_connections"])?;
-    let number = |rows: &[(String, String)], name: &str| {
-        rows.iter().find(|(key, _)| key == name).and_then(|(_, value)| value.parse::<u64>().ok())
-    };
-    // Report the clients of the extra port under the names that dashboards expect. Later rows win.
-    let mut corrected = Vec::new();
-    if let (Some(0), Some(limit)) = (number(&ports, "port"), number(&ports, "extra_max_connections")) {
-        let connected = number(&status, "Threads_connected").unwrap_or_default() + count_tcp_sessions(connection)?;
-        corrected.push(("threads_connected".to_owned(), connected.to_string()));
-        corrected.push(("max_connections".to_owned(), limit.to_string()));
-    }
-    Ok(GlobalStatus::from_rows(variables.into_iter().chain(status).chain(corrected)))
+    Ok(GlobalStatus::from_rows(variables.into_iter().chain(status)))
 }
 
 /// Runs a statement that returns name and value columns, such as `SHOW STATUS`.
@@ -414,7 +442,7 @@ fn classify_error(error: &mysql::Error) -> SqlProbe {
         _ => SqlProbe::Failed { reason },
     };
     match error {
-        mysql::Error::MySqlError(e) if e.code == 1040 => SqlProbe::TooManyConnections,
+        mysql::Error::MySqlError(e) if e.code == ER_CON_COUNT_ERROR => SqlProbe::TooManyConnections,
         mysql::Error::MySqlError(e) if e.code == 1045 || e.code == 1698 => SqlProbe::AccessDenied,
         mysql::Error::DriverError(mysql::DriverError::CouldNotConnect(Some((_, reason, kind)))) => {
             io(*kind, reason.clone())

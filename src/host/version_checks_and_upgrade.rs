@@ -144,12 +144,17 @@ fn run_mariadb_upgrade(
 ) -> Result<UpgradeAttemptOutcome> {
     let path = config.paths.log_dir.join("mariadb-upgrade.log");
     let output = open_log_file(&path)?;
-    let mut child = mariadb_command(&config.mariadb.upgrade_program)
-        .arg("--no-defaults")
-        // Since 11.4 the client requires TLS even on the Unix socket, and the operator may have disabled TLS.
-        .arg("--skip-ssl")
-        .arg(format!("--socket={}", config.mariadb.socket.display()))
-        .arg(format!("--user={}", config.mariadb.admin_user))
+    let mut command = mariadb_command(&config.mariadb.upgrade_program);
+    match sql::usable_admin_option_file(&config.mariadb.socket) {
+        Some(file) => command.arg(format!("--defaults-file={}", file.display())),
+        None => command
+            .arg("--no-defaults")
+            // Since 11.4 the client requires TLS even on the Unix socket, and the operator may have disabled TLS.
+            .arg("--skip-ssl")
+            .arg(format!("--socket={}", config.mariadb.socket.display()))
+            .arg(format!("--user={}", config.mariadb.admin_user)),
+    };
+    let mut child = command
         .current_dir(&config.mariadb.data_dir)
         // Child processes do the actual work, and must be killed together with it.
         .process_group(0)

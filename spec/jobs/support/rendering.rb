@@ -26,7 +26,7 @@ module Rendering
   end
 
   def mariadb_link(count = 3, properties = {})
-    { 'instances' => members(count), 'properties' => { 'cluster_name' => 'galera', 'port' => 3306, 'galera_port' => 4567, 'max_connections' => 500 }.merge(properties) }
+    { 'instances' => members(count), 'properties' => { 'cluster_name' => 'galera', 'port' => 3306, 'admin_port' => 3362, 'galera_port' => 4567, 'max_connections' => 500 }.merge(properties) }
   end
 
   def agent_link(properties = {})

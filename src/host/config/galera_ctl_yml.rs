@@ -264,6 +264,7 @@ impl MinimalCtlConfig {
                 socket: server.socket,
                 error_log: server.error_log,
                 port: server.port,
+                admin_port: None,
                 galera_port: self.galera_port,
             },
             paths: MemberPaths {

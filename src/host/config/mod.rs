@@ -249,6 +249,9 @@ pub struct MariaDbConfig {
     pub socket: PathBuf,
     pub error_log: PathBuf,
     pub port: u16,
+    /// `None` if the server has no administrative port.
+    #[serde(default)]
+    pub admin_port: Option<AdminPortConfig>,
     /// Galera group communication port.
     pub galera_port: u16,
     /// MariaDB administrator account, authenticated through the Unix socket.
@@ -256,6 +259,15 @@ pub struct MariaDbConfig {
     /// TLS files that `my.cnf` configures for client connections and for replication.
     #[serde(default)]
     pub tls: Vec<ListenTls>,
+}
+
+/// The `extra_port` that `my.cnf` configures; see [`crate::admin_port`].
+#[derive(Debug, Clone, Copy, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct AdminPortConfig {
+    pub port: u16,
+    /// Whether the server offers TLS to SQL clients.
+    pub tls: bool,
 }
 
 /// InnoDB buffer pool size as a percentage of the VM's memory, with a lower limit.

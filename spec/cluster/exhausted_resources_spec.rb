@@ -22,6 +22,8 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   before do
     write(0, "before the example #{SecureRandom.hex(4)}")
     rows(0, "CREATE TABLE IF NOT EXISTS ledger.filler (id INT PRIMARY KEY, content LONGBLOB) IGNORE SELECT 1 AS id, '' AS content")
+    # Start well below the size limit, or the supervisor would free space in the examples that fill the disks.
+    lab.members.each { |i| rows(i, 'PURGE BINARY LOGS BEFORE NOW() + INTERVAL 1 DAY') }
   end
 
   # Leaves each member the given KiB, and commits on mysql/0 until writes hang. Adds the acknowledged writes to the ledger.
@@ -43,7 +45,7 @@ RSpec.describe 'a cluster that runs out of disk space or connections', type: :cl
   end
 
   it 'shows what fills the disks, and resumes writes after the advised command' do
-    rows(0, Array.new(6) { rewrite_row(500_000) }.join(';') + ";#{rewrite_row(10)}")
+    rows(0, Array.new(4) { rewrite_row(500_000) }.join(';') + ";#{rewrite_row(10)}")
     fill_disks_with_binlogs([300, 300, 300])
     text = wait('status to list the binary logs', 20) { status_text.then { |it| it if it.match?(/binary logs \d+ MiB/) } }
     expect(text).to include('PrimaryWritesStalled', 'larger persistent disks').and match(/other files \d+ MiB/)

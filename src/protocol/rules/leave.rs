@@ -132,6 +132,8 @@ pub enum LeaveRefused {
     PeersNotReady(PeersByAvailability),
     /// The member is a joiner that could only be killed at this stage, and the listed member needs its vote.
     JoinerVoteNeeded(Vec<String>),
+    /// The named peer is being deleted too, and has to leave before this member does.
+    PeerLeavesFirst(String),
     /// The member's disk would be deleted, and no remaining member is known to have all of its data.
     OnlyCopy { position: PositionStatus, reason: Box<OnlyCopyReason> },
     /// The member is the last one serving, and after its restart would wait for the listed peers, which are stopped.
@@ -142,10 +144,10 @@ pub enum LeaveRefused {
 }
 
 impl LeaveRefused {
-    /// Returns true if the refusal will clear once the state transfers finish.
+    /// Returns true if the refusal will clear once the state transfers or the peer's stop finish.
     pub fn is_transient(&self) -> bool {
         match self {
-            LeaveRefused::JoinerVoteNeeded(_) => true,
+            LeaveRefused::JoinerVoteNeeded(_) | LeaveRefused::PeerLeavesFirst(_) => true,
             LeaveRefused::PeersNotReady(others) => others.unhealthy.is_empty() && others.unreachable.is_empty(),
             LeaveRefused::OnlyCopy { .. } | LeaveRefused::WouldNotRestart(_) | LeaveRefused::OnlyArbitratorRemains => {
                 false
@@ -163,6 +165,7 @@ impl fmt::Display for LeaveRefused {
                  or once it accepts SQL",
                 format_names(members)
             ),
+            LeaveRefused::PeerLeavesFirst(peer) => write!(f, "{peer} is being deleted too, and must leave first"),
             LeaveRefused::PeersNotReady(others) => {
                 write!(f, "it would leave {} serving; {others}", others.serving.len())
             }
@@ -364,7 +367,19 @@ pub fn check_leave(
     if others.serving.is_empty() {
         return check_last_member_leave(own, peers, intent);
     }
+    if intent.instance_deleted
+        && let Some(peer) = peers.iter().filter_map(PeerStatus::observation).find(|peer| is_deleted_first(peer, own))
+    {
+        return Err(LeaveRefused::PeerLeavesFirst(peer.member.name.clone()));
+    }
     Ok(LeaveAllowed::PeersServing(others.serving))
+}
+
+/// Orders members that BOSH deletes in parallel. If two leave at the same moment, Galera can count both as failed, and
+/// the remaining member loses quorum.
+fn is_deleted_first(peer: &Observation, own: &Observation) -> bool {
+    let is_stopping = peer.supervisor.status().is_some_and(|s| s.phase == SupervisorPhase::Stopping);
+    peer.being_deleted && peer.process.is_some() && (is_stopping || peer.member.name > own.member.name)
 }
 
 /// Decides for a member of the primary component whose configured peers have all left or never joined.
@@ -383,11 +398,13 @@ fn check_last_member_leave(
         let has_arbitrator = own.wsrep.as_ref().is_some_and(|wsrep| wsrep.arbitrator_count() > 0);
         return if has_arbitrator { Err(LeaveRefused::OnlyArbitratorRemains) } else { Ok(LeaveAllowed::SoleMember) };
     }
-    if !intent.restarts {
-        return Ok(LeaveAllowed::LastMember);
+    // Members that never joined do not count, or a failed scale-out would block the deploy that repairs it.
+    let is_stopped = |member: &&Member| own.member_state.known_member(member).is_some_and(|known| !known.deleted);
+    let stopped: Vec<String> = configured.iter().filter(is_stopped).map(|member| member.name.clone()).collect();
+    if intent.restarts && !stopped.is_empty() {
+        return Err(LeaveRefused::WouldNotRestart(stopped));
     }
-    let is_stopped = |member: &&Member| own.member_state.known_member(member).is_none_or(|known| !known.deleted);
-    Err(LeaveRefused::WouldNotRestart(configured.iter().filter(is_stopped).map(|m| m.name.clone()).collect()))
+    Ok(LeaveAllowed::LastMember)
 }
 
 /// Returns true if a member must cut itself off from its component before stopping, because only joiners would remain.
@@ -439,8 +456,15 @@ fn only_copy_refusal(own: &Observation, others: &[PeerStatus]) -> Option<LeaveRe
     if own.position_status == PositionStatus::Empty || own.position_status.is_partial_sst() {
         return None;
     }
-    let components =
-        find_primary_components(others.iter().filter_map(PeerStatus::observation).filter(|o| !o.being_deleted));
+    // A new member that has never been Synced has only what a donor sent it.
+    let state = &own.member_state;
+    let is_first_join =
+        state.last_known_members.is_empty() && state.pending_join.as_ref().is_some_and(|j| j.start_position.is_none());
+    let stays = |peer: &&PeerStatus| peer.observation().is_some_and(|o| !o.being_deleted);
+    if is_first_join && others.iter().filter(stays).any(is_primary_with_complete_data) {
+        return None;
+    }
+    let components = find_primary_components(others.iter().filter(stays).filter_map(PeerStatus::observation));
     let reason = match &components {
         PrimaryComponents::One(primary) => match check_join(&own.position_status, &own.member_state, primary) {
             Ok(reason) if reason.cluster_has_all_data() => return None,
@@ -919,6 +943,12 @@ mod tests {
         let remaining = || vec![serving_peer(1), serving_peer(2)];
         let being_deleted = |n| reachable(primary_member(n, 9, &[0, 1, 2]).with(|o| o.being_deleted = true));
         let split = vec![reachable(primary_member(1, 9, &[1])), reachable(primary_member(2, 9, &[2]))];
+        let first_join = || {
+            running(0, 9).with(|o| {
+                o.member_state = MemberState::default();
+                o.member_state.record_join_start(None, &epoch_history(&[(1, 0)]), None, None);
+            })
+        };
         let rows = [
             (down_member(0, 9), remaining(), true, "the cluster has all of its data"),
             (down_member(0, 12), remaining(), false, "the member is ahead"),
@@ -935,6 +965,8 @@ mod tests {
                 "the position is unknown",
             ),
             (empty_member(0), remaining(), true, "no data"),
+            (first_join(), remaining(), true, "a new member receives its first SST"),
+            (first_join(), vec![being_deleted(1)], false, "its donor is deleted too"),
             (
                 down_member(0, 9).with_unknown_position(UnknownPositionReason::SstInterrupted),
                 remaining(),
@@ -1027,11 +1059,32 @@ mod tests {
             (after_departures(&[0], [false, false]), UPDATE, "the whole cluster is being stopped"),
             (after_departures(&[0], [false, false]), RESTART, "wait for the stopped members (mysql/1, mysql/2)"),
             (after_departures(&[0], [true, false]), RESTART, "wait for the stopped members (mysql/2)"),
+            (
+                after_departures(&[0], [false, false])
+                    .with(|o| o.member_state.last_known_members = known_members(&[0])),
+                RESTART,
+                "yes: all others have left",
+            ),
             (after_departures(&[0, 3, 4], [false, false]), RESTART, "does not list yet will keep serving"),
         ];
         check_all_rows(rows, |(own, intent, expected)| {
             let verdict = leave_verdict(&own, &[refusing_peer(1), unreachable_peer(2)], intent);
             assert!(verdict.contains(expected), "{verdict}");
+        });
+    }
+
+    #[test]
+    fn members_that_are_deleted_in_parallel_leave_one_at_a_time() {
+        let deleted = |n| primary_member(n, 9, &[0, 1, 2]).with(|o| o.being_deleted = true);
+        let rows = [
+            (1, deleted(2), "no: mysql/2 is being deleted too"),
+            (2, deleted(1), "yes: mysql/0 will keep serving"),
+            (2, deleted(1).with_phase(SupervisorPhase::Stopping), "no: mysql/1 is being deleted too"),
+            (1, down_member(2, 9).with(|o| o.being_deleted = true), "yes: mysql/0 will keep serving"),
+        ];
+        check_all_rows(rows, |(own, peer, expected)| {
+            let verdict = leave_verdict(&deleted(own), &[serving_peer(0), reachable(peer)], SCALE_IN);
+            assert!(verdict.starts_with(expected), "{verdict}");
         });
     }
 

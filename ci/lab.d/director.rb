@@ -21,7 +21,7 @@ class Lab
 
     # Runs a deploy in the director's order: deletes the instances of removed groups, creates all new VMs, and then, group
     # by group, deletes obsolete instances and updates the others one by one. See Lab#deploy for the options.
-    def deploy(start:, force:, first:, recreate:, move:)
+    def deploy(start:, force:, first:, recreate:, move:, skip_drain:)
       @instances = plan_instances(recreate && create_swap_delete? ? @lab.instances : move)
       # A template error fails the deploy before any VM is touched.
       rendered = instances.to_h { |i| [i['name'], render(i)] }
@@ -33,7 +33,7 @@ class Lab
         obsolete.fetch(group, []).each_slice(@manifest.update.fetch('max_in_flight', 1)) { |vms| delete_instances(vms, reason: :scale_in) }
         in_update_order(group).each do |instance|
           return if (remaining -= 1).negative?
-          update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']), start: start, force: force, recreate: recreate)
+          update(instance, rendered.fetch(instance['name']), created: created.include?(instance['name']), start: start, force: force, recreate: recreate, skip_drain: skip_drain)
         end
       end
       post_deploy(@lab.vms.reject(&:stopped?)) if start && !first
@@ -149,7 +149,7 @@ class Lab
     end
 
     # An instance that the operator stopped gets its new jobs, and stays stopped.
-    def update(instance, rendered, created:, start:, force:, recreate:)
+    def update(instance, rendered, created:, start:, force:, recreate:, skip_drain:)
       vm = @lab.vm(instance['name'])
       return if vm.stopped? && !vm.up?
       recreate = !created && (recreate || instance.key?('next_number'))
@@ -157,7 +157,7 @@ class Lab
       migrate = vm.disk_size != instance['disk'] && !vm.disk_size.nil?
       return if !force && !recreate && !migrate && agent.applied?(rendered) && agent.running?
       stopped = vm.stopped?
-      stop_instance(vm, reason: (:recreate if recreate) || (migrate ? :migrate_disk : :update)) unless created || stopped
+      stop_instance(vm, reason: (:recreate if recreate) || (migrate ? :migrate_disk : :update), skip_drain: skip_drain) unless created || stopped
       vm.migrate_disk(instance['disk']) if migrate
       vm = replace_vm(vm) if recreate || instance.key?('next_number')
       BoshAgent.new(vm).apply(rendered)
@@ -177,7 +177,8 @@ class Lab
     def change_instances(&change) = @lab.change_instances { |saved| change.call(saved).tap { |changed| @lab.dns.publish(dns_records(changed)) } }
 
     def dns_records(current)
-      return [] unless @manifest.dns_addresses? || @manifest.aliases.any?
+      # BOSH DNS always has these records. The lab starts its server only once a deployment needs it.
+      return [] unless @manifest.dns_addresses? || @manifest.aliases.any? || @lab.dns.running?
       current.flat_map { |i| [Dns.name_of(i), *@manifest.aliases[i['group']]].map { |name| [name, Network.address(i['number'])] } }
     end
 
@@ -188,7 +189,7 @@ class Lab
     def each_vm(vms, parallel, &block)
       return vms.each(&block) unless parallel
       # Let every thread finish before raising the first error.
-      threads = vms.map { |v| Thread.new { block.call(v) } }
+      threads = vms.map { |v| Thread.new { block.call(v) }.tap { |thread| thread.report_on_exception = false } }
       threads.each { |t| t.join rescue nil }
       threads.each(&:join)
     end

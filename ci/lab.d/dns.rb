@@ -19,6 +19,7 @@ class Lab
       pid ? Process.kill('HUP', pid) : start
     end
 
+    def running? = !pid.nil?
     def stop = pid&.then { |running| Process.kill('KILL', running) }
 
     private

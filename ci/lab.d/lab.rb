@@ -55,10 +55,11 @@ class Lab
   # Like `bosh deploy`: updates the instances that changed, or all with `force`. `first: N` simulates a deploy cancelled
   # after N instances. `recreate` replaces every VM, as a new stemcell does. `move` names instances that get another IP
   # address, as after a change of `static_ips` or of the network. `disk: MIB` migrates each member's disk image to that size.
-  def deploy(start: true, force: false, first: nil, recreate: false, move: [], **changes)
+  # `skip_drain` applies to the instances that are updated.
+  def deploy(start: true, force: false, first: nil, recreate: false, move: [], skip_drain: false, **changes)
     raise Error, 'cannot resize the disks: the lab was created without --disk' if changes[:disk] && !state['disk']
     save(state.merge(changes.transform_keys(&:to_s)))
-    director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name })
+    director.deploy(start: start, force: force, first: first, recreate: recreate, move: move.map { |i| vm(i).name }, skip_drain: skip_drain)
   end
 
   def start(only = nil, **options) = director.start(select_vms(only), **options)

@@ -276,8 +276,9 @@ RSpec.describe 'the proxy', type: :cluster do
     lab.deploy(nodes: 1, first: 1)
     wait('the new member to be healthy') { http(0, '/', auth: false).first == 200 }
     expect(lab.address('mysql/0')).to eq(address)
-    last_checks = -> { haproxy('proxy/0', 'show stat').lines.grep(/\A(mariadb|readers),mysql-0,/).map { |line| line.split(',').values_at(17, 36, 37) } }
-    wait('proxy/0 to check the new member') { last_checks.call.all? { |status, check, code| status == 'UP' || (code == '200' && check.end_with?('L7RSP')) } }
+    wait('proxy/0 to check the new member', 20) do
+      haproxy('proxy/0', 'show stat').lines.grep(/\A(mariadb|readers),mysql-0,/).tap { |l| warn l }.all?(/,UP,|another instance answers/)
+    end
     expect([3306, 3307, 3308].map { |port| new_client('proxy/0', port).out }).to all(eq(''))
     expect([health('proxy/0'), dns_healthy('proxy/0', 'proxy').status]).to eq(['no healthy member 503', 1])
 

@@ -72,7 +72,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
   it 'connects the proxies to each other with TLS, and refuses a peer without a certificate' do
     peers = -> { lab.exec('proxy/0', 'socat', '-', '/var/vcap/sys/run/proxy/haproxy.sock', stdin: "show peers\n").out }
     wait('the proxies to connect') { peers.call.match?(/id=proxy-1\(remote.*last_status=ESTA/) }
-    handshake = lab.exec('proxy/1', 'sh', '-c', "sleep 1 | openssl s_client -connect #{lab.address('proxy/0')}:9210").text
+    handshake = lab.exec('proxy/1', 'sh', '-c', "openssl s_client -ign_eof -connect #{lab.address('proxy/0')}:9210").to_s
     expect(handshake).to include(variable('proxy_server')['certificate'], 'certificate required')
   end
 

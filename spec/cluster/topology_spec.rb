@@ -29,13 +29,15 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
 
   it 'replaces two of three members when their AZs change' do
     write(0, 'before the AZs change')
-    deploy_with(azs('z1', 'z4', 'z5'))
+    # The restart of the remaining member must not need the errand.
+    deploy_with(azs('z1', 'z4', 'z5'), properties: { 'mariadb.auto_recovery' => 'errand' })
     expect(lab.members).to eq(%w[mysql/0 mysql/3 mysql/4])
     expect(log(0, 'mariadb/drain.log')).to include('may leave: no other member remains')
     expect_complete_cluster
   end
 
   it 'keeps the last copy when the instance group is renamed, restarts it after a crash, and recovers with the old name' do
+    lab.deploy(properties: {})
     write(0, 'before the rename')
     placement = current_azs
     expect { deploy_with({ '/instance_groups/name=mysql/name' => 'database' }) }.to raise_error(Lab::TaskError, /only copy.*deploy the previous name again/m)
@@ -95,5 +97,23 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     expect(serving).to eq([last])
     others.each { |i| lab.start(i) }
     expect_complete_cluster
+  end
+
+  it 'scales in after the other members were stopped, as the refusal advises, and recovers from a failed scale-out' do
+    survivor, *others = lab.members
+    placement = azs(lab.vm(survivor).instance['az'])
+    others.each { |i| lab.stop(i) }
+    expect { deploy_with(placement, nodes: 1) }.to raise_error(Lab::TaskError, /drain.*If BOSH has deleted them.*--skip-drain/m)
+    deploy_with(placement, nodes: 1, skip_drain: true)
+    write(survivor, 'after the scale-in')
+
+    lab.exec(survivor, 'nft', 'add table inet sst; add chain inet sst out { type filter hook output priority 0; }; add rule inet sst out tcp dport 4444 drop')
+    expect { deploy_with(placement, nodes: 2, properties: { 'mariadb.post_start_timeout' => "#{10 * Lab::TIMEOUT_FACTOR}s" }) }
+      .to raise_error(Lab::TaskError, /post-start/)
+    expect(wsrep(survivor, 'local_state_comment')).to eq('Donor/Desynced')
+    deploy_with(placement, nodes: 1, properties: {})
+    write(survivor, 'after the failed scale-out')
+    expect_nothing_lost
+    expect(epoch_history(survivor).map(&:last)).not_to include('Forced')
   end
 end

@@ -66,7 +66,7 @@ RSpec.describe 'configuration errors and failed starts', :aggregate_failures, ty
     lab.stop(1)
     sh(1, 'socat TCP-LISTEN:4567,fork,reuseaddr /dev/null >/dev/null 2>&1 &')
     expect { lab.start(1) }.to raise_error(Lab::Error, /cannot start: mariadbd crashed 3 times in a row.*first error: .*Address already in use/)
-    expect(log(1).lines.grep(/mariadbd.crashed/).last).to include('Address already in use')
+    expect(log(1).lines.grep(/ ERROR mariadbd\.crashed /).last).to include('Address already in use')
     wait('status to name the error', 10) { ctl(0, 'status').text.match?(/first error: .*Address already in use/) }
   ensure
     sh(1, 'pkill -x socat')

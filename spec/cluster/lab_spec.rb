@@ -43,7 +43,7 @@ RSpec.describe 'the lab', type: :cluster do
     errand
     wait_healthy
     expect(value(0, 'SELECT @@max_connections')).to eq('77')
-    expect(log(0, 'mariadb/drain.log')).to include('job_shutdown', 'grastate.dat is clean')
+    expect(log(0, 'mariadb/drain.log')).to include('job_changed', 'grastate.dat is clean')
     expect(two.vms.map(&:up?)).to eq([true])
   ensure
     [one, two].compact.each(&:down)

@@ -277,7 +277,7 @@ RSpec.describe 'the proxy', type: :cluster do
     wait('the new member to be healthy') { http(0, '/', auth: false).first == 200 }
     expect(lab.address('mysql/0')).to eq(address)
     wait('proxy/0 to check the new member', 20) do
-      haproxy('proxy/0', 'show stat').lines.grep(/\A(mariadb|readers),mysql-0,/).tap { |l| warn l }.all?(/,UP,|another instance answers/)
+      haproxy('proxy/0', 'show stat').lines.grep(/\A(mariadb|readers),mysql-0,/).all?(/,UP,|another instance answers/)
     end
     expect([3306, 3307, 3308].map { |port| new_client('proxy/0', port).out }).to all(eq(''))
     expect([health('proxy/0'), dns_healthy('proxy/0', 'proxy').status]).to eq(['no healthy member 503', 1])

@@ -55,7 +55,7 @@ use crate::maintenance::ClusterMaintenance;
 use crate::state::MemberState;
 use crate::supervisor::running::joiner_leave::is_every_vote_needed;
 use crate::types::cluster_topology::Member;
-use crate::types::observation::{Observation, PeerStatus, SqlProbe, SupervisorPhase};
+use crate::types::observation::{Observation, PeerStatus, PollResult, SqlProbe, SupervisorPhase};
 use crate::types::position_status::PositionStatus;
 
 /// The BOSH director's plans for the instance after the stop, as passed to `pre-stop` and drain.
@@ -518,16 +518,19 @@ fn may_be_in_primary(own: &Observation, others: &[PeerStatus]) -> bool {
     }
 }
 
-/// Returns true if there is any sign that `mariadbd` may be running on the peer.
+/// Returns true if there is any sign that `mariadbd` may be running on the peer. If BOSH has given the peer's address to
+/// another instance, an open port there belongs to that instance.
 fn has_sign_of_server(peer: &PeerStatus) -> bool {
-    peer.sign_of_life().is_some() || peer.observation().is_some_and(|o| o.process.is_some() || o.wsrep.is_some())
+    let is_address_reused = matches!(peer.poll_result, PollResult::WrongInstance(_));
+    !is_address_reused && peer.sign_of_life().is_some()
+        || peer.observation().is_some_and(|o| o.process.is_some() || o.wsrep.is_some())
 }
 
 fn classify_peer(peer: &PeerStatus, member_state: &MemberState) -> PeerClass {
     let Some(observation) = peer.observation() else {
         // A peer that announced its departure but shows a sign of life has restarted, and its state is unknown.
         let has_left =
-            member_state.gracefully_departed_members.contains(&peer.member.name) && peer.sign_of_life().is_none();
+            member_state.gracefully_departed_members.contains(&peer.member.name) && !has_sign_of_server(peer);
         return if has_left {
             PeerClass::Left
         } else {
@@ -1071,6 +1074,13 @@ mod tests {
             let verdict = leave_verdict(&own, &[refusing_peer(1), unreachable_peer(2)], intent);
             assert!(verdict.contains(expected), "{verdict}");
         });
+        let reused_address = |n| PeerStatus {
+            poll_result: PollResult::WrongInstance("another instance answered".into()),
+            galera_port: Some(PortProbe::Open),
+            ..unreachable_peer(n)
+        };
+        let verdict = leave_verdict(&after_departures(&[0, 3, 4], [true, true]), &[1, 2].map(reused_address), RESTART);
+        assert!(verdict.contains("does not list yet will keep serving"), "{verdict}");
     }
 
     #[test]

@@ -31,6 +31,8 @@ module Chaos
       { 'mariadb.auto_recovery' => recovery, 'mariadb.pc_recovery_timeout' => '20s', 'mariadb.join_stall_timeout' => '20s',
         'mariadb.bootstrap_stall_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
         'mariadb.drain.unhealthy_peer_timeout' => '5s', 'mariadb.seeded_databases' => ['chaos'],
+        # An rsync donor waits for running statements, including those that wait for a row lock.
+        'mariadb.additional_my_cnf' => { 'mysqld' => { 'innodb_lock_wait_timeout' => 10 } },
         'mariadb.seeded_users.chaos' => { 'role' => 'schema', 'databases' => ['chaos'], 'password' => PASSWORD } }.merge(extra_properties)
     end
 

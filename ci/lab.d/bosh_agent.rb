@@ -54,7 +54,7 @@ class Lab
     def drain(job_change = 'job_shutdown')
       unmonitor
       draining = jobs.select { |j| script?(j, 'drain') }
-      draining.map { |j| Thread.new { drain_job(j, job_change, draining.size) } }.map(&:value).join
+      draining.map { |j| Thread.new { drain_job(j, job_change, draining.size) }.tap { |thread| thread.report_on_exception = false } }.map(&:value).join
     end
 
     def unmonitor = services.each { |s| monit('unmonitor', s) }

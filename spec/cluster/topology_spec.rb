@@ -95,7 +95,7 @@ RSpec.describe 'deploys that change the topology', :aggregate_failures, type: :c
     others.each { |i| lab.stop(i) }
     expect { lab.restart(last) }.to raise_error(Lab::TaskError, /drain.*would wait for the stopped members.*bosh start/m)
     expect(serving).to eq([last])
-    others.each { |i| lab.start(i) }
+    others.each { |i| lab.start(i, await: false) }
     expect_complete_cluster
   end
 

@@ -28,7 +28,8 @@ class Lab
     def close
       client, @client = @client, nil
       return unless client
-      Process.kill('KILL', client.pid) rescue nil
+      # A client that has exited was reaped at once, and its PID may belong to a process of any lab by now.
+      (Process.kill('KILL', client.pid) if client.alive?) rescue nil
       [@input, @output].each { |io| io.close rescue nil }
       client.join
       nil

@@ -28,7 +28,9 @@ module Chaos
 
     # Timeouts are shortened to match schedules that last seconds.
     def properties
-      { 'mariadb.auto_recovery' => recovery, 'mariadb.pc_recovery_timeout' => '20s', 'mariadb.join_stall_timeout' => '20s',
+      { 'mariadb.auto_recovery' => recovery, 'mariadb.pc_recovery_timeout' => '20s',
+        # On a busy machine, mariadb-backup can take this long to send its first data.
+        'mariadb.join_stall_timeout' => "#{20 * Lab::TIMEOUT_FACTOR}s",
         'mariadb.bootstrap_stall_timeout' => '60s', 'mariadb.stop_timeout' => '30s', 'mariadb.drain.timeout' => '60s', 'mariadb.drain.grace' => '1s',
         'mariadb.drain.unhealthy_peer_timeout' => '5s', 'mariadb.seeded_databases' => ['chaos'],
         # An rsync donor waits for running statements, including those that wait for a row lock.

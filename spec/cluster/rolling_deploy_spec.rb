@@ -4,7 +4,8 @@ require_relative 'support/client_load'
 
 # A client writes through the proxy throughout. Every acknowledged write is then checked on every member.
 RSpec.describe 'rolling deploys under load', :aggregate_failures, type: :cluster do
-  ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::SMALL_WITH_PROXY + ClusterSpec::RSYNC)
+  # Not with rsync: if Galera picks the writer as donor, an rsync SST blocks all writes for as long as it takes.
+  ClusterSpec.with_lab_and_client(self, 'cycle', nodes: 1, ops: ClusterSpec::SMALL_WITH_PROXY)
 
   # Covers: Q5, Q6, S6
   it 'scales from 1 to 3 to 5 members, updates and jointly bootstraps the 5, and scales in to 3' do

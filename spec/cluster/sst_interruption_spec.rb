@@ -118,17 +118,19 @@ RSpec.describe 'an interrupted state transfer', type: :cluster do
     write(0, 'before a long DDL')
     starts = -> { log(2).scan('mariadbd.started').size }
     before = starts.call
-    lab.stop(2)
+    [0, 1].each { |i| expect(lab.exec(i, 'mkfifo', '-m', '666', data_path(i, 'ledger/slow.frm'))).to be_ok }
+    # Only appliers must be held. A client session would show as "Waiting to execute in isolation", and so as blocked.
+    rows(2, 'DROP VIEW IF EXISTS ledger.slow')
+    in_ddl = -> { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
+    wait('both members to be in the DDL') { in_ddl.call }
+    lab.stop(2, skip_drain: true)
     lab.vm(2).power_off
     lab.vm(2).remove_disk
-    [0, 1].each { |i| expect(lab.exec(i, 'mkfifo', '-m', '666', data_path(i, 'ledger/slow.frm'))).to be_ok }
-    ddl = Thread.new { lab.sql(0, 'DROP VIEW IF EXISTS ledger.slow', limit: 900) }
-    wait('both members to be in the DDL') { [0, 1].all? { |i| grastate(i)['uuid']&.start_with?('00000000') } }
     lab.recreate(2, await: false)
     wait_detail(2, /must finish a running DDL first/)
-    expect(ddl.join(45)).to be_nil, 'the DDL must outlast join_stall_timeout'
+    sleep 46
+    expect(in_ddl.call).to be(true), 'the DDL must outlast join_stall_timeout'
     [0, 1].each { |i| lab.exec(i, 'sh', '-c', 'mv "$0" "$0.over"; rm "$0.over" >"$0.over"', data_path(i, 'ledger/slow.frm')) }
-    expect(ddl.value).to be_ok
     wait_healthy(limit: 240)
     expect(starts.call).to eq(before + 1)
   end

@@ -40,6 +40,15 @@ RSpec.describe 'backups to a directory', type: :cluster do
     expect(http(2, '/metrics').last).to match(/^mariadb_galera_backup_verified 1/)
   end
 
+  it 'passes the verify errand on a member that never saw the verification running' do
+    follower = Thread.new { signal_on_output('STOP', 'Waiting for it', 0, 'verify', '--errand') }
+    wait('the errand on mysql/0 to be suspended') { lab.exec(0, 'pgrep', '--runstates', 'T', 'galera-backup').status.zero? }
+    expect_success(backup(2, 'verify'))
+    wait('mysql/2 to report no task') { backup_status(2).fetch('running_task', :unknown).nil? }
+    expect_success(lab.exec(0, 'pkill', '-CONT', 'galera-backup'))
+    expect(expect_success(follower.value).text).to include('mysql/2 has finished')
+  end
+
   it 'takes a backup by errand on an instance that is not the selected source, and says where it is' do
     before = stored_backups(1)
     expect(expect_success(lab.run_errand('backup', instance: 1).values.first).text).to include('Taken: ')

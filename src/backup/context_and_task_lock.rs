@@ -15,7 +15,7 @@ use host::daemon::Daemon;
 use host::files::{remove_durably, write_atomically};
 use host::{clock, sql};
 use mysql::Conn;
-use protocol::backup::member_status::{BackupTask, BackupTaskFailure};
+use protocol::backup::member_status::{BackupTask, BackupTaskFailure, FinishedBackupTask};
 use protocol::exit_codes::ProgramExit;
 use protocol::types::observation::PeerStatus;
 
@@ -25,6 +25,8 @@ use crate::io_guards_and_hashing::command_killed_with_parent;
 use crate::output::print_wrapped;
 use crate::repository::BackupRepository;
 use crate::storage::{DirectoryStorage, ObjectStorage, S3Storage};
+
+const FINISHED_TASK_FILE: &str = "finished.json";
 
 /// The configuration and backup repository that every `galera-backup` command uses.
 #[derive(Clone)]
@@ -119,11 +121,19 @@ impl BackupContext {
             if self.last_failure(task).is_none() {
                 self.record_failure(task, String::new())?;
             }
-            match work() {
+            let result = match work() {
                 Ok(()) => remove_durably(&self.failure_file(task)).map(|()| ProgramExit::Done),
                 Err(e) => self.record_failure(task, format!("{e:#}")).and(Err(e)),
-            }
+            };
+            // Written last, so that the daemon never reports it without the task's result.
+            let finished = serde_json::to_vec(&FinishedBackupTask { task, finished_at: clock::now() })?;
+            let written = write_atomically(&self.config.run_dir.join(FINISHED_TASK_FILE), &finished, 0o640);
+            result.and_then(|exit| written.map(|()| exit))
         })
+    }
+
+    pub(crate) fn last_finished_task(&self) -> Option<FinishedBackupTask> {
+        serde_json::from_slice(&fs::read(self.config.run_dir.join(FINISHED_TASK_FILE)).ok()?).ok()
     }
 
     /// Persists a failure of `task`. Callers record one with an empty `reason` before they start, because a killed

@@ -39,8 +39,11 @@ use crate::unpack_and_prepare::wait_for_mariabackup;
 
 /// Implements the `backup` errand. Succeeds only if this member or the selected backup source has taken a backup.
 pub fn run_backup_errand(context: &BackupContext) -> Result<ProgramExit> {
-    match select_backup_source(&context.poll_members()) {
-        Ok(source) => run_or_follow_task(context, BackupTask::Take, source, || create_backup_and_prune(context)),
+    let peers = context.poll_members();
+    match select_backup_source(&peers) {
+        Ok(source) => {
+            run_or_follow_task(context, BackupTask::Take, &peers, source, || create_backup_and_prune(context))
+        }
         Err(reason) => {
             let reason = match reason {
                 NoBackupSourceReason::NoPrimary => "there is no primary component".into(),

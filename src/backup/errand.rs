@@ -7,21 +7,23 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use host::agent_api::client::AgentClient;
-use protocol::backup::member_status::BackupTask;
+use protocol::backup::member_status::{BackupTask, MemberBackupStatus};
 use protocol::exit_codes::ProgramExit;
+use protocol::types::observation::PeerStatus;
 
 use crate::context_and_task_lock::BackupContext;
 use crate::output::print_wrapped;
 use crate::rules::task_assignment_and_schedule::{AssignedTaskProgress, assigned_task_progress};
 
-/// Shorter than the interval at which a member publishes its backup status, so that no update is missed.
 const POLL_INTERVAL: Duration = Duration::from_millis(300);
 
 /// Calls `run_locally` if this member is `assigned`, or if that member does not run `task`. Otherwise returns that
-/// member's result. The wait ends with the task, which has its own stall timeouts.
+/// member's result. The wait ends with the task, which has its own stall timeouts. `peers` is the poll that selected
+/// `assigned`.
 pub(crate) fn run_or_follow_task(
     context: &BackupContext,
     task: BackupTask,
+    peers: &[PeerStatus],
     assigned: &str,
     run_locally: impl FnOnce() -> Result<ProgramExit>,
 ) -> Result<ProgramExit> {
@@ -31,10 +33,11 @@ pub(crate) fn run_or_follow_task(
     let member = context.member.cluster.member(assigned).with_context(|| format!("there is no member {assigned}"))?;
     print_wrapped(&format!("{assigned} is assigned to {task}. Waiting for it."));
     let (client, mut idle_since, mut has_started) = (AgentClient::from_config(&context.member), Instant::now(), false);
+    let finished_before = backup_status_of(peers, assigned).and_then(|status| status.last_finished_task);
     loop {
         let peers = client.poll_members(&[member]);
-        let status = peers.first().and_then(|peer| peer.observation()?.host.backup_status.as_deref());
-        match assigned_task_progress(task, status, has_started, idle_since.elapsed()) {
+        let status = backup_status_of(&peers, assigned);
+        match assigned_task_progress(task, status, finished_before, has_started, idle_since.elapsed()) {
             AssignedTaskProgress::Running => (idle_since, has_started) = (Instant::now(), true),
             AssignedTaskProgress::Unknown => {}
             AssignedTaskProgress::Succeeded => {
@@ -49,4 +52,8 @@ pub(crate) fn run_or_follow_task(
         }
         std::thread::sleep(POLL_INTERVAL);
     }
+}
+
+fn backup_status_of<'a>(peers: &'a [PeerStatus], name: &str) -> Option<&'a MemberBackupStatus> {
+    peers.iter().find(|peer| peer.member.name == name)?.observation()?.host.backup_status.as_deref()
 }

@@ -28,7 +28,7 @@ pub fn run_verify_errand(context: &BackupContext) -> Result<ProgramExit> {
     let bytes = context.repository.inventory()?.backups.last().map_or(0, |newest| newest.manifest.data_bytes);
     let peers = context.poll_members();
     let verifier = select_verifier(&peers, bytes).unwrap_or(&context.member.instance);
-    run_or_follow_task(context, BackupTask::Verify, verifier, || verify_backup_locally(context, None))
+    run_or_follow_task(context, BackupTask::Verify, &peers, verifier, || verify_backup_locally(context, None))
 }
 
 /// Verifies the backup called `name`, or else the newest, and records the result in the repository.

@@ -132,6 +132,7 @@ impl BackupDaemon<'_> {
 
     fn build_status(&self) -> MemberBackupStatus {
         let (config, now, mut backing_off) = (&self.context.config, clock::now(), self.tasks_in_backoff());
+        let last_finished_task = self.context.last_finished_task();
         // Check for a running task before and after reading the failures, so that a task that starts or ends in between
         // is not reported as killed.
         let (before, failures) = (
@@ -171,6 +172,7 @@ impl BackupDaemon<'_> {
             state.archived_until.is_none_or(|when| when.elapsed() > 3 * config.interval + Duration::from_secs(3));
         MemberBackupStatus {
             running_task,
+            last_finished_task,
             tasks_in_backoff: backing_off,
             is_writer: state.is_writer,
             backups: backups.iter().enumerate().filter(is_reported).map(summarize).collect(),

@@ -7,7 +7,9 @@ use galera::timestamp::Timestamp;
 use galera::wsrep::WsrepLocalState;
 use protocol::backup::cluster_status::ClusterBackupStatus;
 use protocol::backup::manifest_and_retention::{BackupManifest, StoredBackup};
-use protocol::backup::member_status::{BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus};
+use protocol::backup::member_status::{
+    BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
+};
 use protocol::backup::restore_rules::{cluster_state_uuid, disk_bytes_for_restore};
 use protocol::rules::health::has_write_impairment;
 use protocol::rules::primary_component::{PrimaryComponents, find_primary_components};
@@ -89,6 +91,9 @@ pub fn select_verifier(peers: &[PeerStatus], bytes: u64) -> Option<&str> {
 /// How long an errand waits for a sign that the assigned member runs the task. BOSH starts an errand on all instances
 /// within a few seconds.
 const ASSIGNED_TASK_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long an errand waits for the status of a member that has started the task. The task loads that member's disk,
+/// which can delay its status.
+const STARTED_TASK_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The state of a task that is assigned to another member.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,25 +107,31 @@ pub enum AssignedTaskProgress<'a> {
     NotRunning,
 }
 
-/// Derives the state of `task` from the assigned member's `status`. `has_started` says whether an earlier poll found the
-/// task running, and `idle_for` is the time since that poll, or else since the errand started.
+/// Derives the state of `task` from the assigned member's `status`.
+///
+/// `finished_before` is that member's last finished task when the errand started. A change proves that a task has run,
+/// even if it was too short for any poll to see. `has_started` says whether an earlier poll found the task running, and
+/// `idle_for` is the time since that poll, or else since the errand started.
 pub fn assigned_task_progress(
     task: BackupTask,
     status: Option<&MemberBackupStatus>,
+    finished_before: Option<FinishedBackupTask>,
     has_started: bool,
     idle_for: Duration,
 ) -> AssignedTaskProgress<'_> {
-    match status {
-        Some(status) if status.running_task == Some(task) => AssignedTaskProgress::Running,
-        // Checked before success: a member that was unreachable may have rebooted, which erases its recorded failures.
-        _ if idle_for >= ASSIGNED_TASK_TIMEOUT => AssignedTaskProgress::NotRunning,
-        Some(status) if has_started => status
-            .failures
-            .iter()
-            .find(|failure| failure.task == task)
-            .map_or(AssignedTaskProgress::Succeeded, AssignedTaskProgress::Failed),
-        _ => AssignedTaskProgress::Unknown,
+    if let Some(status) = status {
+        let has_finished =
+            status.last_finished_task.is_some_and(|last| last.task == task && Some(last) != finished_before);
+        match status.failures.iter().find(|failure| failure.task == task) {
+            _ if status.running_task == Some(task) => return AssignedTaskProgress::Running,
+            // A task that was killed has a failure, but has not finished.
+            Some(failure) if has_finished || has_started => return AssignedTaskProgress::Failed(failure),
+            None if has_finished => return AssignedTaskProgress::Succeeded,
+            _ => {}
+        }
     }
+    let timeout = if has_started { STARTED_TASK_TIMEOUT } else { ASSIGNED_TASK_TIMEOUT };
+    if idle_for < timeout { AssignedTaskProgress::Unknown } else { AssignedTaskProgress::NotRunning }
 }
 
 /// Returns whether any member is restoring a backup. Expired backups are not deleted during a restore.

@@ -20,7 +20,7 @@ use protocol::backup::manifest_and_retention::{
     BackupManifest, StoredBackup, VerificationRecord, VerificationResult, expired_backups,
 };
 use protocol::backup::member_status::{
-    BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, MemberBackupStatus,
+    BackupSummary, BackupTask, BackupTaskFailure, BinlogArchiveState, FinishedBackupTask, MemberBackupStatus,
 };
 use protocol::backup::restore_rules::{
     self, DiscardedData, RestoreConsent, check_restore, data_discarded_by_restore, plan_restore_epoch,
@@ -366,20 +366,32 @@ fn errand_succeeds_only_after_the_assigned_member_has_run_the_task() {
     let running = |task| MemberBackupStatus { running_task: Some(task), ..idle.clone() };
     let (taking, verifying) = (running(BackupTask::Take), running(BackupTask::Verify));
     let failed = MemberBackupStatus { failures: vec![failure.clone()], ..idle.clone() };
+    let finished = |task, n| Some(FinishedBackupTask { task, finished_at: time(n) });
+    let after =
+        |last_finished_task, status: &MemberBackupStatus| MemberBackupStatus { last_finished_task, ..status.clone() };
+    let earlier = finished(BackupTask::Take, 1);
+    let (unchanged, verified) = (after(earlier, &idle), after(finished(BackupTask::Verify, 5), &idle));
+    let (taken, not_taken) =
+        (after(finished(BackupTask::Take, 5), &idle), after(finished(BackupTask::Take, 5), &failed));
     let rows = [
+        (Some(&unchanged), false, 10, NotRunning, "the backup is from an earlier run"),
+        (Some(&verified), false, 10, NotRunning, "another task has finished"),
+        (Some(&taken), false, 11, Succeeded, "the task ran between two polls"),
+        (Some(&not_taken), false, 11, Failed(&failure), "the task failed between two polls"),
         (Some(&idle), false, 9, Unknown, "the errand may still start there"),
         (Some(&idle), false, 10, NotRunning, "the errand runs only on this instance"),
         (Some(&verifying), false, 10, NotRunning, "another task is running"),
         (Some(&failed), false, 1, Unknown, "the failure is from an earlier run"),
         (Some(&taking), false, 11, Running, "the task has started"),
-        (Some(&idle), true, 1, Succeeded, "the task has ended"),
-        (Some(&failed), true, 1, Failed(&failure), "the task has failed"),
-        (None, true, 9, Unknown, "one poll failed"),
-        (None, true, 10, NotRunning, "the member is gone"),
+        (Some(&taken), true, 1, Succeeded, "the task has ended"),
+        (Some(&failed), true, 1, Failed(&failure), "the task was killed"),
+        (None, true, 59, Unknown, "the status is late"),
+        (None, true, 60, NotRunning, "the member is gone"),
         (Some(&idle), true, 60, NotRunning, "the member may have rebooted"),
     ];
     check_all_rows(rows, |(status, has_started, secs, expected, case)| {
-        let progress = assigned_task_progress(BackupTask::Take, status, has_started, Duration::from_secs(secs));
+        let progress =
+            assigned_task_progress(BackupTask::Take, status, earlier, has_started, Duration::from_secs(secs));
         assert_eq!(progress, expected, "{case}");
     });
 }

@@ -12,6 +12,8 @@ use super::manifest_and_retention::{BackupManifest, StoredBackup, VerificationRe
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberBackupStatus {
     pub running_task: Option<BackupTask>,
+    /// The last backup or verification that ended on this member, whether or not it succeeded.
+    pub last_finished_task: Option<FinishedBackupTask>,
     /// Tasks that recently failed on this member, which it leaves to other members for now.
     pub tasks_in_backoff: Vec<BackupTask>,
     /// Whether a proxy routes client connections to this member.
@@ -54,6 +56,13 @@ impl Display for BackupTask {
             BackupTask::List => "list the backups",
         })
     }
+}
+
+/// Identifies one run of a task by the time at which it ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct FinishedBackupTask {
+    pub task: BackupTask,
+    pub finished_at: Timestamp,
 }
 
 /// The facts about one backup that a member includes in its status.

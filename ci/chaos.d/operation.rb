@@ -65,12 +65,14 @@ module Chaos
 
     def log(text) = @log.call(text)
     def pick(count) = @lab.members.sample(count, random: @random)
+    # BOSH replaces an instance only if its AZ leaves the manifest, so members that share an AZ stay or go together.
+    def pick_alone_in_az = @lab.members.group_by { |m| @lab.vm(m).instance['az'] }.values.select(&:one?).sample(random: @random)
     def instance_ids = @lab.members.map { |m| @lab.vm(m).instance['id'] }
 
     # --- operations
 
-    def replace_one = replace(pick(1))
-    def replace_all_but_one = replace(pick(@lab.members.size - 1))
+    def replace_one = replace(pick_alone_in_az)
+    def replace_all_but_one = replace(@lab.members - pick_alone_in_az)
 
     def replace_all
       azs = Chaos.azs_replacing(@lab, @lab.members)

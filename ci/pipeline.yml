@@ -1,5 +1,5 @@
 ---
-# Concourse pipeline. docs/pipeline.md lists the variables and says which parts have been run.
+# Concourse pipeline. docs/development/pipeline.md lists the variables and says which parts have been run.
 resources:
 - name: repo
   type: git

@@ -7,7 +7,7 @@ require_relative 'blobs'
 module Release
   # Generates the license list for the release's source archives and crates, and checks license compatibility.
   module Licenses
-    DOCUMENT = 'docs/licenses.md'
+    DOCUMENT = 'docs/development/licenses.md'
     PLATFORM = 'x86_64-unknown-linux-gnu'
     EXECUTABLES = %w[mariadb-galera galera-backup].freeze
     # Licenses that allow linking a crate into Apache-2.0 executables.

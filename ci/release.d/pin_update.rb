@@ -54,7 +54,7 @@ module Release
       end
       raise Error, "no pin was moved: Debian has no usable successor of #{blobs.map(&:path).join(' and ')}. " \
                    "It lists these versions of #{source}: #{versions.keys.join(', ')}.\n" \
-                   'Choose a version manually; see "Moving a pin" in docs/release.md.'
+                   'Choose a version manually; see "Moving a pin" in docs/development/releasing.md.'
     end
 
     # A pin never moves to an older version, which could lack security fixes, to another series, or to a pre-release.

@@ -59,7 +59,7 @@ RSpec.describe 'the default deployment, with TLS', type: :cluster do
     agent, password = 'https://members.mariadb-galera.internal:9200', ['--user', credentials(0).join(':')]
     expect(browse("#{agent}/page?live", *password)).to match([200, include('<!DOCTYPE html>')])
     expect(browse("#{agent}/page").first).to eq(401)
-    paths = YAML.safe_load_file(File.join(RELEASE_DIR, 'docs/openapi.yaml'), aliases: true)['paths']
+    paths = YAML.safe_load_file(File.join(RELEASE_DIR, 'docs/src/reference/openapi.yaml'), aliases: true)['paths']
     requests = paths.flat_map { |path, methods| (methods.keys & %w[get post]).map { |method| [method.upcase, path] } } - [%w[GET /page]]
     expect(requests).to include(%w[POST /v1/stop], %w[GET /metrics])
     expect(requests.map { |method, path| browse(agent + path, '-X', method, *password) }).to all(match([403, include('client certificate')]))

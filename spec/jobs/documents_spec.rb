@@ -8,7 +8,7 @@ require 'tmpdir'
 RSpec.describe 'References in documents and messages', type: :rendering do
   def read(path) = File.read(File.join(RELEASE_DIR, path))
 
-  documents = %w[README.md CONTRIBUTING.md SECURITY.md docs/architecture.md docs/operations.md docs/known-limitations.md docs/forecast.md docs/runbook.md docs/interface.md docs/release.md docs/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
+  documents = %w[README.md CONTRIBUTING.md SECURITY.md docs/src/explanation/architecture.md docs/operations.md docs/src/reference/limitations.md docs/src/explanation/forecast.md docs/runbook.md docs/interface.md docs/development/releasing.md docs/development/pipeline.md docs/coming-from-cf-mysql-and-pxc.md docs/alerts.yml]
   texts = documents + Dir.children(File.join(RELEASE_DIR, 'jobs')).map { |job| "jobs/#{job}/spec" }
   sources = Dir.glob('src/**/*.rs', base: RELEASE_DIR)
 
@@ -94,7 +94,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'use only documented requirement tags, and cover every requirement' do
-    known = read('docs/requirements.md').scan(/^\| ([A-Z]\d+) \|/).flatten
+    known = read('docs/development/requirements.md').scan(/^\| ([A-Z]\d+) \|/).flatten
     tests = sources + Dir.glob('spec/**/*_spec.rb', base: RELEASE_DIR)
     used = tests.reject { |path| path.include?('fixtures') }.to_h do |path|
       text = read(path)
@@ -111,7 +111,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'describe the same request bodies as openapi.yaml' do
-    paths = YAML.safe_load(read('docs/openapi.yaml'), aliases: true)['paths']
+    paths = YAML.safe_load(read('docs/src/reference/openapi.yaml'), aliases: true)['paths']
     documented = read('docs/interface.md').scan(%r{^\| `POST (/v1/[a-z/-]+)` \| yes \| `\{(.*?)\}`[:;]}).to_h
     expect(documented.keys).to include('/v1/start', '/v1/fence', '/v1/maintenance')
     names = ->(schema) { schema.fetch('properties').keys }
@@ -131,7 +131,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   it 'link only to files and headings that exist' do
     anchors = ->(path) { read(path).scan(/^#+ (.*)/).flatten.map { |heading| heading.downcase.gsub(/[^\w -]/, '').tr(' ', '-') } }
     links = scan_files(/\]\((?!https?:)([^)#\s]*)(?:#([^)]+))?\)/, Dir.glob('{,docs/}*.md', base: RELEASE_DIR))
-    expect(links['README.md']).to include(['docs/architecture.md', 'proofs'])
+    expect(links['README.md']).to include(['docs/src/explanation/architecture.md', 'proofs'])
     broken = links.flat_map do |source, targets|
       targets.filter_map do |file, anchor|
         target = file.empty? ? source : File.join(File.dirname(source), file)

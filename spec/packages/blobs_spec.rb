@@ -159,7 +159,7 @@ RSpec.describe 'ci/blobs' do
     it 'changes nothing when Debian has only older versions, other series or another compression' do
       before = config
       publish('3.0.0-1', '3.0.1-1', '3.2.0-1')
-      expect(run("ci/blobs --update #{patches}", exit_code: 1)).to include('3.0.0-1, 3.0.1-1, 3.2.0-1', 'docs/release.md')
+      expect(run("ci/blobs --update #{patches}", exit_code: 1)).to include('3.0.0-1, 3.0.1-1, 3.2.0-1', 'docs/development/releasing.md')
       publish('3.0.2-1', compression: 'bz2')
       expect(run("ci/blobs --update #{patches}", exit_code: 1)).to include('haproxy/haproxy-3.0.2.tar.bz2 does not match')
       expect(run('ci/blobs --update haproxy', exit_code: 1)).to include('haproxy is not', source)

@@ -47,8 +47,8 @@ RSpec.describe 'ci/pipeline.yml' do
     expect(commands['packages'][%r{ci/compile (.*)}, 1].split).to match_array(Dir.children(File.join(RELEASE_DIR, 'packages')) - ['rust-1-linux'])
   end
 
-  it 'uses exactly the variables listed in docs/pipeline.md' do
-    documented = read('docs/pipeline.md')[/^\| variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
+  it 'uses exactly the variables listed in docs/development/pipeline.md' do
+    documented = read('docs/development/pipeline.md')[/^\| variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
     expect(read('ci/pipeline.yml').scan(/\(\((\w+)\)\)/).uniq).to match_array(documented)
   end
 

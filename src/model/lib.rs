@@ -1,4 +1,4 @@
-//! Bounded model checking of the cluster protocol, with `stateright`. Test code only; see `docs/model.md`.
+//! Bounded model checking of the cluster protocol, with `stateright`. Test code only; see `docs/development/model.md`.
 //!
 //! The model explores every interleaving of crashes, stops, partitions, lost disks and operator actions within a fault
 //! budget. Only the environment is simulated. Every decision is made by the production rules and by

@@ -1,6 +1,6 @@
 //! `galera-agent`: a member's HTTP(S) API. It reports the member's observation and forwards commands to the supervisor
-//! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `docs/openapi.yaml` describes the
-//! routes.
+//! (`galera-start`) over a Unix socket. The agent never modifies the data directory. `docs/src/reference/openapi.yaml`
+//! describes the routes.
 //!
 //! - [`server`]: routing, the observer thread, health checks and command forwarding.
 //! - `cluster_poller`, `fallback_health`: background threads that poll the other members.

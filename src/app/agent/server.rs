@@ -159,7 +159,7 @@ fn routes(agent: Arc<AgentState>) -> Router {
 }
 
 async fn handle_not_found() -> Response {
-    error_response(StatusCode::NOT_FOUND, "unknown route; see docs/openapi.yaml")
+    error_response(StatusCode::NOT_FOUND, "unknown route; see docs/src/reference/openapi.yaml")
 }
 
 async fn enforce_request_timeout(request: Request, next: Next) -> Response {

@@ -15,7 +15,7 @@ use protocol::types::cluster_topology::Member;
 /// Options of `galera-ctl forecast`.
 #[derive(Debug, Clone, Args)]
 pub struct ForecastArgs {
-    /// Print one JSON document with every failure case, as described in docs/forecast.md
+    /// Print one JSON document with every failure case, as described in docs/src/explanation/forecast.md
     #[arg(long)]
     json: bool,
 }

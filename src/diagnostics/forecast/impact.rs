@@ -157,7 +157,8 @@ impl ScenarioForecast {
 }
 
 impl AutoRecoveryMethod {
-    /// Returns the typical recovery time from `docs/measured.md`, excluding VM boot and InnoDB crash recovery.
+    /// Returns the typical recovery time from `docs/src/explanation/performance.md`, excluding VM boot and InnoDB
+    /// crash recovery.
     pub fn estimated_secs(self) -> u64 {
         match self {
             AutoRecoveryMethod::PcRecovery => 5,

@@ -5,7 +5,7 @@ use protocol::types::journal_stats::SstMeasurement;
 
 use super::baseline::ForecastBaseline;
 
-/// Assumed SST throughput, measured with mariabackup over a 500 Mbit/s link (`docs/measured.md`).
+/// Assumed SST throughput, measured with mariabackup over a 500 Mbit/s link (`docs/src/explanation/performance.md`).
 pub const SST_BYTES_PER_SEC: u64 = 50 << 20;
 /// Fixed cost of an SST of any size: the donor's script sleeps for ten seconds, and the server has to start.
 const SST_OVERHEAD_SECS: u64 = 15;

@@ -1,7 +1,8 @@
 //! Detects stalled writes from the process list.
 //!
 //! Galera reports a member as healthy even if every write is queued behind a DDL that waits for a lock. A test write
-//! cannot be used to detect this: once it is replicated, neither a timeout nor `KILL` ends it (docs/measured.md).
+//! cannot be used to detect this: once it is replicated, neither a timeout nor `KILL` ends it
+//! (docs/src/explanation/performance.md).
 
 mod lock_holders;
 

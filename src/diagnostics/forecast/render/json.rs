@@ -1,4 +1,4 @@
-//! JSON form of a forecast, as specified in `docs/forecast.md`.
+//! JSON form of a forecast, as specified in `docs/src/explanation/forecast.md`.
 
 use serde_json::{Map, Value, json};
 

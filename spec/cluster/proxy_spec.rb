@@ -98,9 +98,9 @@ RSpec.describe 'the proxy', type: :cluster do
   end
 
   it 'serves a password-protected statistics page' do
-    user = lab.exec('proxy/0', 'sh', '-c', %q{sed -n "s/ *stats auth '\(.*\)'/\1/p" /var/vcap/jobs/proxy/config/haproxy.cfg}).out.chomp
+    user = lab.exec('proxy/0', 'sh', '-c', %q{sed -n "s/ *user '\(.*\)' insecure-password '\(.*\)'/\1:\2/p" /var/vcap/jobs/proxy/config/haproxy.cfg}).out.chomp
     page = ->(*options) { lab.exec('proxy/0', 'curl', '--silent', *options, "http://#{lab.address('proxy/0')}:8080/").out }
-    expect(page.('-u', user)).to include('mysql-0', 'Statistics Report')
+    expect(page.('-u', user)).to include('mysql-0', 'Statistics Report').and match(%r{Writer: mysql/\d})
     expect(page.()).not_to include('mysql-0')
     expect(lab.exec('proxy/0', 'stat', '-L', '-c', '%a %U', '/var/vcap/jobs/proxy/config/haproxy.cfg').out).to eq("600 vcap\n")
   end

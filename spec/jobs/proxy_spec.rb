@@ -132,7 +132,7 @@ RSpec.describe 'job proxy', type: :rendering do
   it 'has no statistics page without a password' do
     expect(haproxy).not_to match(/^frontend stats/)
     expect(haproxy({ 'stats' => { 'password' => ' ' } })).not_to match(/^frontend stats/)
-    expect(haproxy({ 'stats' => { 'password' => 'x' } })).to include("stats auth 'proxy:x'")
+    expect(haproxy({ 'stats' => { 'password' => 'x' } })).to include("user 'proxy' insecure-password 'x'")
   end
 
   it 'protects the statistics page and metrics with exactly the configured password, whatever its characters' do
@@ -152,6 +152,30 @@ RSpec.describe 'job proxy', type: :rendering do
     end
   end
 
+  it 'names the current writer on /writer and on the statistics page' do
+    install_job({ 'stats' => { 'password' => 'x' } })
+    File.write(File.join(@directory, 'writer.map'), "1 3\n")
+    # No members run here, so their health is set through the admin socket.
+    script = <<~SH
+      ip link set lo up
+      haproxy -db -f "$0/jobs/proxy/config/haproxy.cfg" >/dev/null 2>&1 & haproxy=$!
+      get() { curl --silent --max-time 5 --retry 20 --retry-connrefused --retry-delay 1 "$@"; }
+      cli() { socat - "$0/haproxy.sock" <<<"$1" >/dev/null; }
+      show() { echo "$(get --write-out ' %header{x-galera-writer-id}' 127.0.0.1:1936/writer) $(get --user proxy:x 127.0.0.1:8080 | grep -o 'Writer: [a-z/0-9]*')"; }
+      until [ "$(curl --silent 127.0.0.1:1936)" = 'no healthy member' ]; do sleep 0.1; done
+      show
+      for n in 0 1 2; do cli "disable health mariadb/mysql-$n; set server mariadb/mysql-$n health up"; done
+      show
+      cli 'set table mariadb key 1 data.server_id 2'
+      show
+      cli 'set server mariadb/mysql-1 health down'
+      show
+      kill $haproxy; wait $haproxy
+    SH
+    output, = Open3.capture2('timeout', '60', 'unshare', '--net', 'bash', '-c', script, @directory)
+    expect(output.lines(chomp: true)).to eq(['none 0 Writer: none', 'mysql/2 0 Writer: mysql/2', 'mysql/1 2 Writer: mysql/1', 'none 2 Writer: none'])
+  end
+
   # Covers: C2
   it 'answers health checks while another host floods the health port and the SQL port is full' do
     path = install_job({ 'max_connections' => 5 })
@@ -168,7 +192,7 @@ RSpec.describe 'job proxy', type: :rendering do
       kill $haproxy $COPROC_PID
     SH
     output, = Open3.capture2({ 'CONFIG' => path }, 'timeout', '60', 'unshare', '--net', 'bash', '-c', script)
-    expect(output).to eq("0\n0\n")
+    expect(output).to eq("none\nnone\n")
   end
 
   # Covers: D6
@@ -194,7 +218,7 @@ RSpec.describe 'job proxy', type: :rendering do
       ruby "$3" 10.0.0.20 & names=$!
       until cli 0 'show peers' | grep -q ESTA; do sleep 0.2; done
       cli 1 'set table mariadb key 1 data.server_id 3'
-      until curl --silent http://127.0.0.1:1936/writer | grep -x 3; do sleep 0.2; done
+      until curl --silent --output /dev/null --write-out '%header{x-galera-writer-id}' http://127.0.0.1:1936/writer | grep -x 3; do sleep 0.2; done
       kill $first $second $names $other; wait
     SH
     output, = Open3.capture2e('timeout', '80', 'unshare', '--net', '--mount', '--pid', '--kill-child', '--mount-proc', 'bash', '-c', script, @directory, *configs, File.join(__dir__, 'support/name_server.rb'))

@@ -23,6 +23,8 @@ use super::{haproxy, lifecycle};
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for asking another proxy for its writer.
 const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(2);
+/// Response header of a proxy's `/writer` with the server ID in its stick table. Must match `haproxy.cfg`.
+const WRITER_ID_HEADER: &str = "x-galera-writer-id";
 /// Time that HAProxy gets to exit after each signal. Short, because SIGTERM does not wait for clients.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -219,7 +221,7 @@ fn query_peer_writers(peers: &[PeerProxy], port: u16) -> Result<Vec<u32>> {
         async move {
             let response = request.send().await.ok()?;
             response.headers().get(INSTANCE_ID_HEADER).filter(|found| found.as_bytes() == id.as_bytes())?;
-            response.text().await.ok()?.trim().parse().ok().filter(|n| *n != 0)
+            response.headers().get(WRITER_ID_HEADER)?.to_str().ok()?.parse().ok().filter(|n| *n != 0)
         }
     };
     let runtime = tokio::runtime::Builder::new_current_thread()
@@ -243,7 +245,8 @@ mod tests {
         std::thread::spawn(move || {
             for mut stream in listener.incoming().flatten() {
                 let _ = stream.read(&mut [0; 1024]);
-                let _ = stream.write_all(b"HTTP/1.0 200 OK\r\nx-galera-instance-id: a\r\ncontent-length: 1\r\n\r\n3");
+                let _ = stream
+                    .write_all(b"HTTP/1.0 200 OK\r\nx-galera-instance-id: a\r\nx-galera-writer-id: 3\r\n\r\nmysql/2");
             }
         });
         let peer =

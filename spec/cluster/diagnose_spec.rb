@@ -1,6 +1,7 @@
 # frozen_string_literal: true
 
 require_relative 'support/cluster_helpers'
+require_relative 'support/guide_page'
 
 # Checks the code, message and exit status for each situation, and that diagnosing changes nothing.
 RSpec.describe 'galera-ctl diagnose', type: :cluster do
@@ -102,9 +103,9 @@ RSpec.describe 'galera-ctl diagnose', type: :cluster do
     lab.sql(0, 'DROP DATABASE y')
   end
 
-  it "gives every member the same rows and ids when a primary key is added with the runbook's copy procedure" do
-    section = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'), encoding: 'UTF-8')[/^#+ Adding a primary key\n.*?(?=^#|\z)/m]
-    procedure = section.to_s.scan(/(?:^ {4}.*\n)+/).find { |block| block.include?('INSERT INTO') } or raise 'the runbook has no copy procedure'
+  it "gives every member the same rows and ids when a primary key is added with the user guide's copy procedure" do
+    blocks = GuidePage.new('how-to/use/schema-changes.md').blocks('Add a primary key')
+    procedure = blocks.map(&:code).find { |code| code.include?('INSERT INTO') } or raise 'the page has no copy procedure'
     rows(0, 'CREATE DATABASE shop; CREATE TABLE shop.log (who CHAR(5))')
     # The transaction that inserts first commits last, so mysql/0 can store the rows in a different order than its peers.
     session = Lab::PersistentClient.new(lab.vm(0), Lab::SOCKET_CLIENT)

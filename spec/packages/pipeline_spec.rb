@@ -48,7 +48,7 @@ RSpec.describe 'ci/pipeline.yml' do
   end
 
   it 'uses exactly the variables listed in docs/development/pipeline.md' do
-    documented = read('docs/development/pipeline.md')[/^\| variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
+    documented = read('docs/development/pipeline.md')[/^\| Variable.*/m].scan(/^\|[^|]*/).join.scan(/`(\w+)`/)
     expect(read('ci/pipeline.yml').scan(/\(\((\w+)\)\)/).uniq).to match_array(documented)
   end
 

@@ -2,7 +2,7 @@
 //!
 //! Galera reports a member as healthy even if every write is queued behind a DDL that waits for a lock. A test write
 //! cannot be used to detect this: once it is replicated, neither a timeout nor `KILL` ends it
-//! (docs/src/explanation/performance.md).
+//! (docs/development/testing.md).
 
 mod lock_holders;
 

@@ -1,4 +1,4 @@
-//! Drains proxy clients from a member. `docs/proxy.md` describes what the clients experience.
+//! Drains proxy clients from a member. `docs/src/explanation/failover.md` describes what the clients experience.
 
 use std::sync::mpsc::{RecvTimeoutError, channel};
 use std::thread::sleep;

@@ -214,7 +214,7 @@ RSpec.describe 'the BOSH lifecycle hooks', type: :cluster do
     def runbook_source_for(&task)
       shown = nil
       expect(&task).to raise_error(Lab::TaskError) { |error| shown = error.task_output }
-      table = File.read(File.join(RELEASE_DIR, 'docs/runbook.md'))[/^## When a BOSH task fails.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
+      table = File.read(File.join(RELEASE_DIR, 'docs/src/troubleshooting/deploy-fails.md'), encoding: 'UTF-8')[/^## Find the reason.*?^## /m].to_s.scan(/^\| `(.+?)` \| `(.+?)` \|/)
       table.find { |text, _| shown.include?(text) }&.last or raise "the runbook does not list: #{shown}"
     end
 

@@ -1,5 +1,5 @@
-//! Operator advice for a diagnosis: what happens automatically, what to do, and what never to do. `docs/runbook.md` has
-//! the details for each diagnosis code.
+//! Operator advice for a diagnosis: what happens automatically, what to do, and what never to do.
+//! `docs/src/troubleshooting` has the details for each diagnosis code.
 
 use std::fmt;
 
@@ -372,8 +372,8 @@ impl fmt::Display for OperatorStep {
             }
             OperatorStep::UndoRestore(InterruptedRestore { member, .. }) => write!(
                 f,
-                "or undo the restore: {member} may have been ahead, so put its old data back. See \"If it is \
-                 interrupted\" in docs/backups.md"
+                "or undo the restore: {member} may have been ahead, so put its old data back. See \
+                 docs/src/how-to/back-up/point-in-time-restore.md"
             ),
             OperatorStep::DesignateBootstrapInstance => {
                 f.write_str("give one member `bootstrap: true`; BOSH does so for the first instance of the group")

@@ -1,4 +1,4 @@
-//! Diagnosis and warning codes as operators see them. Each code has a section in `docs/runbook.md`.
+//! Diagnosis and warning codes as operators see them. Each code is documented in `docs/src/troubleshooting`.
 
 use std::fmt;
 

@@ -67,8 +67,8 @@ impl fmt::Display for DiskSpaceRemedy {
                 format_names(members)
             ),
             DiskSpaceRemedy::EnlargeDisks => f.write_str(
-                "deploy larger persistent disks. That works even if all disks are full; see \"All disks are full\" in \
-                 docs/runbook.md",
+                "deploy larger persistent disks. That works even if all disks are full; see \
+                 docs/src/troubleshooting/disk-full.md",
             ),
             DiskSpaceRemedy::StopMember(member) => write!(f, "to resume writes at once, stop {member}"),
         }

@@ -336,7 +336,8 @@ impl fmt::Display for ClusterWarning {
                 let first = groups.next().unwrap_or_default();
                 write!(
                     f,
-                    "tables, columns or indexes of {first} differ from those of {} (docs/runbook.md, Warnings)",
+                    "tables, columns or indexes of {first} differ from those of {} \
+                     (docs/src/troubleshooting/warnings.md)",
                     groups.collect::<Vec<_>>().join(" differ from those of ")
                 )
             }
@@ -361,17 +362,17 @@ impl fmt::Display for ClusterWarning {
             ClusterWarning::EpochHistoryMismatch(one, other) => write!(
                 f,
                 "{one} and {other} are both Synced but have conflicting epoch histories. Their data may differ, and \
-                 the next outage may need an operator. See the runbook"
+                 the next outage may need an operator. See docs/src/troubleshooting/warnings.md"
             ),
             ClusterWarning::BackupOfUnknownData(name) => write!(
                 f,
                 "backup {name} contains data that this cluster never had. If all disks were lost, this cluster was \
-                 bootstrapped EMPTY: keep clients away, and see docs/backups.md"
+                 bootstrapped EMPTY: keep clients away, and see docs/src/how-to/back-up/disaster-recovery.md"
             ),
             ClusterWarning::BackupOfUnknownDataAhead(name) => write!(
                 f,
                 "backup {name} has transactions that this cluster lacks. If disks were reverted to snapshots, this \
-                 cluster serves OLD data: keep clients away, and see docs/backups.md"
+                 cluster serves OLD data: keep clients away, and see docs/src/how-to/back-up/disaster-recovery.md"
             ),
             ClusterWarning::AzUnreachable(zone) => {
                 write!(f, "all unreachable members are in availability zone {zone}")

@@ -41,8 +41,8 @@ use super::progress::ProgressReporter;
 use super::{BootstrapExitReport, CoordinatorRuntime, MAX_ATTEMPTS, POLL_INTERVAL, follower};
 
 /// Error context for a restore that fails after it has started fencing members.
-const RESTORE_ABORTED: &str =
-    "the restore was aborted, and no data was deleted (see docs/backups.md for how to continue or undo it)";
+const RESTORE_ABORTED: &str = "the restore was aborted, and no data was deleted (to continue or undo it, see \
+     docs/src/how-to/back-up/point-in-time-restore.md)";
 
 /// A backup that has been restored into a staging directory and is ready to replace the data directory.
 #[derive(Debug)]

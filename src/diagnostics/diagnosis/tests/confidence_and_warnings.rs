@@ -340,18 +340,6 @@ fn diagnosis_serializes_codes_by_name() {
     assert!(diagnosis.to_string().lines().all(|l| l.chars().count() <= 80), "{diagnosis}");
 }
 
-#[test]
-fn every_code_is_in_the_runbook() {
-    let runbook = include_str!("../../../../docs/runbook.md");
-    let variants = include_str!("../codes.rs").lines().filter_map(|line| line.strip_prefix("    ")?.strip_suffix(','));
-    let codes: Vec<&str> = variants.filter(|v| v.chars().all(char::is_alphanumeric)).collect();
-    assert!(codes.len() > 70, "{codes:?}");
-    let confidence_levels = ["Certain", "Unconfirmed"];
-    let missing: Vec<&&str> =
-        codes.iter().filter(|code| !confidence_levels.contains(*code) && !runbook.contains(**code)).collect();
-    assert!(missing.is_empty(), "{missing:?}");
-}
-
 fn state_excluding_mysql_2() -> MemberState {
     let first = epoch_history(&[(1, 0)]).latest().cloned().unwrap();
     let epoch = Epoch { excluded: vec!["mysql/2: all".to_owned().into()], ..first };

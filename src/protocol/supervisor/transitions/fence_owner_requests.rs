@@ -69,7 +69,7 @@ impl fmt::Display for RequestError {
         match self {
             RequestError::FenceRefused(refusal) => refusal.fmt(f),
             RequestError::BlockedByMaintenance(reason) => {
-                write!(f, "{reason}; an operator can override it for a named member (docs/runbook.md, Maintenance)")
+                write!(f, "{reason}; an operator can override it for a named member")
             }
             RequestError::WrongPhase => f.write_str("the request is not allowed in the supervisor's current phase"),
             RequestError::MissingBootstrapRequest => {

@@ -55,7 +55,7 @@ RSpec.describe 'References in documents and messages', type: :rendering do
   end
 
   it 'use only galera-ctl commands and options that exist', :executables do
-    commands = scan_files(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*)+)(?: mysql\/\w| [A-Z0-9][\w-]*)?((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
+    commands = scan_files(/galera-ctl((?: --config FILE)?(?: [a-z][a-z-]*+(?!\/))+)(?: mysql\/\w| [A-Z0-9][\w-]*)?((?: --[a-z-]+(?:=\S+| "[^"]*"| [A-Za-z0-9]\S*)?)*)/, documents + sources)
     known = help[/Commands:(.*?)Options:/m].scan(/^  ([a-z-]+)  /).flatten
     expect(known).to include('status', 'rejoin', 'maintenance')
     wrong = commands.flat_map do |path, all|

@@ -64,12 +64,14 @@ impl CoordinatorRuntime {
             CoordinatorOutcome::Bootstrapped(new_cluster) => {
                 self.progress.advance_to_step(STEP_COUNT, "done");
                 let text = self.member_formatter().success_message(&new_cluster);
+                // A member that the operator excluded is not expected to join.
+                let is_excluded = |member: usize| {
+                    let name = self.member_formatter().member_name(member);
+                    self.force.as_ref().is_some_and(|force| force.accepts_loss_of(name))
+                };
+                let is_done = new_cluster.join_failures.iter().all(|(member, _)| is_excluded(*member));
                 (
-                    if new_cluster.join_failures.is_empty() {
-                        BootstrapExitReport::done(text)
-                    } else {
-                        BootstrapExitReport::failed(text)
-                    },
+                    if is_done { BootstrapExitReport::done(text) } else { BootstrapExitReport::failed(text) },
                     Some(new_cluster),
                 )
             }

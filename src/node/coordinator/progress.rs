@@ -10,7 +10,21 @@ use host::{log, print_line};
 use protocol::terminal_text::wrap_indented;
 
 /// Number of steps in the bootstrap's progress display.
-pub(super) const STEP_COUNT: usize = 7;
+pub(super) const STEP_COUNT: usize = STEP_NAMES.len();
+const STEP_NAMES: [&str; 7] = [
+    "polling all members",
+    "fencing all reachable members",
+    "stopping servers",
+    "bootstrapping",
+    "joining the others separately",
+    "verifying",
+    "done",
+];
+
+/// Returns the number and name of each step between `from` and `to`, exclusive.
+fn skipped_steps(from: usize, to: usize) -> impl Iterator<Item = (usize, &'static str)> {
+    (1..to).zip(STEP_NAMES).skip(from)
+}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum ProgressOutput {
@@ -56,13 +70,20 @@ impl ProgressReporter {
             last_message: String::new(),
         };
         if progress.log_file.is_none() {
-            eprintln!("galera-bootstrap: cannot write {}; continuing without it", path.display());
+            eprintln!("warning: cannot write {}; continuing without it", path.display());
         }
         progress
     }
 
-    /// Switches to `step` and reports `message`, unless that is already the current step.
+    /// Switches to `step` and reports `message`, unless that is already the current step. Steps in between are
+    /// listed as skipped, so that the numbers have no gaps.
     pub(super) fn set_step(&mut self, step: usize, message: impl Display) {
+        if self.output == ProgressOutput::PlainLines {
+            for (skipped, name) in skipped_steps(self.step, step) {
+                self.step = skipped;
+                self.report(format!("{name}: skipped"));
+            }
+        }
         if step != self.step {
             self.step = step;
             self.report(message);
@@ -135,4 +156,16 @@ impl ProgressReporter {
 fn print_over_bar(text: &str) {
     let _ = write!(stdout(), "\r\x1b[K");
     print_line!("{text}");
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn skipped_steps_fill_the_gap_and_a_restart_skips_none() {
+        assert_eq!(skipped_steps(2, 4).collect::<Vec<_>>(), [(3, "stopping servers")]);
+        assert_eq!(skipped_steps(4, 7).map(|(step, _)| step).collect::<Vec<_>>(), [5, 6]);
+        assert_eq!(skipped_steps(1, 2).count() + skipped_steps(4, 1).count(), 0);
+    }
 }
